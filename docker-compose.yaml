@@ -52,6 +52,7 @@ x-node-environment: &node-environment
   SANDSTORE_HEARTBEAT_INTERVAL: ${SANDSTORE_HEARTBEAT_INTERVAL:-50}
   SANDSTORE_SNAPSHOT_LOG_SIZE: ${SANDSTORE_SNAPSHOT_LOG_SIZE:-256MiB}
   SANDSTORE_TLS: "off"  # Published on this machine alone. scripts/deploy/secure.yaml turns it on.
+  SANDSTORE_INSECURE: "true"  # Likewise: nobody is asked who they are.
   SANDSTORE_SERVERS: &servers node-1:8080,node-2:8080,node-3:8080
 
 services:

@@ -92,9 +92,7 @@ void Calls::attempt(uint64_t id, Call& call, Context& context) {
     }
     call.waiting = false;
     const uint64_t timeout_us = std::min(call.request.attempt_timeout_us, call.request.until_us - now_us);
-    // A call to one server is not repeated, so its message can go as it is.
-    Message message = call.request.target == CallRequest::Target::kOneServer ? std::move(call.request.message)
-                                                                             : call.request.message.clone();
+    Message message = call.request.message.clone();
     const Address door(str_cat("@", call.server), call.request.actor,
                        call.request.actor == pb::ACTOR_FILES ? settings_.group : 0);
     const RequestId request = context.ask(door, std::move(message), timeout_us);
@@ -139,6 +137,12 @@ std::optional<CallEnd> Calls::on_reply(Message reply, Context& context) {
     Call& call = calls_.at(id);
     const pb::Status status = status_of_reply(reply);
     const bool from_runtime = reply->body_case() == pb::Envelope::kRequestFailed;
+    // A limit says when. Going elsewhere, or beginning anew, would only use up more of it.
+    if (status.code() == pb::STATUS_RESOURCE_EXHAUSTED && status.retry_after_ms() != 0) {
+        call.last_error = str_cat(call.server, ": ", status.message());
+        pause(id, call, uint64_t{status.retry_after_ms()} * 1000 + backoff_us(call.failures++, context), context);
+        return std::nullopt;
+    }
     switch (judge(call, status, from_runtime, context)) {
         case Next::kAtOnce:
             attempt(id, call, context);

@@ -45,6 +45,7 @@ class MergeOperation final : public Operation {
         uint64_t begin = 0;
         uint64_t end = 0;
         std::vector<std::string> addresses;
+        std::string ticket;
         size_t tried = 0;
         std::vector<size_t> pieces;
     };
@@ -178,6 +179,7 @@ void MergeOperation::plan_fetch(size_t index, const pb::ChunkPlace& place) {
     fetch.begin = extent.chunk_offset;
     fetch.end = extent.chunk_offset + extent.length;
     fetch.pieces = {index};
+    fetch.ticket = place.ticket();
     for (const std::string& address : place.addresses()) {
         if (is_server_address(address)) fetch.addresses.push_back(address);
     }
@@ -197,6 +199,7 @@ void MergeOperation::fetch(size_t index, Work& work) {
     const uint64_t length = fetch.end - fetch.begin;
     pb::ChunkGet get;
     *get.mutable_id() = id_of(fetch.chunk);
+    get.set_ticket(fetch.ticket);
     get.set_offset(fetch.begin);
     get.set_length(length);
     call_chunks(tag(Step::kGet, index), fetch.addresses[fetch.tried++], message_of(std::move(get)), length, work);

@@ -74,6 +74,7 @@ void Mutations::send(uint64_t id, Calls& calls, Context& context) {
     Pending& pending = pending_.at(id);
     pending.sent = true;
     pending.mutation.set_session_id(session_.id());
+    pending.mutation.set_ticket(session_.ticket());
     pending.mutation.set_sequence(session_.take_sequence());
     pending.mutation.set_oldest_needed(session_.oldest_needed());
     CallRequest request;
@@ -117,6 +118,12 @@ void Mutations::on_call_ended(CallEnd end, Calls& calls, Context& context, std::
             end.status = make_status(pb::STATUS_UNAVAILABLE,
                                      "the session expired while an attempt was unanswered, so the outcome is unknown");
         }
+        // A gate knows nothing of what became of an earlier attempt.
+        if (end.status.code() == pb::STATUS_EACCES && end.reply->has_request_failed() && end.outcome_unknown) {
+            end.status =
+                make_status(pb::STATUS_UNAVAILABLE,
+                            str_cat(kOutcomeUnknown, "an attempt was unanswered, and now ", end.status.message()));
+        }
         if (end.status.code() == pb::STATUS_ENOSPC && end.outcome_unknown) {
             end.status = make_status(
                 pb::STATUS_UNAVAILABLE,
@@ -131,7 +138,7 @@ void Mutations::on_call_ended(CallEnd end, Calls& calls, Context& context, std::
 void Mutations::on_session_call_ended(CallEnd end, Calls& calls, Context& context, std::vector<CallEnd>* ended) {
     opening_ = false;
     if (end.status.code() == pb::STATUS_OK) {
-        session_ = Session(end.reply->mutation_result().session_id());
+        session_ = Session(end.reply->mutation_result().session_id(), end.reply->mutation_result().ticket());
         inline_limit_.learn(end.reply->mutation_result().inline_bytes_max());
         if (session_.is_open()) return send_waiting(calls, context, ended);
         end.status = make_status(pb::STATUS_INTERNAL, "the server gave no session id");
@@ -160,6 +167,7 @@ std::optional<pb::Mutation> Mutations::close_session() {
     if (!session_.is_open()) return std::nullopt;
     pb::Mutation close;
     close.set_session_id(session_.id());
+    close.set_ticket(session_.ticket());
     close.set_sequence(session_.take_sequence());
     close.set_oldest_needed(session_.oldest_needed());
     close.mutable_close_session();

@@ -22,8 +22,9 @@ class Session {
  public:
     static constexpr uint64_t kWindow = 1000;
 
-    explicit Session(uint64_t id = 0) : id_(id) {}
+    explicit Session(uint64_t id = 0, std::string ticket = {}) : id_(id), ticket_(std::move(ticket)) {}
     uint64_t id() const { return id_; }
+    const std::string& ticket() const { return ticket_; }  // Empty: the cluster wants none.
     bool is_open() const { return id_ != 0; }
     uint64_t take_sequence();
     void finished(uint64_t sequence) { needed_.erase(sequence); }
@@ -34,6 +35,7 @@ class Session {
 
  private:
     uint64_t id_;
+    std::string ticket_;
     uint64_t next_sequence_ = 1;
     std::set<uint64_t> needed_;
 };

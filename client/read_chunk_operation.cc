@@ -35,6 +35,7 @@ class ReadChunkOperation final : public Operation {
             return fetch(work);
         }
         const pb::StatusCode code = end.status.code();
+        if (code == pb::STATUS_EACCES) return finish(std::move(end.status), {}, work);
         if (code == pb::STATUS_OK) {
             const bool intact = end.reply->chunk_get_reply().chunk_length() == read_.length() &&
                                 end.reply.payload.size() == part_bytes_ &&
@@ -73,6 +74,7 @@ class ReadChunkOperation final : public Operation {
             const ChunkSource& source = sources_[tried_++];
             pb::ChunkGet get;
             *get.mutable_id() = read_.place().id();
+            get.set_ticket(read_.place().ticket());
             get.set_offset(bytes_.size());
             get.set_length(part_bytes_);
             if (source.computes) *get.mutable_stripe() = read_.place().stripe();

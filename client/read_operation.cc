@@ -44,6 +44,7 @@ class ReadOperation final : public Operation {
         std::vector<Span> spans;  // In order, also of the chunk.
         uint64_t length = 0;
         pb::ChunkId chunk;
+        std::string ticket;
         uint64_t chunk_offset = 0;
         std::vector<ChunkSource> sources;          // In the order to try.
         std::shared_ptr<const pb::Stripe> stripe;  // That the chunk is a part of, if any.
@@ -125,6 +126,10 @@ void ReadOperation::ask_extents(uint64_t offset, Work& work, uint64_t delay_us) 
         extents.mutable_at()->clear_path();
     }
     extents.set_content(have_attributes_ ? content_ : read_.content());
+    if (const Session& session = work.mutations.session(); extents.content() != 0 && !session.ticket().empty()) {
+        query.set_session_id(session.id());
+        query.set_ticket(session.ticket());
+    }
     extents.set_offset(offset);
     extents.set_length(read_.length() - (offset - read_.offset()));
     if (window_ && !have_attributes_) {
@@ -214,6 +219,7 @@ bool ReadOperation::plan(const pb::Extent& extent, Work& work) {
     piece.spans = {span};
     piece.length = span.length;
     piece.chunk = extent.chunk().id();
+    piece.ticket = extent.chunk().ticket();
     piece.chunk_offset = chunk_offset;
     if (extent.data().empty()) {
         piece.sources = sources_of(extent.chunk(), work.calls, work.context);
@@ -256,6 +262,7 @@ void ReadOperation::fetch(size_t index, Work& work) {
     Piece& piece = pieces_[index];
     pb::ChunkGet get;
     *get.mutable_id() = piece.chunk;
+    get.set_ticket(piece.ticket);
     get.set_offset(piece.chunk_offset);
     get.set_length(piece.length);
     const ChunkSource& source = piece.sources[piece.tried++];
@@ -266,6 +273,7 @@ void ReadOperation::fetch(size_t index, Work& work) {
 void ReadOperation::on_bytes(size_t index, CallEnd end, Work& work) {
     Piece& piece = pieces_[index];
     const pb::StatusCode code = end.status.code();
+    if (code == pb::STATUS_EACCES) return fail(std::move(end.status), work);
     if (code == pb::STATUS_OK) {
         const bool intact = end.reply.payload.size() == piece.length &&
                             crc32c(end.reply.payload) == end.reply->chunk_get_reply().payload_crc32c();

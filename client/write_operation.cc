@@ -327,6 +327,7 @@ void WriteOperation::on_stored(size_t index, CallEnd end, Work& work) {
     // A node that refused says more than one that cannot be reached.
     if (last_error_.empty() || end.reply->body_case() != pb::Envelope::kRequestFailed) last_error_ = why;
     const pb::StatusCode code = end.status.code();
+    if (code == pb::STATUS_EACCES && end.reply->has_request_failed()) return fail(std::move(end.status), work);
     if (code == pb::STATUS_ENOSPC && ++piece.full_places >= kFullPlacesMax) return fail(std::move(end.status), work);
     // Another node may answer at the address by now, so one refusal is no proof that the chunk is at fault.
     const bool refused = code == pb::STATUS_INVALID_ARGUMENT;
@@ -372,6 +373,7 @@ void WriteOperation::on_new_place(size_t index, CallEnd end, Work& work) {
     if (!piece.id_is_spent && on_the_same_nodes(place, piece.place)) {
         *place.mutable_id() = piece.place.id();
         place.set_allocated_at_us(piece.place.allocated_at_us());
+        place.set_ticket(piece.place.ticket());
     } else {
         give_back(&piece);
     }
@@ -392,6 +394,7 @@ void WriteOperation::give_back(Piece* piece) {
     pb::AbandonChunks::Chunk& chunk = given_back_.emplace_back();
     *chunk.mutable_id() = piece->place.id();
     chunk.set_allocated_at_us(piece->place.allocated_at_us());
+    chunk.set_ticket(piece->place.ticket());
     piece->tries_here = 0;
 }
 

@@ -49,6 +49,7 @@ class Channel {
 
     virtual bool secure() const { return false; }
     virtual const PeerIdentity& peer() const;
+    virtual std::string binding() const { return ""; }  // Known to the two ends of this TLS connection alone.
     virtual std::string problem() const { return ""; }  // What errno cannot say.
 
  protected:

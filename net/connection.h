@@ -78,6 +78,7 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     const std::string& remote() const { return remote_; }  // For logs: "10.0.0.7:41234".
     bool secure() const { return channel_ != nullptr && channel_->secure(); }
     const PeerIdentity& peer() const { return peer_; }                     // Once connected.
+    std::string binding() const { return channel_->binding(); }            // Likewise, and not closed.
     bool failed_at_greeting() const { return greeting_ && !connecting_; }  // Closed: TLS had not been agreed upon.
     size_t queued_bytes() const { return queued_bytes_; }
     size_t queued_messages() const { return queue_.size(); }

@@ -48,6 +48,10 @@ void Dialer::try_next_address() {
 void Dialer::on_connected(Connection& connection) {
     connected_ = true;
     timer_.start_us(options_.hello_timeout_us);
+    if (options_.credentials) {
+        hello_.set_access_key(options_.credentials->access_key());
+        hello_.set_nonce(options_.credentials->draw_nonce());
+    }
     Message message = message_of(hello_);
     if (connection.send(message) != Connection::SendResult::kQueued) fail(str_cat("cannot say hello to ", address_));
 }
@@ -60,6 +64,15 @@ void Dialer::on_message(Connection&, Message message) {
         result.error = str_cat(address_, ": ", problem);
     } else if (connection_->secure() && !problem_with_server(result.reply, connection_->peer()).empty()) {
         result.error = str_cat(address_, ": ", problem_with_server(result.reply, connection_->peer()));
+    } else if (!options_.expected_node_id.empty() && result.reply.node_id() != options_.expected_node_id) {
+        // Before any proof, which whoever is there could pass on to the node that it names.
+        result.error = str_cat("at ", address_, " answers node ", result.reply.node_id(), ", not ",
+                               options_.expected_node_id, "; check the member list");
+    } else if (options_.credentials && challenge_.challenge().empty() && !result.reply.challenge().empty()) {
+        return answer_challenge(result.reply);
+    } else if (options_.wants_proof && !is_proven(result.reply)) {
+        result.error =
+            str_cat(address_, " does not have this cluster's key: all nodes need the same --cluster-key-file");
     } else {
         result.tls_problem = std::move(tls_problem_);
         result.connection = std::move(connection_);
@@ -67,6 +80,20 @@ void Dialer::on_message(Connection&, Message message) {
         result.connection->set_frame_limits(options_.connection.frame_limits);
     }
     finish(std::move(result));
+}
+
+void Dialer::answer_challenge(pb::HelloReply challenge) {
+    challenge_ = std::move(challenge);
+    pb::Hello answer;
+    answer.set_proof(
+        options_.credentials->prove(transcript_of(Prover::kCaller, hello_, challenge_, connection_->binding())));
+    Message message = message_of(std::move(answer));
+    if (connection_->send(message) != Connection::SendResult::kQueued) fail(str_cat("cannot answer ", address_));
+}
+
+bool Dialer::is_proven(const pb::HelloReply& reply) const {
+    return options_.credentials->verifies(transcript_of(Prover::kServer, hello_, challenge_, connection_->binding()),
+                                          reply.proof());
 }
 
 // Where TLS is optional the other side may be without it still.

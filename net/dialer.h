@@ -8,6 +8,7 @@
 
 #include "messages/net.pb.h"
 #include "net/connection.h"
+#include "net/gate.h"
 #include "net/resolver.h"
 
 namespace sandstore {
@@ -16,6 +17,9 @@ struct DialOptions {
     uint64_t connect_timeout_us = 3'000'000;  // To each address.
     uint64_t hello_timeout_us = 5'000'000;    // Once connected, and for the name lookup.
     ConnectionOptions connection;
+    std::string expected_node_id;                    // Empty: any.
+    std::shared_ptr<const Credentials> credentials;  // Proven to a server that asks. Null: none.
+    bool wants_proof = false;                        // That the server has the same.
 };
 
 class Dialer : private ConnectionOwner {
@@ -40,6 +44,8 @@ class Dialer : private ConnectionOwner {
     void on_connected(Connection& connection) override;
     void on_message(Connection& connection, Message message) override;
     void on_closed(Connection& connection, const std::string& why) override;
+    void answer_challenge(pb::HelloReply challenge);
+    bool is_proven(const pb::HelloReply& reply) const;
     void on_timeout();
     void finish(Result result);
     void fail(std::string why);
@@ -48,6 +54,7 @@ class Dialer : private ConnectionOwner {
     DialOptions options_;
     std::string address_;
     pb::Hello hello_;
+    pb::HelloReply challenge_;
     Done done_;
     LoopTimer timer_;
     std::unique_ptr<Resolver::Lookup> lookup_;

@@ -116,4 +116,14 @@ std::string problem_with_server(const pb::HelloReply& reply, const PeerIdentity&
     return str_cat("it calls itself node ", reply.node_id(), ", and its certificate is that of ", server.name);
 }
 
+std::string transcript_of(Prover prover, const pb::Hello& hello, const pb::HelloReply& challenge,
+                          std::string_view binding) {
+    std::string text =
+        str_cat("sandstore ", prover == Prover::kCaller ? "caller " : "server ", static_cast<int>(hello.kind()));
+    const std::string_view parts[] = {hello.node_id(),     hello.access_key(),    hello.nonce(),
+                                      challenge.node_id(), challenge.challenge(), binding};
+    for (const std::string_view part : parts) str_append(&text, " ", part.size(), ":", part);
+    return text;
+}
+
 }  // namespace sandstore

@@ -33,4 +33,9 @@ std::string problem_with_caller(const pb::Hello& hello, bool secure, const PeerI
 // The same of whoever answered over TLS: a node proves its id, and no client's certificate can stand in for one.
 std::string problem_with_server(const pb::HelloReply& reply, const PeerIdentity& server);
 
+// What a proof signs. It holds for one side of one connection to one node; `binding` is that of its TLS, if any.
+enum class Prover { kCaller, kServer };
+std::string transcript_of(Prover prover, const pb::Hello& hello, const pb::HelloReply& challenge,
+                          std::string_view binding);
+
 }  // namespace sandstore

@@ -122,6 +122,15 @@ bool HttpHeadParser::read_header() {
         return head_.content_length.has_value();
     } else if (name == "if-none-match") {
         head_.if_none_match = value;
+    } else if (name == "host") {
+        if (!head_.host.empty()) return false;
+        head_.host = value;
+    } else if (name == "authorization") {
+        head_.authorization = value;
+    } else if (name == "cookie") {
+        head_.cookie = value;
+    } else if (name == "x-csrf-token") {
+        head_.csrf_token = value;
     }
     return true;
 }

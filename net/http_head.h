@@ -19,6 +19,10 @@ struct HttpHead {
     bool chunked = false;
     std::optional<uint64_t> content_length;
     std::string if_none_match;
+    std::string host;
+    std::string authorization;
+    std::string cookie;
+    std::string csrf_token;  // X-CSRF-Token
 };
 
 class HttpHeadParser {

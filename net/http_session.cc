@@ -15,11 +15,12 @@ constexpr int kBadRequest = 400, kLengthRequired = 411, kTooLarge = 413, kHeadTo
 
 }  // namespace
 
-HttpSession::HttpSession(event_base* base, const Limits& limits, uint64_t number, int socket,
+HttpSession::HttpSession(event_base* base, const Limits& limits, uint64_t number, int socket, std::string remote,
                          std::unique_ptr<Channel> channel, uint64_t now_us, HttpSessionOwner& owner)
     : limits_(limits),
       number_(number),
       since_us_(now_us),
+      remote_(std::move(remote)),
       owner_(owner),
       socket_(socket),
       channel_(std::move(channel)),

@@ -34,14 +34,15 @@ class HttpSession {
     };
 
     // Takes over a connected socket, which must be non-blocking, and its channel.
-    HttpSession(event_base* base, const Limits& limits, uint64_t number, int socket, std::unique_ptr<Channel> channel,
-                uint64_t now_us, HttpSessionOwner& owner);
+    HttpSession(event_base* base, const Limits& limits, uint64_t number, int socket, std::string remote,
+                std::unique_ptr<Channel> channel, uint64_t now_us, HttpSessionOwner& owner);
     ~HttpSession();
     HttpSession(const HttpSession&) = delete;
     HttpSession& operator=(const HttpSession&) = delete;
 
     uint64_t number() const { return number_; }
     uint64_t since_us() const { return since_us_; }
+    const std::string& remote() const { return remote_; }
     bool asked() const { return state_ > State::kReading; }  // A whole request was here.
     bool secure() const { return channel_->secure(); }       // Valid in and after on_request().
     const HttpHead& head() const { return parser_.head(); }  // Valid in and after on_request(),
@@ -62,6 +63,7 @@ class HttpSession {
     const Limits limits_;
     const uint64_t number_;
     const uint64_t since_us_;
+    const std::string remote_;
     HttpSessionOwner& owner_;
     int socket_;
     std::unique_ptr<Channel> channel_;

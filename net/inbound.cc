@@ -58,18 +58,34 @@ void Inbound::on_message(Connection&, Message message) {
 }
 
 void Inbound::on_hello(Message message) {
+    if (awaits_answer_) return end("a message before the hello was answered");
     if (!message->has_hello()) {
         net_.count_bad_frame("no_hello");
         net_.log(LogLevel::kWarning, "bad frame, connection closed",
                  {{"from", remote()}, {"reason", "the first message is not a hello"}});
         return end("the first message is not a hello");
     }
-    hello_ = std::move(*message->mutable_hello());
-    pb::HelloReply reply = owner_.on_inbound_hello(*this, hello_);
-    const bool accepted = reply.status().code() == pb::STATUS_OK;
-    greeted_ = accepted && hello_.kind() != pb::Hello::PROBE;
+    if (challenged()) {
+        hello_.set_proof(message->hello().proof());
+    } else {
+        hello_ = std::move(*message->mutable_hello());
+    }
+    awaits_answer_ = true;
+    owner_.on_inbound_hello(*this);
+}
+
+std::string Inbound::transcript(Prover prover) const {
+    return transcript_of(prover, hello_, challenge_, connection_->binding());
+}
+
+void Inbound::answer_hello(pb::HelloReply reply) {
+    awaits_answer_ = false;
+    const bool challenges = !reply.challenge().empty();
+    if (challenges) challenge_ = reply;
+    greeted_ = !challenges && reply.status().code() == pb::STATUS_OK && hello_.kind() != pb::Hello::PROBE;
     Message answer = message_of(std::move(reply));
     if (connection_->send(answer) != Connection::SendResult::kQueued) return end("the hello cannot be answered");
+    if (challenges) return;
     if (!greeted_) return connection_->close_when_flushed();
     hello_timer_.stop();
     FrameLimits limits;

@@ -6,6 +6,7 @@
 
 #include "messages/net.pb.h"
 #include "net/connection.h"
+#include "net/handshake.h"
 #include "net/transport_options.h"
 
 namespace sandstore {
@@ -16,7 +17,8 @@ class Inbound;
 class InboundOwner {
  public:
     virtual ~InboundOwner() = default;
-    virtual pb::HelloReply on_inbound_hello(Inbound& inbound, const pb::Hello& hello) = 0;
+    // A hello, or its proof, has come: the owner calls answer_hello(), now or later.
+    virtual void on_inbound_hello(Inbound& inbound) = 0;
     virtual void on_inbound_message(Inbound& inbound, Message message) = 0;
     virtual void on_inbound_flushed(Inbound& inbound) = 0;
     virtual void on_inbound_closed(Inbound& inbound, const std::string& why) = 0;
@@ -31,10 +33,14 @@ class Inbound : private ConnectionOwner {
     Inbound& operator=(const Inbound&) = delete;
 
     Connection::SendResult send(Message& message);
+    // With a challenge, the proof is awaited. The connection may be gone when this returns.
+    void answer_hello(pb::HelloReply reply);
 
     uint64_t number() const { return number_; }
     bool greeted() const { return greeted_; }          // A hello was accepted.
-    const pb::Hello& hello() const { return hello_; }  // Valid once greeted.
+    const pb::Hello& hello() const { return hello_; }  // As it was said; true once greeted.
+    bool challenged() const { return !challenge_.challenge().empty(); }
+    std::string transcript(Prover prover) const;
     bool is_operator() const { return greeted_ && hello_.kind() == pb::Hello::OPERATOR; }
     bool is_client() const { return is_operator() || (greeted_ && hello_.kind() == pb::Hello::CLIENT); }
     bool is_peer() const {
@@ -65,6 +71,8 @@ class Inbound : private ConnectionOwner {
     bool greeted_ = false;
     uint64_t unanswered_ = 0;  // Requests that have no reply yet.
     pb::Hello hello_;
+    pb::HelloReply challenge_;
+    bool awaits_answer_ = false;  // To its hello.
     LoopTimer hello_timer_;
     std::shared_ptr<Connection> connection_;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <random>
+#include <utility>
 
 #include "runtime/text.h"
 
@@ -67,18 +68,22 @@ void Link::dial() {
     dial.connection.queue_messages_max = options_.queue_messages_max;
     dial.connection.stall_timeout_us = options_.stall_timeout_us;
     dial.connection.frame_limits.grow_with_data = false;  // We chose whom to talk to.
+    dial.expected_node_id = config_.expected_node_id;
+    dial.credentials = options_.credentials;
+    dial.wants_proof = options_.gate && options_.gate->is_required();
     dialer_ = std::make_unique<Dialer>(net_, resolver_, dial, address_, make_hello(config_.kind, names_),
                                        [this](Dialer::Result result) { on_dialed(std::move(result)); });
 }
 
 void Link::on_dialed(Dialer::Result result) {
     dialer_.reset();
-    if (!result.connection) return dial_failed(result.error);
-    if (!config_.expected_node_id.empty() && result.reply.node_id() != config_.expected_node_id) {
-        result.connection->close();
-        return dial_failed(str_cat("at ", address_, " answers node ", result.reply.node_id(), ", not ",
-                                   config_.expected_node_id, "; check the member list"));
+    // A client whose key is refused need not try again.
+    if (result.reply.status().code() == pb::STATUS_EPERM && !config_.keep_up) {
+        for (Message& message : std::exchange(pending_, {})) {
+            give_back(std::move(message), "not_connected", pb::STATUS_EACCES, result.reply.status().message());
+        }
     }
+    if (!result.connection) return dial_failed(result.error);
     connection_ = std::move(result.connection);
     connection_->set_owner(this);
     connection_->set_idle_timeout_us(config_.idle_timeout_us);

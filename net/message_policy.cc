@@ -22,7 +22,7 @@ constexpr struct {
     {Body::kChangeMembership, pb::ACTOR_STATUS}, {Body::kTransferLeadership, pb::ACTOR_STATUS},
     {Body::kRequestSnapshot, pb::ACTOR_STATUS},  {Body::kAllowDeletions, pb::ACTOR_STATUS},
     {Body::kRunRepair, pb::ACTOR_STATUS},        {Body::kChunkList, pb::ACTOR_CHUNKS},
-    {Body::kChunkGet, pb::ACTOR_STRIPES},
+    {Body::kChunkGet, pb::ACTOR_STRIPES},        {Body::kAccessCall, pb::ACTOR_STATUS},
 };
 
 enum class Travels {
@@ -89,6 +89,7 @@ Travels between_nodes(Body body) {
         case Body::kChunkAuditReply:
         case Body::kClusterStatus:
         case Body::kRowsTaken:
+        case Body::kAccessReply:
             return Travels::kAsReply;
 
         case Body::kPropose:  // What is proposed was looked at by the same program (actors/state/known.h).
@@ -172,6 +173,7 @@ Travels between_nodes(Body body) {
         case Body::kGroupsHere:
         case Body::kStartBalancer:
         case Body::kGroupShape:
+        case Body::kAccessCall:
         case Body::kHello:  // Belongs to the connection, not to an actor.
         case Body::kHelloReply:
         case Body::BODY_NOT_SET:

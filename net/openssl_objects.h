@@ -19,6 +19,7 @@ struct OpensslFree {
 };
 using BioPointer = std::unique_ptr<BIO, OpensslFree<BIO_free>>;
 using BignumPointer = std::unique_ptr<BIGNUM, OpensslFree<BN_free>>;
+using CipherContext = std::unique_ptr<EVP_CIPHER_CTX, OpensslFree<EVP_CIPHER_CTX_free>>;
 using KeyPointer = std::unique_ptr<EVP_PKEY, OpensslFree<EVP_PKEY_free>>;
 using X509Pointer = std::unique_ptr<X509, OpensslFree<X509_free>>;
 using X509ExtensionPointer = std::unique_ptr<X509_EXTENSION, OpensslFree<X509_EXTENSION_free>>;

@@ -312,4 +312,15 @@ ssize_t TlsChannel::fail(std::string why) {
     return -1;
 }
 
+// RFC 9266.
+std::string TlsChannel::binding() const {
+    constexpr std::string_view kLabel = "EXPORTER-Channel-Binding";
+    unsigned char bytes[32];
+    if (plain_ || SSL_export_keying_material(ssl_.get(), bytes, sizeof(bytes), kLabel.data(), kLabel.size(), nullptr, 0,
+                                             0) != 1) {
+        return "";
+    }
+    return {std::begin(bytes), std::end(bytes)};
+}
+
 }  // namespace sandstore

@@ -32,6 +32,7 @@ class TlsChannel final : public Channel {
     void say_goodbye() override;
     bool secure() const override { return !plain_; }
     const PeerIdentity& peer() const override { return peer_; }
+    std::string binding() const override;
     std::string problem() const override { return problem_; }
 
  private:

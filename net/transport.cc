@@ -1,7 +1,5 @@
 #include "net/transport.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <charconv>
 #include <utility>
@@ -22,15 +20,6 @@ void strip_for_wire(pb::Envelope* envelope) {
     envelope->clear_from_node();
     envelope->clear_to_node();
     envelope->clear_incarnation();
-}
-
-Message answer_to(const pb::Envelope& request, Message answer) {
-    answer->set_to_actor(request.from_actor());
-    answer->set_to_instance(request.from_instance());
-    answer->set_from_actor(request.to_actor());
-    answer->set_from_instance(request.to_instance());
-    answer->set_reply_to(request.request_id());
-    return answer;
 }
 
 // The one who asked must hear something: an answer that does not fit into a frame becomes a failure.
@@ -235,6 +224,7 @@ void Transport::send_to_client(Message message) {
     std::string node = std::move(*message->mutable_to_node());
     uint64_t number = 0;
     std::from_chars(node.data() + 1, node.data() + node.size(), number);
+    if (options_.gate) options_.gate->pass_reply(number, message);
     const auto found = inbound_.find(number);
     if (found == inbound_.end() || !found->second->is_client()) {
         return undeliverable(message, "client_gone", pb::STATUS_UNAVAILABLE, "the client has gone");
@@ -425,170 +415,6 @@ void Transport::on_link_undeliverable(Link& link, Message message, std::string_v
 }
 
 void Transport::on_link_flushed(Link&) {
-    check_drained();
-}
-
-// --- Incoming connections
-
-void Transport::on_accept(int socket, std::string remote) {
-    if (inbound_.size() >= options_.inbound_max && !evict_stranger() && !evict_idle_client()) {
-        net_.count_refused("too_many_connections");
-        ::close(socket);
-        return;
-    }
-    const uint64_t number = ++last_inbound_;
-    InboundOwner& owner = *this;  // A private base: converted here, where it is known.
-    inbound_.emplace(number, std::make_unique<Inbound>(net_, options_, number, socket, std::move(remote), owner));
-    count_inbound();
-}
-
-// Whoever connected longest ago and has not said who it is.
-bool Transport::evict_stranger() {
-    const auto oldest = std::ranges::find_if(inbound_, [](const auto& entry) { return !entry.second->greeted(); });
-    if (oldest == inbound_.end()) return false;
-    if (net_.host.now_us() < oldest->second->idle_since_us() + options_.idle_before_eviction_us) return false;
-    net_.count_refused("silent_connection");
-    forget_inbound(oldest);
-    return true;
-}
-
-// Nothing is lost by it: a client connects again when it has something to say.
-bool Transport::evict_idle_client() {
-    auto longest = inbound_.end();
-    for (auto entry = inbound_.begin(); entry != inbound_.end(); ++entry) {
-        const Inbound& inbound = *entry->second;
-        if (!inbound.is_client() || inbound.is_operator() || !inbound.idle()) continue;
-        if (longest == inbound_.end() || inbound.idle_since_us() < longest->second->idle_since_us()) longest = entry;
-    }
-    if (longest == inbound_.end()) return false;
-    if (net_.host.now_us() < longest->second->idle_since_us() + options_.idle_before_eviction_us) return false;
-    net_.count_refused("idle_client");
-    forget_inbound(longest);
-    return true;
-}
-
-void Transport::count_inbound() {
-    inbound_gauge_.set(static_cast<double>(inbound_.size()));
-    if (plain_gauge_ == nullptr) return;
-    const auto plain = std::ranges::count_if(inbound_, [](const auto& entry) { return !entry.second->secure(); });
-    plain_gauge_->set(static_cast<double>(plain));
-}
-
-void Transport::forget_inbound(std::map<uint64_t, std::unique_ptr<Inbound>>::iterator inbound) {
-    if (inbound->second->is_operator()) {
-        operators_--;
-    } else if (inbound->second->is_client()) {
-        clients_--;
-    }
-    inbound_.erase(inbound);
-    count_inbound();
-}
-
-// Whether there is room for one more of its kind; made if need be.
-pb::Status Transport::admit(const pb::Hello& hello) {
-    const bool is_operator = hello.kind() == pb::Hello::OPERATOR;
-    pb::Status status;
-    if (!is_operator && hello.kind() != pb::Hello::CLIENT) return status;
-    const bool full =
-        clients_ + operators_ >= options_.operators_max || (!is_operator && clients_ >= options_.clients_max);
-    if (full && !evict_idle_client()) {
-        status.set_code(pb::STATUS_RESOURCE_EXHAUSTED);
-        status.set_message("this node has as many clients as it can take; try another one");
-        return status;
-    }
-    (is_operator ? operators_ : clients_)++;
-    return status;
-}
-
-pb::HelloReply Transport::on_inbound_hello(Inbound& inbound, const pb::Hello& hello) {
-    pb::HelloReply reply = answer_hello(hello, names_);
-    if (net_.security != nullptr && reply.status().code() == pb::STATUS_OK) {
-        const std::string problem =
-            problem_with_caller(hello, inbound.secure(), inbound.identity(), net_.security->use());
-        reply.mutable_status()->set_code(problem.empty() ? pb::STATUS_OK : pb::STATUS_EACCES);
-        reply.mutable_status()->set_message(problem);
-        if (!inbound.secure()) count_inbound();
-    }
-    if (reply.status().code() == pb::STATUS_OK) *reply.mutable_status() = admit(hello);
-    const bool is_client = hello.kind() == pb::Hello::CLIENT || hello.kind() == pb::Hello::OPERATOR;
-    if (reply.status().code() != pb::STATUS_OK) {
-        note_refusal(inbound, hello, reply.status());
-    } else if (is_client) {
-        return reply;
-    } else if (hello.kind() != pb::Hello::PROBE) {
-        note_peer_hello(inbound, hello);
-    }
-    return reply;
-}
-
-void Transport::note_peer_hello(const Inbound& inbound, const pb::Hello& hello) {
-    refusals_.erase(hello.node_id());
-    auto found = peers_.find(hello.node_id());
-    if (found == peers_.end()) {
-        // A node that was removed may have missed it, and asks: it must be possible to answer.
-        const auto known = members_.find(hello.node_id());
-        if (known == members_.end()) return;
-        add_peer(known->first, known->second);
-        retire_later(known->first);
-        found = peers_.find(hello.node_id());
-    }
-    if (hello.kind() == pb::Hello::PEER_BULK) found->second.inbound_bulk = inbound.number();
-    // Who calls is there: no need to wait for the next attempt.
-    found->second.control->retry_now();
-    found->second.bulk->retry_now();
-}
-
-void Transport::note_refusal(const Inbound& inbound, const pb::Hello& hello, const pb::Status& status) {
-    constexpr size_t kRefusalsMax = 256;
-    const bool starting = status.code() == pb::STATUS_UNAVAILABLE;
-    net_.count_refused(starting                                         ? "starting"
-                       : status.code() == pb::STATUS_RESOURCE_EXHAUSTED ? "too_many_clients"
-                                                                        : "hello");
-    if (starting) return;
-    const bool named = is_valid_node_id(hello.node_id());
-    const std::string host = inbound.remote().substr(0, inbound.remote().rfind(':'));
-    if (refusals_.size() >= kRefusalsMax) refusals_.clear();
-    std::string& last = refusals_[named ? hello.node_id() : host];
-    if (last == status.message()) return;
-    last = status.message();
-    net_.log(LogLevel::kWarning, "connection refused",
-             {{"from", inbound.remote()}, {"peer", named ? hello.node_id() : "client"}, {"error", status.message()}});
-}
-
-void Transport::on_inbound_message(Inbound& inbound, Message message) {
-    const std::string refusal =
-        inbound.is_client() ? refuse_from_client(message.envelope()) : refuse_from_peer(message.envelope());
-    if (!refusal.empty()) return refuse_message(inbound, message, refusal);
-    deliver_from(inbound.node(), std::move(message));
-}
-
-void Transport::refuse_message(Inbound& inbound, const Message& message, const std::string& why) {
-    net_.count_refused(inbound.is_client() ? "message_from_client" : "message_from_peer");
-    if (!inbound.warned) {
-        net_.log(LogLevel::kWarning, "message refused",
-                 {{"from", inbound.node()}, {"address", inbound.remote()}, {"error", why}});
-        inbound.warned = true;
-    }
-    if (message->request_id() == 0) return;
-    Message answer = answer_to(message.envelope(), request_failed(pb::STATUS_INVALID_ARGUMENT, why));
-    answer->set_to_node(inbound.node());
-    route(std::move(answer));
-}
-
-void Transport::on_inbound_flushed(Inbound&) {
-    check_drained();
-}
-
-void Transport::on_inbound_closed(Inbound& inbound, const std::string& why) {
-    if (inbound.is_peer()) {
-        const std::string node = inbound.node();
-        const auto found = peers_.find(node);
-        if (found != peers_.end() && found->second.inbound_bulk == inbound.number()) {
-            found->second.inbound_bulk = 0;
-            net_.host.node_unreachable(node, str_cat("the connection that its replies come over is lost: ", why));
-        }
-    }
-    forget_inbound(inbound_.find(inbound.number()));
     check_drained();
 }
 

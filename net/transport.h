@@ -97,14 +97,17 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
                                const std::string& why) override;
     void on_link_flushed(Link& link) override;
 
-    // Incoming.
+    // Incoming (transport_inbound.cc).
     void on_accept(int socket, std::string remote);
     pb::Status admit(const pb::Hello& hello);
     bool evict_stranger();
     bool evict_idle_client();
     void count_inbound();
     void forget_inbound(std::map<uint64_t, std::unique_ptr<Inbound>>::iterator inbound);
-    pb::HelloReply on_inbound_hello(Inbound& inbound, const pb::Hello& hello) override;
+    void on_inbound_hello(Inbound& inbound) override;
+    pb::Status check_certificate(const Inbound& inbound);
+    void check_cluster_key(const Inbound& inbound, pb::HelloReply* reply) const;
+    void conclude_hello(Inbound& inbound, pb::HelloReply reply);
     void note_peer_hello(const Inbound& inbound, const pb::Hello& hello);
     void note_refusal(const Inbound& inbound, const pb::Hello& hello, const pb::Status& status);
     void on_inbound_message(Inbound& inbound, Message message) override;

@@ -10,6 +10,7 @@
 
 #include "messages/net.pb.h"
 #include "net/channel.h"
+#include "net/gate.h"
 #include "net/wire.h"
 
 namespace sandstore {
@@ -17,8 +18,10 @@ namespace sandstore {
 struct TransportOptions {
     std::string software_version;
     WireMaker wire = make_wire;
-    std::shared_ptr<Security> security = program_security();  // Null: no TLS.
-    std::vector<std::string> name_servers;                    // Empty: as the system is configured.
+    std::shared_ptr<Security> security = program_security();                 // Null: no TLS.
+    std::shared_ptr<const Credentials> credentials = program_credentials();  // Null: none.
+    std::shared_ptr<Gate> gate;             // Of a node, which has credentials then. Null: everybody is believed.
+    std::vector<std::string> name_servers;  // Empty: as the system is configured.
 
     // What a program calls itself where it is nobody's peer: CLIENT or OPERATOR.
     pb::Hello::Kind client_kind = pb::Hello::CLIENT;

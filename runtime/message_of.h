@@ -142,6 +142,8 @@ namespace sandstore {
     X(RepairState, repair_state)                     \
     X(AllowDeletions, allow_deletions)               \
     X(RunRepair, run_repair)                         \
+    X(AccessCall, access_call)                       \
+    X(AccessReply, access_reply)                     \
     X(Hello, hello)                                  \
     X(HelloReply, hello_reply)
 

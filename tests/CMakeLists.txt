@@ -64,6 +64,7 @@ sandstore_test(access_test unit/access unit LINK sandstore_access)
 sandstore_test(groups_test unit/groups unit LINK sandstore_groups)
 sandstore_test(client_test unit/client unit LINK sandstore_client)
 sandstore_test(security_test unit/security unit LINK sandstore_tls)
+sandstore_test(gates_test unit/gates unit LINK sandstore_gates)
 sandstore_test(mount_test unit/mount unit LINK sandstore_mount)
 # With the modules of the default build.
 set(default_modules sandstore_communicator_tcp sandstore_discovery_etcd sandstore_replicator_raft
@@ -151,7 +152,7 @@ foreach(part ${parts_of_apps})  # Not all that their libraries need.
 endforeach()
 sandstore_optimize(sandstore_fuzz_kit)
 target_link_libraries(sandstore_fuzz_kit PUBLIC sandstore_sim_disk sandstore_test_kit sandstore_status sandstore_fs
-                                                sandstore_chunk)
+                                                sandstore_chunk sandstore_gates)
 file(GLOB fuzz_targets CONFIGURE_DEPENDS fuzz/targets/*.cc)
 if(SANDSTORE_SANITIZE MATCHES "fuzzer")
     foreach(source ${fuzz_targets})
@@ -248,7 +249,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     add_executable(cluster_load cluster/load.cc)
     target_link_libraries(cluster_load PRIVATE sandstore_communicator_${communicator} sandstore_apps_common)
     if(SELECTED_TLS STREQUAL "on")
-        target_sources(cluster_load PRIVATE ${CMAKE_SOURCE_DIR}/apps/security/security_flags.cc)
+        target_sources(cluster_load PRIVATE ${SANDSTORE_CLIENT_SECURITY})
         target_link_libraries(cluster_load PRIVATE sandstore_tls)
     endif()
     # The program once more, as if it were another release, which knows a higher feature level: rolling_test.py runs
@@ -265,7 +266,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
                          ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
-        set(tls_tests cert encryption etcd_https tls)
+        set(tls_tests access cert encryption etcd_https tls)
     endif()
     foreach(name backup chaos coding commands copies demo differential discovery disks doctor durability events files
             full_disk fuzz kv limits lock metrics mount page readme recover recover_tables rolling scaling scrub smoke

@@ -6,10 +6,9 @@ namespace {
 
 constexpr ClusterAction kActions[] = {
     {"cluster:GetStatus", "status"},
-    {"cluster:GetMembers", "cluster members"},
     {"cluster:GetGroups", "cluster groups"},
-    {"cluster:GetRepairStatus", "repair status"},
     {"cluster:GetQuota", "quota show"},
+    {"cluster:GetChunks", "fsck"},
     {"cluster:AddNode", "cluster add"},
     {"cluster:PromoteNode", "cluster promote"},
     {"cluster:DemoteNode", "cluster demote"},
@@ -21,10 +20,10 @@ constexpr ClusterAction kActions[] = {
     {"cluster:Repair", "fsck --repair"},
     {"cluster:SetQuota", "quota set"},
     {"cluster:RemoveNode", "cluster remove"},
-    {"cluster:ReplaceNode", "cluster replace"},
     {"cluster:RecoverTables", "cluster recover-tables"},
     {"cluster:AllowDeletions", "cluster allow-deletions"},
     {"cluster:RaiseFeatures", "cluster raise-features"},
+    {"cluster:Backup", "backup create"},
 };
 
 // The operator's actions are named one by one: what is new belongs to admins until somebody decides otherwise.

@@ -19,6 +19,8 @@ class AttributeTable {
     static constexpr std::string_view kLinkTarget = "";
     static constexpr std::string_view kAccessAcl = "system.posix_acl_access";
     static constexpr std::string_view kDefaultAcl = "system.posix_acl_default";
+    // Of a file that is open without a name, where there are identities: the directories above it, as varints.
+    static constexpr std::string_view kRemovedFrom = "sandstore.removed-from";
 
     const std::string* find(uint64_t inode, std::string_view name) const;
     void set(uint64_t inode, std::string_view name, std::string value);  // In the place of what was there.

@@ -40,6 +40,11 @@ bool is_internal(pb::Envelope::BodyCase body) {
     }
 }
 
+// The gate of any node. Clients are "~N" (messages/envelope.proto), and which actor they name is their own choice.
+bool is_from_gate(const Message& message) {
+    return message->from_actor() == pb::ACTOR_EXTERNAL && !message->from_node().starts_with('~');
+}
+
 bool is_about_chunks(pb::Envelope::BodyCase body) {
     return body == pb::Envelope::kAllocateChunks || body == pb::Envelope::kChunkAudit;
 }
@@ -60,7 +65,8 @@ bool may_go_on_full_disk(const pb::Mutation& mutation) {
         case pb::Mutation::kEndJob:
         case pb::Mutation::kKeepFiles:
         case pb::Mutation::kLockFile:
-        case pb::Mutation::kMergeGroup:  // Once begun: nobody can read the rows before it is done.
+        case pb::Mutation::kChangeIdentities:  // A key must be removable at any time.
+        case pb::Mutation::kMergeGroup:        // Once begun: nobody can read the rows before it is done.
         case pb::Mutation::kCloseRows:
         case pb::Mutation::kTakeRows:
             return mutation.filler().empty();
@@ -321,7 +327,9 @@ void FileService::on_mutation(Message message, Context& context) {
     // What takes the cluster's clock along comes this way (GroupHost, Balancer); the rest goes to the log at once.
     const bool is_own = message->from_node().empty() &&
                         (message->from_actor() == pb::ACTOR_GROUPS || message->from_actor() == pb::ACTOR_BALANCER);
-    if (is_of_the_cluster(mutation) && !is_own) {
+    if (mutation.has_change_identities()) {
+        if (!is_from_gate(message)) outcome = {pb::STATUS_INVALID_ARGUMENT, "Only nodes change identities"};
+    } else if (is_of_the_cluster(mutation) && !is_own) {
         outcome = {pb::STATUS_INVALID_ARGUMENT, "The cluster itself moves and codes chunks"};
     }
     if (outcome.ok() && mutation.has_end_job() && mutation.session_id() == 0) {
@@ -334,6 +342,9 @@ void FileService::on_mutation(Message message, Context& context) {
     if (feature_level_ < kContentLevel && brings_content(mutation)) {
         return refuse(origin, not_leader(role_.leader_id()), context);
     }
+    // Root needs no record, and must be able to work before the log knows of callers.
+    if (feature_level_ < kIdentitiesLevel && mutation.caller().unchecked()) mutation.clear_caller();
+    mutation.clear_ticket();  // Of another node's gate, while this one has none yet.
     outcome = check_level(mutation);
     // A node that has yet to hear of the log knows nothing of its level.
     if (!outcome.ok() && !is_leader()) return refuse(origin, not_leader(""), context);
@@ -401,6 +412,9 @@ void FileService::on_query(Message message, Context& context) {
     const Origin origin{Kind::kQuery, operation_of(message->query()), reply_to(message), context.now_us()};
     if (Outcome outcome = check(message->query()); !outcome.ok()) {
         return refuse(origin, status_of(outcome), context);
+    }
+    if (message->query().has_read_identities() && !is_from_gate(message)) {
+        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "Only nodes read identities", context);
     }
     if (!admit(origin, false, context)) return;
     Pending pending;

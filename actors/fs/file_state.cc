@@ -4,10 +4,19 @@
 #include "actors/fs/file_state_restorer.h"
 #include "actors/fs/file_state_writer.h"
 #include "actors/fs/limits.h"
+#include "actors/fs/permissions.h"
 #include "actors/fs/validate.h"
 #include "runtime/check.h"
 
 namespace sandstore {
+
+namespace {
+
+bool is_checked(const auto& request) {
+    return request.has_caller() && !request.caller().unchecked();
+}
+
+}  // namespace
 
 void FileState::go_on() {
     const uint64_t moved_before = namespace_.extents_moved();
@@ -72,6 +81,8 @@ bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion
         fill_status(groups_.split(mutation.split_group(), when.index, result), result->mutable_status());
     } else if (mutation.has_merge_group()) {
         fill_status(groups_.merge(mutation.merge_group(), when.index, when.clock_us, result), result->mutable_status());
+    } else if (mutation.has_change_identities()) {
+        fill_status(identities_.change(mutation.change_identities(), when.index), result->mutable_status());
     } else if (mutation.has_end_job() && mutation.session_id() == 0) {
         fill_status(namespace_.end_job(mutation.end_job()), result->mutable_status());
     } else {
@@ -81,6 +92,19 @@ bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion
 }
 
 Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (!is_checked(mutation)) return perform_allowed(mutation, when, result);
+    Occasion as_caller = when;
+    Permissions permissions(namespace_, mutation.caller(), when.session);
+    Outcome outcome = permissions.check(mutation, &as_caller);
+    if (outcome.ok()) outcome = perform_allowed(mutation, as_caller, result);
+    if (!outcome.ok() || permissions.loses_set_id() == 0) return outcome;
+    pb::SetAttributes drop;
+    drop.mutable_at()->set_inode(permissions.loses_set_id());
+    drop.set_drop_set_id(true);
+    return namespace_.set_attributes(drop, as_caller, result);
+}
+
+Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
     switch (mutation.operation_case()) {
         case pb::Mutation::kMakeDirectory:
             return namespace_.make_directory(mutation.make_directory(), when, result);
@@ -150,6 +174,7 @@ Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, p
         case pb::Mutation::kMergeGroup:
         case pb::Mutation::kCloseRows:
         case pb::Mutation::kTakeRows:
+        case pb::Mutation::kChangeIdentities:
         case pb::Mutation::OPERATION_NOT_SET:
             break;
     }
@@ -159,6 +184,9 @@ Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, p
 
 uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) const {
     Outcome outcome = check_query(query);
+    if (outcome.ok() && is_checked(query)) {
+        outcome = Permissions(namespace_, query.caller(), query.session_id()).check(query);
+    }
     if (outcome.ok()) {
         switch (query.operation_case()) {
             case pb::Query::kStat:
@@ -200,6 +228,9 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
             case pb::Query::kListGroups:
                 outcome = groups_.list(query.list_groups(), result);
                 break;
+            case pb::Query::kReadIdentities:
+                read_identities(query.read_identities(), result->mutable_identities());
+                break;
             case pb::Query::kReadRows:  // Of another group.
             case pb::Query::kWatchRows:
             case pb::Query::kExportState:  // The state machine's own affair.
@@ -213,7 +244,23 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
            static_cast<uint64_t>(result->entries_size() + result->extents_size() + result->chunks_size());
 }
 
+void FileState::conceal(const pb::Query& query, pb::Changes* changes) const {
+    if (is_checked(query)) Permissions(namespace_, query.caller(), query.session_id()).conceal(changes);
+}
+
+void FileState::read_identities(const pb::ReadIdentities& known, pb::Identities* identities) const {
+    identities_.fill(known.version(), identities);
+    identities->set_groups_version(groups_.epoch());
+    if (known.groups_version() == groups_.epoch()) return;
+    for (auto at = groups_.groups().begin(); at.valid(); at.next()) {
+        pb::Identities::Table& table = *identities->add_tables();
+        table.set_group(at.key());
+        table.set_name(at.value().name);
+    }
+}
+
 uint64_t FileState::format_version() const {
+    if (identities_.version() != 0) return kStateFormatVersionWithIdentities;
     if (groups_.has_merged()) return kStateFormatVersionWithMerges;
     return groups_.epoch() == 0 ? namespace_.format_version() : kStateFormatVersionOfLevel6;
 }

@@ -7,8 +7,8 @@ namespace sandstore {
 
 // Version 4 has holds, chunks that are kept though nothing uses them, chunks that were collected and leases; version
 // 5 what feature level 3 brought, version 6 what level 4 did, version 7 snapshots and removed trees, version 8
-// groups, version 9 groups that are merged. A state is written as the first version that has all that it holds, byte
-// for byte.
+// groups, version 9 groups that are merged, version 10 identities. A state is written as the first version that has all
+// that it holds, byte for byte.
 inline constexpr uint64_t kStateFormatVersion = 1;
 inline constexpr uint64_t kStateFormatVersionWithHolds = 4;
 inline constexpr uint64_t kStateFormatVersionOfLevel3 = 5;
@@ -16,6 +16,7 @@ inline constexpr uint64_t kStateFormatVersionOfLevel4 = 6;
 inline constexpr uint64_t kStateFormatVersionOfLevel5 = 7;
 inline constexpr uint64_t kStateFormatVersionOfLevel6 = 8;
 inline constexpr uint64_t kStateFormatVersionWithMerges = 9;
+inline constexpr uint64_t kStateFormatVersionWithIdentities = 10;
 
 // In the order in which they come. Lists are sorted by their ids.
 enum class StateRecord : uint8_t {
@@ -47,7 +48,8 @@ enum class StateRecord : uint8_t {
     kFileUse = 29,  // By a client, of a removed file.
     kLock = 30,
     kWaitingLock = 31,
-    kGroup = 32,  // Of version 8, whose header has two more fields; of version 9 with two more of its own.
+    kGroup = 32,     // Of version 8, whose header has two more fields; of version 9 with two more of its own.
+    kIdentity = 33,  // Of version 10, whose header has one more field.
 };
 
 // What else there is to say of a group.
@@ -84,6 +86,7 @@ constexpr int order_of(StateRecord kind) {
         case StateRecord::kLock:
         case StateRecord::kWaitingLock:
         case StateRecord::kGroup:
+        case StateRecord::kIdentity:
             return 180 + static_cast<int>(kind) - static_cast<int>(StateRecord::kAttribute);
         case StateRecord::kTrailer:
             return 200;

@@ -43,11 +43,12 @@ std::string FileStateRestorer::check_whole(uint64_t index) {
 // --- The order of records --------------------------------------------------------------------------------------------
 
 StateRestorer::Problem FileStateRestorer::begin_record(StateRecord kind) {
-    if (kind < StateRecord::kHeader || kind > StateRecord::kGroup) return "A record is of no known kind";
+    if (kind < StateRecord::kHeader || kind > StateRecord::kIdentity) return "A record is of no known kind";
     const bool is_later = (kind > StateRecord::kTrailer && version_ == kStateFormatVersion) ||
                           (kind > StateRecord::kCollectedChunk && version_ < kStateFormatVersionOfLevel3) ||
                           (kind > StateRecord::kStripe && version_ < kStateFormatVersionOfLevel4) ||
-                          (kind > StateRecord::kWaitingLock && version_ < kStateFormatVersionOfLevel6);
+                          (kind > StateRecord::kWaitingLock && version_ < kStateFormatVersionOfLevel6) ||
+                          (kind > StateRecord::kGroup && version_ < kStateFormatVersionWithIdentities);
     if (is_later) return "A record is of a later version";
     if (has_header_ == (kind == StateRecord::kHeader)) return "The header is not exactly the first record";
     if (has_trailer_) return "Something follows the end";
@@ -120,6 +121,8 @@ StateRestorer::Problem FileStateRestorer::read_fields(StateRecord kind, StateDec
             return read_waiting_lock(in);
         case StateRecord::kGroup:
             return read_group(in);
+        case StateRecord::kIdentity:
+            return read_identity(in);
         case StateRecord::kTrailer:
             return read_trailer(in);
     }
@@ -129,10 +132,8 @@ StateRestorer::Problem FileStateRestorer::read_fields(StateRecord kind, StateDec
 StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
     has_header_ = true;
     version_ = in.number();
-    if (version_ != kStateFormatVersion && version_ != kStateFormatVersionWithHolds &&
-        version_ != kStateFormatVersionOfLevel3 && version_ != kStateFormatVersionOfLevel4 &&
-        version_ != kStateFormatVersionOfLevel5 && version_ != kStateFormatVersionOfLevel6 &&
-        version_ != kStateFormatVersionWithMerges) {
+    if (version_ != kStateFormatVersion &&
+        (version_ < kStateFormatVersionWithHolds || version_ > kStateFormatVersionWithIdentities)) {
         return "It was written by a newer version of this program";
     }
     state_.applied_index_ = in.number();
@@ -149,8 +150,14 @@ StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
     if (version_ >= kStateFormatVersionOfLevel6) {
         const uint64_t epoch = in.number();
         const uint64_t next_id = in.number();
-        if (epoch == 0 || epoch > state_.applied_index_ || next_id > UINT32_MAX) return "The groups are of the future";
+        const bool has_none = epoch == 0 && version_ < kStateFormatVersionWithIdentities;
+        if (has_none || epoch > state_.applied_index_ || next_id > UINT32_MAX) return "The groups are of the future";
         state_.groups_.restore(epoch, static_cast<uint32_t>(next_id));
+    }
+    if (version_ >= kStateFormatVersionWithIdentities) {
+        const uint64_t changed = in.number();
+        if (changed == 0 || changed > state_.applied_index_) return "The identities are of the future";
+        state_.identities_.restore_version(changed);
     }
     state_.namespace_.clock_us_ = state_.clock_us_;
     state_.namespace_.chunk_commit_window_us_ = state_.chunk_commit_window_us_;

@@ -53,6 +53,7 @@ class FileStateRestorer final : public StateRestorer {
     Problem read_lock(StateDecoder& in);
     Problem read_waiting_lock(StateDecoder& in);
     Problem read_group(StateDecoder& in);
+    Problem read_identity(StateDecoder& in);
     Problem read_lock_fields(StateDecoder& in, LockTable::Lock* lock) const;
     Problem read_trailer(StateDecoder& in);
 

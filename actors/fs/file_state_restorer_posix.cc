@@ -160,4 +160,12 @@ StateRestorer::Problem FileStateRestorer::read_group(StateDecoder& in) {
     return {};
 }
 
+StateRestorer::Problem FileStateRestorer::read_identity(StateDecoder& in) {
+    const std::string path(in.text(IdentityTable::kPathBytesMax));
+    const std::string json(in.text(IdentityTable::kRecordBytesMax));
+    if (in.damaged()) return "A record is cut short";
+    if (!state_.identities_.restore(path, json)) return "Identities are out of order, or too many";
+    return {};
+}
+
 }  // namespace sandstore

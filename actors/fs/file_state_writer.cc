@@ -57,6 +57,8 @@ void FileStateWriter::write_record() {
             return write_waiting_lock();
         case Stage::kGroups:
             return write_group();
+        case Stage::kIdentities:
+            return write_identity();
         case Stage::kTrailer:
             return write_trailer();
         case Stage::kDone:
@@ -83,6 +85,7 @@ void FileStateWriter::write_header() {
         out_.number(state_.groups_.epoch());
         out_.number(state_.groups_.next_id());
     }
+    if (version_ >= kStateFormatVersionWithIdentities) out_.number(state_.identities_.version());
     list_ = files.chunks_.replica_lists().begin();
     chunk_ = files.chunks_.chunks().begin();
     inline_ = files.inline_.contents().begin();
@@ -106,6 +109,7 @@ void FileStateWriter::write_header() {
     lock_ = files.locks_.locks().begin();
     waiting_ = files.locks_.waiting().begin();
     group_ = state_.groups_.groups().begin();
+    identity_ = state_.identities_.records().begin();
     stage_ = Stage::kReplicaLists;
 }
 
@@ -423,7 +427,7 @@ void FileStateWriter::write_waiting_lock() {
 
 void FileStateWriter::write_group() {
     if (!group_.valid()) {
-        stage_ = Stage::kTrailer;
+        stage_ = Stage::kIdentities;
         return;
     }
     const GroupTable::Group& group = group_.value();
@@ -455,6 +459,17 @@ void FileStateWriter::write_group() {
         out_.number(replica.since);
     }
     group_.next();
+}
+
+void FileStateWriter::write_identity() {
+    if (!identity_.valid()) {
+        stage_ = Stage::kTrailer;
+        return;
+    }
+    out_.kind(StateRecord::kIdentity);
+    out_.text(identity_.key());
+    out_.text(identity_.value());
+    identity_.next();
 }
 
 void FileStateWriter::write_trailer() {

@@ -44,6 +44,7 @@ class FileStateWriter final : public StateWriter {
         kLocks,
         kWaitingLocks,
         kGroups,
+        kIdentities,
         kTrailer,
         kDone
     };
@@ -75,6 +76,7 @@ class FileStateWriter final : public StateWriter {
     void write_lock();
     void write_waiting_lock();
     void write_group();
+    void write_identity();
     void write_lock_fields(const LockTable::Lock& lock);
     void write_trailer();
 
@@ -109,6 +111,7 @@ class FileStateWriter final : public StateWriter {
     CowMap<LockTable::Key, LockTable::Lock>::Cursor lock_;
     CowMap<uint64_t, LockTable::Waiting>::Cursor waiting_;
     GroupTable::Groups::Cursor group_;
+    IdentityTable::Records::Cursor identity_;
 };
 
 }  // namespace sandstore

@@ -6,6 +6,7 @@
 
 #include "actors/fs/limits.h"
 #include "actors/fs/path.h"
+#include "actors/state/state_format.h"
 #include "runtime/check.h"
 
 namespace sandstore {
@@ -64,6 +65,7 @@ Outcome Namespace::locate(const pb::At& at, Located* located, AtEnd at_end) cons
     for (size_t i = 0; i < parts.size();) {
         const Inode& directory = inodes_.at(current);
         if (!directory.is_directory()) return pb::STATUS_ENOTDIR;
+        if (located->searched != nullptr) located->searched->push_back(current);
         const std::string_view part = parts[i++];
         const bool last = i == parts.size();
         if (part == "..") {  // Only links have such.
@@ -256,6 +258,15 @@ void Namespace::remove_child(uint64_t parent, std::string_view name, uint64_t ch
     if (edit->links > 0) return;
     edit->is_named = false;
     open_files_.add_removed(child, index_);
+    if (!when.has_caller) return;
+    constexpr size_t kWayBytesMax = 128;
+    StateEncoder way;
+    way.number(parent);
+    for (uint64_t at = parent; at != kRootInode && way.size() < kWayBytesMax;) {
+        at = inodes_.at(at).parent;
+        way.number(at);
+    }
+    attributes_.set(child, AttributeTable::kRemovedFrom, way.take());
 }
 
 void Namespace::remove_inode(uint64_t id) {

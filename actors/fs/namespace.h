@@ -171,6 +171,7 @@ class Namespace {
  private:
     friend class FileStateWriter;  // Snapshots hold everything that is here.
     friend class FileStateRestorer;
+    friend class Permissions;  // It finds things exactly as the operations will.
 
     // Where a path leads. Its last part may be missing.
     struct Located {
@@ -180,6 +181,7 @@ class Namespace {
         uint64_t inode = 0;     // 0: not there.
         bool wants_directory = false;
         bool ends_in_dot = false;
+        std::vector<uint64_t>* searched = nullptr;  // Not null: gets each directory in which a name was looked for.
 
         Located() = default;
         Located(const Located&) = delete;
@@ -313,6 +315,7 @@ class Namespace {
     uint64_t chunks_due_us() const;
     void keep(uint64_t inode, Content* content);
     Outcome make_upload(const pb::At& target, const Occasion& when, uint64_t* inode);
+    void take_rights_of_place(uint64_t upload, const Located& place, const Occasion& when);
     const Lease* find_lease(uint64_t id, uint64_t clock_us) const;
     bool is_leased(uint64_t content) const;
     void end_lease(uint64_t id);

@@ -278,6 +278,9 @@ Outcome Namespace::locate_to_write(const pb::CommitExtents& request, Located* pl
 Outcome Namespace::commit_extents(const pb::CommitExtents& request, const Occasion& when, pb::MutationResult* result) {
     Located place;
     if (Outcome outcome = locate_to_write(request, &place); !outcome.ok()) return outcome;
+    // Older logs let `create` write into a snapshot, to a file that was named by its inode.
+    if (Outcome outcome = check_changeable(place.inode); !outcome.ok() && when.level >= kIdentitiesLevel)
+        return outcome;
     const Inode inode = place.inode == 0 ? Inode() : inodes_.at(place.inode);
     const uint64_t old_size = request.truncate() ? 0 : inode.size;
     const uint64_t base = request.append() ? old_size : request.offset();
@@ -313,6 +316,7 @@ Outcome Namespace::commit_extents(const pb::CommitExtents& request, const Occasi
     if (request.extents_size() > 0) report_crowding(content, base, request, when, result);
     if (!request.has_then()) return {};
     pb::SetAttributes then = request.then();
+    if (when.level >= kIdentitiesLevel) then.clear_at();  // A path would fail it, with the bytes written.
     then.mutable_at()->set_inode(id);
     return set_attributes(then, when, result);
 }

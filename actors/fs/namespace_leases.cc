@@ -122,6 +122,24 @@ void Namespace::end_leases_of(uint64_t session) {
 
 // --- Publishing ------------------------------------------------------------------------------------------------------
 
+// So that a long file is open to the same people as a short one would be, which is written in place.
+void Namespace::take_rights_of_place(uint64_t upload, const Located& place, const Occasion& when) {
+    if (place.inode != 0) {
+        const std::string* acl = attributes_.find(place.inode, AttributeTable::kAccessAcl);
+        if (acl != nullptr) attributes_.set(upload, AttributeTable::kAccessAcl, *acl);
+        return;
+    }
+    const Inode above = inodes_.at(place.parent);
+    {
+        auto edit = inodes_.edit(upload);
+        edit->uid = when.uid;
+        edit->gid = (above.mode & kSetGroupBit) != 0 ? above.gid : when.gid;
+        edit->mode = kFileModeDefault;
+    }
+    if (attributes_.find(place.parent, AttributeTable::kDefaultAcl))
+        inherit_acl(place.parent, upload, false, kFileModeDefault);
+}
+
 Outcome Namespace::publish_file(const pb::PublishFile& request, const Occasion& when, pb::MutationResult* result) {
     const Lease* lease = find_lease(request.lease_id(), when.clock_us);
     if (lease == nullptr || lease->content != 0) {
@@ -142,8 +160,11 @@ Outcome Namespace::publish_file(const pb::PublishFile& request, const Occasion& 
     const TreeAmount replaced = place.inode == 0 ? TreeAmount() : amount_at(place.inode, place.parent);
     const TreeAmount published{inodes_.at(id).size, 1};
     if (Outcome room = check_room(place.parent, published, replaced, when); !room.ok()) return room;
+    if (when.has_caller) take_rights_of_place(id, place, when);
     if (place.inode != 0) {
         remove_child(place.parent, place.name, place.inode, when);
+    } else {
+        owner = inodes_.at(id);
     }
     {
         auto edit = inodes_.edit(place.parent);
@@ -161,6 +182,8 @@ Outcome Namespace::publish_file(const pb::PublishFile& request, const Occasion& 
         edit->modify_time_us = std::max(edit->modify_time_us, owner.modify_time_us);
         edit->touch(when.time_us);
     }
+    if (when.has_caller) change_acl_mode(id, inodes_.at(id).mode);
+    if (inodes_.at(place.parent).is_apart()) trash_.add(place.parent, place.name);
     count_name(place.parent, id);
     inodes_.set_copies(id, copies);
     leases_.erase(request.lease_id());

@@ -185,7 +185,7 @@ Outcome Namespace::list_extended_attributes(const pb::ListExtendedAttributes& qu
     uint64_t id = 0;
     if (Outcome outcome = locate_existing(query.at(), &id); !outcome.ok()) return outcome;
     attributes_.for_each(id, [&](const std::string& name, const std::string&) {
-        if (name != AttributeTable::kLinkTarget) result->add_names(name);
+        if (name != AttributeTable::kLinkTarget && name != AttributeTable::kRemovedFrom) result->add_names(name);
         return true;
     });
     return {};

@@ -63,7 +63,8 @@ void Namespace::remove_for_good(uint64_t parent, std::string_view name, uint64_t
 
 void Namespace::drop_if_empty(uint64_t trash) {
     const Inode& inode = inodes_.at(trash);
-    const bool is_trash = inode.is_apart() && !inode.is_frozen() && trash != removed_trees_;
+    // One that was removed as a whole has another name, and goes with the removed trees.
+    const bool is_trash = inode.is_apart() && trash_of(inode.parent) == trash;
     if (is_trash && inode.entries == 0) remove_child(inode.parent, kTrash, trash, Occasion());
 }
 

@@ -89,4 +89,23 @@ uint32_t PosixAcl::restrict_to(uint32_t mode) {
     return (mode & ~0777u) | this->mode();
 }
 
+bool PosixAcl::allows(uint32_t rights, uint32_t owning_gid, const IsCaller& is_user,
+                      const IsCaller& is_in_group) const {
+    const Entry* mask = find(kMask);
+    const uint32_t most = mask == nullptr ? kAllRights : mask->rights;
+    // Who is named as a user gets nothing by groups, and who is in one of the groups nothing as one of the others.
+    for (const bool as_user : {true, false}) {
+        bool is_named = false;
+        for (const Entry& entry : entries_) {
+            const bool matches = as_user ? entry.tag == kUser && is_user(entry.id)
+                                         : (entry.tag == kGroup && is_in_group(entry.id)) ||
+                                               (entry.tag == kOwningGroup && is_in_group(owning_gid));
+            if (matches && (entry.rights & most & rights) == rights) return true;
+            is_named |= matches;
+        }
+        if (is_named) return false;
+    }
+    return (find(kOther)->rights & rights) == rights;
+}
+
 }  // namespace sandstore

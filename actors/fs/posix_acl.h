@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -22,6 +23,9 @@ class PosixAcl {
     void set_mode(uint32_t mode);  // As chmod(2) changes it.
     // What an inode gets that is made with this mode under this default list, and what is left of the mode.
     uint32_t restrict_to(uint32_t mode);
+    // Whether somebody who is not the owner has all these rights (read 4, write 2, search 1), as acl(5) decides it.
+    using IsCaller = std::function<bool(uint32_t id)>;
+    bool allows(uint32_t rights, uint32_t owning_gid, const IsCaller& is_user, const IsCaller& is_in_group) const;
 
  private:
     enum Tag : uint16_t { kOwner = 1, kUser = 2, kOwningGroup = 4, kGroup = 8, kMask = 16, kOther = 32 };

@@ -295,6 +295,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kSplitGroup:
         case pb::Mutation::kRecoverGroup:
         case pb::Mutation::kMergeGroup:
+        case pb::Mutation::kChangeIdentities:
             return {};
         case pb::Mutation::kDivideRows:
         case pb::Mutation::kCloseRows:
@@ -309,6 +310,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
+    if (mutation.has_caller() || mutation.has_change_identities()) return kIdentitiesLevel;
     if (mutation.has_recover_group()) return kRecoveryLevel;
     if (mutation.has_merge_group() || mutation.has_close_rows() || mutation.has_take_rows())
         return GroupTable::kMergeLevel;
@@ -334,10 +336,16 @@ uint32_t level_needed(const pb::Mutation& mutation) {
 bool is_of_the_cluster(const pb::Mutation& mutation) {
     return mutation.has_move_chunks() || mutation.has_code_range() || mutation.has_change_group() ||
            mutation.has_split_group() || mutation.has_divide_rows() || mutation.has_merge_group() ||
-           mutation.has_close_rows() || mutation.has_take_rows();
+           mutation.has_close_rows() || mutation.has_take_rows() || mutation.has_change_identities();
+}
+
+static Outcome check_caller(const pb::Caller& caller) {
+    if (caller.groups_size() <= kCallerListMax && caller.exports_size() <= kCallerListMax) return {};
+    return {pb::STATUS_INVALID_ARGUMENT, "A caller has at most 64 groups and 64 exports"};
 }
 
 Outcome check_mutation(const pb::Mutation& mutation) {
+    if (Outcome outcome = check_caller(mutation.caller()); !outcome.ok()) return outcome;
     if (mutation.has_open_session()) {
         if (mutation.session_id() == 0) return {};
         return {pb::STATUS_INVALID_ARGUMENT, "open_session is sent without a session"};
@@ -359,6 +367,7 @@ Outcome check_mutation(const pb::Mutation& mutation) {
 }
 
 Outcome check_query(const pb::Query& query) {
+    if (Outcome outcome = check_caller(query.caller()); !outcome.ok()) return outcome;
     switch (query.operation_case()) {
         case pb::Query::kStat:
             return check_at(query.stat().at());
@@ -407,6 +416,7 @@ Outcome check_query(const pb::Query& query) {
             }
             return {};
         case pb::Query::kListGroups:
+        case pb::Query::kReadIdentities:
             return {};
         case pb::Query::kReadRows:
         case pb::Query::kWatchRows:

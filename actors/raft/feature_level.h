@@ -13,6 +13,7 @@
 //       5   Quotas of directories: what goes beyond one is refused. Directories removed, copied and kept as a whole;
 //           attributes together with bytes; groups.
 //       6   Members without the log. Groups that go on with one replica when they lost their majority, or are merged.
+//       7   Identities, and mutations that name their caller, whose rights decide.
 //
 // A new kind of record, a new operation, or a field that changes what an operation does: a line here, the constant one
 // higher, and no such entry proposed before the log's configuration is of that level.

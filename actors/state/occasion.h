@@ -15,7 +15,8 @@ struct Occasion {
     uint64_t term = 0;   // and its term. 0: not known.
     uint64_t session = 0;
     uint32_t umask = 0;
-    uint32_t level = 0;  // The log's feature level, when it is 4 or higher (actors/raft/feature_level.h).
+    uint32_t level = 0;       // The log's feature level, when it is 4 or higher (actors/raft/feature_level.h).
+    bool has_caller = false;  // The cluster has identities: owners and access control lists protect something.
 };
 
 }  // namespace sandstore

@@ -76,6 +76,7 @@ class ReplicatedState {
     virtual bool is_watched() const { return false; }  // By clients that remember what they were told.
     virtual void note_changes(bool) {}
     virtual std::vector<StateChange> take_changes() { return {}; }
+    virtual void conceal(const pb::Query&, pb::Changes*) const {}  // What is none of the business of whoever asks.
     // Which groups there are beside the first one, as its state says: the entry that changed it last, and all of them.
     virtual uint64_t groups_epoch() const { return 0; }
     virtual void fill_groups(google::protobuf::RepeatedPtrField<pb::Group>*) const {}

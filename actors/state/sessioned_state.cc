@@ -111,6 +111,7 @@ std::string SessionedState::carry_out(const pb::Command& command, uint64_t index
     when.session = mutation.session_id();
     when.umask = mutation.umask();
     when.level = command.level();
+    when.has_caller = mutation.has_caller();
     return apply_in_session(mutation, when);
 }
 

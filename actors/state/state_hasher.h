@@ -38,7 +38,8 @@ class StateHasher {
         kRowChange,
         kGroup,
         kRowRange,
-        kRowMerge
+        kRowMerge,
+        kIdentity
     };
 
     explicit StateHasher(Kind kind) : hash_(mix64(static_cast<uint64_t>(kind))) {}

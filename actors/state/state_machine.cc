@@ -208,6 +208,7 @@ uint64_t StateMachine::answer(const Message& request, const ReplyTo& asker, Cont
             const pb::WatchChanges& watch = request->query().watch_changes();
             if (watch.after_index() > 0)
                 changes_.fill(watch.after_index(), watch.session_id(), result.mutable_changes());
+            state_->conceal(request->query(), result.mutable_changes());
         }
         context.reply(asker, std::move(reply));
         return work;

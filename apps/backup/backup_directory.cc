@@ -12,6 +12,7 @@
 #include <cstring>
 #include <ctime>
 #include <fstream>
+#include <stdexcept>
 #include <unordered_set>
 
 #include "apps/backup/files.h"
@@ -25,6 +26,7 @@ namespace {
 
 constexpr char kChunkMagic[8] = {'S', 'A', 'N', 'D', 'B', 'K', 'C', 'H'};
 constexpr uint32_t kChunkVersion = 1;
+constexpr uint32_t kEncryptedFormat = 3;  // Of a directory: older programs must not add plain backups to it.
 constexpr size_t kChunkHeaderBytes = 64;
 constexpr std::string_view kManifestSuffix = ".manifest";
 
@@ -100,10 +102,13 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
             *error = str_cat(path, ": not empty, and no directory of backups");
             return nullptr;
         }
+        std::string sealed_key;
+        opened->cipher_ = program_backup_cipher(&sealed_key);
         int failed = make_directories(str_cat(path, "/backups"));
         if (failed == 0) failed = make_directories(str_cat(path, "/chunks"));
         Json::Value facts;
-        facts["format"] = kBackupFormat;
+        facts["format"] = opened->cipher_ ? kEncryptedFormat : kBackupFormat;
+        if (opened->cipher_) facts["key"] = sealed_key;
         facts["cluster_id"] = cluster_id;
         if (failed == 0) failed = write_file_durably(about, Json::writeString(Json::StreamWriterBuilder(), facts));
         if (failed != 0) {
@@ -123,7 +128,8 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
         *error = str_cat(about, ": damaged");
         return nullptr;
     }
-    if (facts["format"].asUInt() != kBackupFormat) {
+    const std::string sealed_key = facts["key"].isString() ? facts["key"].asString() : "";
+    if (facts["format"].asUInt() != (sealed_key.empty() ? kBackupFormat : kEncryptedFormat)) {
         *error =
             str_cat(about, ": of format ", facts["format"].asUInt(), "; this program knows format ", kBackupFormat);
         return nullptr;
@@ -134,6 +140,10 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
                          ": give each cluster its own directory");
         return nullptr;
     }
+    if (const std::string problem = opened->unlock(sealed_key); !problem.empty()) {
+        *error = str_cat(path, ": ", problem);
+        return nullptr;
+    }
     opened->lock_ = ::open(about.c_str(), O_RDONLY | O_CLOEXEC);
     if (use == Use::kWrite && (opened->lock_ < 0 || ::flock(opened->lock_, LOCK_EX | LOCK_NB) != 0)) {
         *error = str_cat(path, ": another backup command works here");
@@ -141,6 +151,19 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
     }
     opened->was_unfinished_ = exists(str_cat(path, "/unfinished"));
     return opened;
+}
+
+std::string BackupDirectory::unlock(std::string sealed_key) {
+    const bool is_encrypted = !sealed_key.empty();
+    try {
+        if (!cipher_) cipher_ = program_backup_cipher(&sealed_key);
+    } catch (const std::runtime_error& problem) {
+        return problem.what();
+    }
+    if (is_encrypted == (cipher_ != nullptr)) return "";
+    return is_encrypted
+               ? "these backups are encrypted: give --encryption-key-file or --encryption-key-command"
+               : "these backups are not encrypted, and a key was given: leave it out, or take another directory";
 }
 
 BackupDirectory::~BackupDirectory() {
@@ -191,19 +214,28 @@ std::string BackupDirectory::chunk_path(const pb::BackupChunk& chunk) const {
     return str_cat(path_, "/chunks/", chunk_name(chunk));
 }
 
+// It is sealed too: the checksum of a short file would give it away.
+std::string BackupDirectory::read_header(std::string_view begin, pb::BackupChunk* chunk) const {
+    if (!cipher_) return judge_header(begin, chunk);
+    const auto header =
+        cipher_->open(chunk_name(*chunk) + " header", std::string(begin.substr(0, kChunkHeaderBytes + added_bytes())));
+    return header ? judge_header(*header, chunk) : "its header is damaged";
+}
+
 std::string BackupDirectory::check_chunk(pb::BackupChunk* chunk, bool read_all) const {
     const std::string path = chunk_path(*chunk);
     const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
     if (descriptor < 0) return errno == ENOENT ? kMissing : strerror(errno);
     struct stat facts {};
-    std::string header(kChunkHeaderBytes, '\0');
+    std::string header(kChunkHeaderBytes + added_bytes(), '\0');
     const ssize_t count = ::pread(descriptor, header.data(), header.size(), 0);
     const bool known = fstat(descriptor, &facts) == 0;
     ::close(descriptor);
     if (count < 0 || !known) return "it cannot be read";
     header.resize(static_cast<size_t>(count));
-    std::string problem = judge_header(header, chunk);
-    if (problem.empty() && static_cast<uint64_t>(facts.st_size) != kChunkHeaderBytes + chunk->length()) {
+    std::string problem = read_header(header, chunk);
+    if (problem.empty() &&
+        static_cast<uint64_t>(facts.st_size) != kChunkHeaderBytes + 2 * added_bytes() + chunk->length()) {
         problem = "it has another length";
     }
     std::string bytes;
@@ -221,8 +253,10 @@ int BackupDirectory::write_chunk(pb::BackupChunk* chunk, const Payload& bytes) {
         descriptor = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     }
     if (descriptor < 0) return errno;
-    int error = write_all(descriptor, chunk_header(*chunk));
-    for (const Payload::Piece& piece : bytes.pieces()) {
+    const std::string header = chunk_header(*chunk);
+    const Payload stored = cipher_ ? Payload(cipher_->seal(chunk_name(*chunk), bytes.to_string())) : bytes;
+    int error = write_all(descriptor, cipher_ ? cipher_->seal(chunk_name(*chunk) + " header", header) : header);
+    for (const Payload::Piece& piece : stored.pieces()) {
         if (error == 0) error = write_all(descriptor, piece.bytes);
     }
     if (::close(descriptor) != 0 && error == 0) error = errno;
@@ -238,7 +272,7 @@ bool BackupDirectory::read_chunk(const pb::BackupChunk& chunk, std::string* byte
     };
     const int descriptor = ::open(chunk_path(chunk).c_str(), O_RDONLY | O_CLOEXEC);
     if (descriptor < 0) return fail(errno == ENOENT ? kMissing : strerror(errno));
-    bytes->resize(kChunkHeaderBytes + chunk.length() + 1);  // One more would show.
+    bytes->resize(kChunkHeaderBytes + 2 * added_bytes() + chunk.length() + 1);  // One more would show.
     size_t filled = 0;
     ssize_t count = 1;
     while (count > 0 && filled < bytes->size()) {
@@ -249,9 +283,14 @@ bool BackupDirectory::read_chunk(const pb::BackupChunk& chunk, std::string* byte
     if (count < 0) return fail("it cannot be read");
     bytes->resize(filled);
     pb::BackupChunk written = chunk;
-    if (std::string wrong = judge_header(*bytes, &written); !wrong.empty()) return fail(wrong);
-    if (filled != kChunkHeaderBytes + chunk.length()) return fail("it has another length");
-    bytes->erase(0, kChunkHeaderBytes);
+    if (std::string wrong = read_header(*bytes, &written); !wrong.empty()) return fail(wrong);
+    if (filled != kChunkHeaderBytes + 2 * added_bytes() + chunk.length()) return fail("it has another length");
+    bytes->erase(0, kChunkHeaderBytes + added_bytes());
+    if (cipher_) {
+        std::optional<std::string> opened = cipher_->open(chunk_name(chunk), std::move(*bytes));
+        if (!opened) return fail("its bytes were changed");
+        *bytes = std::move(*opened);
+    }
     if (crc32c(*bytes) != chunk.crc32c() || written.crc32c() != chunk.crc32c()) {
         return fail("its bytes do not match their checksum");
     }
@@ -262,7 +301,7 @@ bool BackupDirectory::collect_garbage(uint64_t* removed, uint64_t* removed_bytes
     std::unordered_set<std::string> needed;
     for (const std::string& id : backup_ids()) {
         std::vector<pb::BackupChunk> chunks;
-        const std::unique_ptr<ManifestReader> reader = ManifestReader::open(manifest_path(id), error);
+        const std::unique_ptr<ManifestReader> reader = ManifestReader::open(manifest_path(id), error, cipher());
         if (reader == nullptr) return false;
         if (!reader->read_chunks(&chunks)) {
             *error = reader->problem();

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "apps/backup/backup_cipher.h"
 #include "messages/backup.pb.h"
 #include "runtime/payload.h"
 
@@ -20,7 +21,7 @@ class BackupDirectory {
  public:
     enum class Use { kRead, kWrite };
     // Null: not usable, and why. kWrite locks it against other writers; with `cluster_id` it is made when it is not
-    // there, and must be that cluster's when it is.
+    // there, and must be that cluster's when it is. It is encrypted when this program has a key, and only then.
     static std::unique_ptr<BackupDirectory> open(const std::string& path, Use use, const std::string& cluster_id,
                                                  std::string* error);
     ~BackupDirectory();
@@ -29,6 +30,7 @@ class BackupDirectory {
 
     const std::string& path() const { return path_; }
     const std::string& cluster_id() const { return cluster_id_; }
+    const BackupCipher* cipher() const { return cipher_.get(); }  // For its manifests. Null: it is not encrypted.
 
     // --- Backups
     std::vector<std::string> backup_ids() const;  // Complete ones, oldest first.
@@ -53,9 +55,15 @@ class BackupDirectory {
 
  private:
     BackupDirectory() = default;
+    std::string unlock(std::string sealed_key);
+    size_t added_bytes() const {
+        return cipher_ ? BackupCipher::kAddedBytes : 0;
+    }  // To a chunk's header, and its bytes.
+    std::string read_header(std::string_view begin, pb::BackupChunk* chunk) const;
 
     std::string path_;
     std::string cluster_id_;
+    std::unique_ptr<BackupCipher> cipher_;
     int lock_ = -1;
     bool was_unfinished_ = false;
 };

@@ -19,11 +19,15 @@ namespace {
 
 constexpr size_t kWriteBytes = size_t{1} << 20;
 
+std::string place_of(std::string_view path, uint64_t record) {
+    return str_cat(path.substr(path.rfind('/') + 1), " ", record);
+}
+
 }  // namespace
 
 // --- Writing ---------------------------------------------------------------------------------------------------------
 
-ManifestWriter::ManifestWriter(std::string path) : path_(std::move(path)) {
+ManifestWriter::ManifestWriter(std::string path, const BackupCipher* cipher) : path_(std::move(path)), cipher_(cipher) {
     file_ = ::open(str_cat(path_, ".tmp").c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     if (file_ < 0) error_ = errno;
     buffer_.assign(kManifestMagic, sizeof(kManifestMagic));
@@ -36,7 +40,8 @@ ManifestWriter::~ManifestWriter() {
 }
 
 void ManifestWriter::add(const pb::BackupRecord& record) {
-    const std::string body = record.SerializeAsString();
+    std::string body = record.SerializeAsString();
+    if (cipher_ != nullptr) body = cipher_->seal(place_of(path_, records_), body);
     SANDSTORE_CHECK(body.size() <= kManifestRecordBytesMax, "bytes=", body.size());
     const auto length = static_cast<uint32_t>(body.size());
     std::string length_bytes(sizeof(length), '\0');
@@ -144,9 +149,11 @@ std::string EntryChecker::finish(const pb::BackupHeader& header) const {
 
 // --- Reading ---------------------------------------------------------------------------------------------------------
 
-std::unique_ptr<ManifestReader> ManifestReader::open(const std::string& path, std::string* error) {
+std::unique_ptr<ManifestReader> ManifestReader::open(const std::string& path, std::string* error,
+                                                     const BackupCipher* cipher) {
     std::unique_ptr<ManifestReader> reader(new ManifestReader);
     reader->path_ = path;
+    reader->cipher_ = cipher;
     reader->file_.open(path, std::ios::binary | std::ios::ate);
     if (!reader->file_) {
         *error = str_cat(path, ": ", strerror(errno));
@@ -226,6 +233,11 @@ bool ManifestReader::read_record(pb::BackupRecord* record) {
     file_.read(body.data(), static_cast<std::streamsize>(length));
     if (!file_) return fail("it cannot be read");
     if (crc32c(body, crc32c(std::string_view(head, 4))) != crc) return fail("a checksum does not match");
+    if (cipher_ != nullptr) {
+        std::optional<std::string> opened = cipher_->open(place_of(path_, records_), std::move(body));
+        if (!opened) return fail("a record was changed, or is of another backup");
+        body = std::move(*opened);
+    }
     if (!record->ParseFromString(body)) return fail("a record cannot be read");
     offset_ += sizeof(head) + length;
     bytes_left_ -= sizeof(head) + length;

@@ -11,6 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "apps/backup/backup_cipher.h"
 #include "messages/backup.pb.h"
 
 namespace sandstore {
@@ -25,8 +26,8 @@ inline constexpr uint64_t kManifestRecordBytesMax = 64ull << 20;
 
 class ManifestWriter {
  public:
-    // Into `path`.tmp, until finish() gives it its name, durably.
-    explicit ManifestWriter(std::string path);
+    // Into `path`.tmp, until finish() gives it its name, durably. A cipher, here and in the reader, must outlive it.
+    explicit ManifestWriter(std::string path, const BackupCipher* cipher = nullptr);
     ~ManifestWriter();  // An unfinished one is removed.
     ManifestWriter(const ManifestWriter&) = delete;
     ManifestWriter& operator=(const ManifestWriter&) = delete;
@@ -38,6 +39,7 @@ class ManifestWriter {
     void write_out();
 
     std::string path_;
+    const BackupCipher* cipher_ = nullptr;
     int file_ = -1;
     std::string buffer_;
     uint64_t records_ = 0;
@@ -70,7 +72,8 @@ class EntryChecker {
 class ManifestReader {
  public:
     // Reads the header. Null: not usable, and why.
-    static std::unique_ptr<ManifestReader> open(const std::string& path, std::string* error);
+    static std::unique_ptr<ManifestReader> open(const std::string& path, std::string* error,
+                                                const BackupCipher* cipher = nullptr);
 
     const pb::BackupHeader& header() const { return header_; }
     // Each is an entry whose size is the number of its rows; its extents, one for each chunk, have them as
@@ -91,6 +94,7 @@ class ManifestReader {
     std::string problem_with_tables(const std::vector<pb::BackupChunk>& chunks) const;
 
     std::string path_;
+    const BackupCipher* cipher_ = nullptr;
     std::ifstream file_;
     pb::BackupHeader header_;
     std::vector<pb::BackupEntry> tables_;

@@ -1,10 +1,15 @@
 // Of programs without encryption. Alone in this file, so that the linker takes it from the library only then.
+#include "apps/backup/backup_cipher.h"
 #include "apps/security/encryption_flags.h"
 
 namespace sandstore {
 
 std::vector<std::string_view> encryption_flags() {
     return {};
+}
+
+std::unique_ptr<BackupCipher> program_backup_cipher(std::string*) {
+    return nullptr;
 }
 
 }  // namespace sandstore

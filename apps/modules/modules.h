@@ -13,7 +13,9 @@
 #include "apps/node/node_options.h"
 #include "apps/operator/http_call.h"
 #include "messages/common.pb.h"
+#include "net/gate.h"
 #include "runtime/flags.h"
+#include "services/status/http_guard.h"
 
 namespace sandstore {
 
@@ -36,6 +38,12 @@ struct ReplayableActor {
     std::function<std::unique_ptr<Actor>()> make;
 };
 
+// Of a node with identities, for its two ports.
+struct NodeGates {
+    std::shared_ptr<Gate> frames;
+    HttpGuard http;
+};
+
 // What a module brings along. What it leaves empty it does not have.
 struct Module {
     std::string_view option;                                    // "DISCOVERY"
@@ -45,13 +53,15 @@ struct Module {
     std::function<std::string(const NodeOptions&)> check = {};  // A sentence when the options cannot work. Else "".
     std::function<void(EventRuntime&, const NodeOptions&)> add_to_node = {};  // Its actors and ports.
     std::function<void(Dispatcher&, const NodeOptions&)> start = {};          // Its first messages.
-    // Makes certificates for these nodes and a client of this name in a directory, and this program use the client's.
-    // Empty, or a sentence.
+    std::function<NodeGates(EventRuntime&, const NodeOptions&)> gates = {};
+    // Makes cluster.key, and certificates for these nodes and a client of this name, in a directory, and this program
+    // use them. Empty, or a sentence.
     std::function<std::string(const std::string& directory, std::span<const std::string> node_ids,
                               const std::string& client)>
         secure = {};
     std::vector<Command> commands = {};          // Of `sandstore`,
-    std::vector<Command> cluster_commands = {};  // and of `sandstore cluster`.
+    std::vector<Command> cluster_commands = {};  // of `sandstore cluster`,
+    std::vector<Command> policy_commands = {};   // and of `sandstore policy`.
     std::vector<ReplayableActor> replayable = {};
 };
 

@@ -1,13 +1,16 @@
-// TLS=on: secure connections, and the certificates for them.
+// TLS=on: all that needs cryptography: secure connections and their certificates, identities, encrypted disks.
 #include <algorithm>
 #include <fstream>
 #include <sstream>
 
+#include "apps/access/access_commands.h"
+#include "apps/access/node_gates.h"
 #include "apps/modules/modules.h"
 #include "apps/sandstore/commands.h"
 #include "apps/security/certificate_facts.h"
 #include "apps/security/cluster_certificates.h"
 #include "apps/security/encryption_flags.h"
+#include "apps/security/key_flags.h"
 #include "apps/security/security_flags.h"
 #include "runtime/text.h"
 
@@ -16,8 +19,8 @@ namespace sandstore {
 namespace {
 
 std::string check_node(const NodeOptions& options) {
-    std::string error;
-    if (!security_from_flags(&error)) return error;
+    std::string error = problem_with_gate_flags();
+    if (!error.empty() || !security_from_flags(&error)) return error;
     if (certificate_file().empty())
         return "a node with TLS needs --tls-cert and --tls-key: `sandstore cert node` makes them";
     std::ostringstream pem;
@@ -31,15 +34,26 @@ std::string check_node(const NodeOptions& options) {
 }
 
 std::string secure(const std::string& directory, std::span<const std::string> node_ids, const std::string& client) {
-    const std::string problem = make_cluster_certificates(directory, node_ids, client);
-    if (problem.empty()) use_certificates(directory, client);
+    const std::string key_file = directory + "/cluster.key";
+    std::string problem = make_cluster_certificates(directory, node_ids, client);
+    if (problem.empty()) problem = make_cluster_key(key_file);
+    use_certificates(directory, client);
+    use_cluster_key(key_file);
     return problem;
 }
 
 std::vector<std::string_view> node_flags() {
-    std::vector<std::string_view> names = security_flags();
+    std::vector<std::string_view> names = tls_flags();
+    for (const std::string_view name : gate_flags()) names.push_back(name);
     for (const std::string_view name : encryption_flags()) names.push_back(name);
     return names;
+}
+
+std::vector<Command> commands() {
+    std::vector<Command> all = record_commands();
+    all.push_back({"audit", audit_command, "whether an audit log is whole"});
+    all.push_back({"cert", cert_command, "certificates: make an authority, nodes' and clients'; show them"});
+    return all;
 }
 
 }  // namespace
@@ -49,9 +63,12 @@ const Module& tls_module() {
         .option = "TLS",
         .value = "on",
         .node_flags = node_flags(),
+        .read_flags = read_gate_flags,
         .check = check_node,
+        .gates = make_gates,
         .secure = secure,
-        .commands = {{"cert", cert_command, "certificates: make an authority, nodes' and clients'; show them"}},
+        .commands = commands(),
+        .policy_commands = policy_record_commands(),
     };
     return kModule;
 }

@@ -2,8 +2,10 @@
 
 #include <event2/event.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cstring>
 #include <stdexcept>
 #include <utility>
 
@@ -23,6 +25,7 @@
 #include "actors/placement/mover.h"
 #include "actors/stripe/coder.h"
 #include "actors/stripe/stripe_service.h"
+#include "apps/backup/files.h"
 #include "apps/modules/modules.h"
 #include "apps/node/debug_faults.h"
 #include "apps/node/encrypt_directory.h"
@@ -240,6 +243,20 @@ TransportOptions transport_options_for(const DescriptorPlan& descriptors) {
     return options;
 }
 
+// A flag that was forgotten must not open what was closed. Empty, or a sentence.
+std::string keep_closed(const NodeOptions& options) {
+    const std::string mark = options.data_directory + "/identities-required";
+    int error = 0;
+    if (options.identities == IdentityUse::kRequired) {
+        if (!exists(mark)) error = write_file_durably(mark, "");
+    } else if (options.identities == IdentityUse::kOff && exists(mark)) {
+        if (!options.insecure)
+            return "this node ran with identities: give --cluster-key-file again, or --insecure to let everybody in";
+        if (::unlink(mark.c_str()) != 0) error = errno;
+    }
+    return error == 0 ? "" : str_cat("cannot change ", mark, ": ", std::strerror(error));
+}
+
 // HTTP's way to the StatusService.
 AskStatus ask_status(Dispatcher& dispatcher) {
     return [&dispatcher](pb::ClusterStatusRequest request, StatusDone done) {
@@ -262,8 +279,8 @@ Node::Node(NodeOptions options, Logger& logger) : options_(std::move(options)), 
 Node::~Node() = default;
 
 std::string Node::start() {
-    const DescriptorPlan descriptors = plan_descriptors(raise_descriptor_limit());
     if (std::optional<std::string> problem = lock_directory(options_.data_directory)) return *problem;
+    if (const std::string problem = keep_closed(options_); !problem.empty()) return problem;
     parts_ = std::make_unique<Parts>(options_, logger_, metrics_);
     add_process_metrics(metrics_, {version_number(), version_commit(), build_profile()},
                         [parts = parts_.get()] { return parts->runtime.dispatcher().wall_us(); });
@@ -272,27 +289,9 @@ std::string Node::start() {
     std::string error;
     parts_->recording = begin_recording(dispatcher, options_, &error);
     if (!error.empty()) return error;
-    TransportOptions transport_options = transport_options_for(descriptors);
-    transport_options.software_version = version_number();
-    transport_options.memory_budget_bytes = options_.memory_budget_bytes;
-    parts_->transport = &runtime.own_port(
-        {pb::PORT_TRANSPORT}, std::make_unique<Transport>(runtime.base(), dispatcher, std::move(transport_options)));
-    if (const std::string problem = parts_->transport->listen(options_.listen); !problem.empty()) {
-        return str_cat(problem, " (--listen chooses another address)");
-    }
-    parts_->http = std::make_unique<HttpServer>(runtime.base(), dispatcher, options_.node_id, ask_status(dispatcher),
-                                                HttpServerOptions{.connections_max = descriptors.http_connections,
-                                                                  .accepted_below = descriptors.accepted_below});
-    if (options_.debug_faults) {
-        options_.faults = &parts_->faults;
-        parts_->http->add_handler("/debug/faults", debug_faults_handler(parts_->faults));
-        logger_.write(LogLevel::kWarning, dispatcher.wall_us(), "main", kDebugFaultsWarning, {});
-    }
-    if (const std::string problem = parts_->http->listen(options_.http_listen); !problem.empty()) {
-        return str_cat(problem, " (--http-listen chooses another address)");
-    }
-    add_actors(dispatcher);
     try {
+        if (const std::string problem = listen(); !problem.empty()) return problem;
+        add_actors(dispatcher);
         const LocalAddress log_disk{pb::PORT_LOG_DISK};
         runtime.own_port(log_disk,
                          std::make_unique<ThreadDisk>(runtime.base(), dispatcher, log_disk, options_.data_directory,
@@ -310,6 +309,39 @@ std::string Node::start() {
         if (module->start) module->start(dispatcher, options_);
     }
     parts_->sampler = std::make_unique<FiguresSampler>(runtime.base(), dispatcher);
+    return "";
+}
+
+std::string Node::listen() {
+    const DescriptorPlan descriptors = plan_descriptors(raise_descriptor_limit());
+    EventRuntime& runtime = parts_->runtime;
+    Dispatcher& dispatcher = runtime.dispatcher();
+    const NodeGates gates =
+        options_.identities == IdentityUse::kOff ? NodeGates() : tls_module().gates(runtime, options_);
+    TransportOptions transport_options = transport_options_for(descriptors);
+    transport_options.software_version = version_number();
+    transport_options.memory_budget_bytes = options_.memory_budget_bytes;
+    transport_options.gate = gates.frames;
+    parts_->transport = &runtime.own_port(
+        {pb::PORT_TRANSPORT}, std::make_unique<Transport>(runtime.base(), dispatcher, std::move(transport_options)));
+    if (const std::string problem = parts_->transport->listen(options_.listen); !problem.empty()) {
+        return str_cat(problem, " (--listen chooses another address)");
+    }
+    parts_->http = std::make_unique<HttpServer>(runtime.base(), dispatcher, options_.node_id, ask_status(dispatcher),
+                                                HttpServerOptions{.connections_max = descriptors.http_connections,
+                                                                  .accepted_below = descriptors.accepted_below,
+                                                                  .guard = gates.http,
+                                                                  .open_metrics = options_.open_metrics,
+                                                                  .open_to_all = options_.open_to_all,
+                                                                  .hosts = options_.http_hosts});
+    if (options_.debug_faults) {
+        options_.faults = &parts_->faults;
+        parts_->http->add_handler("/debug/faults", debug_faults_handler(parts_->faults));
+        logger_.write(LogLevel::kWarning, dispatcher.wall_us(), "main", kDebugFaultsWarning, {});
+    }
+    if (const std::string problem = parts_->http->listen(options_.http_listen); !problem.empty()) {
+        return str_cat(problem, " (--http-listen chooses another address)");
+    }
     return "";
 }
 

@@ -26,6 +26,7 @@ class Node {
 
  private:
     struct Parts;
+    std::string listen();  // On both ports. As start().
     void drain();
     void reopen_log();
     void look_at_directory();

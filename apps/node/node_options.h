@@ -12,6 +12,8 @@ namespace sandstore {
 
 struct FaultPoints;
 
+enum class IdentityUse { kOff, kOptional, kRequired };
+
 struct NodeOptions {
     std::string node_id;
     std::string cluster_id;                      // Empty: from discovery.
@@ -31,6 +33,12 @@ struct NodeOptions {
     bool ask_to_rejoin = false;  // A voter that lost its storage waits for an operator.
     bool auto_join = false;      // On the leader: nodes that appear in etcd become learners, or hosts.
     uint32_t voters = 5;         // Later members are hosts: they have no log of the first group.
+
+    IdentityUse identities = IdentityUse::kOff;
+    bool insecure = false;                // That there are none is meant.
+    bool open_to_all = false;             // Other machines reach it, and nobody is asked who they are.
+    bool open_metrics = true;             // They need no key.
+    std::vector<std::string> http_hosts;  // Names with dots under which the HTTP port is reached.
 
     uint64_t election_timeout_ms = 300;      // Of each election, drawn from here
     uint64_t election_timeout_max_ms = 600;  // to here.

@@ -6,6 +6,7 @@
 #include "apps/sandstore/backup_tools.h"
 #include "apps/sandstore/commands.h"
 #include "apps/sandstore/subcommands.h"
+#include "apps/security/encryption_flags.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -29,6 +30,10 @@ ClientOptions backup_client_options() {
     options.timeout_us = std::max(options.timeout_us, kPatienceUs);
     options.read_any_node = false;
     return options;
+}
+
+void add_encryption_flags(CommandSpec* spec) {
+    if (!encryption_flags().empty()) spec->groups.push_back({"Encryption", encryption_flags()});
 }
 
 int backup_failed(std::string_view what) {

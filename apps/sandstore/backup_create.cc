@@ -126,7 +126,7 @@ ClientStatus copy_chunks(BackupDirectory& directory, Client& client, HoldKeeper&
 
 bool write_manifest(const BackupDirectory& directory, Snapshot& snapshot, const std::vector<pb::BackupChunk>& chunks,
                     std::string* error) {
-    ManifestWriter manifest(directory.manifest_path(snapshot.header.backup_id()));
+    ManifestWriter manifest(directory.manifest_path(snapshot.header.backup_id()), directory.cipher());
     pb::BackupRecord record;
     *record.mutable_header() = snapshot.header;
     manifest.add(record);
@@ -314,6 +314,7 @@ int backup_create(int argc, char** argv) {
     spec.summary = "Backs a running cluster up: its namespace at one moment, the bytes of its files, and its tables.";
     spec.usage = "sandstore backup create DIR|-";
     spec.groups = {cluster_flags(), {"Output", {"json"}}};
+    add_encryption_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
     spec.notes =
@@ -322,6 +323,10 @@ int backup_create(int argc, char** argv) {
         "to standard output. Prints the backup's id. Exit status: 0 done, 1 no backup, 2 bad command line.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
+    if (std::string key; parsed.positionals[0] == "-" && program_backup_cipher(&key)) {
+        return usage_error(spec,
+                           "a stream is plain tar: leave the key out, and pipe it through a program that encrypts");
+    }
     catch_interrupts();
     Client client(backup_client_options());
     const Result<pb::ClusterStatus> cluster = client.cluster_status();

@@ -36,6 +36,7 @@ CommandSpec spec_of(std::string_view name, std::string_view summary, std::string
     spec.summary = summary;
     spec.usage = usage;
     if (!flags.empty()) spec.groups = {{"Options", std::move(flags)}};
+    add_encryption_flags(&spec);
     spec.positionals_min = 1;
     spec.positionals_max = most;
     spec.positionals_name = "DIR";
@@ -85,7 +86,8 @@ class Verifier {
     // Tells what is damaged; false: something is.
     bool verify(const std::string& id) {
         std::string error;
-        const std::unique_ptr<ManifestReader> manifest = ManifestReader::open(directory_.manifest_path(id), &error);
+        const std::unique_ptr<ManifestReader> manifest =
+            ManifestReader::open(directory_.manifest_path(id), &error, directory_.cipher());
         if (manifest == nullptr) return tell(id, error);
         std::vector<pb::BackupChunk> chunks;
         if (!manifest->read_chunks(&chunks)) return tell(id, manifest->problem());
@@ -222,7 +224,8 @@ int backup_list(int argc, char** argv) {
     bool damaged = false;
     for (const std::string& id : directory->backup_ids()) {
         std::string error;
-        const std::unique_ptr<ManifestReader> manifest = ManifestReader::open(directory->manifest_path(id), &error);
+        const std::unique_ptr<ManifestReader> manifest =
+            ManifestReader::open(directory->manifest_path(id), &error, directory->cipher());
         damaged |= manifest == nullptr;
         lines.append(json_of(id, manifest.get(), error));
         rows.push_back(row_of(id, manifest.get()));

@@ -126,12 +126,13 @@ void tell_result(const RestoreTarget& target, const TableRestore& tables, uint64
 // --- From a directory ------------------------------------------------------------------------------------------------
 
 struct OpenBackup {
-    std::string path;
+    const BackupDirectory& directory;
+    std::string id;
     std::unique_ptr<ManifestReader> manifest;
     std::vector<pb::BackupChunk> chunks;
 
     bool open(std::string* error) {
-        manifest = ManifestReader::open(path, error);
+        manifest = ManifestReader::open(directory.manifest_path(id), error, directory.cipher());
         if (manifest == nullptr) return false;
         if (manifest->read_chunks(&chunks)) return true;
         *error = manifest->problem();
@@ -140,8 +141,9 @@ struct OpenBackup {
 };
 
 // Before anything is written: a restore that must fail half way through is worth little.
-bool check_manifest(const std::string& path, pb::BackupEntry* root, std::string* error) {
-    OpenBackup backup{path, nullptr, {}};
+bool check_manifest(const BackupDirectory& directory, const std::string& id, pb::BackupEntry* root,
+                    std::string* error) {
+    OpenBackup backup{directory, id, nullptr, {}};
     if (!backup.open(error)) return false;
     pb::BackupEntry entry;
     bool first = true;
@@ -198,8 +200,8 @@ int restore_from_directory(const std::string& path, Client& client) {
     if (ids.empty()) return backup_failed(str_cat(path, ": there is no complete backup in it"));
     const std::string id = FLAGS_backup.empty() ? ids.back() : FLAGS_backup;
     pb::BackupEntry root;
-    if (!check_manifest(directory->manifest_path(id), &root, &error)) return backup_failed(error);
-    OpenBackup backup{directory->manifest_path(id), nullptr, {}};
+    if (!check_manifest(*directory, id, &root, &error)) return backup_failed(error);
+    OpenBackup backup{*directory, id, nullptr, {}};
     if (!backup.open(&error)) return backup_failed(error);
     const pb::BackupHeader header = backup.manifest->header();
     TableRestore tables(client, id);
@@ -380,6 +382,7 @@ int backup_restore(int argc, char** argv) {
     spec.summary = "Writes a backup into a cluster, compares it, and puts it into its place.";
     spec.usage = "sandstore backup restore DIR|- [--backup=ID] [--into=/DIRECTORY] [--only=files|tables]";
     spec.groups = {{"Restore", {"backup", "into", "only=restore_only"}}, cluster_flags()};
+    add_encryption_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
     spec.notes =

@@ -15,15 +15,16 @@
 #include <cstdio>
 #include <deque>
 #include <filesystem>
-#include <fstream>
 #include <optional>
 
-#include "actors/cluster/strict_json.h"
+#include "apps/backup/files.h"
 #include "apps/common/common_flags.h"
 #include "apps/modules/modules.h"
-#include "apps/operator/http_call.h"
+#include "apps/operator/node_calls.h"
 #include "apps/sandstore/child_process.h"
 #include "apps/sandstore/commands.h"
+#include "apps/sandstore/demo_users.h"
+#include "client/client.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
@@ -32,7 +33,8 @@ DEFINE_uint32(nodes, 3, "how many nodes");
 DEFINE_uint32(port, 8081, "port of the first node; the others take the ports that follow");
 DEFINE_uint32(http_port, 9401, "HTTP port of the first node; the others take the ports that follow");
 DEFINE_string(dir, "", "keep the data in this directory, also afterwards; a later demo there goes on with it");
-DEFINE_bool(secure, false, "with TLS: makes an authority and certificates, and lets nobody in without one");
+DEFINE_bool(secure, false,
+            "with TLS, encrypted disks, an audit log, an administrator and a plain user; nobody else is let in");
 DEFINE_string(env_file, "", "write the settings that clients need into this file: `. FILE`, and they need no flags");
 DEFINE_bool(keep, false, "do not remove the throw-away directory at the end");
 
@@ -46,8 +48,8 @@ using SteadyClock = std::chrono::steady_clock;
 constexpr auto kLeaderPatience = std::chrono::seconds(30);
 constexpr auto kStopPatience = std::chrono::seconds(3);
 constexpr int kPollMs = 50;
-constexpr uint64_t kStatusTimeoutMs = 400;
-constexpr const char* kClientName = "demo-client";
+constexpr uint64_t kStatusTimeoutUs = 400'000;
+constexpr const char* kClientName = "admin";
 constexpr size_t kHeldLinesMax = 10'000;
 constexpr const char* kColours[] = {"\033[36m", "\033[33m", "\033[35m", "\033[32m", "\033[34m", "\033[31m"};
 
@@ -112,6 +114,8 @@ class Demo {
     std::string make_secure();
     std::string settings_file() const;
     std::string write_settings() const;
+    std::string write_settings(const std::string& path, const DemoUser* user) const;
+    std::string about_users() const;
     std::string certificates() const { return (directory_ / "certificates").string(); }
     std::vector<std::string> security_flags_of(const std::string& node) const;
     std::string start_nodes();
@@ -146,6 +150,7 @@ class Demo {
     bool block_printed_ = false;
     bool output_gone_ = false;
     std::string leader_;
+    std::vector<DemoUser> users_;         // With --secure, the administrator first.
     std::deque<std::string> held_lines_;  // What the nodes said before the block.
 };
 
@@ -174,6 +179,10 @@ int Demo::run() {
         if (stop_signals_ > 0) return 0;
         return fail(running() < nodes_.size() ? "a node ended before the cluster had a leader; its last lines are above"
                                               : "no leader within 30 seconds; the nodes' lines are above");
+    }
+    if (FLAGS_secure) {
+        users_ = make_demo_users(split_servers(servers()));
+        if (const std::string problem = write_settings(); !problem.empty()) return fail(problem);
     }
     print_block();
     block_printed_ = true;
@@ -252,10 +261,15 @@ std::string Demo::make_secure() {
 // Whatever this shell has for other clusters: the demo's nodes are as the demo says.
 std::vector<std::string> Demo::security_flags_of(const std::string& node) const {
     if (!tls_module().secure) return {};
-    if (!FLAGS_secure) return {"--tls=off"};
+    if (!FLAGS_secure) return {"--tls=off", "--cluster-key-file="};
     const std::string prefix = str_cat(certificates(), "/", node);
-    return {"--tls=required", str_cat("--tls-ca=", certificates(), "/ca.crt"), str_cat("--tls-cert=", prefix, ".crt"),
-            str_cat("--tls-key=", prefix, ".key")};
+    return {"--tls=required",
+            str_cat("--tls-ca=", certificates(), "/ca.crt"),
+            str_cat("--tls-cert=", prefix, ".crt"),
+            str_cat("--tls-key=", prefix, ".key"),
+            str_cat("--cluster-key-file=", certificates(), "/cluster.key"),
+            str_cat("--encryption-key-file=", certificates(), "/cluster.key"),
+            str_cat("--audit-file=", (directory_ / node).string(), ".audit")};
 }
 
 // Empty: flags are short enough.
@@ -266,15 +280,31 @@ std::string Demo::settings_file() const {
 std::string Demo::write_settings() const {
     const std::string path = settings_file();
     if (path.empty()) return "";
+    if (users_.empty()) return write_settings(path, nullptr);
+    const std::string problem = write_settings(path, &users_[0]);
+    return problem.empty() ? write_settings(str_cat(path, ".", users_[1].name), &users_[1]) : problem;
+}
+
+std::string Demo::write_settings(const std::string& path, const DemoUser* user) const {
     std::string text = str_cat("export SANDSTORE_SERVERS='", servers(), "'\n");
-    if (FLAGS_secure) {
-        const std::string prefix = str_cat(certificates(), "/", kClientName);
-        str_append(&text, "export SANDSTORE_TLS_CA='", certificates(), "/ca.crt'\nexport SANDSTORE_TLS_CERT='", prefix,
-                   ".crt'\nexport SANDSTORE_TLS_KEY='", prefix, ".key'\n");
+    if (user != nullptr) {
+        str_append(&text, "export SANDSTORE_TLS_CA='", certificates(), "/ca.crt'\nexport SANDSTORE_ACCESS_KEY='",
+                   user->access_key, "'\nexport SANDSTORE_SECRET_KEY='", user->secret, "'\n");
     }
-    std::ofstream file(path, std::ios::trunc);
-    file << text << std::flush;
-    return file ? "" : str_cat("cannot write ", path, ": ", std::generic_category().message(errno));
+    const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, FLAGS_secure ? 0600 : 0644);
+    const int error = file < 0 ? errno : write_all(file, text);
+    if (file >= 0) close(file);
+    return error == 0 ? "" : str_cat("cannot write ", path, ": ", std::generic_category().message(error));
+}
+
+std::string Demo::about_users() const {
+    if (users_.empty()) return "";
+    std::string text = "\nAccess keys and their secrets; the status page takes the administrator's:\n";
+    for (const DemoUser& user : users_)
+        text += str_format("  %-12s  %s  %s\n", user.name.c_str(), user.access_key.c_str(), user.secret.c_str());
+    return str_cat(text, "  . ", settings_file(), ".", users_[1].name, "      # to be ", users_[1].name,
+                   ", who is let into her home alone\n  tail ", (directory_ / leader_).string(),
+                   ".audit      # who did what\n");
 }
 
 std::string Demo::start_nodes() {
@@ -312,12 +342,9 @@ bool Demo::wait_for_leader() {
 }
 
 std::optional<std::string> Demo::ask_leader(const NodeProcess& node) const {
-    const HttpAnswer answer = http_call(str_cat(http_at(node), "/status"), "", kStatusTimeoutMs);
-    if (answer.code != 200) return std::nullopt;
     std::string error;
-    const std::optional<Json::Value> status = parse_json(answer.body, &error);
-    const std::optional<std::string> leader = status ? json_string(*status, "leader") : std::nullopt;
-    return leader && !leader->empty() ? leader : std::nullopt;
+    const auto status = NodeCalls({str_cat("127.0.0.1:", node.port)}).cluster_status(false, kStatusTimeoutUs, &error);
+    return status && !status->leader_id().empty() ? std::optional(status->leader_id()) : std::nullopt;
 }
 
 void Demo::print_block() const {
@@ -335,7 +362,7 @@ void Demo::print_block() const {
                 " on this machine\n\n", nodes, "  leader        ", leader_, " (", leader_address, ")\n");
     str_append(&text, "  data          ", directory_.string(),
                remove_directory_ ? " (removed at the end; --keep keeps it)" : "", "\n\nTry this in another terminal:\n",
-               settings.empty() ? "" : str_cat("  . ", settings, "      # servers and certificates\n"), "  ", program,
+               settings.empty() ? "" : str_cat("  . ", settings, "      # servers and keys\n"), "  ", program,
                " status", servers_flag, "\n", "  echo hello | ", program, " fs put - /hello", servers_flag, "\n", "  ",
                program, " fs cat /hello", servers_flag, "\n", "  ", program, " fs ls /", servers_flag, "\n");
     for (const NodeProcess& node : nodes_) {
@@ -343,7 +370,7 @@ void Demo::print_block() const {
             str_append(&text, "  kill -9 ", node.process.pid(), "      # the leader; the others elect another\n");
         }
     }
-    str_append(&text, "\nCtrl-C ends it. The nodes' logs:\n\n");
+    str_append(&text, about_users(), "\nCtrl-C ends it. The nodes' logs:\n\n");
     std::fputs(text.c_str(), stdout);
     std::fflush(stdout);
 }

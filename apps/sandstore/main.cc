@@ -26,7 +26,7 @@ constexpr Command kCommands[] = {
     {"quota", quota_command, "how much directories take, and may take"},
     {"kv", kv_command, "tables of keys and values: get, put, del, list, watch, ..."},
     {"repair", repair_command, "whether all chunks have their copies, and what is done about it"},
-    {"policy", policy_command, "what a policy document allows: check"},
+    {"policy", policy_command, "documents that say who may do what"},
     {"version", version_command, "which software this is, and what it was made of"},
 };
 

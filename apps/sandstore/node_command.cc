@@ -15,6 +15,7 @@
 #include "apps/node/node_checks.h"
 #include "apps/sandstore/commands.h"
 #include "apps/terminal/units.h"
+#include "client/client.h"
 #include "net/channel.h"
 #include "runtime/event_runtime.h"
 #include "runtime/flags.h"
@@ -59,6 +60,8 @@ DEFINE_string(
 DEFINE_string(log_dir, "", "also write the log to <node-id>.log in this directory");
 DEFINE_string(log_file_size, "64MiB", "a log file of --log-dir is not continued beyond this; 0: it grows");
 DEFINE_uint32(log_files, 5, "log files that are kept in --log-dir, the one being written included");
+DEFINE_bool(insecure, false, "it is meant that nobody is asked who they are, though other machines reach this node");
+DEFINE_string(http_hosts, "", "names with dots under which browsers reach the HTTP port, comma separated");
 DEFINE_bool(debug_faults, false,
             "for tests only: whoever reaches the HTTP port can make disk and clock misbehave (POST /debug/faults)");
 
@@ -113,7 +116,7 @@ const CommandSpec& spec() {
         .summary = "Runs one node of a cluster.",
         .usage = "sandstore node --node-id=ID [flags]",
         .groups = {{"Node", {"node_id", "cluster_id", "data_dir", "listen", "http_listen"}},
-                   group("Security", {&tls_module()}, {}),
+                   group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
                    group("Discovery", {&discovery_module()}, {"peers", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
                    group("Storage", {&chunk_store_module()},
@@ -168,10 +171,7 @@ std::string discovery_text(const NodeOptions& options) {
     return text;
 }
 
-// Nothing that anybody has said is meant: the ports are open to other machines, and nobody is asked who they are.
-bool is_open_to_all() {
-    const bool may_be_secure = !tls_module().node_flags.empty();
-    if (may_be_secure && (flag_source("tls") != "default" || program_security())) return false;
+bool is_reached_from_elsewhere() {
     const std::string_view listen = FLAGS_listen;
     return !listen.starts_with("127.") && !listen.starts_with("localhost:") && !listen.starts_with("[::1]:");
 }
@@ -201,6 +201,10 @@ int node_command(int argc, char** argv) {
         peers = std::move(*members);
     }
     NodeOptions options = node_options(std::move(peers));
+    options.insecure = FLAGS_insecure;
+    options.open_to_all =
+        options.identities != IdentityUse::kRequired && !FLAGS_insecure && is_reached_from_elsewhere();
+    options.http_hosts = split_servers(FLAGS_http_hosts);
     const std::vector<std::string> problems = node_problems(options);
     for (const std::string& problem : problems) usage_error(spec(), problem);
     if (!problems.empty()) return 2;
@@ -221,10 +225,10 @@ int node_command(int argc, char** argv) {
                   {"data_dir", FLAGS_data_dir},
                   {"discovery", discovery_text(options)},
                   {"replicator", options.single_node ? "noop" : "raft"}});
-    if (is_open_to_all()) {
+    if (options.open_to_all) {
         logger.write(LogLevel::kWarning, SystemClock().wall_us(), "main",
-                     "Whoever reaches this node's ports can read and change everything: TLS is off "
-                     "(docs/operations.md#tls; --tls=off says that it is meant)",
+                     "Whoever can connect to this node can read and change everything: identities are not required "
+                     "(docs/identities.md; --insecure says that it is meant)",
                      {});
     }
     keep_freed_memory();

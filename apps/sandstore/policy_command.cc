@@ -9,6 +9,7 @@
 #include "actors/cluster/strict_json.h"
 #include "apps/common/client_flags.h"
 #include "apps/sandstore/commands.h"
+#include "apps/sandstore/policy_document.h"
 #include "apps/sandstore/subcommands.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
@@ -44,16 +45,6 @@ const CommandSpec& check_spec() {
             "\nExit status: 0 allowed, or a good document; 1 denied; 2 a bad document or command line.",
     };
     return kSpec;
-}
-
-// Longer documents are cut: they are refused all the same. Nothing when the file cannot be read.
-std::optional<std::string> read_document(const std::string& path) {
-    std::ifstream file(path == "-" ? "/dev/stdin" : path, std::ios::binary);
-    std::string text(kPolicyBytesMax + 1, '\0');
-    file.read(text.data(), static_cast<std::streamsize>(text.size()));
-    if (!file.is_open() || file.bad()) return std::nullopt;
-    text.resize(static_cast<size_t>(file.gcount()));
-    return text;
 }
 
 // "KEY=VALUE,..."; false when a part is none. A key may stand several times.
@@ -93,7 +84,7 @@ int policy_check(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, check_spec());
     if (parsed.exit_code) return finish(parsed);
     const std::string& path = parsed.positionals[0];
-    const std::optional<std::string> text = read_document(path);
+    const std::optional<std::string> text = read_policy_document(path);
     if (!text) return usage_error(check_spec(), str_cat("cannot read ", path));
     Json::Value json;
     std::string error;
@@ -117,16 +108,24 @@ int policy_check(int argc, char** argv) {
     return tell_decision(decide(request, policies));
 }
 
-constexpr Command kCommands[] = {
-    {"check", policy_check, "whether a document is good, and what it allows", "check FILE [--action=ACTION]"},
-};
-
 }  // namespace
+
+std::optional<std::string> read_policy_document(const std::string& path) {
+    std::ifstream file(path == "-" ? "/dev/stdin" : path, std::ios::binary);
+    std::string text(kPolicyBytesMax + 1, '\0');
+    file.read(text.data(), static_cast<std::streamsize>(text.size()));
+    if (!file.is_open() || file.bad()) return std::nullopt;
+    text.resize(static_cast<size_t>(file.gcount()));
+    return text;
+}
 
 int policy_command(int argc, char** argv) {
     constexpr CommandFamily kFamily = {"policy", "documents that say who may do what.", "[flags]",
                                        "`sandstore policy COMMAND --help` tells more."};
-    return run_subcommand(kFamily, kCommands, argc, argv);
+    std::vector<Command> commands = tls_module().policy_commands;
+    commands.push_back(
+        {"check", policy_check, "whether a document is good, and what it allows", "check FILE [--action=ACTION]"});
+    return run_subcommand(kFamily, commands, argc, argv);
 }
 
 }  // namespace sandstore

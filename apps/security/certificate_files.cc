@@ -98,6 +98,14 @@ std::string write_certificate(const std::string& prefix, const Certificate& cert
     return "";
 }
 
+std::string write_secret_file(const std::string& path, std::string_view text) {
+    NewFile file(path);
+    int error = file.write(text, 0600);
+    if (error == 0) error = file.take_name();
+    if (error == 0) error = sync_directory(path);
+    return error == 0 ? "" : cannot_write(path, error);
+}
+
 std::string replace_file(const std::string& path, std::string_view text, mode_t mode) {
     NewFile file(path);
     int error = file.write(text, mode);

@@ -49,6 +49,8 @@ std::optional<Certificate> make_client_certificate(const Certificate& authority,
 
 // Both whole and synced, or neither; what is there already is never replaced. Empty, or a sentence.
 std::string write_certificate(const std::string& prefix, const Certificate& certificate);
+// Any file, likewise, for its owner alone.
+std::string write_secret_file(const std::string& path, std::string_view text);
 // Any file, whole and synced, in place of the one that is there.
 std::string replace_file(const std::string& path, std::string_view text, mode_t mode);
 std::optional<Certificate> read_certificate(const std::string& prefix, std::string* error);

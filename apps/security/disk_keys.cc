@@ -2,8 +2,6 @@
 
 #include <json/json.h>
 #include <openssl/hmac.h>
-#include <openssl/kdf.h>
-#include <openssl/rand.h>
 
 #include <algorithm>
 #include <array>
@@ -20,36 +18,18 @@
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/text.h"
+#include "services/access/crypto.h"
 
 namespace sandstore {
 namespace {
 
-constexpr size_t kKeyBytes = 32;
 constexpr size_t kFileKeyBytes = 64;  // Two keys of AES-256, as XTS wants them.
-constexpr size_t kNonceBytes = 12;
-constexpr size_t kTagBytes = 16;
 constexpr size_t kSaltBytes = 32;
 constexpr size_t kBlockBytes = 16;
 constexpr size_t kMasterBytesMin = 16;
 constexpr int kFormat = 1;
-// What a guess at the master key costs: some 50 ms and 16 MiB.
-constexpr uint64_t kScryptN = 1 << 14, kScryptR = 8, kScryptP = 1, kScryptMemory = uint64_t{64} << 20;
 
-using CipherContext = std::unique_ptr<EVP_CIPHER_CTX, OpensslFree<EVP_CIPHER_CTX_free>>;
 using Cipher = std::unique_ptr<EVP_CIPHER, OpensslFree<EVP_CIPHER_free>>;
-
-unsigned char* bytes_of(std::string& text) {
-    return reinterpret_cast<unsigned char*>(text.data());
-}
-const unsigned char* bytes_of(std::string_view text) {
-    return reinterpret_cast<const unsigned char*>(text.data());
-}
-
-std::string random_bytes(size_t size) {
-    std::string bytes(size, '\0');
-    SANDSTORE_CHECK(RAND_bytes(bytes_of(bytes), static_cast<int>(size)) == 1, "no randomness");
-    return bytes;
-}
 
 void put_u32(uint32_t value, std::string* text) {
     for (int i = 0; i < 4; i++) text->push_back(static_cast<char>(value >> (8 * i)));
@@ -88,49 +68,6 @@ class SectorCipher final : public FileCipher {
     const std::string key_;
 };
 
-// --- Sealing keys with keys
-
-// Nonce, bytes, tag. `purpose` must be the same to open it.
-std::string seal(std::string_view key, std::string_view purpose, std::string_view bytes) {
-    std::string sealed = random_bytes(kNonceBytes) + std::string(bytes) + std::string(kTagBytes, '\0');
-    unsigned char* text = bytes_of(sealed) + kNonceBytes;
-    const CipherContext context(EVP_CIPHER_CTX_new());
-    int done = 0;
-    const int size = static_cast<int>(bytes.size());
-    const bool good =
-        EVP_EncryptInit_ex2(context.get(), EVP_aes_256_gcm(), bytes_of(key), bytes_of(sealed), nullptr) == 1 &&
-        EVP_EncryptUpdate(context.get(), nullptr, &done, bytes_of(purpose), static_cast<int>(purpose.size())) == 1 &&
-        EVP_EncryptUpdate(context.get(), text, &done, text, size) == 1 &&
-        EVP_EncryptFinal_ex(context.get(), text + size, &done) == 1 &&
-        EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_AEAD_GET_TAG, kTagBytes, text + size) == 1;
-    SANDSTORE_CHECK(good, openssl_error());
-    return sealed;
-}
-
-// Empty when it was sealed with another key, for something else, or is damaged.
-std::string unseal(std::string_view key, std::string_view purpose, std::string sealed) {
-    if (sealed.size() != kNonceBytes + kKeyBytes + kTagBytes) return "";
-    unsigned char* text = bytes_of(sealed) + kNonceBytes;
-    const CipherContext context(EVP_CIPHER_CTX_new());
-    int done = 0;
-    const bool good =
-        EVP_DecryptInit_ex2(context.get(), EVP_aes_256_gcm(), bytes_of(key), bytes_of(sealed), nullptr) == 1 &&
-        EVP_DecryptUpdate(context.get(), nullptr, &done, bytes_of(purpose), static_cast<int>(purpose.size())) == 1 &&
-        EVP_DecryptUpdate(context.get(), text, &done, text, kKeyBytes) == 1 &&
-        EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_AEAD_SET_TAG, kTagBytes, text + kKeyBytes) == 1 &&
-        EVP_DecryptFinal_ex(context.get(), text + kKeyBytes, &done) == 1;
-    ERR_clear_error();
-    return good ? sealed.substr(kNonceBytes, kKeyBytes) : "";
-}
-
-std::string sealing_key(std::string_view master, std::string_view salt) {
-    std::string key(kKeyBytes, '\0');
-    const bool good = EVP_PBE_scrypt(master.data(), master.size(), bytes_of(salt), salt.size(), kScryptN, kScryptR,
-                                     kScryptP, kScryptMemory, bytes_of(key), key.size()) == 1;
-    SANDSTORE_CHECK(good, openssl_error());
-    return key;
-}
-
 std::string purpose_of(uint32_t id) {
     return str_cat("data key ", id);
 }
@@ -150,7 +87,7 @@ struct DataKeys {
 
 std::string text_of(const DataKeys& keys, std::string_view master) {
     const std::string salt = random_bytes(kSaltBytes);
-    const std::string sealing = sealing_key(master, salt);
+    const std::string sealing = stretch_key(master, salt);
     Json::Value file;
     file["format"] = kFormat;
     file["salt"] = base64_encode(salt);
@@ -168,13 +105,13 @@ std::string text_of(const DataKeys& keys, std::string_view master) {
 std::optional<DataKeys> open_with(const Json::Value& file, std::string_view master) {
     const std::optional<std::string> salt = base64_decode(json_string(file, "salt").value_or(""));
     if (!salt || master.empty() || !file["keys"].isArray()) return std::nullopt;
-    const std::string sealing = sealing_key(master, *salt);
+    const std::string sealing = stretch_key(master, *salt);
     DataKeys keys;
     for (const Json::Value& entry : file["keys"]) {
         if (!entry.isObject() || !entry["id"].isUInt()) return std::nullopt;
         const uint32_t id = entry["id"].asUInt();
         const std::optional<std::string> sealed = base64_decode(json_string(entry, "sealed").value_or(""));
-        std::string key = sealed ? unseal(sealing, purpose_of(id), *sealed) : "";
+        std::string key = sealed ? unseal(sealing, purpose_of(id), *sealed).value_or("") : "";
         if (key.empty()) return std::nullopt;
         keys.all[id] = std::move(key);
     }

@@ -2,20 +2,20 @@
 
 #include <gflags/gflags.h>
 
-#include <cerrno>
-#include <cstdio>
-#include <cstring>
 #include <map>
 #include <mutex>
 #include <stdexcept>
 
+#include "actors/cluster/base64.h"
+#include "apps/backup/backup_cipher.h"
 #include "apps/security/disk_keys.h"
+#include "apps/security/key_flags.h"
 #include "runtime/text.h"
+#include "services/access/crypto.h"
 
-DEFINE_string(
-    encryption_key_file, "",
-    "encrypts what the node keeps on its disks, under the key in this file: at least 16 bytes, not on the same "
-    "disk");
+DEFINE_string(encryption_key_file, "",
+              "encrypts disks, or backups, under the key in this file: at least 16 bytes, not on the same "
+              "disk");
 DEFINE_string(encryption_key_command, "", "the same, of a program that prints the key, as of a key service");
 DEFINE_string(encryption_former_key_file, "", "the key before, while it changes: given once, with the new one");
 
@@ -23,39 +23,36 @@ namespace sandstore {
 
 namespace {
 
-constexpr size_t kKeyBytesMax = 4096;
+constexpr size_t kMasterBytesMin = 16;
 
-struct Closer {
-    int (*close)(FILE*);
-    void operator()(FILE* file) const { close(file); }
+std::optional<std::string> master_key() {
+    if (!FLAGS_encryption_key_file.empty()) return key_in_file(FLAGS_encryption_key_file);
+    if (!FLAGS_encryption_key_command.empty()) return key_from_command(FLAGS_encryption_key_command);
+    return std::nullopt;
+}
+
+// A key for each place, so that none seals more than a few things, however large the backups grow.
+class SealedBackups final : public BackupCipher {
+ public:
+    static_assert(kAddedBytes == kSealBytes);
+    explicit SealedBackups(std::string_view key) : keys_(key) {}
+
+    std::string seal(std::string_view place, std::string_view bytes) const override {
+        return sandstore::seal(keys_.sign(place), place, bytes);
+    }
+    std::optional<std::string> open(std::string_view place, std::string sealed) const override {
+        return unseal(keys_.sign(place), place, std::move(sealed));
+    }
+
+ private:
+    mutable Signer keys_;
 };
 
-// Without the line's end. Throws when nothing can be had.
-std::string read_key(FILE* opened, int (*close)(FILE*), const std::string& where) {
-    if (opened == nullptr) throw std::runtime_error(str_cat("cannot read the key from ", where, ": ", strerror(errno)));
-    std::unique_ptr<FILE, Closer> file(opened, Closer{close});
-    std::string key(kKeyBytesMax, '\0');
-    key.resize(std::fread(key.data(), 1, key.size(), file.get()));
-    if (close(file.release()) != 0) throw std::runtime_error(str_cat("cannot read the key from ", where));
-    while (key.ends_with('\n') || key.ends_with('\r')) key.pop_back();
-    return key;
-}
-
-std::string key_in(const std::string& path) {
-    return path.empty() ? "" : read_key(std::fopen(path.c_str(), "re"), std::fclose, path);
-}
-
 std::shared_ptr<DiskCipher> open(const std::string& directory) {
-    MasterKeys master;
-    if (!FLAGS_encryption_key_file.empty()) {
-        master.current = key_in(FLAGS_encryption_key_file);
-    } else if (!FLAGS_encryption_key_command.empty()) {
-        const std::string& command = FLAGS_encryption_key_command;
-        master.current = read_key(::popen(command.c_str(), "re"), ::pclose, command);
-    } else {
-        return nullptr;
-    }
-    master.former = key_in(FLAGS_encryption_former_key_file);
+    const std::optional<std::string> current = master_key();
+    if (!current) return nullptr;
+    MasterKeys master{*current};
+    if (!FLAGS_encryption_former_key_file.empty()) master.former = key_in_file(FLAGS_encryption_former_key_file);
     std::string error;
     std::shared_ptr<DiskCipher> cipher = open_disk_keys(directory, master, &error);
     if (!cipher) throw std::runtime_error(error);
@@ -71,6 +68,27 @@ std::shared_ptr<DiskCipher> program_disk_cipher(const std::string& directory) {
     std::shared_ptr<DiskCipher>& cipher = known[directory];
     if (!cipher) cipher = open(directory);
     return cipher;
+}
+
+std::unique_ptr<BackupCipher> program_backup_cipher(std::string* sealed_key) {
+    constexpr std::string_view kPurpose = "key of backups";
+    std::optional<std::string> master = master_key();
+    if (!master) return nullptr;
+    if (master->size() < kMasterBytesMin) throw std::runtime_error("the key has fewer than 16 bytes");
+    if (sealed_key->empty()) {
+        const std::string salt = random_bytes(kKeyBytes);
+        *sealed_key = base64_encode(salt + seal(stretch_key(*master, salt), kPurpose, random_bytes(kKeyBytes)));
+    }
+    const std::string both = base64_decode(*sealed_key).value_or("");
+    const std::string salt = both.substr(0, kKeyBytes);
+    const auto open_with = [&](const std::string& chosen) {
+        return unseal(stretch_key(chosen, salt), kPurpose, both.substr(salt.size()));
+    };
+    std::optional<std::string> key = open_with(*master);
+    if (!key && !FLAGS_encryption_former_key_file.empty())
+        key = open_with(key_in_file(FLAGS_encryption_former_key_file));
+    if (!key) throw std::runtime_error("these backups are encrypted with another key");
+    return std::make_unique<SealedBackups>(*key);
 }
 
 std::vector<std::string_view> encryption_flags() {

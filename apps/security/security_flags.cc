@@ -65,8 +65,14 @@ std::shared_ptr<Security> program_security() {
     return kSecurity;
 }
 
-std::vector<std::string_view> security_flags() {
+std::vector<std::string_view> tls_flags() {
     return {"tls", "tls_ca", "tls_cert", "tls_key"};
+}
+
+std::vector<std::string_view> security_flags() {
+    std::vector<std::string_view> names = tls_flags();
+    names.insert(names.end(), {"access_key", "secret_key", "secret_key_file", "cluster_key_file"});
+    return names;
 }
 
 std::string certificate_file() {

@@ -10,7 +10,8 @@
 
 namespace sandstore {
 
-// Their names. Programs without TLS have none (apps/common/no_security_flags.cc).
+std::vector<std::string_view> tls_flags();
+// Those and a client's keys (key_flags.h). Programs without TLS have none (apps/common/no_security_flags.cc).
 std::vector<std::string_view> security_flags();
 
 // Null without TLS, and, with a sentence in *error, when they make no sense or name files that cannot be used.

@@ -1,19 +1,21 @@
-# The cluster of docker-compose.yaml with TLS: nodes prove who they are to each other, and clients need a certificate.
+# The cluster of docker-compose.yaml with TLS, identities, an audit log and encrypted disks.
 #
 #   docker compose -f docker-compose.yaml -f scripts/deploy/secure.yaml up
-#   docker compose exec node-1 sandstore fs ls /
+#   docker compose exec node-1 sandstore user add ada --role=reader      # in a node's container one is root
+#   docker compose exec node-1 sandstore key add ada
 #
-# The first container makes an authority and the certificates, in a volume that all others read. Where nodes stand on
-# machines of their own, each gets its own two files and ca.crt only (docs/operations.md, "Certificates").
+# The first two containers make an authority, the certificates and the cluster's key, in a volume that all others read.
+# Where nodes stand on machines of their own, each gets its own two files, ca.crt and cluster.key only, and not on the
+# disk that has its data (docs/security.md).
 
 x-certificates: &certificates
-  certificates:
+  cluster-key:
     condition: service_completed_successfully
 
 services:
-  certificates:
+  certificates: &once
     image: ${SANDSTORE_IMAGE:-sandstore:local}
-    command: ["cert", "cluster", "--dir=/var/lib/sandstore", "--nodes=node-1,node-2,node-3", "--client=smoke"]
+    command: ["cert", "cluster", "--dir=/var/lib/sandstore", "--nodes=node-1,node-2,node-3", "--client=root"]
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
@@ -24,12 +26,22 @@ services:
     healthcheck: {disable: true}
     restart: "no"
 
+  cluster-key:
+    <<: *once
+    command: ["key", "cluster", "--no-show-root", "/var/lib/sandstore/cluster.key"]
+    depends_on:
+      certificates: {condition: service_completed_successfully}
+
   node-1:
     environment: &node-1
       SANDSTORE_TLS: required
       SANDSTORE_TLS_CA: /certificates/ca.crt
       SANDSTORE_TLS_CERT: /certificates/node-1.crt
       SANDSTORE_TLS_KEY: /certificates/node-1.key
+      SANDSTORE_AUDIT_FILE: /var/log/sandstore/node-1.audit
+      SANDSTORE_INSECURE: "false"
+      SANDSTORE_CLUSTER_KEY_FILE: /certificates/cluster.key
+      SANDSTORE_ENCRYPTION_KEY_FILE: /certificates/cluster.key
     volumes: ["certificates:/certificates:ro"]
     depends_on: *certificates
 
@@ -38,6 +50,7 @@ services:
       <<: *node-1
       SANDSTORE_TLS_CERT: /certificates/node-2.crt
       SANDSTORE_TLS_KEY: /certificates/node-2.key
+      SANDSTORE_AUDIT_FILE: /var/log/sandstore/node-2.audit
     volumes: ["certificates:/certificates:ro"]
     depends_on: *certificates
 
@@ -46,14 +59,15 @@ services:
       <<: *node-1
       SANDSTORE_TLS_CERT: /certificates/node-3.crt
       SANDSTORE_TLS_KEY: /certificates/node-3.key
+      SANDSTORE_AUDIT_FILE: /var/log/sandstore/node-3.audit
     volumes: ["certificates:/certificates:ro"]
     depends_on: *certificates
 
   smoke:
     environment:
-      <<: *node-1
-      SANDSTORE_TLS_CERT: /certificates/smoke.crt
-      SANDSTORE_TLS_KEY: /certificates/smoke.key
+      SANDSTORE_TLS_CA: /certificates/ca.crt
+      SANDSTORE_TLS_CERT: /certificates/root.crt
+      SANDSTORE_TLS_KEY: /certificates/root.key
     volumes: ["certificates:/certificates:ro"]
     depends_on: *certificates
 

@@ -16,6 +16,7 @@ struct HttpAnswerText {
     int code = 200;
     std::string_view type;
     std::string body;
+    std::string headers = {};  // More than each answer has; each with its CRLF.
 };
 
 using QueryParameters = std::multimap<std::string, std::string>;  // A name without a value has "".

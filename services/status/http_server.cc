@@ -1,6 +1,7 @@
 #include "services/status/http_server.h"
 
 #include <event2/http.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -19,8 +20,9 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kEvictAfterUs = 100'000;  // So long a request has to come when others wait for the slot.
+constexpr size_t kGuardedBodyBytesMax = 32 << 10;
 constexpr int kOk = 200, kNotModified = 304, kBadRequest = 400, kNotFound = 404, kMethodNotAllowed = 405,
-              kUnknownMethod = 501, kUnavailable = 503;
+              kMisdirected = 421, kUnknownMethod = 501, kUnavailable = 503;
 constexpr std::string_view kMethods[] = {"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"};
 constexpr std::string_view kPrometheus = "text/plain; version=0.0.4; charset=utf-8";
 // The page is one HTML, one CSS and one JavaScript file of this node; it asks this node alone, and nobody may frame it.
@@ -43,16 +45,23 @@ std::string_view reason_of(int code) {
         std::string_view text;
     };
     constexpr Reason kReasons[] = {{kOk, "OK"},
+                                   {201, "Created"},
                                    {kNotModified, "Not Modified"},
                                    {kBadRequest, "Bad Request"},
+                                   {401, "Unauthorized"},
+                                   {403, "Forbidden"},
                                    {kNotFound, "Not Found"},
                                    {kMethodNotAllowed, "Method Not Allowed"},
+                                   {409, "Conflict"},
                                    {411, "Length Required"},
                                    {412, "Precondition Failed"},
                                    {413, "Content Too Large"},
+                                   {kMisdirected, "Misdirected Request"},
+                                   {429, "Too Many Requests"},
                                    {431, "Request Header Fields Too Large"},
                                    {kUnknownMethod, "Not Implemented"},
                                    {kUnavailable, "Service Unavailable"},
+                                   {504, "Gateway Timeout"},
                                    {505, "HTTP Version Not Supported"}};
     const auto* found = std::ranges::find(kReasons, code, &Reason::code);
     return found == std::end(kReasons) ? "Unknown" : found->text;
@@ -78,6 +87,19 @@ QueryParameters query_of(std::string_view rest) {
     return parameters;
 }
 
+// A page of another site can have its own name lead here, but only one that the public DNS has.
+bool is_own_host(std::string_view header, const std::vector<std::string>& hosts) {
+    const std::string name(header.substr(0, header.find(':')));
+    if (name.find('.') == std::string::npos || name.find_first_not_of("0123456789.") == std::string::npos) return true;
+    return std::ranges::any_of(hosts,
+                               [&](const std::string& host) { return strcasecmp(host.c_str(), name.c_str()) == 0; });
+}
+
+std::string_view path_of(const HttpSession& session) {
+    const std::string_view target = session.head().second;
+    return target.substr(0, target.find_first_of("?#"));
+}
+
 }  // namespace
 
 class HttpServer::Server : public std::enable_shared_from_this<Server>, private HttpSessionOwner {
@@ -89,7 +111,8 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
           ask_status_(std::move(ask_status)),
           options_(options),
           listener_(
-              net_, [this](int socket, std::string) { on_accept(socket); }, options.accepted_below) {
+              net_, [this](int socket, std::string remote) { on_accept(socket, std::move(remote)); },
+              options.accepted_below) {
         listener_.set_wait([this] { return wait_for_slot_us(); });
     }
 
@@ -110,19 +133,20 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
         QueryParameters query;
     };
 
-    void on_accept(int socket) {
+    void on_accept(int socket, std::string remote) {
         if (sessions_.size() >= options_.connections_max && !evict_oldest()) {
             net_.count_refused("too_many_http_connections");
             ::close(socket);
             return;
         }
-        const HttpSession::Limits limits{options_.timeout_us, options_.body_bytes_max};
+        const HttpSession::Limits limits{options_.timeout_us,
+                                         options_.guard ? kGuardedBodyBytesMax : options_.body_bytes_max};
         const uint64_t number = ++last_session_;
         HttpSessionOwner& owner = *this;  // A private base: converted here, where it is known.
         auto channel = options_.security ? options_.security->open(socket, Security::Side::kAcceptedHttp)
                                          : std::make_unique<Channel>(socket);
-        sessions_.emplace(number, std::make_unique<HttpSession>(net_.base, limits, number, socket, std::move(channel),
-                                                                net_.host.now_us(), owner));
+        sessions_.emplace(number, std::make_unique<HttpSession>(net_.base, limits, number, socket, std::move(remote),
+                                                                std::move(channel), net_.host.now_us(), owner));
     }
 
     using Sessions = std::map<uint64_t, std::unique_ptr<HttpSession>>;
@@ -163,12 +187,50 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
         if (options_.security && options_.security->use() == Security::Use::kRequired && !session.secure()) {
             return send(session, error_answer(kBadRequest, "this port speaks HTTPS only (--tls=required)"));
         }
-        const std::string_view target = session.head().second;
-        const std::string_view path = target.substr(0, target.find_first_of("?#"));
-        const std::string_view method = session.head().first;
-        if (std::ranges::count(kMethods, method) == 0) {
+        if (std::ranges::count(kMethods, session.head().first) == 0) {
             return send(session, error_answer(kUnknownMethod, "this method is not known here"));
         }
+        const std::string_view path = path_of(session);
+        const bool is_probe = path == "/livez" || path == "/readyz" || path == "/healthz" || path == "/health";
+        if (is_probe || (path == "/metrics" && options_.open_metrics)) return serve(session);
+        if (!is_own_host(session.head().host, options_.hosts)) {
+            return send(session,
+                        error_answer(kMisdirected, "this node does not know that name as its own: see --http-hosts"));
+        }
+        if (options_.guard && find_page_file(path) == nullptr) return ask_guard(session);
+        if (path != "/session") return serve(session);
+        send(session, {kOk, kJsonType, str_cat(R"({"identities":"off","open_to_all":)", options_.open_to_all, "}\n")});
+    }
+
+    // Failed logins are answered late: they must leave room for probes, and those of one source for other sources.
+    void ask_guard(HttpSession& session) {
+        const std::string source = session.remote().substr(0, session.remote().rfind(':'));
+        const auto same = static_cast<size_t>(
+            std::ranges::count_if(guarded_, [&](const auto& entry) { return entry.second == source; }));
+        if (2 * (guarded_.size() + same) >= options_.connections_max) {
+            return send(session, error_answer(kUnavailable, "too many requests at once"), "Retry-After: 1\r\n");
+        }
+        guarded_[session.number()] = source;
+        WebRequest request{session.head(), std::string(path_of(session)), session.body(), session.remote(),
+                           session.secure()};
+        options_.guard(std::move(request),
+                       [weak = weak_from_this(), number = session.number()](std::optional<HttpAnswerText> own) {
+                           if (const auto server = weak.lock()) server->on_guarded(number, own);
+                       });
+    }
+
+    void on_guarded(uint64_t number, const std::optional<HttpAnswerText>& own) {
+        guarded_.erase(number);
+        const auto found = sessions_.find(number);
+        if (found == sessions_.end()) return;
+        if (own) return send(*found->second, *own);
+        serve(*found->second);
+    }
+
+    void serve(HttpSession& session) {
+        const std::string_view target = session.head().second;
+        const std::string_view path = path_of(session);
+        const std::string_view method = session.head().first;
         if (const auto handler = handlers_.find(path); handler != handlers_.end()) {
             return handle_by(handler->second, session);
         }
@@ -240,10 +302,11 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     void send(HttpSession& session, const HttpAnswerText& answer, std::string_view headers = "",
               std::string_view caching = "no-store") {
         // By the date others tell how far this node's clock is from theirs.
-        std::string bytes =
-            str_cat("HTTP/1.1 ", answer.code, " ", reason_of(answer.code), "\r\nDate: ", http_date(net_.host.wall_us()),
-                    "\r\n", headers, "Content-Type: ", answer.type, "\r\nX-Content-Type-Options: nosniff\r\n",
-                    "Cache-Control: ", caching, "\r\nConnection: close\r\n");
+        std::string bytes = str_cat("HTTP/1.1 ", answer.code, " ", reason_of(answer.code),
+                                    "\r\nDate: ", http_date(net_.host.wall_us()), "\r\n", headers, answer.headers,
+                                    "X-Frame-Options: DENY\r\nCross-Origin-Resource-Policy: same-origin\r\n",
+                                    "Content-Type: ", answer.type, "\r\nX-Content-Type-Options: nosniff\r\n",
+                                    "Cache-Control: ", caching, "\r\nConnection: close\r\n");
         // A 304 has no body.
         if (answer.code != kNotModified) str_append(&bytes, "Content-Length: ", answer.body.size(), "\r\n");
         bytes += "\r\n";
@@ -262,7 +325,8 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     Listener listener_;
     Sessions sessions_;  // By number: the oldest first.
     uint64_t last_session_ = 0;
-    std::map<uint64_t, Question> questions_;  // By the number of the session that waits.
+    std::map<uint64_t, std::string> guarded_;  // Sources of the sessions that wait for the guard.
+    std::map<uint64_t, Question> questions_;   // By the number of the session that waits.
     std::map<std::string, HttpHandler, std::less<>> handlers_;
 };
 

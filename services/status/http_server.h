@@ -17,7 +17,7 @@
 #include "messages/cluster.pb.h"
 #include "net/channel.h"
 #include "runtime/actor.h"
-#include "services/status/http_answers.h"
+#include "services/status/http_guard.h"
 
 struct event_base;
 
@@ -37,6 +37,11 @@ struct HttpServerOptions {
     size_t body_bytes_max = 4 << 10;
     std::shared_ptr<Security> security = program_security();  // Null: no HTTPS.
     size_t questions_max = 64;  // To the StatusService at once; beyond it the answer is 503.
+    HttpGuard guard = {};       // Null: everybody sees everything. With one, bodies may be as long as a policy.
+    bool open_metrics = true;   // The guard is not asked for them.
+    bool open_to_all = false;   // The page is to warn of it.
+    // Against DNS rebinding, a Host must be an address, a name without dots, or one of these. Not for probes.
+    std::vector<std::string> hosts = {};
 };
 
 class HttpServer {

@@ -7,6 +7,7 @@ import tempfile
 import time
 
 import harness
+from access_kit import settings_in
 from harness import SANDSTORE, ClusterTest, Process, clean_environment, free_port, lines_with, run, wait_until
 
 
@@ -61,6 +62,22 @@ class Demo(ClusterTest):
     def fs(self, *arguments, input=b""):
         servers = ",".join(f"127.0.0.1:{self.port + i}" for i in range(3))
         return run([SANDSTORE, "fs", *arguments], input=input, env=clean_environment(SANDSTORE_SERVERS=servers))
+
+    def test_secure_has_an_administrator_a_plain_user_and_nobody_else(self):
+        if b"needs TLS=on" in run([SANDSTORE, "cert"]).stderr:
+            self.skipTest("this build has no TLS")
+        settings, data = f"{self.place.name}/env", f"{self.place.name}/data"
+        demo = self.start("--secure", f"--env-file={settings}", f"--dir={data}")
+        block = self.await_block(demo)
+        for name, path, status in (("", "/hello", 0), (".ada", "/hello", 1), (".ada", "/users/ada/hello", 0)):
+            with open(settings + name) as file:
+                who = settings_in(file.read())
+            self.assertIn(who["SANDSTORE_SECRET_KEY"], block)
+            done = run([SANDSTORE, "fs", "put", "-", path], input=b"in the clear", env=clean_environment(**who))
+            self.assertEqual(done.returncode, status, done.stderr)
+        self.assertIn(b"TLS only", self.fs("ls", "--timeout=3s", "/").stderr)
+        self.stop(demo)
+        self.assertEqual(run(["grep", "-rl", "in the clear", data]).returncode, 1)
 
     def test_from_the_block_to_ctrl_c(self):
         began = time.monotonic()

@@ -1,5 +1,6 @@
 """Encryption at rest, with real nodes: nothing readable on their disks, kill -9, lost and changed keys."""
 import os
+import pathlib
 
 import harness
 from harness import ClusterTest, wait_until
@@ -95,6 +96,30 @@ class Encryption(ClusterTest):
         node.start()
         cluster.await_leader()
         self.check(cluster)
+
+    def test_the_key_changes_under_load_though_each_node_is_killed_at_it(self):
+        cluster = self.encrypted_cluster().start()
+        cluster.await_leader()
+        cluster.await_feature_level(5)
+        self.fill(cluster)
+        load = Load(cluster, writers=4).start()
+        self.addCleanup(load.kill)
+        other = self.write_key(cluster, "second", "another key of enough length")
+        for node in cluster.nodes:
+            load.await_acknowledged(load.acknowledged() + 20)
+            node.kill()
+            keys = pathlib.Path(node.data_dir, "keys.json")
+            before = keys.read_bytes()
+            node.flags.update({"encryption-key-file": other, "encryption-former-key-file": self.key})
+            node.start()
+            wait_until("the data keys are sealed anew, and the files are next", lambda: keys.read_bytes() != before)
+            node.kill()
+            del node.flags["encryption-former-key-file"]
+            wait_until(f"{node.node_id} is ready", node.start().ready)
+        load.finish()
+        self.assertEqual(load.problems(), [])
+        self.check(cluster)
+        cluster.await_equal_state()
 
     def test_it_is_turned_on_node_by_node_and_costs_no_client_an_operation(self):
         cluster = self.cluster().start()

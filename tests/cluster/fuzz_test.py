@@ -3,53 +3,13 @@ import os
 import random
 import select
 import socket
-import struct
 import time
 
 import harness
+from frames import HEADER_BYTES, field, frame
 from harness import ClusterTest, wait_until
 
 SEED = int(os.environ.get("SANDSTORE_TEST_SEED", "1"))
-HEADER_BYTES = 24
-
-
-def crc32c_table():
-    for byte in range(256):
-        for _ in range(8):
-            byte = byte >> 1 ^ (0x82F63B78 if byte & 1 else 0)
-        yield byte
-
-
-TABLE = list(crc32c_table())
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = TABLE[(crc ^ byte) & 0xFF] ^ crc >> 8
-    return crc ^ 0xFFFFFFFF
-
-
-def frame(body, payload=b"", magic=b"SAND", version=1, body_length=None, payload_length=None, crc_xor=0):
-    """docs/formats.md, "Frame"."""
-    head = magic + struct.pack("<BBHII", version, 0, 0, len(body) if body_length is None else body_length,
-                               len(payload) if payload_length is None else payload_length)
-    crc = crc32c(head + body) ^ crc_xor
-    return head + struct.pack("<II", crc, crc32c(payload)) + body + payload
-
-
-def varint(value):
-    out = b""
-    while value > 0x7F:
-        out += bytes([value & 0x7F | 0x80])
-        value >>= 7
-    return out + bytes([value])
-
-
-def field(number, content):
-    if isinstance(content, int):
-        return varint(number << 3) + varint(content)
-    return varint(number << 3 | 2) + varint(len(content)) + content
 
 
 def hello(protocol_version=1, kind=0, node_id=b"", cluster_id=b""):

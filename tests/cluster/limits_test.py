@@ -10,7 +10,8 @@ import time
 import harness
 import volumes
 from harness import ClusterTest, wait_until
-from fuzz_test import field, frame, hello
+from frames import field, frame
+from fuzz_test import hello
 
 DESCRIPTORS = 96
 FILES = 80

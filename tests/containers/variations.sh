@@ -80,12 +80,19 @@ check_secure() {
     use_cluster secure "$new_tool" 3 secure
     up_until_smoke_ok "with TLS"
     await_healthy "${nodes[@]}"
-    printf 'sealed' | fs node-1 put - /sealed >"$log" 2>&1 || { cat "$log" >&2; fail "put with a node's certificate"; }
+    printf 'sealed' | fs node-1 put - /sealed >"$log" 2>&1 || { cat "$log" >&2; fail "put with the cluster's key"; }
     is sealed fs node-2 cat /sealed || fail "the file does not come back"
     if "${compose[@]}" run --rm -T -e SANDSTORE_TLS=off smoke --wait=5s --timeout=5s >"$log" 2>&1 </dev/null; then
         fail "a client without TLS is let in"
     fi
     grep -q "this node speaks TLS only" "$log" || { cat "$log" >&2; fail "a client without TLS is not told why"; }
-    ok "TLS: the nodes take certificates, and nobody without one"
+    if "${compose[@]}" exec -T node-1 sandstore fs cat --cluster-key-file= /sealed >"$log" 2>&1 </dev/null; then
+        fail "a client without a key is let in"
+    fi
+    grep -q "wants to know who you are" "$log" || { cat "$log" >&2; fail "a client without a key is not told why"; }
+    quietly "a new user" "${compose[@]}" exec -T node-1 sandstore user add ada </dev/null
+    quietly "the audit log" "${compose[@]}" exec -T node-1 \
+        sandstore audit verify --reaches=1 /var/log/sandstore/node-1.audit </dev/null
+    ok "secure: the nodes take certificates and keys, nobody without one, and keep an audit log"
     down
 }

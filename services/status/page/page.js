@@ -817,14 +817,49 @@ function setShown(ms) {
   }
 }
 
+// Who is looking, as /session says. Null: it has to be asked.
+let session = null;
+
+const mustLogIn = () => session !== null && session.identities === "required" && !session.user;
+
+async function askSession(options) {
+  const headers = { "X-CSRF-Token": session?.csrf_token || "none" };
+  const answer = await fetch("/session", { ...options, headers, cache: "no-store" });
+  const told = await answer.json();
+  const refused = answer.status === 401 || answer.status === 403;
+  if (!answer.ok && !refused) throw new Error(told.error);
+  session = refused ? { identities: "required" } : told;
+  byId("login-problem").textContent = refused ? `Not let in: ${told.error}.` : "";
+  byId("login").hidden = !mustLogIn();
+  byId("main").hidden = mustLogIn();
+  byId("open-to-all").hidden = !session.open_to_all;
+  byId("logout").hidden = !session.user;
+  byId("logout").textContent = `Log out ${session.user || ""}`;
+  if (mustLogIn()) byId("access-key").focus();
+}
+
+async function logIn(event) {
+  event.preventDefault();
+  const body = JSON.stringify({ access_key: byId("access-key").value.trim(), secret_key: byId("secret-key").value });
+  byId("secret-key").value = "";
+  try {
+    await askSession({ method: "POST", body });
+  } catch (error) {
+    byId("login-problem").textContent = `The node cannot say: ${error.message}.`;
+  }
+}
+
 async function ask() {
   const missedMs = known.heardAt ? Date.now() - known.heardAt : kKeptMs;
   const seconds = Math.min(600, Math.ceil(missedMs / 1000) + 5);
   const hurry = new AbortController();
   const timer = setTimeout(() => hurry.abort(), kPatienceMs);
   try {
+    if (session === null) await askSession({ signal: hurry.signal });
+    if (mustLogIn()) return;
     const answer = await fetch(`/overview?seconds=${seconds}&events=100`, { signal: hurry.signal, cache: "no-store" });
     const told = await answer.json();
+    if (answer.status === 401 || answer.status === 403) session = null;
     if (!answer.ok) throw new Error(told.error || `it answers ${answer.status}`);
     learn(told);
   } catch (error) {
@@ -841,7 +876,7 @@ async function run() {
     const began = Date.now();
     if (!document.hidden) {
       await ask();
-      show();
+      if (!mustLogIn()) show();
     }
     await new Promise((done) => setTimeout(done, Math.max(200, began + kEveryMs - Date.now())));
   }
@@ -859,6 +894,8 @@ for (const button of document.querySelectorAll("[data-seconds]")) {
     show();
   });
 }
+byId("login").addEventListener("submit", logIn);
+byId("logout").addEventListener("click", () => askSession({ method: "DELETE" }).finally(() => location.reload()));
 makeCharts();
 listenForTerms();
 window.addEventListener("resize", show);

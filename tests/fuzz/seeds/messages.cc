@@ -1,5 +1,6 @@
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
+#include <google/protobuf/text_format.h>
 
 #include "actors/fs/validate.h"
 #include "net/frame.h"
@@ -118,7 +119,42 @@ std::string some_commands(uint64_t seed) {
     return bytes;
 }
 
+// Of somebody whose rights are looked into.
+std::string commands_of_a_user() {
+    const char* const kRequests[] = {
+        "keep_files {}",
+        "make_directory { at { path: 'a/b' } mode: 01777 parents: true }",
+        "commit_extents { at { path: 'a/f' } create: true mode: 06755 extents { length: 1 data: 'x' } then { gid: 1 } "
+        "}",
+        "make_node { at { path: 'a/l' } type: FILE_TYPE_SYMBOLIC_LINK target: '../a/f' }",
+        "link_file { from { inode: 4 } to { path: 'a/b/f' } }",
+        "snapshot_directory { at { path: 'a' } name: 's' }",
+        "copy_tree { from { path: 'a/.snapshots/s' } to { path: 'c' } }",
+        "lease_file { at { path: 'a/l' } upload: true }",
+        "remove_file { at { path: 'a/l' } keep_us: 1 }",
+        "publish_file { lease_id: 10 at { path: 'a/.trash/x~1-1' } }",
+        "rename { from { path: 'c/b' } to { path: 'a/.trash/y~1-1' } }",
+        "set_attributes { at { inode: 4 } mode: 0 size: 1 }",
+        "remove_tree { at { path: 'a/.trash' } }",
+        "remove_tree { at { path: 'a/.snapshots' } }",
+    };
+    std::string bytes;
+    int sequence = 0;
+    const auto add = [&](const std::string& text) {
+        pb::Mutation mutation;
+        const bool read = google::protobuf::TextFormat::ParseFromString(
+            str_cat("session_id: 1 sequence: ", ++sequence, " ", text), &mutation);
+        SANDSTORE_CHECK(read, text);
+        bytes += mutation_part(mutation);
+    };
+    add("set_attributes { mode: 0777 }");
+    for (const char* request : kRequests)
+        add(str_cat("caller { uid: 1 gid: 1 exports { path: '/' writable: true } } ", request));
+    return bytes;
+}
+
 void add_requests(const Corpus& corpus) {
+    corpus.add("file_requests", "user", commands_of_a_user());
     for (uint64_t seed = 1; seed <= 8; seed++) {
         corpus.add("file_requests", str_cat("commands-", seed), some_commands(seed));
     }

@@ -1,0 +1,263 @@
+// sandstore user|group|key|policy|limit add|set|list|show|remove. They are one command five times over: what differs
+// stands in services/access/records.h, and a record's field is the flag of the same name.
+#include "apps/access/access_commands.h"
+
+#include <gflags/gflags.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <stdexcept>
+
+#include "actors/cluster/strict_json.h"
+#include "apps/common/client_flags.h"
+#include "apps/operator/access_call.h"
+#include "apps/sandstore/policy_document.h"
+#include "apps/sandstore/subcommands.h"
+#include "apps/terminal/table.h"
+#include "runtime/one_line.h"
+#include "runtime/text.h"
+#include "services/access/records.h"
+
+DEFINE_string(record_role, "", "for the cluster itself: admin, operator, reader or none");
+DEFINE_string(record_uid, "", "whose files are theirs; none: nobody's (65534)");
+DEFINE_string(record_gid, "", "the group of files; of a user without one: as the uid");
+DEFINE_string(record_groups, "", "comma separated; their rights are added");
+DEFINE_string(record_policies, "", "comma separated names of policies");
+DEFINE_string(record_exports, "", "the directories that they are let into: /users/ada:rw,/pub:ro,/drop:rw:squash");
+DEFINE_bool(record_root_squash, false, "never has the rights of uid 0");
+DEFINE_bool(record_trusted_host, false, "a mount with this identity acts for the users of its machine");
+DEFINE_bool(record_disabled, false, "is let in for nothing");
+DEFINE_string(record_requests, "", "in a second, on each node; 0: no bound");
+DEFINE_string(record_bytes, "", "in a second, on each node, as in 10MiB; 0: no bound");
+DEFINE_string(record_in_flight, "", "requests at once, on each node; 0: no bound");
+
+namespace sandstore {
+
+namespace {
+
+using Type = RecordField::Type;
+
+enum Verb { kAdd, kSet, kList, kShow, kRemove };
+constexpr struct {
+    const char* name;
+    const char* method;
+    const char* summary;
+} kVerbs[] = {{"add", "POST", "Makes a new "},
+              {"set", "PATCH", "Changes what is given of a "},
+              {"list", "GET", "Lists each "},
+              {"show", "GET", "Shows a "},
+              {"remove", "DELETE", "Removes a "}};
+
+enum Collection { kUsers, kGroups, kKeys, kPolicies, kLimits };
+constexpr std::string_view kCollections[] = {"users", "groups", "keys", "policies", "limits"};
+
+constexpr std::string_view kNotes =
+    "A change holds on every node when the command ends. docs/identities.md has the whole story.";
+constexpr std::string_view kLimitNotes =
+    "NAME is user:ada, source:10.0.0.7, api:fs, api:kv, api:cluster or api:iam; `user` and `source` alone are for "
+    "each\nthat has none of its own. Root has no limits.";
+
+Json::Value call(const std::string& method, const std::string& path, const Json::Value& body = {}) {
+    const ClientOptions options = client_options_from_flags();
+    return access_call(options.servers, options.timeout_us, method, path, body);
+}
+
+bool is_flag(const RecordField& field) {
+    return field.type != Type::kUser && field.type != Type::kDocument;
+}
+
+// Null takes the field away. What is no number stays text, for problem_with_record() to say so.
+Json::Value value_of_flag(const RecordField& field) {
+    std::string text;
+    gflags::GetCommandLineOption(str_cat("record_", field.name).c_str(), &text);
+    if (text.empty()) return {};
+    if (field.type == Type::kSwitch) return text == "true";
+    if (field.type == Type::kNames || field.type == Type::kExports) {
+        Json::Value list;
+        for (const std::string& part : split_servers(text)) list.append(part);
+        return list;
+    }
+    const std::optional<uint64_t> number = parse_size(text);
+    return number ? Json::Value(Json::UInt64{*number}) : Json::Value(text);
+}
+
+Json::Value document_in(const std::string& path) {
+    const std::optional<std::string> text = read_policy_document(path);
+    std::string error = "it cannot be read";
+    const bool is_good = text && parse_policy(*text, PolicyKind::kIdentity, &error);
+    if (!is_good) throw std::runtime_error(str_cat(path, ": ", error));
+    return parse_json(*text, &error).value();
+}
+
+// Not from the environment: a SANDSTORE_UID that is there for a mount must not change a user.
+Json::Value record_of(const RecordKind& kind, Verb verb, const std::vector<std::string>& words) {
+    Json::Value record(Json::objectValue);
+    for (const RecordField& field : kind.fields) {
+        if (field.type == Type::kUser && verb == kAdd) record[field.name] = words[0];
+        if (field.type == Type::kDocument) record[field.name] = document_in(words[1]);
+        if (is_flag(field) && flag_source(field.name) == "command line") record[field.name] = value_of_flag(field);
+    }
+    return record;
+}
+
+std::string cell_of(const Json::Value& value) {
+    if (value.isBool()) return value.asBool() ? "yes" : "no";
+    if (value.empty()) return "-";
+    if (!value.isArray()) return one_line(value.asString());
+    std::string text;
+    for (const Json::Value& part : value) str_append(&text, text.empty() ? "" : ",", cell_of(part));
+    return text;
+}
+
+void print_list(const RecordKind& kind, const Json::Value& records) {
+    std::vector<std::string> names = {"name"};
+    for (const RecordField& field : kind.fields) {
+        const bool is_used = std::any_of(records.begin(), records.end(),
+                                         [&](const Json::Value& one) { return one.isMember(field.name); });
+        if (is_used && field.type != Type::kDocument) names.push_back(field.name);
+    }
+    std::vector<std::vector<std::string>> rows = {names};
+    for (std::string& heading : rows[0])
+        std::ranges::transform(heading, heading.begin(), [](char c) { return c == '_' ? ' ' : std::toupper(c); });
+    for (const Json::Value& record : records) {
+        rows.emplace_back();
+        for (const std::string& name : names) rows.back().push_back(cell_of(record[name]));
+    }
+    print_table(rows);
+}
+
+void print_record(const Json::Value& record) {
+    if (FLAGS_json) {
+        std::puts(json_line(record).c_str());
+    } else if (record.isMember("document")) {
+        std::fputs(record["document"].toStyledString().c_str(), stdout);
+    } else if (record.isMember("secret")) {
+        std::printf("export SANDSTORE_ACCESS_KEY=%s\nexport SANDSTORE_SECRET_KEY=%s\n", record["name"].asCString(),
+                    record["secret"].asCString());
+        std::fputs("The secret is shown this once.\n", stderr);
+    } else {
+        std::printf("%s\n", cell_of(record["name"]).c_str());
+        for (const std::string& name : record.getMemberNames()) {
+            if (name != "name") std::printf("  %-14s %s\n", name.c_str(), cell_of(record[name]).c_str());
+        }
+    }
+}
+
+std::string_view arguments_of(Collection collection, Verb verb) {
+    if (verb == kList) return "";
+    if (collection == kKeys) return verb == kAdd ? "USER" : "KEY";
+    return collection == kPolicies && verb <= kSet ? "NAME FILE" : "NAME";
+}
+
+int run(Collection collection, Verb verb, int argc, char** argv) {
+    const RecordKind& kind = *find_record_kind(kCollections[collection]);
+    const bool writes = verb == kAdd || verb == kSet;
+    const bool is_new_key = collection == kKeys && verb == kAdd;
+    std::vector<std::string> flags;
+    for (const RecordField& field : kind.fields) {
+        if (writes && is_flag(field)) flags.push_back(str_cat(field.name, "=record_", field.name));
+    }
+    flags.push_back("json");
+    const std::string_view arguments = arguments_of(collection, verb);
+    const size_t words = arguments.empty() ? 0 : 1 + std::ranges::count(arguments, ' ');
+    const std::string name = str_cat(kind.noun, " ", kVerbs[verb].name);
+    const std::string summary = str_cat(kVerbs[verb].summary, kind.noun, ".");
+    const std::string usage = str_cat("sandstore ", name, " [flags]", words == 0 ? "" : " ", arguments);
+    const CommandSpec spec = {
+        .name = name,
+        .summary = summary,
+        .usage = usage,
+        .groups = {{"Options", {flags.begin(), flags.end()}}, with_security({"Cluster", {"servers", "timeout"}})},
+        .positionals_min = words,
+        .positionals_max = words,
+        .positionals_name = arguments,
+        .notes = collection == kLimits ? kLimitNotes : kNotes};
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    std::string path(kind.collection);
+    if (words > 0 && !is_new_key) {
+        if (const std::string problem = problem_with_name(kind, parsed.positionals[0]); !problem.empty())
+            return usage_error(spec, problem);
+        str_append(&path, "/", parsed.positionals[0]);
+    }
+    const Json::Value record = writes ? record_of(kind, verb, parsed.positionals) : Json::Value();
+    if (verb == kSet && record.empty()) return usage_error(spec, "nothing to set: --help shows what there is");
+    const Json::Value answer = call(kVerbs[verb].method, path, record);
+    if (FLAGS_json || verb == kShow || is_new_key) {
+        print_record(answer);
+    } else if (verb == kList) {
+        print_list(kind, answer);
+    }
+    return 0;
+}
+
+template <Collection kCollection, Verb kVerb>
+int run(int argc, char** argv) {
+    return run(kCollection, kVerb, argc, argv);
+}
+
+template <Collection kOf>
+std::vector<Command> commands_for() {
+    constexpr bool kKey = kOf == kKeys;
+    return {{"add", run<kOf, kAdd>, kKey ? "make one, and show its secret this once" : "make one",
+             kKey               ? "add USER"
+             : kOf == kPolicies ? "add NAME FILE"
+                                : "add NAME"},
+            {"set", run<kOf, kSet>, "change one",
+             kKey               ? "set KEY"
+             : kOf == kPolicies ? "set NAME FILE"
+                                : "set NAME"},
+            {"list", run<kOf, kList>, "all of them", "list"},
+            {"show", run<kOf, kShow>, "one of them", kKey ? "show KEY" : "show NAME"},
+            {"remove", run<kOf, kRemove>, kOf == kUsers ? "remove one, with their keys" : "remove one",
+             kKey ? "remove KEY" : "remove NAME"}};
+}
+
+int user_command(int argc, char** argv) {
+    return run_subcommand({"user", "who may come in, and for what.", "[flags]", kNotes}, commands_for<kUsers>(), argc,
+                          argv);
+}
+
+int group_command(int argc, char** argv) {
+    return run_subcommand({"group", "rights that several users share.", "[flags]", kNotes}, commands_for<kGroups>(),
+                          argc, argv);
+}
+
+int key_command(int argc, char** argv) {
+    std::vector<Command> commands = commands_for<kKeys>();
+    commands.push_back({"cluster", key_cluster, "make the key that all nodes share: the first step", "cluster FILE"});
+    return run_subcommand({"key", "access keys, by which users say who they are.", "[flags]", kNotes}, commands, argc,
+                          argv);
+}
+
+int limit_command(int argc, char** argv) {
+    return run_subcommand({"limit", "how much users, addresses and APIs may ask.", "[flags]", kLimitNotes},
+                          commands_for<kLimits>(), argc, argv);
+}
+
+int whoami_command(int argc, char** argv) {
+    const CommandSpec spec = {.name = "whoami",
+                              .summary = "Shows who the cluster takes you for.",
+                              .usage = "sandstore whoami [flags]",
+                              .groups = {{"Output", {"json"}}, with_security({"Cluster", {"servers", "timeout"}})}};
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    print_record(call("GET", "whoami"));
+    return 0;
+}
+
+}  // namespace
+
+std::vector<Command> record_commands() {
+    return {{"user", user_command, "who may come in: add, set, list, show, remove"},
+            {"group", group_command, "rights that several users share"},
+            {"key", key_command, "access keys of users, and the cluster's own key"},
+            {"limit", limit_command, "how much users, addresses and APIs may ask"},
+            {"whoami", whoami_command, "who the cluster takes you for"}};
+}
+
+std::vector<Command> policy_record_commands() {
+    return commands_for<kPolicies>();
+}
+
+}  // namespace sandstore

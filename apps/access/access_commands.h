@@ -1,0 +1,21 @@
+// The commands about identities. All but `key cluster` and `audit` are calls of services/access/access_api.h.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "apps/modules/modules.h"
+
+namespace sandstore {
+
+std::vector<Command> record_commands();         // user, group, key, limit, whoami
+std::vector<Command> policy_record_commands();  // Of `sandstore policy`.
+
+// local_commands.cc: they need no cluster.
+int key_cluster(int argc, char** argv);
+int audit_command(int argc, char** argv);
+// Unless it is there. Empty, or a sentence.
+std::string make_cluster_key(const std::string& path);
+
+}  // namespace sandstore

@@ -1,0 +1,95 @@
+// sandstore key cluster, sandstore audit verify: what is done with the cluster's key, away from any node.
+#include <gflags/gflags.h>
+
+#include <cstdio>
+#include <filesystem>
+
+#include "apps/access/access_commands.h"
+#include "apps/sandstore/subcommands.h"
+#include "apps/security/certificates.h"
+#include "apps/security/key_flags.h"
+#include "runtime/text.h"
+#include "services/access/audit_chain.h"
+
+DEFINE_bool(show_root, false, "show root's access key although the file was there already");
+DEFINE_uint64(reaches, 0,
+              "the log must reach this number at least, as a webhook or sandstore_audit_last_number saw it");
+
+namespace sandstore {
+
+namespace {
+
+int audit_verify(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "audit verify",
+        .summary = "Checks that no line of a node's audit log was changed, added or taken out.",
+        .usage = "sandstore audit verify --cluster-key-file=KEY FILE",
+        .groups = {{"Options", {"cluster_key_file", "reaches"}}},
+        .required = {"cluster_key_file"},
+        .positionals_min = 1,
+        .positionals_max = 1,
+        .positionals_name = "FILE",
+        .notes =
+            "FILE.1, FILE.2, ... are read before it. That the end was cut off, only --reaches can show.\nExit status: "
+            "0 it is whole, 1 it is not, 2 bad command line.",
+    };
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    const std::optional<ClusterKey> key = cluster_key_from_flags();
+    if (!key) return usage_error(spec, "--cluster-key-file names no file");
+    AuditCheck check = verify_audit_log(parsed.positionals[0], key->for_audit());
+    if (check.problem.empty() && check.last < FLAGS_reaches)
+        check.problem = str_cat("it ends at ", check.last, ", before ", FLAGS_reaches);
+    if (!check.problem.empty()) {
+        std::fprintf(stderr, "sandstore audit verify: %s\n", check.problem.c_str());
+        return 1;
+    }
+    const std::string whole = str_cat("lines ", check.first, " to ", check.last, " are whole",
+                                      check.first > 1 ? "; those before are not here any more" : "");
+    std::puts(check.last == 0 ? "there are no lines" : whole.c_str());
+    return 0;
+}
+
+}  // namespace
+
+std::string make_cluster_key(const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::exists(path, ignored) ? ""
+                                                  : write_secret_file(path, to_hex(random_bytes(kKeyBytes)) + "\n");
+}
+
+int key_cluster(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "key cluster",
+        .summary = "Makes the key that all nodes of a cluster share, and shows the first administrator's access key.",
+        .usage = "sandstore key cluster FILE",
+        .groups = {{"Options", {"show_root"}}},
+        .positionals_min = 1,
+        .positionals_max = 1,
+        .positionals_name = "FILE",
+        .notes = "Give FILE to each node as --cluster-key-file. One that is there already stays as it is.",
+    };
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    const std::string& path = parsed.positionals[0];
+    const bool was_there = std::filesystem::exists(path);
+    if (const std::string problem = make_cluster_key(path); !problem.empty()) throw std::runtime_error(problem);
+    const AccessKey root = cluster_key_in(path).root();
+    if (flag_source("show_root") == "default" ? was_there : !FLAGS_show_root) {
+        std::fprintf(stderr, "%s %s; --show-root shows root's access key\n", path.c_str(),
+                     was_there ? "is there already" : "is made");
+    } else {
+        std::printf("export SANDSTORE_ACCESS_KEY=%s\nexport SANDSTORE_SECRET_KEY=%s\n", root.id.c_str(),
+                    root.secret.c_str());
+    }
+    return 0;
+}
+
+int audit_command(int argc, char** argv) {
+    constexpr Command kCommands[] = {{"verify", audit_verify, "whether an audit log is whole", "verify FILE"}};
+    constexpr CommandFamily kFamily = {"audit", "who did what, and who was refused.", "[flags]",
+                                       "A node writes the log where --audit-file says."};
+    return run_subcommand(kFamily, kCommands, argc, argv);
+}
+
+}  // namespace sandstore

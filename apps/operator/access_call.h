@@ -1,0 +1,17 @@
+// One call of the API for identities (services/access/access_api.h), over frames and waited for.
+#pragma once
+
+#include <json/value.h>
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace sandstore {
+
+// Looks for a node that can answer, for so long; a change is sent once. Throws std::runtime_error with the sentence of
+// whoever refused it.
+Json::Value access_call(const std::vector<std::string>& servers, uint64_t timeout_us, const std::string& method,
+                        const std::string& path, const Json::Value& body = {});
+
+}  // namespace sandstore

@@ -1,0 +1,200 @@
+#include "services/access/access_api.h"
+
+#include <algorithm>
+
+#include "actors/cluster/strict_json.h"
+#include "actors/state/identity_table.h"
+#include "runtime/text.h"
+#include "services/access/records.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint32_t kOk = 200, kCreated = 201, kBadRequest = 400, kNotFound = 404, kMethodNotAllowed = 405,
+                   kConflict = 409;
+
+struct Target {
+    const RecordKind* kind = nullptr;  // Null: there is no such collection.
+    std::string name;                  // Empty: all of it.
+
+    bool is_key() const { return kind->collection == "keys"; }
+    std::string path() const { return str_cat(kind->collection, "/", name); }
+};
+
+Target target_of(std::string_view path) {
+    const size_t slash = path.find('/');
+    return {find_record_kind(path.substr(0, slash)),
+            slash == std::string_view::npos ? "" : std::string(path.substr(slash + 1))};
+}
+
+std::optional<Json::Value> body_of(const pb::AccessCall& call, std::string* error) {
+    *error = "expected a JSON object of at most 32 KiB";
+    if (call.json().size() > IdentityTable::kRecordBytesMax) return std::nullopt;
+    std::optional<Json::Value> body = parse_json(call.json().empty() ? "{}" : call.json(), error);
+    return body && body->isObject() ? body : std::nullopt;
+}
+
+AccessPlan answer(uint32_t code, const Json::Value& json) {
+    AccessPlan plan;
+    plan.reply.set_code(code);
+    plan.reply.set_json(json_line(json) + "\n");
+    return plan;
+}
+
+AccessPlan refusal(uint32_t code, std::string_view why) {
+    return {access_error(code, why), {}};
+}
+
+Json::Value shown(const std::string& name, Json::Value fields) {
+    fields["name"] = name;
+    return fields;
+}
+
+void add_record(const std::string& path, std::string json, AccessPlan* plan) {
+    pb::IdentityRecord& record = *plan->change.add_records();
+    record.set_path(path);
+    record.set_json(std::move(json));
+}
+
+AccessPlan who_is(const Account& account) {
+    const pb::Caller& caller = account.caller;
+    Json::Value json;
+    json["name"] = caller.name();
+    json["administrator"] = caller.unchecked();
+    if (caller.unchecked()) return answer(kOk, json);
+    json["uid"] = caller.uid();
+    json["gid"] = caller.gid();
+    for (const uint32_t gid : caller.groups()) json["gids"].append(gid);
+    for (const Policy* policy : account.policies) json["policies"].append(policy->name);
+    for (const pb::Export& rule : caller.exports()) {
+        json["exports"].append(str_cat(rule.path(), rule.writable() ? ":rw" : ":ro", rule.squash() ? ":squash" : ""));
+    }
+    return answer(kOk, json);
+}
+
+AccessPlan list(const Target& target, const Directory& directory) {
+    Json::Value all(Json::arrayValue);
+    const std::string prefix = target.path();
+    for (const auto& [path, record] : directory.records()) {
+        if (path.starts_with(prefix)) all.append(shown(path.substr(prefix.size()), record.fields));
+    }
+    return answer(kOk, all);
+}
+
+// Nothing is left that a later record of the same name would inherit.
+AccessPlan remove(const Target& target, const Directory& directory) {
+    AccessPlan plan = answer(kOk, shown(target.name, {}));
+    plan.subject = target.path();
+    add_record(target.path(), "", &plan);
+    const std::string collection(target.kind->collection);
+    const Json::Value name = target.name;
+    for (const auto& [path, record] : directory.records()) {
+        const Json::Value& named = record.fields[collection];
+        if (std::find(named.begin(), named.end(), name) != named.end()) {
+            return refusal(kConflict, str_cat(path, " has this ", target.kind->noun, ": take it away there first"));
+        }
+        const bool goes_along = record.fields["user"] == name || path == str_cat("limits/user:", target.name);
+        if (collection == "users" && goes_along) add_record(path, "", &plan);
+    }
+    return plan;
+}
+
+std::string problem_with_references(const Target& target, const Json::Value& record, const Directory& directory) {
+    for (const RecordField& field : target.kind->fields) {
+        if (field.type != RecordField::Type::kNames) continue;
+        for (const Json::Value& name : record[field.name]) {
+            if (directory.find(field.name, name.asString()) != nullptr) continue;
+            return str_cat("there is no ", find_record_kind(field.name)->noun, " ", name.asString());
+        }
+    }
+    std::string user = record["user"].asString();
+    if (target.name.starts_with("user:")) user = target.name.substr(target.name.find(':') + 1);
+    return user.empty() || directory.find("users", user) != nullptr ? "" : str_cat("there is no user ", user);
+}
+
+AccessPlan put(const pb::AccessCall& call, Target target, const Directory& directory, const ClusterKey& cluster_key) {
+    std::string problem;
+    std::optional<Json::Value> body = body_of(call, &problem);
+    if (!body) return refusal(kBadRequest, problem);
+    if (body->get("name", {}) == target.name) body->removeMember("name");  // What GET gave can be put back.
+    const Directory::Record* before = directory.find(target.kind->collection, target.name);
+    Json::Value record = call.method() == "PATCH" ? before->fields : Json::Value(Json::objectValue);
+    if (record.isNull()) return refusal(kConflict, "this node cannot read the record: update the node");
+    for (const std::string& name : body->getMemberNames()) {
+        record[name] = (*body)[name];
+        if (record[name].isNull()) record.removeMember(name);
+    }
+    problem = problem_with_record(*target.kind, record);
+    if (problem.empty()) problem = problem_with_references(target, record, directory);
+    if (!problem.empty()) return refusal(kBadRequest, problem);
+    Json::Value told = record;
+    Json::Value kept = record;
+    if (target.is_key() && before != nullptr) {
+        if (record["user"] != before->fields["user"]) return refusal(kBadRequest, "a key stays with its user");
+        kept["sealed"] = before->sealed;
+    } else if (target.is_key()) {
+        const AccessKey key = draw_access_key();
+        target.name = key.id;
+        told["secret"] = key.secret;
+        kept["sealed"] = cluster_key.seal_secret(key, record["user"].asString());
+    }
+    AccessPlan plan = answer(before == nullptr ? kCreated : kOk, shown(target.name, std::move(told)));
+    plan.subject = str_cat(target.path(), " ", json_line(record));
+    add_record(target.path(), json_line(kept), &plan);
+    return plan;
+}
+
+AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const ClusterKey& key) {
+    const Target target = target_of(call.path());
+    if (target.kind == nullptr) return refusal(kNotFound, "there are whoami, users, groups, keys, policies and limits");
+    const std::string& method = call.method();
+    if (target.name.empty()) {
+        if (method == "POST" && target.is_key()) return put(call, target, directory, key);
+        return method == "GET" ? list(target, directory) : refusal(kMethodNotAllowed, "this needs a name");
+    }
+    if (const std::string problem = problem_with_name(*target.kind, target.name); !problem.empty())
+        return refusal(kBadRequest, problem);
+    const Directory::Record* record = directory.find(target.kind->collection, target.name);
+    const bool makes = (method == "POST" || method == "PUT") && !target.is_key();
+    if (record == nullptr && !makes)
+        return refusal(kNotFound, str_cat("there is no ", target.kind->noun, " ", target.name));
+    if (record != nullptr && method == "POST")
+        return refusal(kConflict, str_cat("there is a ", target.kind->noun, " ", target.name, " already"));
+    if (method == "GET") return answer(kOk, shown(target.name, record->fields));
+    if (method == "DELETE") return remove(target, directory);
+    if (method == "POST" || method == "PUT" || method == "PATCH") return put(call, target, directory, key);
+    return refusal(kMethodNotAllowed, "there are GET, POST, PUT, PATCH and DELETE");
+}
+
+}  // namespace
+
+pb::AccessReply access_error(uint32_t code, std::string_view why) {
+    Json::Value json;
+    json["error"] = std::string(why);
+    return answer(code, json).reply;
+}
+
+Need need_of(const pb::AccessCall& call, const Directory& directory) {
+    const Target target = target_of(call.path());
+    if (target.kind == nullptr) return {};
+    const bool reads = call.method() == "GET";
+    std::string resource = target.name.empty() ? "*" : arn_of(target.kind->noun, target.name);
+    if (const Directory::Record* key = directory.find("keys", target.name); target.is_key() && key != nullptr) {
+        resource = arn_of("user", key->fields["user"].asString());
+    } else if (target.is_key() && call.method() == "POST") {
+        std::string ignored;
+        const std::optional<Json::Value> body = body_of(call, &ignored);
+        if (body) resource = arn_of("user", json_string(*body, "user").value_or(""));
+    }
+    const char* verb = reads ? "Get" : call.method() == "DELETE" ? "Delete" : "Put";
+    return {{{str_cat("iam:", verb, target.kind->in_actions), std::move(resource)}}, !reads};
+}
+
+AccessPlan plan_access_call(const pb::AccessCall& call, const Account& caller, const Directory& directory,
+                            const ClusterKey& key) {
+    AccessPlan made = call.path() == "whoami" && call.method() == "GET" ? who_is(caller) : plan(call, directory, key);
+    made.change.set_version(directory.version());
+    return made;
+}
+
+}  // namespace sandstore

@@ -1,0 +1,35 @@
+// The REST API under /access/, apart from how it travels: over HTTP, and over frames for the commands. Plain functions.
+//
+//   GET     whoami                    the caller as the nodes see them
+//   GET     users, users/NAME         and so for groups, keys, policies and limits (records.h)
+//   POST    users/NAME                makes it; 409 when it is there. A key: POST keys {"user": NAME}; the answer is
+//                                     the only time that its secret is told
+//   PUT     users/NAME                makes or replaces it
+//   PATCH   users/NAME                changes the fields given; null takes one away
+//   DELETE  users/NAME                a user's keys and limit go along; 409 for a group or policy that somebody has
+#pragma once
+
+#include <string>
+
+#include "services/access/cluster_key.h"
+#include "services/access/directory.h"
+#include "services/access/needs.h"
+
+namespace sandstore {
+
+inline constexpr size_t kAccessCallBytesMax = 40 << 10;
+
+// iam:GetUser, iam:PutUser, iam:DeleteUser and their like, on the record's ARN; for a key on that of its user.
+Need need_of(const pb::AccessCall& call, const Directory& directory);
+
+struct AccessPlan {
+    pb::AccessReply reply;        // To be given when
+    pb::ChangeIdentities change;  // this is in the log. Without records: at once.
+    std::string subject = {};     // For the audit log: what is changed, and to what. No secret.
+};
+AccessPlan plan_access_call(const pb::AccessCall& call, const Account& caller, const Directory& directory,
+                            const ClusterKey& key);
+
+pb::AccessReply access_error(uint32_t code, std::string_view why);
+
+}  // namespace sandstore

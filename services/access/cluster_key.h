@@ -1,0 +1,41 @@
+// The one secret that all nodes of a cluster with identities share (--cluster-key-file), and the keys that follow from
+// it, one for each use. It is on no data disk and in no message. Whoever has it can be a node, and so is root.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "net/gate.h"
+
+namespace sandstore {
+
+struct AccessKey {
+    std::string id;
+    std::string secret;
+};
+AccessKey draw_access_key();  // Of 20 and 40 letters, as S3 clients expect them.
+std::shared_ptr<const Credentials> credentials_of(AccessKey key);
+
+class ClusterKey {
+ public:
+    static constexpr size_t kBytesMin = 32;
+
+    explicit ClusterKey(std::string_view bytes) : bytes_(bytes) {}
+
+    AccessKey root() const;  // The first administrator's. It is in no record, so it works without a majority, too.
+    std::string for_tickets() const { return derive("tickets"); }
+    std::string for_audit() const { return derive("audit"); }
+
+    // As text. It opens for this id and this user only.
+    std::string seal_secret(const AccessKey& key, std::string_view user) const;
+    std::optional<std::string> open_secret(std::string_view id, std::string_view user, std::string_view sealed) const;
+
+ private:
+    std::string derive(std::string_view use) const;
+
+    std::string bytes_;
+};
+
+}  // namespace sandstore

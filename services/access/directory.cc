@@ -1,0 +1,159 @@
+#include "services/access/directory.h"
+
+#include "actors/access/roles.h"
+#include "actors/cluster/strict_json.h"
+#include "actors/fs/permissions.h"
+#include "runtime/check.h"
+#include "runtime/text.h"
+#include "services/access/records.h"
+
+namespace sandstore {
+namespace {
+
+// Who may make users may give themselves anything: so administrators have it at once.
+constexpr std::string_view kEverything =
+    R"({"Version": "2012-10-17", "Id": "admin", "Statement": [{"Effect": "Allow", "Action": "*", "Resource": "*"}]})";
+// Which files, the state decides.
+constexpr std::string_view kFiles =
+    R"({"Version": "2012-10-17", "Id": "exports",
+        "Statement": [{"Effect": "Allow", "Action": "fs:*", "Resource": "*"}]})";
+
+const Policy* built_in(std::string_view name) {
+    static const auto kPolicies = [] {
+        std::map<std::string_view, Policy> all;
+        const auto add = [&all](std::string_view called, std::string_view text) {
+            std::string error;
+            std::optional<Policy> policy = parse_policy(text, PolicyKind::kIdentity, &error);
+            SANDSTORE_CHECK(policy.has_value(), error);
+            all.emplace(called, std::move(*policy));
+        };
+        for (const ClusterRole& role : cluster_roles()) add(role.name, role.document);
+        add("everything", kEverything);
+        add("files", kFiles);
+        return all;
+    }();
+    return &kPolicies.at(name);
+}
+
+Directory::Record read_record(const std::string& path, const std::string& text) {
+    Directory::Record record;
+    record.text = text;
+    std::string error;
+    std::optional<Json::Value> fields = parse_json(text, &error);
+    const RecordKind* kind = find_record_kind(path.substr(0, path.find('/')));
+    if (kind == nullptr || !fields || !fields->isObject()) return record;
+    record.sealed = json_string(*fields, "sealed").value_or("");
+    fields->removeMember("sealed");
+    if (!problem_with_record(*kind, *fields).empty()) return record;
+    if (fields->isMember("document")) {
+        Policy policy = parse_policy(json_line((*fields)["document"]), PolicyKind::kIdentity, &error).value();
+        policy.name = path.substr(path.find('/') + 1);
+        record.policy = std::make_shared<const Policy>(std::move(policy));
+    }
+    record.fields = std::move(*fields);
+    return record;
+}
+
+constexpr std::string_view kUnreadable = "depends on a record that this node cannot read: update the node";
+
+}  // namespace
+
+bool Account::is_root() const {
+    return caller.name() == kRootUser;
+}
+
+std::string arn_of(std::string_view noun, std::string_view name) {
+    return str_cat("arn:aws:iam:::", noun, "/", name);
+}
+
+pb::ReadIdentities Directory::question() const {
+    pb::ReadIdentities known;
+    known.set_version(version_);
+    known.set_groups_version(groups_version_);
+    return known;
+}
+
+void Directory::update(const pb::Identities& identities) {
+    if (identities.groups_version() != groups_version_) {
+        groups_version_ = identities.groups_version();
+        tables_.clear();
+        for (const pb::Identities::Table& table : identities.tables()) tables_[table.group()] = table.name();
+    }
+    if (identities.version() == version_) return;
+    version_ = identities.version();
+    accounts_.clear();
+    Records before;
+    before.swap(records_);
+    for (const pb::IdentityRecord& record : identities.records()) {
+        auto known = before.extract(record.path());
+        if (!known.empty() && known.mapped().text == record.json()) {
+            records_.insert(std::move(known));
+        } else {
+            records_.emplace(record.path(), read_record(record.path(), record.json()));
+        }
+    }
+}
+
+const Directory::Record* Directory::find(std::string_view collection, std::string_view name) const {
+    const auto found = records_.find(str_cat(collection, "/", name));
+    return found == records_.end() ? nullptr : &found->second;
+}
+
+const std::string* Directory::table_of(uint32_t group) const {
+    const auto found = tables_.find(group);
+    return found == tables_.end() ? nullptr : &found->second;
+}
+
+const Account* Directory::account(std::string_view user) const {
+    if (const auto known = accounts_.find(user); known != accounts_.end()) return &known->second;
+    Json::Value root;
+    root["role"] = "admin";
+    const Record* record = find("users", user);
+    if (record == nullptr && user != kRootUser) return nullptr;
+    return &accounts_.emplace(user, make_account(user, user == kRootUser ? root : record->fields)).first->second;
+}
+
+Account Directory::make_account(std::string_view name, const Json::Value& user) const {
+    Account account;
+    account.principal = arn_of("user", name);
+    pb::Caller& caller = account.caller;
+    caller.set_name(std::string(name));
+    caller.set_uid(user.get("uid", kNobody).asUInt());
+    caller.set_gid(user.get("gid", caller.uid()).asUInt());
+    caller.set_root_squash(user["root_squash"].asBool());
+    caller.set_trusted_host(user["trusted_host"].asBool());
+    add_rights(user, &account);
+    for (const Json::Value& named : user["groups"]) {
+        const Record* group = find("groups", named.asString());
+        const Json::Value& fields = group == nullptr ? Json::Value::nullSingleton() : group->fields;
+        add_rights(fields, &account);
+        if (fields.isMember("gid")) caller.add_groups(fields["gid"].asUInt());
+    }
+    if (!caller.exports().empty()) account.policies.push_back(built_in("files"));
+    if (caller.exports_size() > kCallerListMax) account.problem = "has more than 64 exports, with those of the groups";
+    if (user["disabled"].asBool()) account.problem = "is disabled";
+    return account;
+}
+
+void Directory::add_rights(const Json::Value& holder, Account* account) const {
+    if (holder.isNull()) account->problem = kUnreadable;
+    const std::string role = holder.get("role", "none").asString();
+    if (role != "none") account->policies.push_back(built_in(role));
+    if (role == "admin") {
+        account->policies.push_back(built_in("everything"));
+        account->caller.set_unchecked(true);
+    }
+    for (const Json::Value& text : holder["exports"])
+        *account->caller.add_exports() = parse_export(text.asString()).value();
+    for (const Json::Value& named : holder["policies"]) {
+        const Record* record = find("policies", named.asString());
+        if (record != nullptr && record->policy) {
+            account->policies.push_back(record->policy.get());
+            account->has_own_policies = true;
+        } else {
+            account->problem = kUnreadable;  // It may deny something.
+        }
+    }
+}
+
+}  // namespace sandstore

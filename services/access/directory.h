@@ -1,0 +1,64 @@
+// The identities as one node knows them: the records of the first group's state (records.h), and what follows from them
+// for each user. A plain object; directory_cache.h keeps it fresh.
+#pragma once
+
+#include <json/value.h>
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "actors/access/policy.h"
+#include "messages/access.pb.h"
+
+namespace sandstore {
+
+// A user with all that their groups and roles add.
+struct Account {
+    pb::Caller caller;
+    std::string principal;  // Their ARN.
+    std::vector<const Policy*> policies;
+    bool has_own_policies = false;  // Beside those of roles.
+    std::string problem;            // Why they are let in for nothing. Empty: they are.
+
+    bool is_root() const;
+};
+
+std::string arn_of(std::string_view noun, std::string_view name);  // "arn:aws:iam:::user/ada"
+
+// What it hands out is good until the next update().
+class Directory {
+ public:
+    struct Record {
+        std::string text;
+        Json::Value fields;  // Null: this version cannot read it, and lets nobody in who depends on it.
+        std::string sealed;  // Of a key: its secret.
+        std::shared_ptr<const Policy> policy;
+    };
+    using Records = std::map<std::string, Record, std::less<>>;
+
+    // With the answer to question(). Only the records that have changed are read anew.
+    void update(const pb::Identities& identities);
+    pb::ReadIdentities question() const;
+
+    uint64_t version() const { return version_; }
+    const Records& records() const { return records_; }
+    const Record* find(std::string_view collection, std::string_view name) const;  // Null: there is none,
+    const Account* account(std::string_view user) const;                           // here too,
+    const std::string* table_of(uint32_t group) const;                             // and here.
+
+ private:
+    Account make_account(std::string_view name, const Json::Value& user) const;
+    void add_rights(const Json::Value& holder, Account* account) const;
+
+    uint64_t version_ = 0;
+    uint64_t groups_version_ = 0;
+    Records records_;
+    std::map<uint32_t, std::string> tables_;
+    mutable std::map<std::string, Account, std::less<>> accounts_;  // Of those who have come since the last change.
+};
+
+}  // namespace sandstore

@@ -1,0 +1,72 @@
+#include "services/access/directory_cache.h"
+
+#include <utility>
+
+#include "runtime/message_of.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kAskUs = 700'000;  // Less than a client waits for its hello's answer, or for a status.
+constexpr uint64_t kCutOffUs = 2'000'000;
+
+const pb::Status& status_in(const Message& reply) {
+    if (reply->has_query_result()) return reply->query_result().status();
+    return reply->has_mutation_result() ? reply->mutation_result().status() : reply->request_failed().status();
+}
+
+}  // namespace
+
+void ask_first_group(Dispatcher& dispatcher, Message request, uint64_t timeout_us,
+                     std::function<void(const pb::Status&, const Message&)> done) {
+    const auto again = std::make_shared<Message>(request.clone());
+    dispatcher.ask(pb::ACTOR_FILES, std::move(request), timeout_us,
+                   [&dispatcher, again, timeout_us, done](Message reply) {
+                       const pb::Status& status = status_in(reply);
+                       if (status.code() != pb::STATUS_NOT_LEADER || status.leader_id().empty())
+                           return done(status, reply);
+                       dispatcher.ask({status.leader_id(), pb::ACTOR_FILES}, std::move(*again), timeout_us,
+                                      [done](Message second) { done(status_in(second), second); });
+                   });
+}
+
+bool DirectoryCache::is_fresh() {
+    const uint64_t now_us = dispatcher_.now_us();
+    const bool fresh = now_us < fresh_until_us_;
+    if (fresh && now_us + kFreshUs / 2 >= fresh_until_us_ && !asking_ && !is_cut_off()) ask();
+    return fresh;
+}
+
+bool DirectoryCache::is_cut_off() const {
+    return dispatcher_.now_us() < cut_off_until_us_;
+}
+
+void DirectoryCache::renew(std::function<void(bool)> done) {
+    if (waiting_.size() >= kWaitingMax) return done(false);
+    waiting_.push_back(std::move(done));
+    if (!asking_) ask();
+}
+
+void DirectoryCache::ask() {
+    asking_ = true;
+    pb::Query query;
+    query.set_any_node(true);
+    *query.mutable_read_identities() = directory_.question();
+    const auto on_answer = [this, asked_us = dispatcher_.now_us(), waiting = std::exchange(waiting_, {})](
+                               const pb::Status&, const Message& reply) {
+        const bool known = reply->query_result().has_identities();
+        cut_off_until_us_ = known ? 0 : dispatcher_.now_us() + kCutOffUs;
+        if (known) {
+            directory_.update(reply->query_result().identities());
+            fresh_until_us_ = asked_us + kFreshUs;
+        } else {
+            for (const auto& done : std::exchange(waiting_, {})) done(false);
+        }
+        for (const auto& done : waiting) done(known);
+        asking_ = false;
+        if (!waiting_.empty()) ask();
+    };
+    ask_first_group(dispatcher_, message_of(std::move(query)), kAskUs, on_answer);
+}
+
+}  // namespace sandstore

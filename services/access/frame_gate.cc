@@ -1,0 +1,186 @@
+#include "services/access/frame_gate.h"
+
+#include <algorithm>
+
+#include "actors/chunk/chunk_key.h"
+#include "net/message_policy.h"
+#include "runtime/message_of.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+namespace {
+
+constexpr LocalAddress kSelf{pb::PORT_TRANSPORT, 0};
+constexpr uint64_t kOpenMaxUs = 600'000'000;
+constexpr uint64_t kLateUs = 10'000'000;
+constexpr size_t kOpenMax = 65'536;
+constexpr size_t kWaitingBytesMax = 64 << 20;
+
+Guest guest_of(const Visitor& visitor) {
+    Guest guest(visitor.remote, visitor.secure);
+    guest.access_key = visitor.access_key;
+    guest.certified = visitor.certified;
+    return guest;
+}
+
+// Every reply that can fail has a field for it, by the same name.
+const pb::Status& outcome_of(const pb::Envelope& reply) {
+    const auto* body = pb::Envelope::descriptor()->FindFieldByNumber(reply.body_case());
+    const auto* field = body == nullptr ? nullptr : body->message_type()->FindFieldByName("status");
+    if (field == nullptr || field->message_type() != pb::Status::descriptor()) return pb::Status::default_instance();
+    const google::protobuf::Message& inner = reply.GetReflection()->GetMessage(reply, body);
+    return static_cast<const pb::Status&>(inner.GetReflection()->GetMessage(inner, field));
+}
+
+// Rights to files are for the state to look into; any other was enough by itself.
+void name_caller(const Pass& pass, auto* asked) {
+    asked->clear_caller();
+    if (pass.account == nullptr) return;
+    pb::Caller& caller = *asked->mutable_caller();
+    if (pass.event.action.starts_with("fs:") && !pass.account->caller.unchecked()) {
+        caller = pass.account->caller;
+    } else {
+        caller.set_name(pass.event.user);
+        caller.set_unchecked(true);
+    }
+}
+
+}  // namespace
+
+FrameGate::FrameGate(std::shared_ptr<Gatekeeper> keeper)
+    : keeper_(std::move(keeper)), dispatcher_(keeper_->dispatcher()), tickets_(keeper_->options().key.for_tickets()) {
+    give_up_on_overdue();
+}
+
+void FrameGate::log_in(uint64_t connection, Visitor visitor, std::function<void(pb::Status)> done) {
+    const Guest guest = guest_of(visitor);
+    guests_.emplace(connection, guest);
+    const auto proof = [visitor = std::move(visitor)](const std::string& secret) {
+        return credentials_of({visitor.access_key, secret})->verifies(visitor.transcript, visitor.proof);
+    };
+    keeper_->log_in(guest, proof, [this, connection, done = std::move(done)](pb::Status status) {
+        if (guests_.contains(connection)) done(std::move(status));
+    });
+}
+
+void FrameGate::note_refused(const Visitor& visitor, std::string_view why) {
+    keeper_->note(Guest(visitor.remote, visitor.secure), "connect", make_status(pb::STATUS_EACCES, why));
+}
+
+void FrameGate::take_request(uint64_t connection, Message request) {
+    const Guest& guest = guests_.at(connection);
+    std::string problem = refuse_from_client(request.envelope());
+    // What has no answer would leave no line in the audit log.
+    if (problem.empty() && request->request_id() == 0) problem = "a request needs an id";
+    if (request->to_instance() != 0 && request->to_actor() != pb::ACTOR_FILES) problem = "there is no such actor";
+    if (!problem.empty()) {
+        const pb::Status status = make_status(pb::STATUS_INVALID_ARGUMENT, problem);
+        keeper_->note(guest, body_name(request.envelope()), status);
+        return refuse(reply_to(request), status);
+    }
+    if (request->has_access_call()) {
+        return keeper_->call(guest, request->access_call(), str_cat(request->request_id()),
+                             [this, asker = reply_to(request)](const pb::Status& refusal, pb::AccessReply reply) {
+                                 if (refusal.code() != pb::STATUS_OK) return refuse(asker, refusal);
+                                 dispatcher_.reply(asker, kSelf, message_of(std::move(reply)));
+                             });
+    }
+    const uint32_t group = request->to_instance();
+    const std::string* table = keeper_->cache().directory().table_of(group);
+    Need need = need_of(request.envelope(), table);
+    if ((group == 0 || table != nullptr) && keeper_->can_decide(guest, need))
+        return decide(connection, std::move(request), std::move(need), true);
+    const size_t bytes = request->ByteSizeLong();
+    if (waiting_bytes_ >= kWaitingBytesMax)
+        return refuse(reply_to(request), make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many requests wait"));
+    waiting_bytes_ += bytes;
+    keeper_->cache().renew(
+        [this, connection, group, bytes, kept = std::make_shared<Message>(std::move(request))](bool known) {
+            waiting_bytes_ -= bytes;
+            if (!guests_.contains(connection)) return;
+            const std::string* name = keeper_->cache().directory().table_of(group);
+            if (known && group != 0 && name == nullptr) {
+                return refuse(reply_to(*kept), make_status(pb::STATUS_UNAVAILABLE, "there is no such group"));
+            }
+            Need needed = need_of(kept->envelope(), name);
+            decide(connection, std::move(*kept), std::move(needed), known || keeper_->is_root(guests_.at(connection)));
+        });
+}
+
+void FrameGate::decide(uint64_t connection, Message request, Need need, bool known) {
+    // While some nodes have no gate, they give no tickets.
+    if (!is_required() && request->has_chunk_get()) need.rights = {{"fs:Read"}};
+    const uint64_t bytes = request->ByteSizeLong() + request.payload.size() +
+                           std::min<uint64_t>(request->chunk_get().length(), kChunkBytesStored);
+    Pass pass = keeper_->admit(guests_.at(connection), need, bytes, known);
+    pass.event.operation = operation_name(request.envelope());
+    pass.event.subject = subject_of(request.envelope());
+    pass.event.request = str_cat(request->request_id());
+    const std::pair key(connection, request->request_id());
+    if (pass.ok() && open_.contains(key)) pass.status = make_status(pb::STATUS_EACCES, "this request id is in use");
+    if (pass.ok() && open_.size() >= kOpenMax)
+        pass.status = make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many requests at once");
+    if (pass.ok() && request->mutation().has_open_session() && pass.account && pass.account->policies.empty()) {
+        pass.status = make_status(pb::STATUS_EACCES, "you have no role, policy or export");  // And sessions are few.
+    }
+    if (pass.ok()) take_tickets(&pass, request);
+    if (!pass.ok()) {
+        const pb::Status refusal = pass.status;
+        keeper_->finish(std::move(pass), refusal);
+        return refuse(reply_to(request), refusal);
+    }
+    if (request->has_mutation()) name_caller(pass, request->mutable_mutation());
+    if (request->has_query()) name_caller(pass, request->mutable_query());
+    pass.account = nullptr;
+    const uint64_t latest_us = dispatcher_.now_us() + kOpenMaxUs;
+    const uint64_t deadline_us = request->deadline_us() == 0 ? latest_us : std::min(request->deadline_us(), latest_us);
+    open_.emplace(key, Open{std::move(pass), deadline_us + kLateUs});
+    dispatcher_.deliver(std::move(request));
+}
+
+void FrameGate::take_tickets(Pass* pass, Message& request) {
+    const pb::StatusCode code = tickets_.take(pass->event.user, dispatcher_.wall_us(), &request.envelope());
+    if (code == pb::STATUS_OK || !is_required() || pass->account->is_root()) return;
+    pass->changes = true;  // An attempt at what is somebody else's is worth a line, whatever it was.
+    pass->status =
+        make_status(code, code == pb::STATUS_EACCES
+                              ? "the ticket for this chunk is not yours, or is older than an hour by this node's clock"
+                              : "this session is not yours");
+}
+
+void FrameGate::refuse(const ReplyTo& asker, pb::Status status) {
+    if (status.code() == pb::STATUS_EPERM) status.set_code(pb::STATUS_EACCES);
+    pb::RequestFailed failed;
+    *failed.mutable_status() = std::move(status);
+    dispatcher_.reply(asker, kSelf, message_of(std::move(failed)));
+}
+
+void FrameGate::pass_reply(uint64_t connection, Message& reply) {
+    // Our own answer to a request with the id of another must not stand in the books for that one's.
+    if (reply->from_actor() == kSelf.actor) return;
+    auto found = open_.extract({connection, reply->reply_to()});
+    if (found.empty()) return;
+    Pass& pass = found.mapped().pass;
+    if (!pass.event.user.empty()) tickets_.add(pass.event.user, dispatcher_.wall_us(), &reply.envelope());
+    // Later lines may name it by nothing else.
+    if (const uint64_t inode = reply->mutation_result().attributes().inode(); inode != 0)
+        pass.event.resource = str_cat("inode ", inode);
+    const bool is_counted = pass.buckets.empty() || reply->has_chunk_get_reply();
+    keeper_->finish(std::move(pass), outcome_of(reply.envelope()),
+                    is_counted ? 0 : reply->ByteSizeLong() + reply.payload.size());
+}
+
+void FrameGate::give_up_on_overdue() {
+    const uint64_t now_us = dispatcher_.now_us();
+    for (auto at = open_.begin(); at != open_.end();) {
+        if (at->second.until_us > now_us) {
+            ++at;
+            continue;
+        }
+        keeper_->finish(std::move(at->second.pass), make_status(pb::STATUS_DEADLINE_EXCEEDED, "there was no answer"));
+        at = open_.erase(at);
+    }
+    keeper_->after(kLateUs, [this] { give_up_on_overdue(); });
+}
+
+}  // namespace sandstore

@@ -1,0 +1,259 @@
+#include "services/access/gatekeeper.h"
+
+#include "actors/access/decision.h"
+#include "runtime/text.h"
+#include "services/access/records.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kAuditLookUs = 1'000'000;
+constexpr uint64_t kNotedMax = 10;  // In that time: strangers must not be able to push the past out of the log.
+constexpr size_t kDueMax = 4096;
+constexpr size_t kResourceBytesMax = 512;  // Longer than any that is there; matching takes time by the byte.
+
+// The same for a key that is not there: a stranger learns nothing by trying.
+constexpr std::string_view kWrongKey = "the access key or its secret is wrong";
+constexpr std::string_view kCutOff =
+    "this node cannot reach a majority, so it does not know who may do what: try another one, or root's key";
+
+Counter& refusals(Dispatcher& dispatcher, const char* reason) {
+    return dispatcher.metrics().counter("sandstore_access_refused_total", "Logins and requests that were refused.",
+                                        {{"reason", reason}});
+}
+
+bool is_denial(pb::StatusCode code) {
+    return code == pb::STATUS_EACCES || code == pb::STATUS_EPERM || code == pb::STATUS_EROFS;
+}
+
+}  // namespace
+
+Guest::Guest(std::string remote_address, bool over_tls)
+    : remote(std::move(remote_address)), source(remote.substr(0, remote.rfind(':'))), secure(over_tls) {
+    if (source.starts_with('[')) source = source.substr(1, source.size() - 2);
+    // How a listener for both kinds of addresses sees IPv4.
+    if (source.starts_with("::ffff:") && source.find('.') != std::string::npos) source.erase(0, source.rfind(':') + 1);
+}
+
+Gatekeeper::Gatekeeper(event_base* base, Dispatcher& dispatcher, GateOptions options)
+    : dispatcher_(dispatcher),
+      options_(std::move(options)),
+      cluster_root_(options_.key.root()),
+      cache_(dispatcher),
+      timer_(base, [this] { run_due(); }),
+      failed_logins_(refusals(dispatcher, "login")),
+      denied_(refusals(dispatcher, "rights")),
+      limited_(refusals(dispatcher, "limit")) {
+    if (options_.audit.file.path.empty() && !options_.audit.webhook) return;
+    audit_.emplace(options_.audit, options_.key.for_audit());
+    look_at_audit();
+}
+
+// --- Who it is -------------------------------------------------------------------------------------------------------
+
+// A certificate that names no user was enough before there were users, and is while they are optional.
+bool Gatekeeper::is_stranger(const Guest& guest) const {
+    return !options_.required && guest.access_key.empty() && cache_.directory().account(guest.certified) == nullptr;
+}
+
+const AccessKey* Gatekeeper::root_key(const Guest& guest) const {
+    if (guest.access_key == cluster_root_.id) return &cluster_root_;
+    return options_.root && guest.access_key == options_.root->id ? &*options_.root : nullptr;
+}
+
+bool Gatekeeper::is_root(const Guest& guest) const {
+    return guest.access_key.empty() ? guest.certified == kRootUser : root_key(guest) != nullptr;
+}
+
+const Account* Gatekeeper::account_of(const Guest& guest, std::string* why) const {
+    const Directory& directory = cache_.directory();
+    if (is_root(guest)) return directory.account(kRootUser);
+    std::string name = guest.certified;
+    if (!guest.access_key.empty()) {
+        const Directory::Record* key = directory.find("keys", guest.access_key);
+        if (key == nullptr || key->fields["disabled"].asBool()) {
+            *why = "the access key was removed or disabled";
+            return nullptr;
+        }
+        name = key->fields["user"].asString();
+    }
+    const Account* account = directory.account(name);
+    if (account != nullptr && account->problem.empty()) return account;
+    if (name.empty()) {
+        *why = "this cluster wants to know who you are: give --access-key and --secret-key, or a user's certificate";
+    } else {
+        *why = str_cat("user ", name, " ", account == nullptr ? "is not known here" : account->problem);
+    }
+    return nullptr;
+}
+
+std::string Gatekeeper::problem_with_login(const Guest& guest, const Proof& proof) const {
+    if (failures_.is_barred(guest.source, guest.access_key, dispatcher_.now_us())) {
+        return "too many failed logins with this key from your address: try again in ten seconds";
+    }
+    if (!guest.access_key.empty()) {
+        std::optional<std::string> secret;
+        if (const AccessKey* root = root_key(guest)) {
+            secret = root->secret;
+        } else if (const Directory::Record* key = cache_.directory().find("keys", guest.access_key)) {
+            secret = options_.key.open_secret(guest.access_key, key->fields["user"].asString(), key->sealed);
+        }
+        if (!secret || !proof(*secret)) return std::string(kWrongKey);
+    }
+    std::string why;
+    return is_stranger(guest) || account_of(guest, &why) != nullptr ? "" : why;
+}
+
+// What is old is good enough to let somebody in: each of their requests is looked at again.
+void Gatekeeper::log_in(const Guest& guest, Proof proof, std::function<void(pb::Status)> done) {
+    if (problem_with_login(guest, proof).empty()) return done({});
+    const auto decide = [this, guest, proof = std::move(proof), done = std::move(done)](bool known) {
+        const std::string problem = problem_with_login(guest, proof);
+        if (problem.empty()) return done({});
+        const uint64_t delay_us = known ? failures_.note(guest.source, guest.access_key, dispatcher_.now_us()) : 0;
+        const pb::Status status =
+            known ? make_status(pb::STATUS_EPERM, problem) : make_status(pb::STATUS_UNAVAILABLE, kCutOff);
+        if (known) {
+            failed_logins_.add();
+            note(guest, "login", status);
+        }
+        if (due_.size() >= kDueMax) return done(status);
+        after(delay_us, [done, status] { done(status); });
+    };
+    const bool names_nobody = guest.access_key.empty() && guest.certified.empty();
+    if (names_nobody || is_root(guest) || cache_.is_fresh()) return decide(true);
+    cache_.renew(decide);
+}
+
+// --- What they may do ------------------------------------------------------------------------------------------------
+
+// How the cluster is must be seen most of all when it is not well: that goes by what was known last.
+bool Gatekeeper::can_decide(const Guest& guest, const Need& need) {
+    if (is_root(guest) || (guest.access_key.empty() && guest.certified.empty()) || cache_.is_fresh()) return true;
+    return (need.only_looks_at_cluster() || is_stranger(guest)) && cache_.is_cut_off();
+}
+
+Pass Gatekeeper::admit(const Guest& guest, const Need& need, uint64_t bytes, bool known) {
+    Pass pass;
+    pass.event.access_key = guest.access_key;
+    pass.event.source = guest.remote;
+    if (is_stranger(guest)) {
+        pass.changes = need.changes;
+        return pass;
+    }
+    if (!known && !need.only_looks_at_cluster()) {
+        pass.status = make_status(pb::STATUS_UNAVAILABLE, kCutOff);
+        return pass;
+    }
+    std::string why;
+    pass.account = account_of(guest, &why);
+    if (pass.account == nullptr) {
+        pass.status = make_status(pb::STATUS_EPERM, why);
+        return pass;
+    }
+    pass.event.user = pass.account->caller.name();
+    pass.changes = need.changes;
+    pass.status = check_rights(guest, *pass.account, need, &pass.event);
+    if (!pass.ok() || pass.account->is_root()) return pass;  // Somebody must be able to lift a limit.
+    Limiter::Admission admission =
+        limiter_.admit(cache_.directory(), pass.event.user, guest.source, need.api(), bytes, dispatcher_.now_us());
+    pass.buckets = std::move(admission.buckets);
+    if (admission.exceeded.empty()) return pass;
+    pass.status = make_status(pb::STATUS_RESOURCE_EXHAUSTED,
+                              str_cat("slow down: the limit of ", admission.exceeded, " is reached"));
+    pass.status.set_retry_after_ms(static_cast<uint32_t>(admission.retry_after_us / 1000 + 1));
+    return pass;
+}
+
+// Leaves in `event` the right that decided.
+pb::Status Gatekeeper::check_rights(const Guest& guest, const Account& account, const Need& need,
+                                    AuditEvent* event) const {
+    AccessRequest request;
+    if (account.has_own_policies) {  // Those that come with Sandstore ask for nothing of this.
+        request = access_request(account.principal, "", "");
+        request.context.add("aws:SourceIp", guest.source);
+        request.context.add("aws:SecureTransport", str_cat(guest.secure));
+        request.context.add("aws:CurrentTime", iso_time(dispatcher_.wall_us()));
+        request.context.add("aws:EpochTime", str_cat(dispatcher_.wall_us() / 1'000'000));
+    }
+    Decision decision{Decision::kAllow};
+    for (const Need::Right& right : need.rights) {
+        if (right.resource.size() > kResourceBytesMax) return make_status(pb::STATUS_EACCES, "the name is too long");
+        request.action = event->action = right.action;
+        request.resource = event->resource = right.resource;
+        decision = decide(request, account.policies);
+        if (decision.is_allowed() == need.one_is_enough) break;
+    }
+    if (decision.is_allowed()) return {};
+    return make_status(pb::STATUS_EACCES,
+                       str_cat(request.action, request.resource == "*" ? "" : str_cat(" on ", request.resource),
+                               " for user ", account.caller.name(), " is ", decision.why()));
+}
+
+// --- What became of it -----------------------------------------------------------------------------------------------
+
+void Gatekeeper::finish(Pass pass, const pb::Status& outcome, uint64_t answer_bytes) {
+    limiter_.finish(pass.buckets, answer_bytes);
+    const bool is_limited = outcome.retry_after_ms() != 0;
+    const bool is_refused = is_limited || is_denial(outcome.code());
+    if (is_refused) (is_limited ? limited_ : denied_).add();
+    if (is_refused || (pass.changes && outcome.code() != pb::STATUS_NOT_LEADER)) record(std::move(pass.event), outcome);
+}
+
+void Gatekeeper::note(const Guest& guest, std::string_view operation, const pb::Status& outcome) {
+    if (++noted_ > kNotedMax) return;
+    AuditEvent event;
+    const Directory::Record* key = cache_.directory().find("keys", guest.access_key);
+    // What is no key may be a secret, typed into the wrong field.
+    if (key != nullptr || root_key(guest) != nullptr) event.access_key = guest.access_key;
+    event.user = is_root(guest)   ? std::string(kRootUser)
+                 : key != nullptr ? key->fields["user"].asString()
+                                  : guest.certified;
+    event.source = guest.remote;
+    event.operation = operation;
+    record(std::move(event), outcome);
+}
+
+void Gatekeeper::record(AuditEvent event, const pb::Status& outcome) {
+    if (!audit_) return;
+    const bool is_unknown = outcome.code() == pb::STATUS_UNAVAILABLE || outcome.code() == pb::STATUS_DEADLINE_EXCEEDED;
+    const std::string& name = pb::StatusCode_Name(outcome.code());
+    event.result = is_unknown ? "UNKNOWN" : name.substr(name.find('_') + 1);
+    event.why = outcome.message();
+    event.wall_us = dispatcher_.wall_us();
+    audit_->write(std::move(event));
+}
+
+void Gatekeeper::look_at_audit() {
+    if (const uint64_t noted = std::exchange(noted_, 0); noted > kNotedMax) {
+        AuditEvent more;
+        more.operation = "more_refusals";
+        record(std::move(more), make_status(pb::STATUS_EPERM, str_cat(noted - kNotedMax, " more in the last second")));
+    }
+    const AuditLog::News news = audit_->take_news();
+    MetricsRegistry& metrics = dispatcher_.metrics();
+    metrics.gauge("sandstore_audit_last_number", "Of the newest line of the audit log.")
+        .set(static_cast<double>(news.last_number));
+    metrics.counter("sandstore_audit_lost_total", "Events that did not reach the audit log's file or webhook.")
+        .add(news.lost);
+    if (!news.problem.empty()) {
+        dispatcher_.logger().write(LogLevel::kWarning, dispatcher_.wall_us(), "access", "trouble with the audit log",
+                                   {{"error", news.problem}});
+    }
+    after(kAuditLookUs, [this] { look_at_audit(); });
+}
+
+// --- Later -----------------------------------------------------------------------------------------------------------
+
+void Gatekeeper::after(uint64_t delay_us, std::function<void()> work) {
+    const auto added = due_.emplace(dispatcher_.now_us() + delay_us, std::move(work));
+    if (added == due_.begin()) timer_.start_us(delay_us);
+}
+
+void Gatekeeper::run_due() {
+    const uint64_t now_us = dispatcher_.now_us();
+    while (!due_.empty() && due_.begin()->first <= now_us) due_.extract(due_.begin()).mapped()();
+    if (!due_.empty()) timer_.start_us(due_.begin()->first - now_us);
+}
+
+}  // namespace sandstore

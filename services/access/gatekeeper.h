@@ -1,0 +1,120 @@
+// Who somebody is and what they may do, for every door of a node: frame_gate.h and web_gate.h ask here.
+//
+//   log_in()  once: is it who they say?           admit()  each request: still so? allowed? within the limits?
+//                                                 finish() its end: for the limits and the audit log
+//
+// Which files somebody may use is not decided here but in the state, where they are (actors/fs/permissions.h).
+//
+// It stands on the loop beside the actors, as TLS does, and is none of them: all that an actor hears may be recorded,
+// and this holds the cluster's key and sees secrets.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "net/event_handle.h"
+#include "runtime/metrics.h"
+#include "services/access/access_api.h"
+#include "services/access/audit_log.h"
+#include "services/access/directory_cache.h"
+#include "services/access/limiter.h"
+
+namespace sandstore {
+
+struct GateOptions {
+    ClusterKey key;
+    std::optional<AccessKey> root = {};  // One more key of root, beside the one that follows from the cluster's.
+    bool required = true;                // As Gate::is_required() says.
+    AuditLog::Options audit = {};
+};
+
+// Somebody at a door.
+struct Guest {
+    Guest(std::string remote_address, bool over_tls);
+
+    std::string remote;  // "10.0.0.7:41234",
+    std::string source;  // and "10.0.0.7".
+    bool secure;
+    std::string access_key;  // It goes before
+    std::string certified;   // the name in their certificate.
+};
+
+// What is decided about one request.
+struct Pass {
+    // EPERM: nobody who is known. EACCES: not allowed. RESOURCE_EXHAUSTED: over a limit. UNAVAILABLE: not known now.
+    pb::Status status;
+    const Account* account = nullptr;  // Until the loop goes on. Null and OK: a stranger, where these are believed.
+    bool changes = false;
+    AuditEvent event;
+    std::vector<std::string> buckets;
+
+    bool ok() const { return status.code() == pb::STATUS_OK; }
+};
+
+class Gatekeeper {
+ public:
+    using Proof = std::function<bool(const std::string& secret)>;  // Whether the guest has shown that they know it.
+    using CallDone = std::function<void(const pb::Status& refusal, pb::AccessReply reply)>;
+
+    // Throws std::runtime_error as AuditLog does.
+    Gatekeeper(event_base* base, Dispatcher& dispatcher, GateOptions options);
+
+    const GateOptions& options() const { return options_; }
+    Dispatcher& dispatcher() { return dispatcher_; }
+    DirectoryCache& cache() { return cache_; }
+
+    // `done` is called once, now or later: OK, EPERM or UNAVAILABLE.
+    void log_in(const Guest& guest, Proof proof, std::function<void(pb::Status)> done);
+
+    bool is_root(const Guest& guest) const;  // Whose rights depend on no record.
+    // Whether admit() can be asked at once; if not, after cache().renew().
+    bool can_decide(const Guest& guest, const Need& need);
+    // Of a guest who has logged in. `known`: can_decide(), or what renew() said. Refusals are finished, too.
+    Pass admit(const Guest& guest, const Need& need, uint64_t bytes, bool known);
+    void finish(Pass pass, const pb::Status& outcome, uint64_t answer_bytes = 0);
+    void note(const Guest& guest, std::string_view operation, const pb::Status& outcome);  // Straight to the audit log.
+
+    // A call of access_api.h, from admit() to finish(). A change is answered when it holds on every node.
+    void call(const Guest& guest, pb::AccessCall call, std::string request_id, CallDone done);
+
+    void after(uint64_t delay_us, std::function<void()> work);
+
+ private:
+    struct Call;
+
+    bool is_stranger(const Guest& guest) const;
+    const AccessKey* root_key(const Guest& guest) const;
+    const Account* account_of(const Guest& guest, std::string* why) const;
+    std::string problem_with_login(const Guest& guest, const Proof& proof) const;
+    pb::Status check_rights(const Guest& guest, const Account& account, const Need& need, AuditEvent* event) const;
+    void record(AuditEvent event, const pb::Status& outcome);
+    void look_at_audit();
+    void run_due();
+
+    // gatekeeper_calls.cc
+    void try_call(const std::shared_ptr<Call>& call, bool known);
+    void try_again(const std::shared_ptr<Call>& call, const pb::Status& why);
+    void end_call(Call& call, const pb::Status& outcome, pb::AccessReply reply);
+
+    Dispatcher& dispatcher_;
+    const GateOptions options_;
+    const AccessKey cluster_root_;
+    DirectoryCache cache_;
+    Limiter limiter_;
+    LoginFailures failures_;
+    std::optional<AuditLog> audit_;
+    uint64_t noted_ = 0;  // Calls of note(), since the last look at the audit log.
+    size_t calls_ = 0;    // Changes under way.
+    std::multimap<uint64_t, std::function<void()>> due_;
+    LoopTimer timer_;
+    Counter& failed_logins_;
+    Counter& denied_;
+    Counter& limited_;
+};
+
+}  // namespace sandstore

@@ -1,0 +1,123 @@
+// Calls that read or change identities. A change is planned on the newest directory and taken by the log only if that
+// still is the newest: so any node can make one, and sending it again does no harm.
+#include <algorithm>
+
+#include "runtime/message_of.h"
+#include "runtime/text.h"
+#include "services/access/gatekeeper.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kCallUs = 10'000'000;
+constexpr uint64_t kAttemptUs = 2'000'000;
+constexpr uint64_t kPauseUs = 50'000;
+constexpr size_t kCallsMax = 256;
+constexpr size_t kNamedBytesMax = 256;
+constexpr uint32_t kBadRequest = 400, kUnavailable = 503, kOutcomeUnknown = 504;
+
+bool has_happened(const pb::ChangeIdentities& change, const Directory& directory) {
+    return std::ranges::all_of(change.records(), [&](const pb::IdentityRecord& record) {
+        const auto found = directory.records().find(record.path());
+        return found == directory.records().end() ? record.json().empty() : found->second.text == record.json();
+    });
+}
+
+}  // namespace
+
+struct Gatekeeper::Call {
+    Guest guest;
+    pb::AccessCall call;
+    CallDone done;
+    uint64_t until_us = 0;
+    Pass pass = {};
+    std::optional<AccessPlan> plan = {};  // That was sent last.
+    bool may_have_happened = false;
+};
+
+void Gatekeeper::call(const Guest& guest, pb::AccessCall asked, std::string request_id, CallDone done) {
+    if (asked.ByteSizeLong() > kAccessCallBytesMax) return done({}, access_error(kBadRequest, "the call is too long"));
+    const auto call =
+        std::make_shared<Call>(Call{guest, std::move(asked), std::move(done), dispatcher_.now_us() + kCallUs});
+    cache_.renew([this, call, request_id = std::move(request_id)](bool known) {
+        Pass& pass = call->pass;
+        pass = admit(call->guest, need_of(call->call, cache_.directory()), call->call.json().size(), known);
+        pass.event.request = request_id;
+        pass.event.operation = call->call.method().substr(0, kNamedBytesMax);
+        pass.event.subject = call->call.path().substr(0, kNamedBytesMax);
+        if (pass.ok() && pass.account == nullptr)
+            pass.status = make_status(pb::STATUS_EPERM, "this needs a key: --cluster-key-file is root's");
+        if (pass.ok() && calls_ >= kCallsMax)
+            pass.status = make_status(pb::STATUS_UNAVAILABLE, "too many calls at once");
+        if (pass.ok()) {
+            ++calls_;
+            return try_call(call, known);
+        }
+        const pb::Status refusal = pass.status;
+        finish(std::move(pass), refusal);
+        call->done(refusal, {});
+    });
+}
+
+void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
+    if (!known) return try_again(call, make_status(pb::STATUS_UNAVAILABLE, "this node cannot reach a majority"));
+    const Directory& directory = cache_.directory();
+    const auto succeed = [this, call] {
+        finish(std::exchange(call->pass, {}), {});  // The audit log need not wait.
+        after(DirectoryCache::kKnownEverywhereUs, [this, call] { end_call(*call, {}, call->plan->reply); });
+    };
+    if (!call->plan || call->plan->change.version() != directory.version()) {
+        if (std::exchange(call->may_have_happened, false) && has_happened(call->plan->change, directory))
+            return succeed();
+        // The change that came between may have been the end of the caller's rights.
+        constexpr uint32_t kForbidden = 403;
+        std::string why;
+        const Account* account = account_of(call->guest, &why);
+        const pb::Status allowed =
+            account == nullptr ? make_status(pb::STATUS_EPERM, why)
+                               : check_rights(call->guest, *account, need_of(call->call, directory), &call->pass.event);
+        if (allowed.code() != pb::STATUS_OK)
+            return end_call(*call, allowed, access_error(kForbidden, allowed.message()));
+        call->plan = plan_access_call(call->call, *account, directory, options_.key);
+    }
+    const AccessPlan& plan = *call->plan;
+    if (plan.change.records().empty()) {
+        return end_call(*call,
+                        make_status(plan.reply.code() < kBadRequest ? pb::STATUS_OK : pb::STATUS_INVALID_ARGUMENT),
+                        plan.reply);
+    }
+    call->pass.event.subject = plan.subject;
+    pb::Mutation mutation;
+    mutation.mutable_caller()->set_name(call->pass.event.user);
+    *mutation.mutable_change_identities() = plan.change;
+    ask_first_group(
+        dispatcher_, message_of(std::move(mutation)), kAttemptUs,
+        [this, call, succeed](const pb::Status& status, const Message&) {
+            const pb::StatusCode code = status.code();
+            if (code == pb::STATUS_OK) return succeed();
+            if ((code == pb::STATUS_INVALID_ARGUMENT || code == pb::STATUS_ENOSPC) && !call->may_have_happened) {
+                return end_call(*call, status, access_error(kBadRequest, status.message()));
+            }
+            call->may_have_happened |= code == pb::STATUS_UNAVAILABLE || code == pb::STATUS_DEADLINE_EXCEEDED;
+            try_again(call, status);
+        });
+}
+
+void Gatekeeper::try_again(const std::shared_ptr<Call>& call, const pb::Status& why) {
+    if (dispatcher_.now_us() < call->until_us) {
+        return after(kPauseUs, [this, call] { cache_.renew([this, call](bool known) { try_call(call, known); }); });
+    }
+    if (!call->may_have_happened)
+        return end_call(*call, make_status(pb::STATUS_EAGAIN, why.message()),
+                        access_error(kUnavailable, why.message()));
+    end_call(*call, make_status(pb::STATUS_UNAVAILABLE, why.message()),
+             access_error(kOutcomeUnknown, str_cat("it may or may not have happened: ", why.message())));
+}
+
+void Gatekeeper::end_call(Call& call, const pb::Status& outcome, pb::AccessReply reply) {
+    --calls_;
+    finish(std::move(call.pass), outcome, reply.json().size());
+    call.done({}, std::move(reply));
+}
+
+}  // namespace sandstore

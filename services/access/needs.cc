@@ -1,0 +1,238 @@
+#include "services/access/needs.h"
+
+#include "actors/fs/limits.h"
+#include "runtime/message.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+namespace {
+
+constexpr int kKeysNamedMax = 4;
+
+Need looks(std::string action, std::string resource = "*") {
+    return {{{std::move(action), std::move(resource)}}, false};
+}
+
+Need changes(std::string action, std::string resource = "*") {
+    return {{{std::move(action), std::move(resource)}}, true};
+}
+
+Need unnamed() {
+    return changes("cluster:Internal");
+}
+
+std::string table_arn(std::string_view name) {
+    return str_cat("arn:aws:kv:::", name);
+}
+
+std::string node_arn(std::string_view id) {
+    return id.empty() ? "*" : str_cat("arn:aws:cluster:::node/", id);
+}
+
+Need need_in_table(const pb::Envelope& request, const std::string& table) {
+    if (request.query().has_export_state()) return looks("cluster:Backup");
+    if (request.has_query()) return looks("kv:Read", table_arn(table));
+    const pb::Mutation& mutation = request.mutation();
+    Need need = looks("kv:Write", table_arn(table));
+    need.changes = mutation.has_change_rows() || mutation.has_lease_rows();  // Rows go with a lease that is cut short.
+    // A condition that fails tells the row.
+    if (!mutation.change_rows().conditions().empty()) need.rights.push_back({"kv:Read", table_arn(table)});
+    return need;
+}
+
+Need need_of(const pb::Mutation& mutation) {
+    switch (mutation.operation_case()) {
+        case pb::Mutation::kOpenSession:
+        case pb::Mutation::kCloseSession:
+            return {};
+        case pb::Mutation::kLeaseFile:
+            return looks(mutation.lease_file().upload() ? "fs:Write" : "fs:Read");
+        case pb::Mutation::kEndLease:
+        case pb::Mutation::kKeepFiles:
+        case pb::Mutation::kLockFile:
+            return looks("fs:Read");
+        case pb::Mutation::kAbandonChunks:
+            return looks("fs:Write");
+        case pb::Mutation::kSetExtendedAttribute:
+            return changes(mutation.set_extended_attribute().name().starts_with("sandstore.quota.") ? "cluster:SetQuota"
+                                                                                                    : "fs:Write");
+        case pb::Mutation::kMakeDirectory:
+        case pb::Mutation::kCreateFile:
+        case pb::Mutation::kRemoveFile:
+        case pb::Mutation::kRemoveDirectory:
+        case pb::Mutation::kRename:
+        case pb::Mutation::kSetAttributes:
+        case pb::Mutation::kCommitExtents:
+        case pb::Mutation::kReplaceExtents:
+        case pb::Mutation::kPublishFile:
+        case pb::Mutation::kMakeNode:
+        case pb::Mutation::kLinkFile:
+        case pb::Mutation::kChangeRange:
+        case pb::Mutation::kRemoveTree:
+        case pb::Mutation::kCopyTree:
+        case pb::Mutation::kSnapshotDirectory:
+            return changes("fs:Write");
+        case pb::Mutation::kHoldChunks:
+        case pb::Mutation::kReleaseHold:
+            return changes("cluster:Backup");
+        case pb::Mutation::kStartJob:
+        case pb::Mutation::kEndJob:
+            return changes("cluster:Rebalance");
+        case pb::Mutation::kMakeTable:
+            return changes("kv:CreateTable", table_arn(mutation.make_table().name()));
+        case pb::Mutation::kRemoveTable:
+            return changes("kv:DeleteTable", table_arn(mutation.remove_table().name()));
+        case pb::Mutation::kRecoverGroup:
+            return changes("cluster:RecoverTables");
+        default:
+            return unnamed();
+    }
+}
+
+Need need_of(const pb::Query& query) {
+    switch (query.operation_case()) {
+        case pb::Query::kStatFileSystem:  // The first right that is there counts, and this one holds for any directory.
+            return {{{"cluster:GetQuota"}, {"fs:Read"}}, false, true};
+        case pb::Query::kStat:
+        case pb::Query::kListDirectory:
+        case pb::Query::kReadExtents:
+        case pb::Query::kCopiesAt:
+        case pb::Query::kReadLink:
+        case pb::Query::kGetExtendedAttribute:
+        case pb::Query::kListExtendedAttributes:
+        case pb::Query::kTestLock:
+        case pb::Query::kWatchChanges:
+            return looks("fs:Read");
+        case pb::Query::kChunksOfNode:
+            return looks("cluster:GetChunks");
+        case pb::Query::kExportState:
+            return looks("cluster:Backup");
+        case pb::Query::kListGroups: {
+            if (query.list_groups().table().empty()) return looks("cluster:GetGroups");
+            const std::string table = table_arn(query.list_groups().table());
+            return {{{"kv:Write", table}, {"cluster:GetGroups"}, {"kv:Read", table}}, false, true};
+        }
+        default:
+            return unnamed();
+    }
+}
+
+const char* action_of(pb::ChangeMembership::Change::Kind kind) {
+    using Change = pb::ChangeMembership::Change;
+    switch (kind) {
+        case Change::ADD_LEARNER:
+        case Change::ADD_HOST:
+            return "cluster:AddNode";
+        case Change::PROMOTE:
+            return "cluster:PromoteNode";
+        case Change::DEMOTE:
+            return "cluster:DemoteNode";
+        case Change::LEAVE:
+        case Change::STAY:
+            return "cluster:DrainNode";
+        case Change::REJOIN:
+            return "cluster:RejoinNode";
+        default:
+            return "cluster:RemoveNode";
+    }
+}
+
+Need need_of(const pb::ChangeMembership& membership) {
+    constexpr int kChangesMax = 64;
+    if (membership.changes_size() > kChangesMax) return unnamed();
+    Need need{{}, true};
+    for (const auto& change : membership.changes())
+        need.rights.push_back({action_of(change.kind()), node_arn(change.node_id())});
+    if (membership.raise_feature_level() != 0 || need.rights.empty()) need.rights.push_back({"cluster:RaiseFeatures"});
+    return need;
+}
+
+// The Mutation or Query, and which of its operations it is. Null: none.
+std::pair<const google::protobuf::Message*, const google::protobuf::FieldDescriptor*> operation_in(
+    const pb::Envelope& request) {
+    if (request.has_mutation()) {
+        return {&request.mutation(),
+                pb::Mutation::descriptor()->FindFieldByNumber(request.mutation().operation_case())};
+    }
+    return {&request.query(), pb::Query::descriptor()->FindFieldByNumber(request.query().operation_case())};
+}
+
+std::string keys_in(const pb::ChangeRows& rows) {
+    std::string text;
+    for (int i = 0; i < std::min(rows.changes_size(), kKeysNamedMax); ++i) {
+        const pb::ChangeRows::Change& change = rows.changes(i);
+        str_append(&text, i == 0 ? "" : ", ",
+                   change.has_put() ? str_cat("put ", change.put().key())
+                                    : str_cat("remove [", change.remove().from(), ", ", change.remove().to(), ")"));
+    }
+    if (rows.changes_size() > kKeysNamedMax) str_append(&text, " and ", rows.changes_size() - kKeysNamedMax, " more");
+    return text;
+}
+
+}  // namespace
+
+std::string_view Need::api() const {
+    if (rights.empty()) return "fs";
+    const std::string_view action = rights.back().action;
+    return action.substr(0, action.find(':'));
+}
+
+bool Need::only_looks_at_cluster() const {
+    return rights.size() == 1 && rights[0].action == "cluster:GetStatus";
+}
+
+Need need_of(const pb::Envelope& request, const std::string* table) {
+    if (table != nullptr)
+        return request.has_mutation() || request.has_query() ? need_in_table(request, *table) : unnamed();
+    switch (request.body_case()) {
+        case pb::Envelope::kMutation:
+            return need_of(request.mutation());
+        case pb::Envelope::kQuery:
+            return need_of(request.query());
+        case pb::Envelope::kAllocateChunks:
+        case pb::Envelope::kChunkPut:
+            return looks("fs:Write");  // Nothing has changed before the commit.
+        case pb::Envelope::kChunkGet:
+            return looks(request.chunk_get().ticket().empty() ? "cluster:Backup" : "fs:Read");
+        case pb::Envelope::kChunkList:
+            return looks("cluster:GetChunks");
+        case pb::Envelope::kClusterStatusRequest:
+            return looks("cluster:GetStatus");
+        case pb::Envelope::kChangeMembership:
+            return need_of(request.change_membership());
+        case pb::Envelope::kTransferLeadership:
+            return changes("cluster:TransferLeadership", node_arn(request.transfer_leadership().node_id()));
+        case pb::Envelope::kRequestSnapshot:
+            return changes("cluster:TakeSnapshot");
+        case pb::Envelope::kAllowDeletions:
+            return changes("cluster:AllowDeletions", node_arn(request.allow_deletions().node_id()));
+        case pb::Envelope::kRunRepair:
+            return changes("cluster:Repair", node_arn(request.run_repair().node_id()));
+        default:
+            return unnamed();
+    }
+}
+
+std::string operation_name(const pb::Envelope& request) {
+    const auto* field = operation_in(request).second;
+    return field == nullptr ? std::string(body_name(request)) : field->name();
+}
+
+// Every operation on files names its places as At: so a new one is covered without a line here.
+std::string subject_of(const pb::Envelope& request) {
+    const auto [outer, field] = operation_in(request);
+    if (field == nullptr) return "";
+    std::string text = keys_in(request.mutation().change_rows());
+    const google::protobuf::Message& operation = outer->GetReflection()->GetMessage(*outer, field);
+    for (int i = 0; i < field->message_type()->field_count(); ++i) {
+        const auto* inner = field->message_type()->field(i);
+        if (inner->message_type() != pb::At::descriptor() || inner->is_repeated()) continue;
+        const auto& at = static_cast<const pb::At&>(operation.GetReflection()->GetMessage(operation, inner));
+        if (!text.empty()) text += " -> ";
+        if (at.inode() != 0) str_append(&text, "inode ", at.inode(), at.path().empty() ? "" : "/");
+        text += at.path();
+    }
+    return text.substr(0, 2 * kPathBytesMax + 100);
+}
+
+}  // namespace sandstore

@@ -1,0 +1,164 @@
+#include "services/access/records.h"
+
+#include <arpa/inet.h>
+
+#include <algorithm>
+
+#include "actors/access/policy.h"
+#include "actors/access/roles.h"
+#include "actors/cluster/strict_json.h"
+#include "actors/fs/limits.h"
+#include "actors/fs/path.h"
+#include "runtime/one_line.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+namespace {
+
+using Type = RecordField::Type;
+
+constexpr size_t kRecordNameBytesMax = 64;
+constexpr size_t kExportBytesMax = 512;
+
+constexpr RecordField kUserFields[] = {{"role", Type::kRole},
+                                       {"uid", Type::kId},
+                                       {"gid", Type::kId},
+                                       {"groups", Type::kNames},
+                                       {"policies", Type::kNames},
+                                       {"exports", Type::kExports},
+                                       {"root_squash", Type::kSwitch},
+                                       {"trusted_host", Type::kSwitch},
+                                       {"disabled", Type::kSwitch}};
+constexpr RecordField kGroupFields[] = {
+    {"role", Type::kRole}, {"gid", Type::kId}, {"policies", Type::kNames}, {"exports", Type::kExports}};
+constexpr RecordField kKeyFields[] = {{"user", Type::kUser}, {"disabled", Type::kSwitch}};
+constexpr RecordField kPolicyFields[] = {{"document", Type::kDocument}};
+constexpr RecordField kLimitFields[] = {
+    {"requests", Type::kAmount}, {"bytes", Type::kAmount}, {"in_flight", Type::kAmount}};
+
+constexpr RecordKind kKinds[] = {
+    {"users", "user", "User", kUserFields},     {"groups", "group", "Group", kGroupFields},
+    {"keys", "key", "AccessKey", kKeyFields},   {"policies", "policy", "Policy", kPolicyFields},
+    {"limits", "limit", "Limit", kLimitFields},
+};
+
+bool is_name(std::string_view name) {
+    const auto is_letter = [](char c) {
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+    };
+    const auto is_allowed = [&](char c) { return is_letter(c) || c == '-' || c == '_' || c == '.' || c == '@'; };
+    return !name.empty() && name.size() <= kRecordNameBytesMax && is_letter(name[0]) &&
+           std::ranges::all_of(name, is_allowed);
+}
+
+// As a node writes it: another spelling would never match.
+bool is_address(const std::string& text) {
+    const int family = text.find(':') == std::string::npos ? AF_INET : AF_INET6;
+    in6_addr address{};
+    char again[INET6_ADDRSTRLEN];
+    return inet_pton(family, text.c_str(), &address) == 1 && text == inet_ntop(family, &address, again, sizeof(again));
+}
+
+bool is_limit_name(std::string_view name) {
+    if (name == "user" || name == "source") return true;
+    const std::string_view whose = name.substr(name.find(':') + 1);
+    if (name.starts_with("api:")) return whose == "fs" || whose == "kv" || whose == "cluster" || whose == "iam";
+    return (name.starts_with("user:") && is_name(whose)) ||
+           (name.starts_with("source:") && is_address(std::string(whose)));
+}
+
+bool is_list_of(const Json::Value& list, bool (*is_good)(std::string_view)) {
+    return list.isArray() && list.size() <= kCallerListMax &&
+           std::all_of(list.begin(), list.end(),
+                       [&](const Json::Value& one) { return one.isString() && is_good(one.asString()); });
+}
+
+std::string problem_with_document(const Json::Value& document) {
+    const std::string text = json_line(document);
+    std::string error;
+    if (!parse_policy(text, PolicyKind::kIdentity, &error)) return error;
+    // A Deny that never applies is worse than none.
+    if (text.find("\"arn:aws:fs:") == std::string::npos) return "";
+    return "files have no ARNs: exports and modes say who may use which; fs:Read and fs:Write take the resource \"*\"";
+}
+
+std::string problem_with_value(Type type, const Json::Value& value) {
+    switch (type) {
+        case Type::kRole: {
+            const std::string role = value.isString() ? value.asString() : "";
+            const bool is_known = role == "none" || std::ranges::count(cluster_roles(), role, &ClusterRole::name) > 0;
+            return is_known ? "" : "expected admin, operator, reader or none";
+        }
+        case Type::kId:
+            return value.isUInt() && value.asUInt() != UINT32_MAX ? "" : "expected a number from 0 to 4294967294";
+        case Type::kAmount:
+            return value.isUInt64() ? "" : "expected a whole number; 0 is no bound";
+        case Type::kSwitch:
+            return value.isBool() ? "" : "expected true or false";
+        case Type::kNames:
+            return is_list_of(value, is_name) ? "" : "expected a list of at most 64 names";
+        case Type::kUser:
+            return value.isString() && is_name(value.asString()) ? "" : "expected the name of a user";
+        case Type::kExports:
+            if (is_list_of(value, [](std::string_view text) { return parse_export(text).has_value(); })) return "";
+            return "expected a list of at most 64 like /users/ada:rw, /pub:ro or /drop:rw:squash";
+        case Type::kDocument:
+            return problem_with_document(value);
+    }
+    return "";
+}
+
+}  // namespace
+
+const RecordKind* find_record_kind(std::string_view collection) {
+    const auto* found = std::ranges::find(kKinds, collection, &RecordKind::collection);
+    return found == std::end(kKinds) ? nullptr : found;
+}
+
+std::string problem_with_name(const RecordKind& kind, std::string_view name) {
+    if (kind.collection == "limits") {
+        if (is_limit_name(name)) return "";
+        return "a limit is for user (each), user:NAME, source (each), source:ADDRESS, api:fs, api:kv, api:cluster or "
+               "api:iam";
+    }
+    if (kind.collection == "users" && name == kRootUser) return "root is there by itself, and cannot be changed";
+    return is_name(name)
+               ? ""
+               : "a name has 1 to 64 letters, digits, '-', '_', '.' and '@', and begins with a letter or digit";
+}
+
+std::string problem_with_record(const RecordKind& kind, const Json::Value& record) {
+    if (!record.isObject()) return "expected a JSON object";
+    std::string known;
+    size_t found = 0;
+    for (const RecordField& field : kind.fields) {
+        str_append(&known, known.empty() ? "" : ", ", field.name);
+        const bool is_needed = field.type == Type::kUser || field.type == Type::kDocument;
+        if (!record.isMember(field.name)) {
+            if (is_needed) return str_cat("a ", kind.noun, " needs a ", field.name);
+            continue;
+        }
+        ++found;
+        const std::string problem = problem_with_value(field.type, record[field.name]);
+        if (!problem.empty()) return str_cat(field.name, ": ", one_line(problem));
+    }
+    return found == record.size() ? "" : str_cat("a ", kind.noun, " has only these fields: ", known);
+}
+
+std::optional<pb::Export> parse_export(std::string_view text) {
+    const auto take = [&text](std::string_view end) {
+        const bool is_there = text.ends_with(end);
+        if (is_there) text.remove_suffix(end.size());
+        return is_there;
+    };
+    pb::Export rule;
+    rule.set_squash(take(":squash"));
+    rule.set_writable(take(":rw"));
+    if (!rule.writable() && !take(":ro")) return std::nullopt;
+    ParsedPath path;
+    if (!text.starts_with('/') || text.size() > kExportBytesMax || !parse_path(text, &path).ok()) return std::nullopt;
+    rule.set_path(std::string(text));
+    return rule;
+}
+
+}  // namespace sandstore

@@ -1,0 +1,177 @@
+#include "services/access/web_gate.h"
+
+#include <event2/http.h>
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "actors/cluster/strict_json.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+namespace {
+
+constexpr std::string_view kBearer = "Bearer ";
+constexpr std::string_view kAccess = "/access/";
+constexpr size_t kPathBytesNoted = 256;
+
+HttpAnswerText refusal_of(const pb::Status& status) {
+    HttpAnswerText answer = error_answer(503, status.message());
+    if (status.code() == pb::STATUS_EPERM) {
+        answer.code = 401;
+        answer.headers = "WWW-Authenticate: Bearer realm=\"Sandstore\"\r\n";
+    } else if (status.code() == pb::STATUS_EACCES) {
+        answer.code = 403;
+    } else {
+        if (status.code() == pb::STATUS_RESOURCE_EXHAUSTED) answer.code = 429;
+        answer.headers = str_cat("Retry-After: ", status.retry_after_ms() / 1000 + 1, "\r\n");
+    }
+    return answer;
+}
+
+bool only_reads(const WebRequest& request) {
+    return request.head.first == "GET" || request.head.first == "HEAD";
+}
+
+pb::AccessCall call_in(const WebRequest& request) {
+    size_t length = 0;
+    const std::unique_ptr<char, void (*)(void*)> path(
+        evhttp_uridecode(request.path.c_str() + kAccess.size(), 0, &length), std::free);
+    pb::AccessCall call;
+    call.set_method(only_reads(request) ? "GET" : request.head.first);
+    if (path) call.set_path(path.get(), length);
+    call.set_json(request.body);
+    return call;
+}
+
+}  // namespace
+
+WebGate::WebGate(std::shared_ptr<Gatekeeper> keeper)
+    : keeper_(std::move(keeper)),
+      cookie_name_(str_cat("sandstore-", keeper_->dispatcher().node_id())),
+      blind_(random_bytes(kKeyBytes)) {}
+
+std::string WebGate::cookie_in(std::string_view header) const {
+    const std::string all = str_cat("; ", header, ";");
+    const std::string name = str_cat("; ", cookie_name_, "=");
+    const size_t found = all.find(name);
+    if (found == std::string::npos) return "";
+    const size_t begin = found + name.size();
+    return all.substr(begin, all.find(';', begin) - begin);
+}
+
+void WebGate::take(WebRequest asked, WebDone done) {
+    Guest guest(asked.remote, asked.secure);
+    const auto visit = std::make_shared<Visit>(Visit{std::move(asked), std::move(done), std::move(guest)});
+    const WebRequest& request = visit->request;
+    if (request.path == "/session" && request.head.first == "POST") {
+        // No form of another site can send a header: so none logs this browser in as somebody else.
+        if (request.head.csrf_token.empty())
+            return visit->done(error_answer(403, "a login needs an X-CSRF-Token of any value"));
+        std::string error;
+        const std::optional<Json::Value> body = parse_json(request.body, &error);
+        if (!body || !body->isObject())
+            return visit->done(error_answer(400, "expected a JSON object with access_key and secret_key"));
+        return log_in(visit,
+                      {json_string(*body, "access_key").value_or(""), json_string(*body, "secret_key").value_or("")});
+    }
+    if (request.head.authorization.starts_with(kBearer)) {
+        const std::string both = request.head.authorization.substr(kBearer.size());
+        return log_in(visit, {both.substr(0, both.find(':')), both.substr(both.find(':') + 1)});
+    }
+    const auto session = sessions_.find(blind_.sign(cookie_in(request.head.cookie)));
+    if (session != sessions_.end() && keeper_->dispatcher().now_us() < session->second.until_us) {
+        visit->session = session->first;
+        visit->guest.access_key = session->second.access_key;
+        if (!only_reads(request) && !same_secret(request.head.csrf_token, session->second.csrf_token)) {
+            const pb::Status forged =
+                make_status(pb::STATUS_EACCES, "the X-CSRF-Token of the session is missing or wrong");
+            keeper_->note(visit->guest, request.head.first, forged);
+            return visit->done(refusal_of(forged));
+        }
+    } else if (request.path == "/session") {  // The page asks whether it has to log in: that is no attempt.
+        return visit->done(answer_session(*visit, ""));
+    } else if (keeper_->options().required) {
+        const pb::Status nobody =
+            make_status(pb::STATUS_EPERM, "log in at /, or send Authorization: Bearer KEY:SECRET");
+        keeper_->note(visit->guest, request.head.first, nobody);
+        return visit->done(refusal_of(nobody));
+    }
+    serve(visit);
+}
+
+void WebGate::log_in(const std::shared_ptr<Visit>& visit, AccessKey shown) {
+    if (shown.id.empty()) return visit->done(refusal_of(make_status(pb::STATUS_EPERM, "the access key is missing")));
+    visit->guest.access_key = shown.id;
+    const auto proof = [shown](const std::string& secret) { return same_secret(secret, shown.secret); };
+    keeper_->log_in(visit->guest, proof, [this, visit](const pb::Status& status) {
+        if (status.code() != pb::STATUS_OK) return visit->done(refusal_of(status));
+        serve(visit);
+    });
+}
+
+void WebGate::serve(const std::shared_ptr<Visit>& visit) {
+    const WebRequest& request = visit->request;
+    const std::string id = str_cat("http-", ++requests_);
+    if (request.path.starts_with(kAccess)) {
+        return keeper_->call(
+            visit->guest, call_in(request), id, [visit](const pb::Status& refusal, pb::AccessReply reply) {
+                if (refusal.code() != pb::STATUS_OK) return visit->done(refusal_of(refusal));
+                visit->done(
+                    HttpAnswerText{static_cast<int>(reply.code()), kJsonType, std::move(*reply.mutable_json())});
+            });
+    }
+    const bool is_session = request.path == "/session";
+    if (is_session && request.head.first == "DELETE") return visit->done(answer_session(*visit, ""));
+    // A session is for the page, and the page shows the cluster.
+    const Need need{{{is_session || only_reads(request) ? "cluster:GetStatus" : "cluster:Internal"}},
+                    !only_reads(request)};
+    const auto decide = [this, visit, need, id, is_session](bool known) {
+        Pass pass = keeper_->admit(visit->guest, need, visit->request.body.size(), known);
+        pass.event.operation = visit->request.head.first;
+        pass.event.subject = visit->request.path.substr(0, kPathBytesNoted);
+        pass.event.request = id;
+        const pb::Status status = pass.status;
+        const std::string user = pass.event.user;
+        keeper_->finish(std::move(pass), status);
+        if (status.code() != pb::STATUS_OK) return visit->done(refusal_of(status));
+        visit->done(is_session ? std::optional(answer_session(*visit, user)) : std::nullopt);
+    };
+    if (keeper_->can_decide(visit->guest, need)) return decide(true);
+    keeper_->cache().renew(decide);
+}
+
+HttpAnswerText WebGate::answer_session(Visit& visit, const std::string& user) {
+    HttpAnswerText answer{200, kJsonType, ""};
+    const auto set_cookie = [&](std::string_view value, uint64_t lifetime_us) {
+        answer.headers =
+            str_cat("Set-Cookie: ", cookie_name_, "=", value, "; Path=/; Max-Age=", lifetime_us / 1'000'000,
+                    "; HttpOnly; SameSite=Strict", visit.request.secure ? "; Secure" : "", "\r\n");
+    };
+    if (visit.request.head.first == "DELETE") {
+        sessions_.erase(visit.session);
+        set_cookie("", 0);
+    } else if (visit.request.head.first == "POST") {
+        // Whoever logs in again and again pushes out their own sessions first.
+        const auto worth = [&](const auto& entry) {
+            return std::pair(entry.second.access_key != visit.guest.access_key, entry.second.until_us);
+        };
+        const uint64_t now_us = keeper_->dispatcher().now_us();
+        std::erase_if(sessions_, [now_us](const auto& entry) { return entry.second.until_us <= now_us; });
+        if (sessions_.size() >= kSessionsMax) sessions_.erase(std::ranges::min_element(sessions_, {}, worth));
+        const std::string cookie = to_hex(random_bytes(kKeyBytes));
+        visit.session = blind_.sign(cookie);
+        sessions_[visit.session] = {visit.guest.access_key, to_hex(random_bytes(kKeyBytes)), now_us + kSessionUs};
+        set_cookie(cookie, kSessionUs);
+    }
+    Json::Value json;
+    json["identities"] = keeper_->options().required ? "required" : "optional";
+    json["open_to_all"] = !keeper_->options().required;
+    if (!user.empty()) json["user"] = user;
+    if (const auto session = sessions_.find(visit.session); session != sessions_.end())
+        json["csrf_token"] = session->second.csrf_token;
+    answer.body = json_line(json) + "\n";
+    return answer;
+}
+
+}  // namespace sandstore

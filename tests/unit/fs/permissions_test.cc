@@ -1,0 +1,389 @@
+// What callers may do with files, decided by the state; and the identities in it.
+#include "actors/fs/permissions.h"
+
+#include <google/protobuf/text_format.h>
+
+#include "actors/log/little_endian.h"
+#include "actors/state/state_restorer.h"
+#include "actors/state/state_writer.h"
+#include "random_commands.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+namespace {
+
+constexpr pb::StatusCode kOk = pb::STATUS_OK, kAccess = pb::STATUS_EACCES, kPerm = pb::STATUS_EPERM,
+                         kReadOnly = pb::STATUS_EROFS;
+
+template <typename Proto>
+Proto parsed(const std::string& text) {
+    Proto message;
+    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &message)) << text;
+    return message;
+}
+
+struct Who {
+    uint64_t session;
+    std::string caller;
+};
+const std::string kAll = " exports { path: '/' writable: true }";
+const Who kRoot{1, "unchecked: true"};
+const Who kAda{2, "uid: 1 gid: 1 groups: 50" + kAll};
+const Who kBob{3, "uid: 2 gid: 2" + kAll};
+
+// "/a", or "#7" for an inode.
+std::string place(std::string_view path, std::string_view field = "at") {
+    return path.starts_with('#') ? str_cat(field, " { inode: ", path.substr(1), " } ")
+                                 : str_cat(field, " { path: '", path, "' } ");
+}
+
+class Rights : public testing::Test {
+ protected:
+    Rights() {
+        state_.configure(test_settings());
+        for (int i = 0; i < 3; i++) apply(parsed<pb::Mutation>("open_session {}"));
+        directory("/ada", "uid: 1 gid: 1 mode: 0700");
+        directory("/tmp", "mode: 01777");
+        directory("/open", "mode: 0777");
+    }
+
+    pb::StatusCode apply(const pb::Mutation& mutation) {
+        pb::Command command;
+        command.set_time_us(kStartUs);
+        command.set_level(kIdentitiesLevel);
+        *command.mutable_mutation() = mutation;
+        EXPECT_TRUE(
+            result_.ParseFromString(apply_whole(state_, state_.applied_index() + 1, command.SerializeAsString())));
+        state_.files().check_invariants();
+        return result_.status().code();
+    }
+    pb::Mutation by(const Who& who, const std::string& text) {
+        return parsed<pb::Mutation>(
+            str_cat("session_id: ", who.session, " sequence: ", ++sequence_, " caller {", who.caller, "} ", text));
+    }
+    pb::StatusCode change(const Who& who, std::string_view what, std::string_view path, std::string_view more = "") {
+        return apply(by(who, str_cat(what, " {", place(path), more, "}")));
+    }
+    pb::StatusCode between(const Who& who, std::string_view what, std::string_view from, std::string_view to) {
+        return apply(by(who, str_cat(what, " {", place(from, "from"), place(to, "to"), "}")));
+    }
+    pb::StatusCode ask(const Who& who, std::string_view what, std::string_view path, std::string_view more = "") {
+        answer_.Clear();
+        state_.answer(parsed<pb::Query>(str_cat("session_id: ", who.session, " caller {", who.caller, "} ", what, " {",
+                                                place(path), more, "}")),
+                      &answer_);
+        return answer_.status().code();
+    }
+    pb::StatusCode read(const Who& who, std::string_view path) { return ask(who, "read_extents", path, "length: 9"); }
+    pb::StatusCode write(const Who& who, std::string_view path, std::string_view more = "") {
+        return change(who, "commit_extents", path, str_cat("create: true extents { length: 1 data: 'x' } ", more));
+    }
+    pb::StatusCode set(const Who& who, std::string_view path, std::string_view what) {
+        return change(who, "set_attributes", path, what);
+    }
+    pb::StatusCode upload(const Who& who, std::string_view path) {
+        const pb::StatusCode leased = change(who, "lease_file", path, "upload: true");
+        return leased != kOk ? leased : change(who, "publish_file", path, str_cat("lease_id: ", result_.lease_id()));
+    }
+    std::string made() const { return str_cat("#", result_.attributes().inode()); }
+    std::string directory(std::string_view path, std::string_view attributes) {
+        EXPECT_EQ(change(kRoot, "make_directory", path), kOk);
+        EXPECT_EQ(set(kRoot, path, attributes), kOk);
+        return made();
+    }
+    std::string file(std::string_view path, std::string_view attributes) {
+        EXPECT_EQ(write(kRoot, path, str_cat("then {", attributes, "}")), kOk);
+        return made();
+    }
+    // user::rw-, user:2:RIGHTS, group::---, mask::rw-, other::r--
+    pb::StatusCode name_bob_in_acl(const Who& who, std::string_view path, uint16_t rights) {
+        pb::Mutation mutation =
+            by(who, str_cat("set_extended_attribute {", place(path), "name: 'system.posix_acl_access' }"));
+        std::string* bytes = mutation.mutable_set_extended_attribute()->mutable_value();
+        append_integer<uint32_t>(bytes, 2);
+        for (const auto& [tag, bits] : {std::pair<uint16_t, uint16_t>{1, 6}, {2, rights}, {4, 0}, {16, 6}, {32, 4}}) {
+            append_integer<uint16_t>(bytes, tag);
+            append_integer<uint16_t>(bytes, bits);
+            append_integer<uint32_t>(bytes, 2);
+        }
+        return apply(mutation);
+    }
+    void expect_snapshot_restores() {
+        const auto writer = state_.freeze();
+        const auto restorer = state_.restorer(test_settings());
+        while (!writer->done()) ASSERT_TRUE(restorer->read(writer->next_piece())) << restorer->problem();
+        ASSERT_TRUE(restorer->finish(state_.applied_index())) << restorer->problem();
+        EXPECT_EQ(restorer->take()->hash(), state_.hash());
+        EXPECT_EQ(state_.walk_hash(), state_.hash());
+    }
+
+    FileState state_;
+    pb::MutationResult result_;
+    pb::QueryResult answer_;
+    uint64_t sequence_ = 0;
+};
+
+TEST_F(Rights, the_uid_that_a_client_names_is_not_believed) {
+    EXPECT_EQ(apply(by(kBob, "uid: 1 create_file { at { path: '/ada/f' } }")), kAccess);
+    EXPECT_EQ(apply(by(kBob, "uid: 1 gid: 1 create_file { at { path: '/tmp/f' } }")), kOk);
+    EXPECT_EQ(result_.attributes().uid(), 2u);
+    EXPECT_EQ(result_.attributes().gid(), 2u);
+    EXPECT_EQ(write(kBob, "/tmp/g", "then { uid: 0 mode: 04755 }"), kPerm);
+}
+
+TEST_F(Rights, one_class_of_the_mode_counts_and_only_that) {
+    for (uint32_t mode = 0; mode <= 0777; mode += 2) {
+        file("/f", str_cat("uid: 2 gid: 50 mode: ", mode));
+        for (const auto& [who, shift] : {std::pair{kBob, 6}, {kAda, 3}, {Who{2, "uid: 9 gid: 9" + kAll}, 0}}) {
+            EXPECT_EQ(read(who, "/f"), (mode >> shift & 4) != 0 ? kOk : kAccess) << mode;
+            EXPECT_EQ(write(who, "/f"), (mode >> shift & 2) != 0 ? kOk : kAccess) << mode;
+        }
+    }
+}
+
+TEST_F(Rights, an_acl_gives_and_takes_within_its_mask_and_outlasts_an_upload) {
+    file("/f", "uid: 1 mode: 0600");
+    EXPECT_EQ(name_bob_in_acl(kBob, "/f", 6), kPerm);
+    ASSERT_EQ(name_bob_in_acl(kAda, "/f", 6), kOk);
+    EXPECT_EQ(write(kBob, "/f"), kOk);
+    ASSERT_EQ(set(kAda, "/f", "mode: 0644"), kOk);
+    EXPECT_EQ(write(kBob, "/f"), kAccess);
+    ASSERT_EQ(name_bob_in_acl(kAda, "/f", 0), kOk);
+    EXPECT_EQ(read(kBob, "/f"), kAccess);
+    ASSERT_EQ(upload(kAda, "/f"), kOk);
+    EXPECT_EQ(read(kBob, "/f"), kAccess);
+}
+
+TEST_F(Rights, a_guessed_inode_or_a_link_leads_no_further_than_a_path) {
+    const std::string inner = directory("/ada/d", "mode: 0777");
+    const std::string secret = file("/ada/d/f", "mode: 0666");
+    ASSERT_EQ(change(kBob, "make_node", "/tmp/l", "type: FILE_TYPE_SYMBOLIC_LINK target: '../ada/d/f'"), kOk);
+    for (const std::string& way :
+         {secret, inner, std::string("/ada/d/f"), std::string("/tmp/l"), std::string("/ada/no/such")}) {
+        EXPECT_EQ(ask(kBob, "stat", way), kAccess) << way;
+        EXPECT_EQ(write(kBob, way), kAccess) << way;
+        EXPECT_EQ(change(kBob, "make_directory", way, "parents: true"), kAccess) << way;
+    }
+    EXPECT_EQ(between(kBob, "link_file", secret, "/tmp/mine"), kAccess);
+    EXPECT_EQ(between(kBob, "copy_tree", inner, "/tmp/mine"), kAccess);
+    ASSERT_EQ(between(kAda, "link_file", secret, "/tmp/shared"), kOk);
+    EXPECT_EQ(read(kBob, secret), kOk);
+}
+
+TEST_F(Rights, a_removed_file_stays_open_to_those_who_could_come_to_it) {
+    ASSERT_EQ(apply(by(kAda, "keep_files {}")), kOk);
+    const std::string secret = file("/ada/f", "mode: 0666");
+    ASSERT_EQ(change(kAda, "remove_file", "/ada/f"), kOk);
+    EXPECT_EQ(write(kAda, secret), kOk);
+    EXPECT_EQ(read(kBob, secret), kAccess);
+    expect_snapshot_restores();
+}
+
+TEST_F(Rights, an_owner_goes_on_writing_to_what_they_opened_whatever_its_mode) {
+    ASSERT_EQ(change(kAda, "create_file", "/ada/f", "mode: 0444"), kOk);
+    EXPECT_EQ(write(kAda, made()), kOk);
+    EXPECT_EQ(write(kAda, "/ada/f"), kAccess);
+}
+
+TEST_F(Rights, in_a_sticky_directory_names_are_their_owners) {
+    file("/tmp/a", "uid: 1 mode: 0666");
+    file("/tmp/b", "uid: 2");
+    EXPECT_EQ(change(kBob, "remove_file", "/tmp/a"), kPerm);
+    EXPECT_EQ(change(kBob, "remove_tree", "/tmp/a"), kPerm);
+    EXPECT_EQ(between(kBob, "rename", "/tmp/a", "/tmp/c"), kPerm);
+    EXPECT_EQ(between(kBob, "rename", "/tmp/b", "/tmp/a"), kPerm);
+    EXPECT_EQ(between(kAda, "rename", "/tmp/a", "/open/a"), kOk);
+    EXPECT_EQ(change(kBob, "remove_file", "/open/a"), kOk);
+}
+
+TEST_F(Rights, attributes_are_for_the_owner_and_owners_for_root) {
+    file("/f", "uid: 1 gid: 7 mode: 0666");
+    for (const char* what : {"mode: 0777", "uid: 2", "gid: 2", "modify_time_us: 1", "copies: 1"})
+        EXPECT_EQ(set(kBob, "/f", what), kPerm) << what;
+    EXPECT_EQ(write(kBob, "/f", "mode: 0777"), kPerm);
+    EXPECT_EQ(set(kBob, "/f", "modify_time_now: true"), kOk);
+    for (const char* what : {"uid: 2", "gid: 2", "mode: 02755"}) EXPECT_EQ(set(kAda, "/f", what), kPerm) << what;
+    EXPECT_EQ(set(kAda, "/f", "gid: 50"), kOk);
+    EXPECT_EQ(change(kAda, "set_extended_attribute", "/f", "name: 'security.capability' value: 'x'"), kPerm);
+    EXPECT_EQ(change(kAda, "make_node", "/ada/disk", "type: FILE_TYPE_BLOCK_DEVICE"), kPerm);
+}
+
+TEST_F(Rights, whoever_writes_to_a_program_of_root_does_not_become_root) {
+    file("/f", "mode: 04777");
+    ASSERT_EQ(write(kBob, "/f", "then { at { path: 'to fail after the write' } }"), kOk);
+    EXPECT_EQ(result_.attributes().mode(), 0777u);
+    file("/f", "mode: 04777");
+    ASSERT_EQ(upload(kBob, "/f"), kOk);
+    EXPECT_EQ(result_.attributes().mode(), 0777u);
+}
+
+TEST_F(Rights, nothing_is_seen_beyond_the_exports_and_the_nearest_one_counts) {
+    directory("/open/a", "mode: 0777");
+    directory("/open/a/ro", "mode: 0777");
+    const std::string kept = file("/open/a/ro/f", "uid: 2 mode: 0666");
+    const std::string outside = file("/tmp/f", "mode: 0666");
+    const Who bob{3, "uid: 2 exports { path: '/open' writable: true } exports { path: '/open/a/ro' }"};
+    EXPECT_EQ(ask(bob, "stat", "/"), kOk);
+    EXPECT_EQ(ask(bob, "list_directory", "/"), kAccess);
+    for (const char* path : {"/tmp", "/none", "/none/f", outside.c_str()})
+        EXPECT_EQ(ask(bob, "stat", path), kAccess) << path;
+    EXPECT_EQ(write(bob, "/open/f"), kOk);
+    EXPECT_EQ(read(bob, kept), kOk);
+    EXPECT_EQ(write(bob, kept), kReadOnly);
+    EXPECT_EQ(between(bob, "link_file", kept, "/open/way"), kReadOnly);
+    EXPECT_EQ(between(bob, "rename", "/open/a", "/open/b"), kPerm);
+    EXPECT_EQ(change(bob, "remove_tree", "/open/a"), kPerm);
+}
+
+TEST_F(Rights, who_is_squashed_is_nobody) {
+    file("/ada/f", "uid: 1 mode: 0600");
+    EXPECT_EQ(read({2, "uid: 0" + kAll}, "/ada/f"), kOk);
+    for (const Who& who : {Who{2, "uid: 0 root_squash: true" + kAll},
+                           Who{2, "uid: 1 exports { path: '/' writable: true squash: true }"}}) {
+        EXPECT_EQ(read(who, "/ada/f"), kAccess);
+        ASSERT_EQ(upload(who, str_cat("/tmp/", sequence_)), kOk);
+        EXPECT_EQ(result_.attributes().uid(), kNobody);
+    }
+}
+
+TEST_F(Rights, a_trusted_host_acts_for_its_users_and_with_root_squash_not_for_root) {
+    const Who host{2, "uid: 9 trusted_host: true root_squash: true" + kAll};
+    file("/shadow", "mode: 0640");
+    ASSERT_EQ(apply(by(host, "uid: 1 create_file { at { path: '/ada/f' } }")), kOk);
+    EXPECT_EQ(result_.attributes().uid(), 1u);
+    EXPECT_EQ(set(host, "/ada/f", "uid: 0"), kPerm);
+    EXPECT_EQ(read(host, "/shadow"), kAccess);
+    EXPECT_EQ(read({2, "uid: 9 trusted_host: true" + kAll}, "/shadow"), kOk);
+}
+
+TEST_F(Rights, a_lease_and_its_upload_are_their_session_s) {
+    ASSERT_EQ(change(kAda, "lease_file", "/tmp/f", "upload: true"), kOk);
+    const std::string inode = made(), lease = str_cat("lease_id: ", result_.lease_id());
+    EXPECT_EQ(write(kAda, inode), kOk);
+    EXPECT_EQ(read(kBob, inode), kAccess);
+    EXPECT_EQ(change(kBob, "publish_file", "/tmp/stolen", lease), kPerm);
+    EXPECT_EQ(apply(by(kBob, str_cat("end_lease {", lease, "}"))), kPerm);
+    EXPECT_EQ(change(kAda, "publish_file", "/f", lease), kAccess);
+    ASSERT_EQ(change(kAda, "publish_file", "/ada/f", lease), kOk);
+
+    ASSERT_EQ(change(kAda, "lease_file", "/ada/f"), kOk);
+    const std::string content = str_cat("content: ", result_.content());
+    ASSERT_EQ(change(kAda, "remove_file", "/ada/f"), kOk);
+    EXPECT_EQ(ask(kAda, "read_extents", inode, content), kOk);
+    EXPECT_EQ(ask(kBob, "read_extents", inode, content), pb::STATUS_ESTALE);
+}
+
+TEST_F(Rights, a_tree_at_once_needs_what_its_names_need_one_by_one) {
+    directory("/ada/t", "uid: 1 mode: 0755");
+    directory("/ada/t/d", "mode: 0755");
+    file("/ada/t/d/f", "uid: 1");
+    EXPECT_EQ(change(kAda, "remove_tree", "/ada/t"), kAccess);
+    EXPECT_EQ(between(kAda, "copy_tree", "/ada/t", "/ada/c"), kPerm);
+    ASSERT_EQ(set(kRoot, "/ada/t/d", "uid: 1"), kOk);
+    EXPECT_EQ(between(kAda, "copy_tree", "/ada/t", "/open/c"), kOk);
+    EXPECT_EQ(change(kAda, "remove_tree", "/ada/t"), kOk);
+    EXPECT_EQ(change(kBob, "snapshot_directory", "/open/c", "name: 's'"), kPerm);
+    EXPECT_EQ(change(kAda, "snapshot_directory", "/open/c", "name: 's'"), kOk);
+    EXPECT_EQ(change(kBob, "remove_tree", "/open/c/.snapshots/s"), kPerm);
+    EXPECT_EQ(change(kAda, "remove_tree", "/open/c/.snapshots/s"), kOk);
+}
+
+TEST_F(Rights, a_removed_file_stays_in_its_export_when_its_directory_is_gone_too) {
+    ASSERT_EQ(apply(by(kAda, "keep_files {}")), kOk);
+    directory("/open/d", "mode: 0700");
+    const std::string secret = file("/open/d/f", "uid: 1 mode: 0644");
+    ASSERT_EQ(change(kRoot, "remove_file", "/open/d/f"), kOk);
+    ASSERT_EQ(change(kRoot, "remove_directory", "/open/d"), kOk);
+    EXPECT_EQ(read({2, "trusted_host: true exports { path: '/open' }"}, secret), kOk);
+    EXPECT_EQ(read({2, "uid: 0 exports { path: '/tmp' }"}, secret), kAccess);
+    EXPECT_EQ(read(kBob, secret), kAccess);
+}
+
+TEST_F(Rights, a_snapshot_is_not_written_to_by_inode_nor_a_way_around_a_squash) {
+    file("/ada/f", "uid: 1 mode: 0600");
+    ASSERT_EQ(change(kRoot, "snapshot_directory", "/", "name: 's'"), kOk);
+    ASSERT_EQ(read(kAda, "/.snapshots/s/ada/f"), kOk);
+    const std::string frozen = str_cat("#", answer_.attributes().inode());
+    EXPECT_EQ(write(kRoot, frozen), kReadOnly);
+    EXPECT_EQ(change(kAda, "replace_extents", frozen, "extent {" + extent(0, 1, 1).ShortDebugString() + "}"),
+              kReadOnly);
+    EXPECT_EQ(read({2, kAda.caller + " exports { path: '/ada' squash: true }"}, frozen), kAccess);
+}
+
+TEST_F(Rights, a_trash_is_as_sticky_as_its_directory_and_whatever_is_done_in_it_is_survived) {
+    const auto keep_house = [](FileState& state) {
+        pb::Command command;
+        command.set_housekeeping(true);
+        apply_whole(state, state.applied_index() + 1, command.SerializeAsString());
+        state.files().check_invariants();
+    };
+    file("/open/f", "uid: 1");
+    ASSERT_EQ(change(kAda, "remove_file", "/open/f", "keep_us: 1000000"), kOk);
+    ASSERT_EQ(ask(kAda, "list_directory", "/open/.trash"), kOk);
+    const std::string kept = "/open/.trash/" + answer_.entries(0).name();
+    ASSERT_EQ(set(kRoot, "/open", "mode: 01777"), kOk);
+    EXPECT_EQ(between(kBob, "rename", kept, "/open/mine"), kPerm);
+
+    ASSERT_EQ(upload(kAda, "/open/.trash/due~1-1"), kOk);
+    keep_house(state_);  // As a replica does that has it from a snapshot.
+    EXPECT_EQ(ask(kAda, "stat", "/open/.trash/due~1-1"), pb::STATUS_ENOENT);
+
+    ASSERT_EQ(between(kAda, "rename", kept, "/open/.trash/due~1-1"), kOk);
+    ASSERT_EQ(change(kRoot, "remove_tree", "/open/.trash"), kOk);
+    expect_snapshot_restores();
+    keep_house(state_);
+    expect_snapshot_restores();
+}
+
+TEST_F(Rights, who_watches_learns_no_names_that_they_could_not_list) {
+    auto changes = parsed<pb::Changes>("changes { inode: 2 name: 'in ada' } changes { inode: 3 name: 'in tmp' }");
+    state_.conceal(parsed<pb::Query>(str_cat("caller {", kBob.caller, "}")), &changes);
+    EXPECT_EQ(changes.changes(0).name(), "");
+    EXPECT_EQ(changes.changes(1).name(), "in tmp");
+}
+
+// Whatever others have built meanwhile: so an operation that was forgotten shows.
+TEST_F(Rights, no_random_command_changes_an_inode_through_a_read_only_export) {
+    FileState state;
+    state.configure(test_settings());
+    RandomCommands commands(7, false);
+    for (uint64_t index = 1; index <= 5000; index++) {
+        const std::string bytes = commands.next(index);
+        pb::Command command;
+        ASSERT_TRUE(command.ParseFromString(bytes));
+        if (command.mutation().session_id() != 0 && !command.mutation().has_close_session() &&
+            !command.mutation().has_end_lease() && !command.mutation().has_keep_files()) {
+            const auto hash_after = [&](const std::string& caller) {
+                FileState tried = state;
+                *command.mutable_mutation()->mutable_caller() = parsed<pb::Caller>(caller);
+                apply_whole(tried, index, command.SerializeAsString());
+                return tried.files().inodes().hash();
+            };
+            hash_after(kBob.caller);  // It need only be survived.
+            const std::string what = command.ShortDebugString();
+            const uint64_t read_only = hash_after("uid: 0 exports { path: '/' }");
+            command.mutable_mutation()->mutable_end_job();  // Nothing but the passing of time.
+            ASSERT_EQ(read_only, hash_after("")) << what;
+        }
+        commands.learn(index, apply_whole(state, index, bytes));
+    }
+    EXPECT_GT(commands.succeeded(), 500u);
+}
+
+TEST_F(Rights, identities_change_once_and_whole_and_come_back_from_a_snapshot) {
+    const auto add = parsed<pb::Mutation>(
+        "change_identities { records { path: 'users/a' json: '{}' } records { path: 'users/b' json: '{}' } }");
+    ASSERT_EQ(apply(add), kOk);
+    const uint64_t version = state_.applied_index();
+    EXPECT_EQ(apply(add), pb::STATUS_ESTALE);
+    EXPECT_EQ(apply(parsed<pb::Mutation>(str_cat("change_identities { version: ", version,
+                                                 " records { path: 'users/a' } records { json: 'x' } }"))),
+              pb::STATUS_INVALID_ARGUMENT);
+    state_.answer(parsed<pb::Query>("read_identities {}"), &answer_);
+    EXPECT_EQ(answer_.identities().version(), version);
+    EXPECT_EQ(answer_.identities().records_size(), 2);
+    expect_snapshot_restores();
+}
+
+}  // namespace
+}  // namespace sandstore
