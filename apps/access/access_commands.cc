@@ -157,21 +157,22 @@ int run(Collection collection, Verb verb, int argc, char** argv) {
     for (const RecordField& field : kind.fields) {
         if (writes && is_flag(field)) flags.push_back(str_cat(field.name, "=record_", field.name));
     }
-    flags.push_back("json");
     const std::string_view arguments = arguments_of(collection, verb);
     const size_t words = arguments.empty() ? 0 : 1 + std::ranges::count(arguments, ' ');
     const std::string name = str_cat(kind.noun, " ", kVerbs[verb].name);
     const std::string summary = str_cat(kVerbs[verb].summary, kind.noun, ".");
     const std::string usage = str_cat("sandstore ", name, " [flags]", words == 0 ? "" : " ", arguments);
-    const CommandSpec spec = {
-        .name = name,
-        .summary = summary,
-        .usage = usage,
-        .groups = {{"Options", {flags.begin(), flags.end()}}, with_security({"Cluster", {"servers", "timeout"}})},
-        .positionals_min = words,
-        .positionals_max = words,
-        .positionals_name = arguments,
-        .notes = collection == kLimits ? kLimitNotes : kNotes};
+    CommandSpec spec = {.name = name,
+                        .summary = summary,
+                        .usage = usage,
+                        .groups = {{"Output", {"json"}}, with_security({"Cluster", {"servers", "timeout"}})},
+                        .positionals_min = words,
+                        .positionals_max = words,
+                        .positionals_name = arguments,
+                        .notes = collection == kLimits ? kLimitNotes : kNotes};
+    if (!flags.empty())
+        spec.groups.insert(spec.groups.begin(),
+                           {"Fields (only the command line counts)", {flags.begin(), flags.end()}});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     std::string path(kind.collection);

@@ -12,4 +12,8 @@ std::unique_ptr<BackupCipher> program_backup_cipher(std::string*) {
     return nullptr;
 }
 
+std::string take_new_disk_key() {
+    return "this build has no encryption";
+}
+
 }  // namespace sandstore

@@ -13,7 +13,7 @@ namespace sandstore {
 std::string RunningCluster::look() {
     std::string error;
     const std::optional<pb::ClusterStatus> status = calls_.cluster_status(false, timeout_us_, &error);
-    if (!status) return str_cat("no node answers (", error, "); --servers says where they are");
+    if (!status) return why_no_status(error);
     calls_.learn(*status);
     const pb::NodeStatus* informed = best_informed(*status);
     if (informed == nullptr || status->leader_id().empty()) return "the cluster has no leader: `sandstore status`";

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <future>
 #include <stdexcept>
 #include <utility>
 
@@ -29,6 +30,7 @@
 #include "apps/modules/modules.h"
 #include "apps/node/debug_faults.h"
 #include "apps/node/encrypt_directory.h"
+#include "apps/security/encryption_flags.h"
 #include "net/figures_sampler.h"
 #include "net/transport.h"
 #include "runtime/descriptors.h"
@@ -99,7 +101,9 @@ struct Node::Parts {
     EventPtr on_terminate;
     EventPtr on_interrupt;
     EventPtr on_hang_up;
-    EventPtr on_look;  // At the data directory.
+    EventPtr on_new_key;
+    std::future<std::string> key_change;  // While one is under way.
+    EventPtr on_look;                     // At the data directory, and at a change of the key.
     bool stopping = false;
     std::string problem;  // Not empty: why the node stops, though no actor asked for it.
 };
@@ -356,7 +360,13 @@ std::string Node::run() {
     evsignal_add(parts_->on_interrupt.get(), nullptr);
     parts_->on_hang_up.reset(evsignal_new(base, SIGHUP, on_hang_up, this));
     evsignal_add(parts_->on_hang_up.get(), nullptr);
-    const auto on_look = [](evutil_socket_t, short, void* node) { static_cast<Node*>(node)->look_at_directory(); };
+    const auto on_new_key = [](evutil_socket_t, short, void* node) { static_cast<Node*>(node)->change_disk_key(); };
+    parts_->on_new_key.reset(evsignal_new(base, SIGUSR1, on_new_key, this));
+    evsignal_add(parts_->on_new_key.get(), nullptr);
+    const auto on_look = [](evutil_socket_t, short, void* node) {
+        static_cast<Node*>(node)->look_at_directory();
+        static_cast<Node*>(node)->look_at_disk_key();
+    };
     parts_->on_look.reset(event_new(base, -1, EV_PERSIST, on_look, this));
     evtimer_add(parts_->on_look.get(), &kLookInterval);
     parts_->runtime.run();
@@ -384,6 +394,27 @@ void Node::look_at_directory() {
                 " is gone: it was removed, or something else is mounted there. Nothing that is written now would be "
                 "found again");
     parts_->runtime.stop();
+}
+
+void Node::change_disk_key() {
+    look_at_disk_key();
+    const bool is_busy = parts_->key_change.valid();
+    logger_.write(is_busy ? LogLevel::kWarning : LogLevel::kInfo, parts_->runtime.dispatcher().wall_us(), "main",
+                  is_busy ? "The key of the disks is still being changed: send the signal again afterwards"
+                          : "Reading the key of the disks anew",
+                  {});
+    if (!is_busy) parts_->key_change = std::async(std::launch::async, take_new_disk_key);
+}
+
+void Node::look_at_disk_key() {
+    std::future<std::string>& change = parts_->key_change;
+    if (!change.valid() || change.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
+    const uint64_t wall_us = parts_->runtime.dispatcher().wall_us();
+    const std::string problem = change.get();
+    if (problem.empty())
+        return logger_.write(LogLevel::kInfo, wall_us, "main", "The disks in use have the new key", {});
+    logger_.write(LogLevel::kError, wall_us, "main", "Not all disks have the new key: keep the former one",
+                  {{"error", problem}});
 }
 
 void Node::reopen_log() {

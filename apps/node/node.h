@@ -29,6 +29,8 @@ class Node {
     std::string listen();  // On both ports. As start().
     void drain();
     void reopen_log();
+    void change_disk_key();
+    void look_at_disk_key();
     void look_at_directory();
     NodeOptions options_;
     Logger& logger_;

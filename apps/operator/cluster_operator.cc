@@ -89,7 +89,7 @@ std::string ClusterOperator::look() {
     std::string error;
     std::optional<pb::ClusterStatus> status =
         calls_.cluster_status(false, std::min(kStatusTimeoutUs, time_left_us()), &error);
-    if (!status) return str_cat("no node answers (", error, "); --servers says where they are");
+    if (!status) return why_no_status(error);
     status_ = std::move(*status);
     calls_.learn(status_);
     return "";

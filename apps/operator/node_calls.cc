@@ -11,8 +11,9 @@
 namespace sandstore {
 
 namespace {
+constexpr std::string_view kDenied = "Permission denied: ";
 constexpr uint64_t kStatusAttemptUs = 4'000'000;  // A node asks the others for up to 2.5 seconds.
-}
+}  // namespace
 
 struct NodeCalls::Inside {
     Inside() : runtime({.node_id = ""}, logger, metrics) {
@@ -89,6 +90,10 @@ std::optional<pb::ClusterStatus> NodeCalls::cluster_status(const pb::ClusterStat
         if (reply->has_cluster_status() && status.code() == pb::STATUS_OK) {
             return std::move(*reply->mutable_cluster_status());
         }
+        if (status.code() == pb::STATUS_EACCES) {  // The others would say the same.
+            *error = str_cat(kDenied, status.message());
+            break;
+        }
         str_append(error, error->empty() ? "" : "; ", server(), ": ", status.message());
         current_ = (current_ + 1) % servers_.size();
     }
@@ -102,6 +107,10 @@ void NodeCalls::learn(const pb::ClusterStatus& status) {
             servers_.push_back(node.address());
         }
     }
+}
+
+std::string why_no_status(const std::string& error) {
+    return error.starts_with(kDenied) ? error : str_cat("no node answers (", error, "); --servers says where they are");
 }
 
 }  // namespace sandstore

@@ -13,6 +13,9 @@
 
 namespace sandstore {
 
+// For a person, of the `error` of NodeCalls::cluster_status().
+std::string why_no_status(const std::string& error);
+
 class NodeCalls {
  public:
     explicit NodeCalls(std::vector<std::string> servers);

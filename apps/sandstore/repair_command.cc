@@ -31,8 +31,7 @@ int repair_status(int argc, char** argv) {
     const std::optional<pb::ClusterStatus> status =
         NodeCalls(servers_from_flags()).cluster_status(false, client_options_from_flags().timeout_us, &error);
     if (!status) {
-        std::fprintf(stderr, "sandstore repair status: no node answers (%s); --servers says where they are\n",
-                     error.c_str());
+        std::fprintf(stderr, "sandstore repair status: %s\n", why_no_status(error).c_str());
         return 1;
     }
     const Verdict intact = copies_are_intact(*status);

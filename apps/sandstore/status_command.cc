@@ -170,7 +170,7 @@ int status_command(int argc, char** argv) {
         NodeCalls(servers_from_flags())
             .cluster_status(FLAGS_state_hash, client_options_from_flags().timeout_us, &error);
     if (!status) {
-        std::fprintf(stderr, "sandstore status: no node answers (%s); --servers says where they are\n", error.c_str());
+        std::fprintf(stderr, "sandstore status: %s\n", why_no_status(error).c_str());
         return 1;
     }
     if (FLAGS_json) {

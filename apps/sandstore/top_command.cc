@@ -106,8 +106,7 @@ int top_command(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     Top top;
     if (!top.ask(client_options_from_flags().timeout_us)) {
-        std::fprintf(stderr, "sandstore top: no node answers (%s); --servers says where they are\n",
-                     top.problem().c_str());
+        std::fprintf(stderr, "sandstore top: %s\n", why_no_status(top.problem()).c_str());
         return 1;
     }
     return FLAGS_once || !is_terminal() ? top.print_once() : top.run();

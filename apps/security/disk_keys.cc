@@ -10,6 +10,7 @@
 #include <fstream>
 #include <iterator>
 #include <map>
+#include <mutex>
 
 #include "actors/cluster/base64.h"
 #include "actors/cluster/strict_json.h"
@@ -154,22 +155,60 @@ std::optional<Header> parse_header(std::string_view text) {
     return std::nullopt;
 }
 
-class KeyedCipher final : public DiskCipher {
+std::string problem_with_master(const std::string& directory, const std::string& master) {
+    if (master.size() >= kMasterBytesMin) return "";
+    return str_cat("the key for ", directory, " has ", master.size(), " bytes: at least ", kMasterBytesMin,
+                   " are needed (`head -c 32 /dev/urandom | base64` makes a good one)");
+}
+
+std::optional<Json::Value> read_keys(const std::string& path, std::string* error) {
+    std::ifstream stream(path, std::ios::binary);
+    const std::string text{std::istreambuf_iterator<char>(stream), {}};
+    std::optional<Json::Value> file = parse_json(text, error);
+    if (file && file->isObject() && (*file)["format"] == kFormat) return file;
+    *error = str_cat(path, " is damaged, or of another version", error->empty() ? "" : ": ", *error);
+    return std::nullopt;
+}
+
+class KeyedCipher final : public DiskKeys {
  public:
-    explicit KeyedCipher(DataKeys keys) : keys_(std::move(keys)) {}
+    KeyedCipher(std::string directory, std::string master, DataKeys keys)
+        : directory_(std::move(directory)), master_(std::move(master)), keys_(std::move(keys)) {}
+
+    std::string change_master(const std::string& master) override {
+        std::string error = problem_with_master(directory_, master);
+        if (!error.empty() || master == master_) return error;
+        const std::string path = str_cat(directory_, "/", kDiskKeysName);
+        const std::optional<Json::Value> file = read_keys(path, &error);
+        if (!file) return error;
+        std::optional<DataKeys> keys = open_with(*file, master_);
+        if (!keys) keys = open_with(*file, master);  // An earlier try came as far as the rename.
+        if (!keys || !std::ranges::includes(keys->all, keys_.all))
+            return str_cat(path, " is not the one that this node began with");
+        keys->add();
+        // No file gets the new data key before that is durable.
+        if (error = replace_file(path, text_of(*keys, master), 0600); !error.empty()) return error;
+        master_ = master;
+        const std::lock_guard lock(mutex_);
+        keys_ = std::move(*keys);
+        return "";
+    }
 
     std::shared_ptr<const FileCipher> create(std::string* header) override {
+        const std::lock_guard lock(mutex_);
         const Header made{keys_.newest, random_bytes(kSaltBytes)};
         *header = header_text(made);
         return cipher_of(made);
     }
 
     std::shared_ptr<const FileCipher> open(std::string_view text) override {
+        const std::lock_guard lock(mutex_);
         const std::optional<Header> header = parse_header(text);
         return header && keys_.all.contains(header->key_id) ? cipher_of(*header) : nullptr;
     }
 
     bool is_outdated(std::string_view text) const override {
+        const std::lock_guard lock(mutex_);
         const std::optional<Header> header = parse_header(text);
         return header && header->key_id != keys_.newest;
     }
@@ -184,7 +223,11 @@ class KeyedCipher final : public DiskCipher {
         SANDSTORE_CHECK(made != nullptr, openssl_error());
         return std::make_shared<SectorCipher>(std::move(key));
     }
-    const DataKeys keys_;
+
+    const std::string directory_;
+    std::string master_;
+    mutable std::mutex mutex_;  // Of the keys.
+    DataKeys keys_;
 };
 
 bool has_sealed_files(const std::string& directory) {
@@ -204,13 +247,10 @@ bool has_sealed_files(const std::string& directory) {
 
 }  // namespace
 
-std::shared_ptr<DiskCipher> open_disk_keys(const std::string& directory, const MasterKeys& master, std::string* error) {
+std::shared_ptr<DiskKeys> open_disk_keys(const std::string& directory, const MasterKeys& master, std::string* error) {
     const std::string path = str_cat(directory, "/", kDiskKeysName);
-    if (master.current.size() < kMasterBytesMin) {
-        *error = str_cat("the key for ", directory, " has ", master.current.size(), " bytes: at least ",
-                         kMasterBytesMin, " are needed (`head -c 32 /dev/urandom | base64` makes a good one)");
-        return nullptr;
-    }
+    *error = problem_with_master(directory, master.current);
+    if (!error->empty()) return nullptr;
     DataKeys keys;
     if (!std::filesystem::exists(path) && has_sealed_files(directory)) {
         *error = str_cat(directory, " has encrypted files, and their ", kDiskKeysName,
@@ -218,15 +258,10 @@ std::shared_ptr<DiskCipher> open_disk_keys(const std::string& directory, const M
         return nullptr;
     }
     if (std::filesystem::exists(path)) {
-        std::ifstream stream(path, std::ios::binary);
-        const std::string text{std::istreambuf_iterator<char>(stream), {}};
-        const std::optional<Json::Value> file = parse_json(text, error);
-        if (!file || !file->isObject() || (*file)["format"] != kFormat) {
-            *error = str_cat(path, " is damaged, or of another version", error->empty() ? "" : ": ", *error);
-            return nullptr;
-        }
+        const std::optional<Json::Value> file = read_keys(path, error);
+        if (!file) return nullptr;
         if (std::optional<DataKeys> known = open_with(*file, master.current)) {
-            return std::make_shared<KeyedCipher>(std::move(*known));
+            return std::make_shared<KeyedCipher>(directory, master.current, std::move(*known));
         }
         std::optional<DataKeys> known = open_with(*file, master.former);
         if (!known) {
@@ -237,7 +272,7 @@ std::shared_ptr<DiskCipher> open_disk_keys(const std::string& directory, const M
     }
     keys.add();
     *error = replace_file(path, text_of(keys, master.current), 0600);
-    return error->empty() ? std::make_shared<KeyedCipher>(std::move(keys)) : nullptr;
+    return error->empty() ? std::make_shared<KeyedCipher>(directory, master.current, std::move(keys)) : nullptr;
 }
 
 }  // namespace sandstore

@@ -15,9 +15,16 @@ struct MasterKeys {
     std::string former = {};  // The one before, while it changes; else empty.
 };
 
+class DiskKeys : public DiskCipher {
+ public:
+    // While the cipher is in use; one call at a time, of some 100 ms. As open_disk_keys() does it with a former key.
+    // Empty when it is done or was before, else a sentence.
+    virtual std::string change_master(const std::string& master) = 0;
+};
+
 // Makes keys.json where there is none. When only the former master key opens it, the data keys are sealed with the
 // current one, and new files get a new data key; no file is written anew. Null, and a sentence in *error, when neither
 // opens it: then nothing has changed.
-std::shared_ptr<DiskCipher> open_disk_keys(const std::string& directory, const MasterKeys& master, std::string* error);
+std::shared_ptr<DiskKeys> open_disk_keys(const std::string& directory, const MasterKeys& master, std::string* error);
 
 }  // namespace sandstore

@@ -48,13 +48,16 @@ class SealedBackups final : public BackupCipher {
     mutable Signer keys_;
 };
 
-std::shared_ptr<DiskCipher> open(const std::string& directory) {
+std::mutex known_mutex;
+std::map<std::string, std::shared_ptr<DiskKeys>> known;  // By directory: log and chunks may share one.
+
+std::shared_ptr<DiskKeys> open(const std::string& directory) {
     const std::optional<std::string> current = master_key();
     if (!current) return nullptr;
     MasterKeys master{*current};
     if (!FLAGS_encryption_former_key_file.empty()) master.former = key_in_file(FLAGS_encryption_former_key_file);
     std::string error;
-    std::shared_ptr<DiskCipher> cipher = open_disk_keys(directory, master, &error);
+    std::shared_ptr<DiskKeys> cipher = open_disk_keys(directory, master, &error);
     if (!cipher) throw std::runtime_error(error);
     return cipher;
 }
@@ -62,12 +65,28 @@ std::shared_ptr<DiskCipher> open(const std::string& directory) {
 }  // namespace
 
 std::shared_ptr<DiskCipher> program_disk_cipher(const std::string& directory) {
-    static std::mutex mutex;
-    static std::map<std::string, std::shared_ptr<DiskCipher>> known;  // Log and chunks may share a directory.
-    const std::lock_guard lock(mutex);
-    std::shared_ptr<DiskCipher>& cipher = known[directory];
+    const std::lock_guard lock(known_mutex);
+    std::shared_ptr<DiskKeys>& cipher = known[directory];
     if (!cipher) cipher = open(directory);
     return cipher;
+}
+
+std::string take_new_disk_key() {
+    try {
+        const std::optional<std::string> master = master_key();
+        if (!master) return "this node does not encrypt its disks";
+        std::unique_lock lock(known_mutex);
+        const auto disks = known;
+        lock.unlock();
+        std::string problems;
+        for (const auto& [directory, keys] : disks) {
+            const std::string problem = keys ? keys->change_master(*master) : str_cat(directory, " is not in use");
+            if (!problem.empty()) str_append(&problems, problems.empty() ? "" : "; ", problem);
+        }
+        return problems;
+    } catch (const std::runtime_error& problem) {
+        return problem.what();
+    }
 }
 
 std::unique_ptr<BackupCipher> program_backup_cipher(std::string* sealed_key) {

@@ -308,6 +308,7 @@ class Access(AccessTest):
         self.ok(self.root, "fs", "mkdir", "/d")
         line = self.await_audit(subject="/d")
         wait_until("the webhook has taken it", lambda: line in sum(posts[1:], []))
+        self.assertEqual(self.nodes.nodes[0].terminate()[0], 0)
 
     def test_an_encrypted_backup_shows_nothing_and_needs_its_key(self):
         self.start(size=1)

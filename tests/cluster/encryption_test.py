@@ -1,6 +1,7 @@
 """Encryption at rest, with real nodes: nothing readable on their disks, kill -9, lost and changed keys."""
 import os
 import pathlib
+import signal
 
 import harness
 from harness import ClusterTest, wait_until
@@ -45,18 +46,22 @@ class Encryption(ClusterTest):
         for node in cluster.nodes:  # and all in snapshots.
             self.assertEqual(cluster.sandstore("cluster", "snapshot", node.node_id).returncode, 0)
 
-    def check(self, cluster):
-        self.assertEqual(cluster.cat("/small"), SECRET)
-        self.assertEqual(cluster.cat("/large"), SECRET * 50_000)
-        self.assertEqual(cluster.sandstore("kv", "get", "key").stdout.strip(), SECRET)
-
-    def test_nothing_can_be_read_from_the_disks_and_all_is_there_after_kill_9(self):
+    def filled_under_load(self):
         cluster = self.encrypted_cluster().start()
         cluster.await_leader()
         cluster.await_feature_level(5)
         self.fill(cluster)
         load = Load(cluster, writers=4).start()
         self.addCleanup(load.kill)
+        return cluster, load
+
+    def check(self, cluster):
+        self.assertEqual(cluster.cat("/small"), SECRET)
+        self.assertEqual(cluster.cat("/large"), SECRET * 50_000)
+        self.assertEqual(cluster.sandstore("kv", "get", "key").stdout.strip(), SECRET)
+
+    def test_nothing_can_be_read_from_the_disks_and_all_is_there_after_kill_9(self):
+        cluster, load = self.filled_under_load()
         load.await_acknowledged(100)
         for node in cluster.nodes:
             node.kill()
@@ -98,12 +103,7 @@ class Encryption(ClusterTest):
         self.check(cluster)
 
     def test_the_key_changes_under_load_though_each_node_is_killed_at_it(self):
-        cluster = self.encrypted_cluster().start()
-        cluster.await_leader()
-        cluster.await_feature_level(5)
-        self.fill(cluster)
-        load = Load(cluster, writers=4).start()
-        self.addCleanup(load.kill)
+        cluster, load = self.filled_under_load()
         other = self.write_key(cluster, "second", "another key of enough length")
         for node in cluster.nodes:
             load.await_acknowledged(load.acknowledged() + 20)
@@ -120,6 +120,21 @@ class Encryption(ClusterTest):
         self.assertEqual(load.problems(), [])
         self.check(cluster)
         cluster.await_equal_state()
+
+    def test_running_nodes_take_a_new_key_and_no_bad_one(self):
+        cluster, load = self.filled_under_load()
+        for key, said in (("short", "keep the former one"), ("another key, long enough", "in use have the new key")):
+            pathlib.Path(self.key).write_text(key)
+            for node in cluster.nodes:
+                node.child.send_signal(signal.SIGUSR1)
+            wait_until(said, lambda: all(said in node.log() for node in cluster.nodes))
+        self.assertEqual(cluster.sandstore("cluster", "snapshot", "node-1").returncode, 0)  # Under the new data key.
+        load.finish()
+        for node in cluster.nodes:
+            node.kill()
+        cluster.start().await_leader()
+        self.assertEqual(load.failures() + load.problems(), [])
+        self.check(cluster)
 
     def test_it_is_turned_on_node_by_node_and_costs_no_client_an_operation(self):
         cluster = self.cluster().start()
