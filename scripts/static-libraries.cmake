@@ -50,9 +50,10 @@ add_compile_options(-ffunction-sections -fdata-sections -ffile-prefix-map=${CMAK
                     -ffile-prefix-map=${CMAKE_SOURCE_DIR}=.)
 # Warnings are for the ordinary build: with precompiled headers g++ 12 also doubts the system's.
 add_compile_options(-w)
-add_link_options(-static-pie -Wl,--gc-sections -Wl,-z,relro,-z,now)
+add_link_options(-w -static-pie -Wl,--gc-sections -Wl,-z,relro,-z,now)
 # Small rather than fast: a quarter less, and what a node waits for is the disk and the network (docs/images.md).
 string(REPLACE "-O2" "-Os" CMAKE_CXX_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
+set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)  # Smaller still.
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")  # For others this linker does not know it.
     add_link_options(-Wl,-z,pack-relative-relocs)
 endif()
