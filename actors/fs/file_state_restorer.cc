@@ -564,7 +564,7 @@ StateRestorer::Problem FileStateRestorer::read_chunk_copies(StateDecoder& in) {
 
 StateRestorer::Problem FileStateRestorer::read_trailer(StateDecoder& in) {
     if (version_ != state_.format_version()) return "The version is not that of what it holds";
-    if (!state_.namespace_.sum_usage()) return "A directory is inside of itself";
+    if (!state_.namespace_.sum_usage()) return "A directory is inside of itself, or of none";
     written_hash_ = in.number();
     has_trailer_ = true;
     return {};

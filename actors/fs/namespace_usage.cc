@@ -173,6 +173,7 @@ bool Namespace::sum_usage() {
         summed.pop_back();
         if (directory == kRootInode) continue;
         const uint64_t parent = inodes_.at(directory).parent;
+        if (const Inode* found = inodes_.find(parent); found == nullptr || !found->is_directory()) return false;
         if (!inodes_.at(directory).is_apart()) usage_.add(parent, usage_.below(directory));
         const auto above = unsummed.find(parent);
         if (above == unsummed.end()) return false;
