@@ -65,6 +65,7 @@ void Conduct::hear(Node& node, const std::string& id, const Message& message, ui
     const std::string& from = message->from_node();
     const RaftCore& core = *core_of_(id);
     node.heard_us[from] = now_us;
+    if (message->has_append_reply()) node.acknowledged_on[from] = message->append_reply().storage();
     if (message->has_heartbeat_reply() && message->heartbeat_reply().term() == core.term()) {
         Rounds& rounds = rounds_[core.term()];
         const auto sent = rounds.sent.find(message->heartbeat_reply().round());
@@ -113,7 +114,11 @@ void Conduct::on_send(const std::string& from, const std::string& to, const Mess
         }
     } else if (message->has_timeout_now() && core->transferring_to() == to) {
         const RaftCore* target = core_of_(to);
-        if (target != nullptr && target->first_index() <= core->last_index() &&
+        // Of a disk that was wiped since it had all the leader cannot know. Its node has no vote, and does not stand.
+        const auto heard = node.acknowledged_on.find(to);
+        if (target == nullptr || (heard != node.acknowledged_on.end() && heard->second != target->options().storage))
+            return;
+        if (target->first_index() <= core->last_index() &&
             !target->terms().matches(core->last_index(), core->terms().last_term())) {
             violated("leadership_goes_to_whom_has_all", str_cat(from, " hands over to ", to, ", whose log ends at ",
                                                                 target->last_index(), " of ", core->last_index()));

@@ -51,6 +51,7 @@ class Conduct {
         uint64_t stepped_us = 0;
         uint64_t leads_since_us = 0;  // 0: it does not.
         std::map<std::string, uint64_t> heard_us;
+        std::map<std::string, uint64_t> acknowledged_on;  // By peer: the storage of its newest answer to entries.
         uint64_t leader_heard_us = 0;
         std::set<std::string> would_vote;  // In answer to its newest pre-vote.
         // Of the newest request of each: was it refused for a leader's sake?

@@ -69,6 +69,10 @@ bool goes_on_without(const Configuration& configuration, const std::function<boo
     }
     // Of two members both store each chunk, learners too.
     if (!all_stay && (members <= 2 || configuration.members().size() == 2)) return false;
+    // And so does a host, where all others but one are being drained.
+    const auto stores = [&](const std::string& id) { return std::ranges::count(leaving, id) == 0; };
+    const size_t homes = members + static_cast<size_t>(std::ranges::count_if(configuration.hosts(), stores));
+    if (homes <= 2 && !std::ranges::all_of(configuration.hosts(), stays)) return false;
     return configuration.is_quorum(stays) && 2 * left > voters;
 }
 

@@ -7,6 +7,8 @@
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "tests/sim/sim_cluster.h"
+#include "tests/sim/sim_run.h"
+#include "tests/sim/swarm.h"
 
 namespace sandstore {
 namespace {
@@ -143,6 +145,14 @@ TEST(SimCluster, fifty_nodes_start_elect_and_store_and_any_two_may_be_lost) {
     EXPECT_EQ(cluster.compare_states(), "");
     // What its log has, a host that is asked does not know: it names who does.
     EXPECT_EQ(cluster.state_machine("node-50")->state().applied_index(), 0u);
+}
+
+TEST(SimRun, a_host_that_is_one_of_two_homes_of_chunks_is_not_taken_away) {
+    EXPECT_EQ(run_schedule(draw_schedule(1798203737)).failure, "");
+}
+
+TEST(SimRun, a_hand_over_to_a_node_that_was_wiped_meanwhile_does_no_harm) {
+    EXPECT_EQ(run_schedule(draw_schedule(1798204545)).failure, "");
 }
 
 }  // namespace
