@@ -87,7 +87,7 @@ LABEL org.opencontainers.image.title="Sandstore" \
       sandstore.mount="${MOUNT}" \
       sandstore.tls="${TLS}"
 USER 10001:10001
-EXPOSE 8080 9400
+EXPOSE 8080 9000 9400
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=1s --timeout=3s --start-period=30s --retries=5 CMD ["/usr/local/bin/sandstore", "health"]
 ENTRYPOINT ["/usr/local/bin/sandstore"]

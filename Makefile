@@ -7,7 +7,7 @@ SEEDS ?= 20000
 
 .DEFAULT_GOAL := help
 .PHONY: help run setup build test test-containers asan tsan image up logs smoke down clean format tidy profiles check \
-        bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long
+        bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients
 
 # --- The selection: checked before anything runs, whatever the target -------------------------------------------------
 # Variables that are no build options. A name that stands neither here nor in scripts/profiles.txt is refused.
@@ -62,7 +62,13 @@ test-long: build ## SEEDS=20000 simulated clusters, planted faults, a million op
 	@build/release/tests/sim --seeds $(SEEDS) --from $$(date +%s) --jobs $(JOBS)
 	@build/release/tests/sim_planted --all --jobs $(JOBS)
 	@SANDSTORE_POSIX_OPERATIONS=1000000 build/release/tests/sim_test --gtest_filter='SimPosix*'
+	@SANDSTORE_OBJECT_SEEDS=500 build/release/tests/sim_objects_test
 	@scripts/chaos --duration 600s
+
+test-clients: build ## S3 with today's boto3, aws-cli and JavaScript SDKs too; needs python3-venv and npm
+	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli
+	@npm install --silent --prefix build/clients @aws-sdk/client-s3 minio
+	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/clients_test.py
 
 test-containers: ## the tests that need Docker: the image, and docker-compose.yaml
 	@tests/containers/run

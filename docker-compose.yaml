@@ -53,6 +53,9 @@ x-node-environment: &node-environment
   SANDSTORE_SNAPSHOT_LOG_SIZE: ${SANDSTORE_SNAPSHOT_LOG_SIZE:-256MiB}
   SANDSTORE_TLS: "off"  # Published on this machine alone. scripts/deploy/secure.yaml turns it on.
   SANDSTORE_INSECURE: "true"  # Likewise: nobody is asked who they are.
+  SANDSTORE_S3_LISTEN: ":9000"
+  SANDSTORE_ROOT_ACCESS_KEY: demo  # For S3, whose clients must sign. A node with identities refuses this secret.
+  SANDSTORE_ROOT_SECRET_KEY: everybody-knows-this
   SANDSTORE_SERVERS: &servers node-1:8080,node-2:8080,node-3:8080
 
 services:
@@ -119,6 +122,7 @@ services:
     ports:
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_1_PORT:-8081}:8080
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_1_HTTP_PORT:-9401}:9400
+      - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_1_S3_PORT:-9001}:9000
     volumes:
       - node-1:/var/lib/sandstore
       - logs:/var/log/sandstore
@@ -131,6 +135,7 @@ services:
     ports:
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_2_PORT:-8082}:8080
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_2_HTTP_PORT:-9402}:9400
+      - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_2_S3_PORT:-9002}:9000
     volumes:
       - node-2:/var/lib/sandstore
       - logs:/var/log/sandstore
@@ -143,6 +148,7 @@ services:
     ports:
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_3_PORT:-8083}:8080
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_3_HTTP_PORT:-9403}:9400
+      - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_3_S3_PORT:-9003}:9000
     volumes:
       - node-3:/var/lib/sandstore
       - logs:/var/log/sandstore
@@ -154,6 +160,12 @@ services:
     command: ["--log-dir=/var/log/sandstore"]
     environment:
       SANDSTORE_SERVERS: *servers
+      SANDSTORE_HINT: |
+        To try S3:
+          export AWS_ENDPOINT_URL=http://127.0.0.1:${NODE_1_S3_PORT:-9001} AWS_REGION=us-east-1
+          export AWS_ACCESS_KEY_ID=demo AWS_SECRET_ACCESS_KEY=everybody-knows-this
+          aws s3 mb s3://photos && echo hello | aws s3 cp - s3://photos/hello
+          python3 -c "import boto3; print(boto3.client('s3').list_objects_v2(Bucket='photos')['Contents'])"
     volumes:
       - logs:/var/log/sandstore:ro
     depends_on:

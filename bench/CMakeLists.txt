@@ -20,4 +20,7 @@ foreach(load file_load row_load)
     target_link_libraries(${load} PRIVATE sandstore_client sandstore_net)
 endforeach()
 
+add_executable(s3_load s3_load.cc)  # Of bench/s3.
+target_link_libraries(s3_load PRIVATE sandstore_s3)
+
 sandstore_precompile_headers(sandstore_precompiled_bench)

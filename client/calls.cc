@@ -93,7 +93,8 @@ void Calls::attempt(uint64_t id, Call& call, Context& context) {
     call.waiting = false;
     const uint64_t timeout_us = std::min(call.request.attempt_timeout_us, call.request.until_us - now_us);
     Message message = call.request.message.clone();
-    const Address door(str_cat("@", call.server), call.request.actor,
+    const auto peer = settings_.peers.find(call.server);
+    const Address door(peer == settings_.peers.end() ? str_cat("@", call.server) : peer->second, call.request.actor,
                        call.request.actor == pb::ACTOR_FILES ? settings_.group : 0);
     const RequestId request = context.ask(door, std::move(message), timeout_us);
     attempts_[request] = id;

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <string>
 
 namespace sandstore {
 
@@ -31,8 +33,9 @@ struct ClientSettings {
     uint64_t attempt_timeout_us = 2'000'000;
     uint64_t retry_min_us = 10'000;
     uint64_t retry_max_us = 250'000;
-    bool read_any_node = false;  // Queries go to all servers in turn, not only to the leader.
-    uint32_t group = 0;          // Whose door is asked.
+    bool read_any_node = false;                // Queries go to all servers in turn, not only to the leader.
+    uint32_t group = 0;                        // Whose door is asked.
+    std::map<std::string, std::string> peers;  // Of a client inside a node: their ids by address.
 };
 
 }  // namespace sandstore

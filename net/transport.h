@@ -56,6 +56,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
 
     void handle(Message message) override;
 
+    const std::map<std::string, std::string>& members() const { return members_; }  // Their addresses by id.
     size_t inbound_connections() const { return inbound_.size(); }
 
  private:

@@ -65,6 +65,8 @@ sandstore_test(groups_test unit/groups unit LINK sandstore_groups)
 sandstore_test(client_test unit/client unit LINK sandstore_client)
 sandstore_test(security_test unit/security unit LINK sandstore_tls)
 sandstore_test(gates_test unit/gates unit LINK sandstore_gates)
+sandstore_test(s3_test unit/s3 unit LINK sandstore_s3)
+target_sources(s3_test PRIVATE unit/net/net_kit.cc)
 sandstore_test(mount_test unit/mount unit LINK sandstore_mount)
 # With the modules of the default build.
 set(default_modules sandstore_communicator_tcp sandstore_discovery_etcd sandstore_replicator_raft
@@ -105,6 +107,9 @@ sandstore_optimize(sandstore_planted)
 target_compile_definitions(sandstore_planted PUBLIC SANDSTORE_PLANTED_FAULTS)
 target_link_libraries(sandstore_planted PUBLIC sandstore_sim)
 
+# Gateways of objects on simulated nodes, with faults of their own to find.
+sandstore_test(sim_objects_test sim/objects sim LINK sandstore_planted sandstore_objects)
+
 # The simulator's command, and the same that can plant faults.
 set(SIM_SOURCES sim/app/command_line.cc sim/app/many_seeds.cc sim/app/planted_list.cc sim/app/simulator.cc)
 add_executable(sim ${SIM_SOURCES})
@@ -119,6 +124,9 @@ endforeach()
 add_test(NAME sim COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/run_seeds.sh $<TARGET_FILE:sim> 150)
 add_test(NAME planted_faults COMMAND sim_planted --quick --jobs 2)
 set_tests_properties(sim planted_faults PROPERTIES LABELS sim TIMEOUT 600)
+if(SANDSTORE_SANITIZE)
+    set_tests_properties(planted_faults PROPERTIES TIMEOUT 3600)
+endif()
 
 # Scenarios that are written out (tests/scenarios/README.md), and the proof that each needs the line that protects it.
 file(GLOB scenario_sources CONFIGURE_DEPENDS scenarios/runner/*.cc)
@@ -152,7 +160,7 @@ foreach(part ${parts_of_apps})  # Not all that their libraries need.
 endforeach()
 sandstore_optimize(sandstore_fuzz_kit)
 target_link_libraries(sandstore_fuzz_kit PUBLIC sandstore_sim_disk sandstore_test_kit sandstore_status sandstore_fs
-                                                sandstore_chunk sandstore_gates)
+                                                sandstore_chunk sandstore_s3)
 file(GLOB fuzz_targets CONFIGURE_DEPENDS fuzz/targets/*.cc)
 if(SANDSTORE_SANITIZE MATCHES "fuzzer")
     foreach(source ${fuzz_targets})
@@ -203,7 +211,8 @@ sandstore_test(etcd_test etcd cluster LINK sandstore_http_client sandstore_apps_
 # self-sufficient is compiled alone. Not optimized, never linked.
 add_test(NAME tidy COMMAND ${CMAKE_SOURCE_DIR}/scripts/tidy)
 add_test(NAME guardrails COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/profiles/guardrails_test.py)
-set_tests_properties(tidy guardrails PROPERTIES LABELS tidy TIMEOUT 60 ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
+add_test(NAME s3_table COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/s3/conformance.py)
+set_tests_properties(tidy guardrails s3_table PROPERTIES LABELS tidy TIMEOUT 60 ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
 
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/runtime/*.h
      ${CMAKE_SOURCE_DIR}/net/*.h ${CMAKE_SOURCE_DIR}/actors/*.h ${CMAKE_SOURCE_DIR}/client/*.h
@@ -267,6 +276,11 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
         set(tls_tests access cert encryption etcd_https tls)
+        foreach(name clients cluster operations protocol)
+            add_test(NAME s3_${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/s3/${name}_test.py)
+            set_tests_properties(s3_${name} PROPERTIES LABELS cluster TIMEOUT 600
+                                 ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+        endforeach()
     endif()
     foreach(name backup chaos coding commands copies demo differential discovery disks doctor durability events files
             full_disk fuzz kv limits lock metrics mount page readme recover recover_tables rolling scaling scrub smoke

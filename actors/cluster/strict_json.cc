@@ -10,8 +10,6 @@
 
 namespace sandstore {
 
-namespace {
-
 // No byte that begins nothing or is missing, no letter in a longer form than it needs, no half of a surrogate pair.
 bool is_utf8(std::string_view text) {
     constexpr uint32_t kLeast[] = {0, 0x80, 0x800, 0x10000};  // With so many bytes behind the first.
@@ -29,8 +27,6 @@ bool is_utf8(std::string_view text) {
     }
     return true;
 }
-
-}  // namespace
 
 std::optional<Json::Value> parse_json(std::string_view text, std::string* error) {
     if (text.size() > kJsonBytesMax) {

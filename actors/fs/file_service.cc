@@ -70,6 +70,11 @@ bool may_go_on_full_disk(const pb::Mutation& mutation) {
         case pb::Mutation::kCloseRows:
         case pb::Mutation::kTakeRows:
             return mutation.filler().empty();
+        case pb::Mutation::kChangeObject: {
+            const pb::ChangeObject& step = mutation.change_object();
+            return mutation.filler().empty() &&
+                   (step.has_remove() || step.has_abort_upload() || step.has_release() || step.has_forget());
+        }
         case pb::Mutation::kLeaseFile:
             return mutation.filler().empty() && !mutation.lease_file().upload();
         case pb::Mutation::kSetAttributes:
@@ -308,7 +313,7 @@ Outcome FileService::check(const pb::Query& query) const {
 
 // What the log may not hold yet (actors/raft/feature_level.h).
 Outcome FileService::check_level(const pb::Mutation& mutation) const {
-    if (feature_level_ >= level_needed(mutation)) return {};
+    if (std::max(feature_level_, settings_.feature_level()) >= level_needed(mutation)) return {};
     if (log_is_new_) {
         return {pb::STATUS_UNAVAILABLE,
                 "The cluster is new, and its leader has not heard yet what all first members know: start them all"};
@@ -342,8 +347,8 @@ void FileService::on_mutation(Message message, Context& context) {
     if (feature_level_ < kContentLevel && brings_content(mutation)) {
         return refuse(origin, not_leader(role_.leader_id()), context);
     }
-    // Root needs no record, and must be able to work before the log knows of callers.
-    if (feature_level_ < kIdentitiesLevel && mutation.caller().unchecked()) mutation.clear_caller();
+    // Root needs no record, and must be able to work before the log knows of callers. Rows do not depend on them.
+    if (feature_level_ < kIdentitiesLevel && (mutation.caller().unchecked() || !has_files())) mutation.clear_caller();
     mutation.clear_ticket();  // Of another node's gate, while this one has none yet.
     outcome = check_level(mutation);
     // A node that has yet to hear of the log knows nothing of its level.

@@ -164,6 +164,7 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
             return groups_.recover(mutation.recover_group(), when.index, result);
         case pb::Mutation::kOpenSession:
         case pb::Mutation::kCloseSession:
+        case pb::Mutation::kChangeObject:
         case pb::Mutation::kChangeRows:
         case pb::Mutation::kLeaseRows:
         case pb::Mutation::kMoveChunks:
@@ -231,6 +232,7 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
             case pb::Query::kReadIdentities:
                 read_identities(query.read_identities(), result->mutable_identities());
                 break;
+            case pb::Query::kReadObjects:
             case pb::Query::kReadRows:  // Of another group.
             case pb::Query::kWatchRows:
             case pb::Query::kExportState:  // The state machine's own affair.

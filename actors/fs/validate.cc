@@ -6,6 +6,7 @@
 #include "actors/fs/file_coding.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/path.h"
+#include "actors/objects/object_keys.h"
 #include "actors/state/group_table.h"
 #include "runtime/names.h"
 
@@ -300,6 +301,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kDivideRows:
         case pb::Mutation::kCloseRows:
         case pb::Mutation::kTakeRows:
+        case pb::Mutation::kChangeObject:
         case pb::Mutation::kChangeRows:
         case pb::Mutation::kLeaseRows:
             return {pb::STATUS_INVALID_ARGUMENT, kRowsElsewhere};
@@ -310,6 +312,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
+    if (mutation.has_change_object() || is_object_table(mutation.make_table().name())) return kObjectsLevel;
     if (mutation.has_caller() || mutation.has_change_identities()) return kIdentitiesLevel;
     if (mutation.has_recover_group()) return kRecoveryLevel;
     if (mutation.has_merge_group() || mutation.has_close_rows() || mutation.has_take_rows())
@@ -418,6 +421,7 @@ Outcome check_query(const pb::Query& query) {
         case pb::Query::kListGroups:
         case pb::Query::kReadIdentities:
             return {};
+        case pb::Query::kReadObjects:
         case pb::Query::kReadRows:
         case pb::Query::kWatchRows:
             return {pb::STATUS_INVALID_ARGUMENT, kRowsElsewhere};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/objects/object_keys.h"
 #include "messages/fs.pb.h"
 #include "runtime/check.h"
 #include "runtime/members.h"
@@ -231,7 +232,15 @@ void Balancer::on_raft_status(const pb::RaftStatus& status, Context& context) {
 
 void Balancer::on_split_wanted(const pb::SplitWanted& wanted, Context& context) {
     if (!leads_ || !groups_.contains(wanted.group())) return;
-    splits_[wanted.group()] = wanted.at();
+    const pb::Group& group = groups_.at(wanted.group());
+    if (group.name() == kBucketsTable) return;
+    std::string at = wanted.at();
+    if (is_object_table(group.name())) {  // The rows of one key stay together, however many they are.
+        at.resize(home_of(at).size());
+        if (at <= group.range().from()) at = behind_home(at);
+        if (at == group.range().to()) return;
+    }
+    splits_[wanted.group()] = std::move(at);
     go_on_soon(0, context);
 }
 

@@ -4,7 +4,9 @@
 #include <charconv>
 #include <utility>
 
+#include "actors/fs/limits.h"
 #include "actors/log/group_logs.h"
+#include "actors/objects/object_keys.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
@@ -339,6 +341,8 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     context.send({pb::ACTOR_STATE_MACHINE, id}, message_of(pb::StartStateMachine(settings_->state_machine())));
     pb::StartFiles files = settings_->files();
     files.set_kind(group.kind());
+    // Its own log gets a level only when all founders are heard, and one of them may be down.
+    files.set_feature_level(is_object_table(group.name()) ? kObjectsLevel : kTreesLevel);
     context.send({pb::ACTOR_FILES, id}, message_of(std::move(files)));
     if (view_) context.send({pb::ACTOR_FILES, id}, message_of(pb::ClusterView(*view_)));
     context.info("Group started", {{"group", id}, {"table", group.name()}});

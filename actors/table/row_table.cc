@@ -137,33 +137,61 @@ Outcome RowTable::change(const pb::ChangeRows& request, uint64_t version, pb::Ro
     return {};
 }
 
-void RowTable::put(const pb::TableRow& wanted, uint64_t version) {
+uint64_t RowTable::store(const std::string& key, std::string value, uint64_t lease, uint64_t version) {
     ++rows_touched_;
-    const std::string& key = wanted.key();
     const Row* before = rows_.find(key);
-    Row row{wanted.value(), version, before == nullptr ? version : before->created, wanted.lease_id(), 0};
+    const uint64_t created = before == nullptr ? version : before->created;
+    Row row{std::move(value), version, created, lease, 0};
     row.hash = hash_of(key, row);
     row_bytes_ += row.value.size() + (before == nullptr ? key.size() : 0);
     if (before != nullptr) row_bytes_ -= std::min<uint64_t>(row_bytes_, before->value.size());
     const uint64_t lease_before = before == nullptr ? 0 : before->lease;
-    remember({key, row.value, row.created, row.lease, false}, version);
     if (before == nullptr) {
         rows_.insert(key, std::move(row));
     } else {
         rows_.replace(key, std::move(row));
     }
-    if (lease_before == wanted.lease_id()) return;
-    unhang(key, lease_before);
-    hang(key, wanted.lease_id());
+    if (lease_before != lease) {
+        unhang(key, lease_before);
+        hang(key, lease);
+    }
+    return created;
+}
+
+uint64_t RowTable::erase(const std::string& key) {
+    ++rows_touched_;
+    const Row* row = rows_.find(key);
+    const uint64_t created = row->created;
+    row_bytes_ -= std::min<uint64_t>(row_bytes_, key.size() + row->value.size());
+    unhang(key, row->lease);
+    rows_.erase(key);
+    return created;
+}
+
+void RowTable::put(const pb::TableRow& wanted, uint64_t version) {
+    const uint64_t created = store(wanted.key(), wanted.value(), wanted.lease_id(), version);
+    remember({wanted.key(), wanted.value(), created, wanted.lease_id(), false}, version);
 }
 
 void RowTable::remove(const std::string& key, uint64_t version) {
-    ++rows_touched_;
-    const Row* row = rows_.find(key);
-    row_bytes_ -= std::min<uint64_t>(row_bytes_, key.size() + row->value.size());
-    unhang(key, row->lease);
-    remember({key, "", row->created, 0, true}, version);
-    rows_.erase(key);
+    remember({key, "", erase(key), 0, true}, version);
+}
+
+void RowTable::put_unwatched(const std::string& key, std::string value, uint64_t index) {
+    forget_all(version_at(index));
+    store(key, std::move(value), 0, version_);
+}
+
+void RowTable::remove_unwatched(const std::string& key, uint64_t index) {
+    if (rows_.find(key) == nullptr) return;
+    forget_all(version_at(index));
+    erase(key);
+}
+
+void RowTable::forget_all(uint64_t version) {
+    version_ = known_after_ = version;
+    changes_ = {};
+    changes_hash_ = 0;
 }
 
 uint64_t RowTable::remove_range(const pb::KeyRange& range, uint64_t version) {

@@ -37,6 +37,7 @@ class RowTable {
     static constexpr size_t kAnswerBytesMax = size_t{1} << 20;  // Of keys and values; at least one row is given.
     static constexpr size_t kRowsPerAnswerMax = 10'000;
     static constexpr size_t kRowsPerAnswerDefault = 1000;
+    static constexpr std::string_view kMoved = "The keys belong to another group by now: ask the first group for it";
 
     struct Row {
         std::string value;
@@ -74,6 +75,7 @@ class RowTable {
         uint32_t takes_from = 0;    // Not 0: rows of that group are on their way,
         std::string up_to;          // and are here up to this key, behind the range: nobody sees them.
         uint64_t life = 0;          // How often, so to speak, the group went on without its majority.
+        uint64_t epoch = 0;  // Of a bucket: the lowest that may write. Both halves keep it; of two the higher stays.
     };
     struct Nothing {};
     using Rows = CowMap<std::string, Row, std::less<>, RowHash>;
@@ -88,6 +90,11 @@ class RowTable {
     void end_leases(uint64_t version, uint64_t clock_us, size_t leases_max);
     // 0: there is none.
     uint64_t lease_due_us() const { return ends_.empty() || is_closed() ? 0 : ends_.begin().key().at_us; }
+
+    // For rules that check keys and values themselves (actors/objects/). Nothing is remembered: who watches reads anew.
+    void put_unwatched(const std::string& key, std::string value, uint64_t index);
+    void remove_unwatched(const std::string& key, uint64_t index);  // If it is there.
+    void raise_epoch(uint64_t epoch) { merging_.epoch = std::max(merging_.epoch, epoch); }
 
     // Takes out what belongs to the keys from `at` on, which must be within the range: a table of its own. Leases and
     // remembered changes are in both.
@@ -154,8 +161,6 @@ class RowTable {
         auto operator<=>(const Leased&) const = default;
     };
 
-    static constexpr std::string_view kMoved = "The keys belong to another group by now: ask the first group for it";
-
     static Outcome check(const pb::ChangeRows& request);
     Outcome check_place(const pb::ChangeRows& request) const;
     bool is_open() const;
@@ -165,6 +170,10 @@ class RowTable {
     Outcome check_leases(const pb::ChangeRows& request) const;
     void put(const pb::TableRow& wanted, uint64_t version);
     void remove(const std::string& key, uint64_t version);
+    uint64_t store(const std::string& key, std::string value, uint64_t lease,
+                   uint64_t version);  // Both give `created`.
+    uint64_t erase(const std::string& key);
+    void forget_all(uint64_t version);
     uint64_t remove_range(const pb::KeyRange& range, uint64_t version);
     void prolong(uint64_t id, uint64_t ends_us);
     void take_lease(const pb::MovedLease& moved, uint64_t clock_us);

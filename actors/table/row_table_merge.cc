@@ -39,6 +39,7 @@ void RowTable::fill_piece(std::string_view after, size_t rows_max, pb::TakeRows*
     piece->mutable_range()->set_from(from_);
     piece->mutable_range()->set_to(to_);
     piece->set_version(version_);
+    piece->set_epoch(merging_.epoch);
     piece->set_after(std::string(after));
     size_t bytes = 0;
     uint64_t last_lease = 0;
@@ -110,6 +111,7 @@ void RowTable::take_row(const pb::TableRow& row) {
 // is told to read anew.
 void RowTable::end_taking(const pb::TakeRows& request, uint64_t index, RowTable* forgotten) {
     to_ = request.range().to();
+    raise_epoch(request.epoch());
     const uint64_t lowest = std::max(request.version(), version_) + 1;
     if (version_at(index) < lowest && !planted("versions-not-raised")) merging_.offset = lowest - index;
     version_ = known_after_ = version_at(index);
@@ -124,9 +126,7 @@ void RowTable::begin_life(uint64_t life, uint64_t index) {
     if (life <= merging_.life) return;
     merging_.life = life;
     merging_.offset += kVersionsLostMax;
-    version_ = known_after_ = version_at(index) - 1;
-    changes_ = {};
-    changes_hash_ = 0;
+    forget_all(version_at(index) - 1);
 }
 
 bool RowTable::was_merged() const {
@@ -135,10 +135,11 @@ bool RowTable::was_merged() const {
 
 // Without any merge it adds nothing: a state is the same as before there were any.
 uint64_t RowTable::hash_of_merging() const {
-    if (!was_merged()) return 0;
+    if (!was_merged() && merging_.epoch == 0) return 0;
     StateHasher hasher(StateHasher::Kind::kRowMerge);
     hasher.add(merging_.offset).add(merging_.closed_into).add(merging_.closed_at_us);
     hasher.add(merging_.takes_from).add(merging_.up_to).add(merging_.life);
+    if (merging_.epoch != 0) hasher.add(merging_.epoch);
     for (auto group = taken_.begin(); group.valid(); group.next()) hasher.add(group.key());
     return hasher.value();
 }

@@ -40,8 +40,11 @@ bool TableStateWriter::step() {
 
 void TableStateWriter::write_header() {
     out_.kind(TableRecord::kHeader);
-    const bool has_merges = state_.rows_.was_merged();
-    out_.number(has_merges ? kTableFormatVersionWithMerges : kTableFormatVersion);
+    const uint64_t epoch = state_.rows_.merging().epoch;
+    const bool has_merges = state_.rows_.was_merged() || epoch != 0;
+    out_.number(epoch != 0   ? kTableFormatVersionWithEpoch
+                : has_merges ? kTableFormatVersionWithMerges
+                             : kTableFormatVersion);
     out_.number(state_.applied_index_);
     out_.number(state_.clock_us_);
     out_.number(state_.chunk_commit_window_us_);
@@ -52,6 +55,7 @@ void TableStateWriter::write_header() {
     out_.text(state_.rows_.from());
     out_.text(state_.rows_.to());
     if (has_merges) write_merging();
+    if (epoch != 0) out_.number(epoch);
     lease_ = state_.rows_.leases().begin();
     row_ = state_.rows_.rows().begin();
     change_ = state_.rows_.changes().begin();
@@ -153,7 +157,7 @@ StateRestorer::Problem TableStateRestorer::read_record(uint8_t kind, StateDecode
 StateRestorer::Problem TableStateRestorer::read_header(StateDecoder& in) {
     has_header_ = true;
     const uint64_t format = in.number();
-    if (format != kTableFormatVersion && format != kTableFormatVersionWithMerges) {
+    if (format < kTableFormatVersion || format > kTableFormatVersionWithEpoch) {
         return "It was written by a newer version of this program";
     }
     state_.applied_index_ = in.number();
@@ -167,9 +171,10 @@ StateRestorer::Problem TableStateRestorer::read_header(StateDecoder& in) {
     if (in.damaged()) return kCutShort;
     if (!same_settings) return "It was written with other settings of the state machine";
     state_.rows_.restore(version, known_after, std::move(from), std::move(to));
-    if (format == kTableFormatVersionWithMerges) {
+    if (format >= kTableFormatVersionWithMerges) {
         if (const Problem problem = read_merging(in); !problem.empty()) return problem;
     }
+    if (format >= kTableFormatVersionWithEpoch) state_.rows_.raise_epoch(in.number());
     if (version > state_.rows_.version_at(state_.applied_index_) || known_after > version) {
         return "The rows have versions of the future";
     }

@@ -17,6 +17,7 @@ namespace sandstore {
 // Version 2 says in its header what came of merges. A state without any is written as version 1.
 inline constexpr uint64_t kTableFormatVersion = 1;
 inline constexpr uint64_t kTableFormatVersionWithMerges = 2;
+inline constexpr uint64_t kTableFormatVersionWithEpoch = 3;  // And behind that the epoch of a bucket that was sealed.
 
 // In this order; results follow their session.
 enum class TableRecord : uint8_t { kHeader = 1, kLease, kRow, kChange, kSession, kResult, kTrailer };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/objects/object_rows.h"
 #include "actors/state/state_hasher.h"
 #include "actors/table/table_check.h"
 #include "actors/table/table_snapshot.h"
@@ -30,6 +31,11 @@ void TableState::pass_time() {
 }
 
 Outcome TableState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (mutation.has_change_object()) {
+        const Outcome outcome = change_object(mutation.change_object(), when, &rows_, result->mutable_object());
+        if (outcome.ok()) changed_key_ = row_of(mutation.change_object().key());
+        return outcome;
+    }
     const uint64_t version = rows_.version_at(when.index);
     if (mutation.has_change_rows()) {
         const pb::ChangeRows& request = mutation.change_rows();
@@ -49,7 +55,10 @@ Outcome TableState::perform(const pb::Mutation& mutation, const Occasion& when, 
 
 uint64_t TableState::answer(const pb::Query& query, pb::QueryResult* result) const {
     Outcome outcome;
-    if (query.has_read_rows()) {
+    uint64_t work = kWorkOfCommand;
+    if (query.has_read_objects()) {
+        outcome = read_objects(query.read_objects(), rows_, result->mutable_objects(), &work);
+    } else if (query.has_read_rows()) {
         outcome = rows_.read(query.read_rows(), result);
     } else if (query.has_watch_rows()) {
         outcome = rows_.watch(query.watch_rows(), rows_.version_at(applied_index_), result->mutable_row_changes());
@@ -57,7 +66,7 @@ uint64_t TableState::answer(const pb::Query& query, pb::QueryResult* result) con
         outcome = {pb::STATUS_INVALID_ARGUMENT, "Not a question about rows"};
     }
     fill_status(outcome, result->mutable_status());
-    return kWorkOfCommand + static_cast<uint64_t>(result->rows().rows_size() + result->row_changes().changes_size());
+    return work + static_cast<uint64_t>(result->rows().rows_size() + result->row_changes().changes_size());
 }
 
 bool TableState::has_news(const pb::Query& query) const {

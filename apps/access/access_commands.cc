@@ -54,7 +54,8 @@ constexpr std::string_view kCollections[] = {"users", "groups", "keys", "policie
 constexpr std::string_view kNotes =
     "A change holds on every node when the command ends. docs/identities.md has the whole story.";
 constexpr std::string_view kLimitNotes =
-    "NAME is user:ada, source:10.0.0.7, api:fs, api:kv, api:cluster or api:iam; `user` and `source` alone are for "
+    "NAME is user:ada, source:10.0.0.7, api:fs, api:kv, api:s3, api:cluster or api:iam; `user` and `source` alone are "
+    "for "
     "each\nthat has none of its own. Root has no limits.";
 
 Json::Value call(const std::string& method, const std::string& path, const Json::Value& body = {}) {

@@ -12,6 +12,7 @@
 #include "services/access/web_gate.h"
 
 DECLARE_string(cluster_key_file);
+DECLARE_string(s3_listen);
 DEFINE_string(identities, "required",
               "with --cluster-key-file; optional, while they are turned on: who shows no key is believed as before");
 DEFINE_string(root_access_key, "", "one more access key for root, of your own choice");
@@ -38,10 +39,6 @@ const FlagRule kWebhookRule("audit_webhook", {"http://... or https://...", [](st
                                                          url.starts_with("https://");
                                               }});
 
-std::optional<AccessKey> root_key() {
-    return access_key_of(FLAGS_root_access_key, FLAGS_root_secret_key, FLAGS_root_secret_key_file, "--root-");
-}
-
 std::string post(const std::string& url, const std::string& json) {
     const HttpAnswer answer = http_call(url, json, kWebhookTimeoutMs);
     if (answer.code / 100 == 2) return "";
@@ -49,6 +46,10 @@ std::string post(const std::string& url, const std::string& json) {
 }
 
 }  // namespace
+
+std::optional<AccessKey> root_key_from_flags() {
+    return access_key_of(FLAGS_root_access_key, FLAGS_root_secret_key, FLAGS_root_secret_key_file, "--root-");
+}
 
 std::vector<std::string_view> gate_flags() {
     return {"cluster_key_file", "identities", "root_access_key", "root_secret_key", "root_secret_key_file",
@@ -67,11 +68,16 @@ std::string problem_with_gate_flags() {
             // Whoever gave one of these believes that the node is closed.
             for (const std::string_view flag : gate_flags()) {
                 if (flag == "cluster_key_file" || flag_source(flag) == "default") continue;
+                if (flag.starts_with("root_") && !FLAGS_s3_listen.empty()) continue;  // It is for that port alone.
                 return str_cat(flag_with_source(flag),
                                " needs --cluster-key-file: `sandstore key cluster FILE` makes one");
             }
         }
-        const std::optional<AccessKey> root = root_key();
+        const std::optional<AccessKey> root = root_key_from_flags();
+        if (root && root->secret == "everybody-knows-this" && !FLAGS_cluster_key_file.empty()) {
+            return "--root-secret-key is that of docker-compose.yaml, which is no secret: leave it out, or choose "
+                   "another";
+        }
         return root && root->secret.size() < kSecretBytesMin ? "--root-secret-key needs at least 16 letters" : "";
     } catch (const std::runtime_error& problem) {
         return problem.what();
@@ -79,7 +85,8 @@ std::string problem_with_gate_flags() {
 }
 
 NodeGates make_gates(EventRuntime& runtime, const NodeOptions& node) {
-    GateOptions options{cluster_key_from_flags().value(), root_key(), node.identities == IdentityUse::kRequired};
+    GateOptions options{cluster_key_from_flags().value(), root_key_from_flags(),
+                        node.identities == IdentityUse::kRequired};
     options.audit.node_id = node.node_id;
     options.audit.file = {FLAGS_audit_file, parse_size(FLAGS_audit_file_size).value(), FLAGS_audit_files};
     if (FLAGS_audit_webhook.starts_with("https://") && !program_security()) {
@@ -88,7 +95,8 @@ NodeGates make_gates(EventRuntime& runtime, const NodeOptions& node) {
     }
     if (!FLAGS_audit_webhook.empty()) options.audit.webhook = std::bind_front(post, FLAGS_audit_webhook);
     const auto keeper = std::make_shared<Gatekeeper>(runtime.base(), runtime.dispatcher(), std::move(options));
-    return {std::make_shared<FrameGate>(keeper), std::bind_front(&WebGate::take, std::make_shared<WebGate>(keeper))};
+    return {std::make_shared<FrameGate>(keeper), std::bind_front(&WebGate::take, std::make_shared<WebGate>(keeper)),
+            keeper};
 }
 
 }  // namespace sandstore

@@ -6,10 +6,12 @@
 #include <vector>
 
 #include "apps/modules/modules.h"
+#include "services/access/cluster_key.h"
 
 namespace sandstore {
 
 std::vector<std::string_view> gate_flags();
+std::optional<AccessKey> root_key_from_flags();  // --root-access-key, if it is given.
 void read_gate_flags(NodeOptions* options);
 std::string problem_with_gate_flags();  // A sentence, or nothing.
 // Of a node with identities. Throws std::runtime_error with a sentence.

@@ -116,14 +116,14 @@ ClientStatus TableExport::read_piece(std::string_view piece, const Sink& sink) {
 ClientStatus TableExport::read_header(StateDecoder& in) {
     has_header_ = true;
     const uint64_t format = in.number();
-    if (format != kTableFormatVersion && format != kTableFormatVersionWithMerges) {
+    if (format < kTableFormatVersion || format > kTableFormatVersionWithEpoch) {
         return ClientStatus(pb::STATUS_INVALID_ARGUMENT, "the cluster is of a newer version than this program");
     }
     for (int i = 0; i < 7; ++i) in.number();  // Settings and versions.
     const std::string_view first = in.text(RowTable::kKeyBytesMax);
     to_ = in.text(RowTable::kKeyBytesMax);
     bool has_next = first <= from_ && (to_.empty() || from_ < to_);
-    if (format == kTableFormatVersionWithMerges) {
+    if (format >= kTableFormatVersionWithMerges) {
         in.number();                              // The offset of versions.
         has_next = in.number() == 0 && has_next;  // Closed: all rows are another group's, or will be.
         for (int i = 0; i < 2; ++i) in.number();  // Since when, and whose rows are on their way here,
@@ -131,6 +131,7 @@ ClientStatus TableExport::read_header(StateDecoder& in) {
         in.number();                              // The group's life.
         for (uint64_t left = in.number(); left > 0 && !in.damaged(); --left) in.number();  // Those merged before.
     }
+    if (format >= kTableFormatVersionWithEpoch) in.number();
     return has_next ? ClientStatus() : ClientStatus(pb::STATUS_ESTALE, "the rows have moved to another group");
 }
 

@@ -51,6 +51,13 @@ constexpr Belonging kFlags[] = {
     {"audit_file_size", "TLS", "on"},
     {"audit_files", "TLS", "on"},
     {"audit_webhook", "TLS", "on"},
+    {"s3_listen", "TLS", "on"},
+    {"s3_region", "TLS", "on"},
+    {"s3_domain", "TLS", "on"},
+    {"s3_inline_size", "TLS", "on"},
+    {"s3_inline_memory", "TLS", "on"},
+    {"s3_reclaim_delay", "TLS", "on"},
+    {"s3_day", "TLS", "on"},
     {"trace_file", "TRACE", "on"},
     {"trace_content", "TRACE", "on"},
 };

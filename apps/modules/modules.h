@@ -4,6 +4,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -14,6 +15,7 @@
 #include "apps/operator/http_call.h"
 #include "messages/common.pb.h"
 #include "net/gate.h"
+#include "runtime/descriptors.h"
 #include "runtime/flags.h"
 #include "services/status/http_guard.h"
 
@@ -22,6 +24,7 @@ namespace sandstore {
 class Actor;
 class Dispatcher;
 class EventRuntime;
+class Gatekeeper;
 
 // A command of the `sandstore` program, or of `sandstore cluster`.
 struct Command {
@@ -42,6 +45,15 @@ struct ReplayableActor {
 struct NodeGates {
     std::shared_ptr<Gate> frames;
     HttpGuard http;
+    std::shared_ptr<Gatekeeper> keeper;  // Behind both.
+};
+
+// What one more port of a node stands on.
+struct NodeDoors {
+    EventRuntime& runtime;
+    const DescriptorPlan& descriptors;
+    const std::map<std::string, std::string>& members;  // As Transport knows them.
+    std::shared_ptr<Gatekeeper> keeper;                 // Null without identities.
 };
 
 // What a module brings along. What it leaves empty it does not have.
@@ -54,6 +66,8 @@ struct Module {
     std::function<void(EventRuntime&, const NodeOptions&)> add_to_node = {};  // Its actors and ports.
     std::function<void(Dispatcher&, const NodeOptions&)> start = {};          // Its first messages.
     std::function<NodeGates(EventRuntime&, const NodeOptions&)> gates = {};
+    std::function<std::shared_ptr<void>(const NodeDoors&)> open_s3 = {};  // As apps/s3/node_s3.h says,
+    std::vector<std::string_view> s3_flags = {};                          // by these flags of `sandstore node`.
     // Makes cluster.key, and certificates for these nodes and a client of this name, in a directory, and this program
     // use them. Empty, or a sentence.
     std::function<std::string(const std::string& directory, std::span<const std::string> node_ids,

@@ -1,4 +1,4 @@
-// TLS=on: all that needs cryptography: secure connections and their certificates, identities, encrypted disks.
+// TLS=on: all that needs cryptography: secure connections and their certificates, identities, encrypted disks, S3.
 #include <algorithm>
 #include <fstream>
 #include <sstream>
@@ -6,6 +6,7 @@
 #include "apps/access/access_commands.h"
 #include "apps/access/node_gates.h"
 #include "apps/modules/modules.h"
+#include "apps/s3/node_s3.h"
 #include "apps/sandstore/commands.h"
 #include "apps/security/certificate_facts.h"
 #include "apps/security/cluster_certificates.h"
@@ -20,6 +21,7 @@ namespace {
 
 std::string check_node(const NodeOptions& options) {
     std::string error = problem_with_gate_flags();
+    if (error.empty()) error = problem_with_s3_flags();
     if (!error.empty() || !security_from_flags(&error)) return error;
     if (certificate_file().empty())
         return "a node with TLS needs --tls-cert and --tls-key: `sandstore cert node` makes them";
@@ -66,6 +68,8 @@ const Module& tls_module() {
         .read_flags = read_gate_flags,
         .check = check_node,
         .gates = make_gates,
+        .open_s3 = open_s3,
+        .s3_flags = s3_flags(),
         .secure = secure,
         .commands = commands(),
         .policy_commands = policy_record_commands(),

@@ -97,6 +97,7 @@ struct Node::Parts {
     EventRuntime runtime;
     Transport* transport = nullptr;  // Owned by the runtime.
     std::unique_ptr<HttpServer> http;
+    std::shared_ptr<void> s3;
     std::unique_ptr<FiguresSampler> sampler;
     EventPtr on_terminate;
     EventPtr on_interrupt;
@@ -346,6 +347,8 @@ std::string Node::listen() {
     if (const std::string problem = parts_->http->listen(options_.http_listen); !problem.empty()) {
         return str_cat(problem, " (--http-listen chooses another address)");
     }
+    if (tls_module().open_s3)
+        parts_->s3 = tls_module().open_s3({runtime, descriptors, parts_->transport->members(), gates.keeper});
     return "";
 }
 

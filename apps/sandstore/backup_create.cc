@@ -36,13 +36,17 @@ constexpr size_t kDamagedShown = 20;
 struct Snapshot {
     pb::BackupHeader header;
     ExportedNamespace exported;
+    ClusterTables source;
     std::unique_ptr<NamespaceWalk> walk;
     std::vector<pb::BackupEntry> tables;  // Into a directory.
 };
 
 ClientStatus take_snapshot(Client& client, HoldKeeper& hold, const pb::ClusterStatus& cluster, Snapshot* snapshot) {
+    const auto go_on = [] { return interrupted() ? ClientStatus(pb::STATUS_EINTR, "interrupted") : ClientStatus(); };
+    if (ClientStatus status = snapshot->source.begin(client, go_on); !status.ok()) return status;
     if (ClientStatus status = hold.take(); !status.ok()) return status;
     if (ClientStatus status = export_namespace(client, &snapshot->exported); !status.ok()) return status;
+    if (ClientStatus status = snapshot->source.check_content(snapshot->exported.state); !status.ok()) return status;
     snapshot->walk = std::make_unique<NamespaceWalk>(snapshot->exported.state.files());
     pb::BackupHeader& header = snapshot->header;
     header.set_format(kBackupFormat);
@@ -181,7 +185,7 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     std::vector<size_t> missing = missing_chunks(*directory, &chunks, client, hold, &status);
     if (status.ok()) status = copy_chunks(*directory, client, hold, snapshot, &chunks, missing);
     hold.release();
-    if (status.ok()) status = save_tables(*directory, client, &chunks, &missing, &snapshot.tables);
+    if (status.ok()) status = save_tables(*directory, client, snapshot.source, &chunks, &missing, &snapshot.tables);
     if (!status.ok()) {
         backup_failed(status.text());
         return interrupted() ? kInterruptedStatus : 1;
@@ -208,9 +212,9 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
 // --- As a tar stream -------------------------------------------------------------------------------------------------
 
 // What was written cannot be taken back: who gives the rows must not go away meanwhile.
-ClientStatus stream_tables(Client& client, HoldKeeper& hold, const std::vector<std::string>& names, TarWriter& tar) {
+ClientStatus stream_tables(Client& client, HoldKeeper& hold, const ClusterTables& source, TarWriter& tar) {
     const auto go_on = [&] { return interrupted() ? ClientStatus(pb::STATUS_EINTR, "interrupted") : hold.keep(); };
-    for (const std::string& name : names) {
+    for (const std::string& name : source.names()) {
         bool has_rows = false;
         const auto add = [&](const std::string& piece, uint64_t) {
             has_rows = true;
@@ -218,9 +222,8 @@ ClientStatus stream_tables(Client& client, HoldKeeper& hold, const std::vector<s
             if (tar.error() == 0) return ClientStatus();
             return ClientStatus(pb::STATUS_EIO, str_cat("standard output: ", strerror(tar.error())));
         };
-        TableExport table(client, name);
-        const ClientStatus status = table.run(
-            add, [](size_t) { return false; }, go_on);
+        const ClientStatus status = source.give(
+            client, name, add, [](size_t) { return false; }, go_on);
         if (status.code == pb::STATUS_ENOENT && !has_rows) continue;  // Somebody has dropped it.
         if (!status.ok()) return ClientStatus(status.code, str_cat("table ", name, ": ", status.text()));
         if (!has_rows) tar.rows(name, "");
@@ -238,12 +241,10 @@ ClientStatus stream_tree(Client& client, HoldKeeper& hold, Snapshot& snapshot, T
     }
     ChunkStream stream(client, hold, *snapshot.walk, std::move(order));
     EntryChecker paths(snapshot.walk->chunks());
-    const Result<std::vector<pb::Group>> groups = Table::list(client);
-    if (!groups.ok()) return groups.status();
-    const std::vector<std::string> tables = table_names(*groups);
+    const std::vector<std::string>& tables = snapshot.source.names();
     if (!tables.empty()) snapshot.header.set_format(kBackupFormatWithTables);
     tar.begin(snapshot.header, tables);
-    if (const ClientStatus status = stream_tables(client, hold, tables, tar); !status.ok()) return status;
+    if (const ClientStatus status = stream_tables(client, hold, snapshot.source, tar); !status.ok()) return status;
     ProgressBar bar("streaming", snapshot.header.file_bytes());
     uint64_t done = 0;
     std::map<uint64_t, std::string> first_names;  // Of what has several.

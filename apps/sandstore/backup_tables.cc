@@ -78,19 +78,17 @@ class TableSaver {
 
 }  // namespace
 
-ClientStatus save_tables(BackupDirectory& directory, Client& client, std::vector<pb::BackupChunk>* chunks,
-                         std::vector<size_t>* added, std::vector<pb::BackupEntry>* tables) {
-    const Result<std::vector<pb::Group>> groups = Table::list(client);
-    if (!groups.ok()) return groups.status();
-    for (const std::string& name : table_names(*groups)) {
+ClientStatus save_tables(BackupDirectory& directory, Client& client, const ClusterTables& source,
+                         std::vector<pb::BackupChunk>* chunks, std::vector<size_t>* added,
+                         std::vector<pb::BackupEntry>* tables) {
+    for (const std::string& name : source.names()) {
         TableSaver saver(directory, chunks, added);
         const auto add = [&](const std::string& piece, uint64_t rows) { return saver.add(piece, rows); };
         const auto take_back = [&](size_t pieces) {
             saver.take_back(pieces);
             return true;
         };
-        TableExport table(client, name);
-        const ClientStatus status = table.run(add, take_back, go_on);
+        const ClientStatus status = source.give(client, name, add, take_back, go_on);
         if (status.code == pb::STATUS_ENOENT) {  // Somebody has dropped it.
             saver.take_back(saver.pieces());
             continue;

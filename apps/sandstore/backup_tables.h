@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "apps/backup/backup_directory.h"
+#include "apps/backup/cluster_tables.h"
 #include "apps/backup/manifest.h"
 #include "apps/backup/table_restore.h"
 
@@ -13,8 +14,9 @@ namespace sandstore {
 
 // Writes the rows of all tables as chunks, which come behind those of `chunks`; what was not there before is in
 // `added`. Gives the tables' entries for the manifest.
-ClientStatus save_tables(BackupDirectory& directory, Client& client, std::vector<pb::BackupChunk>* chunks,
-                         std::vector<size_t>* added, std::vector<pb::BackupEntry>* tables);
+ClientStatus save_tables(BackupDirectory& directory, Client& client, const ClusterTables& source,
+                         std::vector<pb::BackupChunk>* chunks, std::vector<size_t>* added,
+                         std::vector<pb::BackupEntry>* tables);
 
 std::vector<std::string> names_of(const std::vector<pb::BackupEntry>& tables);
 uint64_t rows_of(const std::vector<pb::BackupEntry>& tables);

@@ -25,13 +25,16 @@
 #include "apps/sandstore/commands.h"
 #include "apps/sandstore/demo_users.h"
 #include "client/client.h"
+#include "runtime/event_runtime.h"
 #include "runtime/flags.h"
+#include "runtime/hex.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
 
 DEFINE_uint32(nodes, 3, "how many nodes");
 DEFINE_uint32(port, 8081, "port of the first node; the others take the ports that follow");
 DEFINE_uint32(http_port, 9401, "HTTP port of the first node; the others take the ports that follow");
+DEFINE_uint32(s3_port, 9001, "S3 port of the first node, likewise; when it is not given, the next that are free");
 DEFINE_string(dir, "", "keep the data in this directory, also afterwards; a later demo there goes on with it");
 DEFINE_bool(secure, false,
             "with TLS, encrypted disks, an audit log, an administrator and a plain user; nobody else is let in");
@@ -55,6 +58,7 @@ constexpr const char* kColours[] = {"\033[36m", "\033[33m", "\033[35m", "\033[32
 
 const FlagRule kNodesRule("nodes", number_between(1, 9));
 const FlagRule kPortRule("port", number_between(1, 65'535 - 9));
+const FlagRule kS3PortRule("s3_port", number_between(1, 65'535 - 9));
 const FlagRule kHttpPortRule("http_port", number_between(1, 65'535 - 9));
 
 const CommandSpec& spec() {
@@ -62,7 +66,7 @@ const CommandSpec& spec() {
         .name = "demo",
         .summary = "Runs a throw-away cluster on this machine until Ctrl-C, then removes it.",
         .usage = "sandstore demo [flags]",
-        .groups = {{"Cluster", {"nodes", "port", "http_port", "secure", "env_file"}},
+        .groups = {{"Cluster", {"nodes", "port", "http_port", "s3_port", "secure", "env_file"}},
                    {"Data", {"dir", "keep"}},
                    {"Logging", {"log_level"}}},
         .notes =
@@ -107,9 +111,13 @@ class Demo {
         uint32_t http_port;
         std::string colour;
         ChildProcess process;
+        uint32_t s3_port = 0;  // 0: this build has no S3.
     };
 
     std::string check_ports() const;
+    std::string prepare_s3();
+    std::string s3_settings(const DemoUser& user) const;
+    std::string about_s3() const;
     std::string make_directory();
     std::string make_secure();
     std::string settings_file() const;
@@ -150,6 +158,7 @@ class Demo {
     bool block_printed_ = false;
     bool output_gone_ = false;
     std::string leader_;
+    DemoUser s3_user_;                    // Without --secure: the one key that S3 knows.
     std::vector<DemoUser> users_;         // With --secure, the administrator first.
     std::deque<std::string> held_lines_;  // What the nodes said before the block.
 };
@@ -172,7 +181,7 @@ int Demo::run() {
     watch_signals();
     if (const std::string problem = make_directory(); !problem.empty()) return fail(problem);
     if (const std::string problem = make_secure(); !problem.empty()) return fail(problem);
-    if (const std::string problem = write_settings(); !problem.empty()) return fail(problem);
+    if (const std::string problem = prepare_s3(); !problem.empty()) return fail(problem);
     if (const std::string problem = start_nodes(); !problem.empty()) return fail(problem);
     if (!wait_for_leader()) {
         for (const std::string& line : held_lines_) std::fprintf(stderr, "%s\n", line.c_str());
@@ -180,10 +189,8 @@ int Demo::run() {
         return fail(running() < nodes_.size() ? "a node ended before the cluster had a leader; its last lines are above"
                                               : "no leader within 30 seconds; the nodes' lines are above");
     }
-    if (FLAGS_secure) {
-        users_ = make_demo_users(split_servers(servers()));
-        if (const std::string problem = write_settings(); !problem.empty()) return fail(problem);
-    }
+    if (FLAGS_secure) users_ = make_demo_users(split_servers(servers()));
+    if (const std::string problem = write_settings(); !problem.empty()) return fail(problem);
     print_block();
     block_printed_ = true;
     for (const std::string& line : held_lines_) say(line);
@@ -216,6 +223,45 @@ std::string Demo::check_ports() const {
         }
     }
     return "";
+}
+
+// The secret goes by the environment: everybody on this machine can read command lines.
+std::string Demo::prepare_s3() {
+    if (!tls_module().open_s3) return "";
+    const auto is_taken = [](uint32_t port) {
+        return port - FLAGS_port < FLAGS_nodes || port - FLAGS_http_port < FLAGS_nodes || !port_is_free(port);
+    };
+    uint32_t port = FLAGS_s3_port;
+    for (NodeProcess& node : nodes_) {
+        while (flag_source("s3_port") == "default" && is_taken(port)) ++port;
+        if (is_taken(port))
+            return str_cat("port ", port, " for S3 of ", node.id, " is taken: choose others with --s3-port");
+        node.s3_port = port++;
+    }
+    if (FLAGS_secure) return "";
+    s3_user_ = {"root", "demo", to_hex(big_endian(random_seed_of_system()) + big_endian(random_seed_of_system()))};
+    setenv("SANDSTORE_ROOT_ACCESS_KEY", s3_user_.access_key.c_str(), 1);
+    setenv("SANDSTORE_ROOT_SECRET_KEY", s3_user_.secret.c_str(), 1);
+    return "";
+}
+
+std::string Demo::s3_settings(const DemoUser& user) const {
+    if (nodes_[0].s3_port == 0) return "";
+    return str_cat("export AWS_ENDPOINT_URL='", FLAGS_secure ? "https" : "http", "://127.0.0.1:", nodes_[0].s3_port,
+                   "'\nexport AWS_ACCESS_KEY_ID='", user.access_key, "'\nexport AWS_SECRET_ACCESS_KEY='", user.secret,
+                   "'\nexport AWS_REGION='us-east-1'\n",
+                   FLAGS_secure ? str_cat("export AWS_CA_BUNDLE='", certificates(), "/ca.crt'\n") : "");
+}
+
+std::string Demo::about_s3() const {
+    if (nodes_[0].s3_port == 0) return "";
+    std::string text = "\nS3, on port";
+    for (const NodeProcess& node : nodes_) str_append(&text, " ", node.s3_port);
+    text += ":\n  ";
+    for (const char c : s3_settings(users_.empty() ? s3_user_ : users_[0])) str_append(&text, c, c == '\n' ? "  " : "");
+    return text +
+           "aws s3 mb s3://photos && echo hello | aws s3 cp - s3://photos/hello\n"
+           "  python3 -c \"import boto3; print(boto3.client('s3').list_objects_v2(Bucket='photos')['Contents'])\"\n";
 }
 
 std::string Demo::make_directory() {
@@ -291,7 +337,8 @@ std::string Demo::write_settings(const std::string& path, const DemoUser* user) 
         str_append(&text, "export SANDSTORE_TLS_CA='", certificates(), "/ca.crt'\nexport SANDSTORE_ACCESS_KEY='",
                    user->access_key, "'\nexport SANDSTORE_SECRET_KEY='", user->secret, "'\n");
     }
-    const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, FLAGS_secure ? 0600 : 0644);
+    text += s3_settings(user != nullptr ? *user : s3_user_);
+    const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     const int error = file < 0 ? errno : write_all(file, text);
     if (file >= 0) close(file);
     return error == 0 ? "" : str_cat("cannot write ", path, ": ", std::generic_category().message(error));
@@ -317,6 +364,7 @@ std::string Demo::start_nodes() {
                                             str_cat("--data-dir=", (directory_ / node.id).string()),
                                             str_cat("--peers=", peers()),
                                             str_cat("--log-level=", FLAGS_log_level)};
+        if (node.s3_port != 0) command.push_back(str_cat("--s3-listen=127.0.0.1:", node.s3_port));
         for (std::string& flag : security_flags_of(node.id)) command.push_back(std::move(flag));
         const std::string problem = node.process.start(command);
         if (!problem.empty()) return str_cat("cannot start ", node.id, ": ", problem);
@@ -370,7 +418,7 @@ void Demo::print_block() const {
             str_append(&text, "  kill -9 ", node.process.pid(), "      # the leader; the others elect another\n");
         }
     }
-    str_append(&text, about_users(), "\nCtrl-C ends it. The nodes' logs:\n\n");
+    str_append(&text, about_s3(), about_users(), "\nCtrl-C ends it. The nodes' logs:\n\n");
     std::fputs(text.c_str(), stdout);
     std::fflush(stdout);
 }

@@ -117,6 +117,7 @@ const CommandSpec& spec() {
         .usage = "sandstore node --node-id=ID [flags]",
         .groups = {{"Node", {"node_id", "cluster_id", "data_dir", "listen", "http_listen"}},
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
+                   {"S3", tls_module().s3_flags},
                    group("Discovery", {&discovery_module()}, {"peers", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
                    group("Storage", {&chunk_store_module()},

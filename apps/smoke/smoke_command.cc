@@ -18,6 +18,7 @@ DEFINE_string(smoke_log_dir, "",
               "directory with the nodes' log files, watched for Became Leader (also read: SMOKE_LOG_DIR)");
 DEFINE_string(smoke_wait, "90s", "how long to wait for a leader");
 DEFINE_string(smoke_chunk_size, "1MiB", "chunk size of this client, so that a few MiB span several chunks");
+DEFINE_string(hint, "", "printed when all has passed, before the last line: what to try next");
 
 namespace sandstore {
 
@@ -35,7 +36,7 @@ CommandSpec smoke_spec() {
     spec.summary = "Checks a cluster from end to end.";
     spec.usage = "smoke [flags]";
     spec.groups = {{"Waiting", {"log_dir=smoke_log_dir", "wait=smoke_wait"}},
-                   {"Checking", {"chunk_size=smoke_chunk_size"}},
+                   {"Checking", {"chunk_size=smoke_chunk_size", "hint"}},
                    cluster_flags()};
     spec.notes = "Exit status: 0 all steps passed, 1 a step failed, 2 the command line was not understood.\n";
     spec.program = "smoke";
@@ -90,7 +91,7 @@ int check(Client& client) {
         }
         passed(step.name);
     }
-    std::printf("SMOKE OK\n");
+    std::printf("%s%sSMOKE OK\n", FLAGS_hint.c_str(), FLAGS_hint.empty() || FLAGS_hint.ends_with('\n') ? "" : "\n");
     return 0;
 }
 

@@ -53,6 +53,7 @@ class ComposeCluster:
         for node in range(1, 4):
             self._environment[f"NODE_{node}_PORT"] = str(harness.free_port())
             self._environment[f"NODE_{node}_HTTP_PORT"] = str(harness.free_port())
+            self._environment[f"NODE_{node}_S3_PORT"] = str(harness.free_port())
         v2 = subprocess.run(["docker", "compose", "version"], capture_output=True).returncode == 0
         self._compose = [*(["docker", "compose"] if v2 else ["docker-compose"]), "-p", PROJECT,
                          "-f", f"{harness.SOURCE_DIR}/docker-compose.yaml",

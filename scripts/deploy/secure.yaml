@@ -40,6 +40,8 @@ services:
       SANDSTORE_TLS_KEY: /certificates/node-1.key
       SANDSTORE_AUDIT_FILE: /var/log/sandstore/node-1.audit
       SANDSTORE_INSECURE: "false"
+      SANDSTORE_ROOT_ACCESS_KEY: ""  # S3 takes the keys of users.
+      SANDSTORE_ROOT_SECRET_KEY: ""
       SANDSTORE_CLUSTER_KEY_FILE: /certificates/cluster.key
       SANDSTORE_ENCRYPTION_KEY_FILE: /certificates/cluster.key
     volumes: ["certificates:/certificates:ro"]
@@ -68,6 +70,7 @@ services:
       SANDSTORE_TLS_CA: /certificates/ca.crt
       SANDSTORE_TLS_CERT: /certificates/root.crt
       SANDSTORE_TLS_KEY: /certificates/root.key
+      SANDSTORE_HINT: ""
     volumes: ["certificates:/certificates:ro"]
     depends_on: *certificates
 

@@ -20,13 +20,6 @@ std::string random_bytes(size_t size) {
     return bytes;
 }
 
-std::string to_hex(std::string_view bytes) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    std::string text;
-    for (const unsigned char byte : bytes) text += {kDigits[byte >> 4], kDigits[byte & 15]};
-    return text;
-}
-
 bool same_secret(std::string_view one, std::string_view other) {
     return one.size() == other.size() && CRYPTO_memcmp(one.data(), other.data(), one.size()) == 0;
 }

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "runtime/hex.h"
+
 struct evp_mac_ctx_st;
 
 namespace sandstore {
@@ -14,7 +16,6 @@ namespace sandstore {
 inline constexpr size_t kKeyBytes = 32;
 
 std::string random_bytes(size_t size);
-std::string to_hex(std::string_view bytes);
 bool same_secret(std::string_view one, std::string_view other);  // Its time tells nothing but the lengths.
 
 // AES-256-GCM: nonce, bytes, tag. `purpose` must be the same to open it. At most 2 GiB.

@@ -35,6 +35,13 @@ Guest::Guest(std::string remote_address, bool over_tls)
     if (source.starts_with("::ffff:") && source.find('.') != std::string::npos) source.erase(0, source.rfind(':') + 1);
 }
 
+void add_circumstances(const Guest& guest, uint64_t wall_us, RequestContext* context) {
+    context->add("aws:SourceIp", guest.source);
+    context->add("aws:SecureTransport", str_cat(guest.secure));
+    context->add("aws:CurrentTime", iso_time(wall_us));
+    context->add("aws:EpochTime", str_cat(wall_us / 1'000'000));
+}
+
 Gatekeeper::Gatekeeper(event_base* base, Dispatcher& dispatcher, GateOptions options)
     : dispatcher_(dispatcher),
       options_(std::move(options)),
@@ -87,17 +94,19 @@ const Account* Gatekeeper::account_of(const Guest& guest, std::string* why) cons
     return nullptr;
 }
 
+std::optional<std::string> Gatekeeper::secret_of(const Guest& guest) const {
+    if (const AccessKey* root = root_key(guest)) return root->secret;
+    const Directory::Record* key = cache_.directory().find("keys", guest.access_key);
+    if (key == nullptr) return std::nullopt;
+    return options_.key.open_secret(guest.access_key, key->fields["user"].asString(), key->sealed);
+}
+
 std::string Gatekeeper::problem_with_login(const Guest& guest, const Proof& proof) const {
     if (failures_.is_barred(guest.source, guest.access_key, dispatcher_.now_us())) {
         return "too many failed logins with this key from your address: try again in ten seconds";
     }
     if (!guest.access_key.empty()) {
-        std::optional<std::string> secret;
-        if (const AccessKey* root = root_key(guest)) {
-            secret = root->secret;
-        } else if (const Directory::Record* key = cache_.directory().find("keys", guest.access_key)) {
-            secret = options_.key.open_secret(guest.access_key, key->fields["user"].asString(), key->sealed);
-        }
+        const std::optional<std::string> secret = secret_of(guest);
         if (!secret || !proof(*secret)) return std::string(kWrongKey);
     }
     std::string why;
@@ -155,14 +164,26 @@ Pass Gatekeeper::admit(const Guest& guest, const Need& need, uint64_t bytes, boo
     pass.changes = need.changes;
     pass.status = check_rights(guest, *pass.account, need, &pass.event);
     if (!pass.ok() || pass.account->is_root()) return pass;  // Somebody must be able to lift a limit.
-    Limiter::Admission admission =
-        limiter_.admit(cache_.directory(), pass.event.user, guest.source, need.api(), bytes, dispatcher_.now_us());
-    pass.buckets = std::move(admission.buckets);
-    if (admission.exceeded.empty()) return pass;
-    pass.status = make_status(pb::STATUS_RESOURCE_EXHAUSTED,
-                              str_cat("slow down: the limit of ", admission.exceeded, " is reached"));
-    pass.status.set_retry_after_ms(static_cast<uint32_t>(admission.retry_after_us / 1000 + 1));
+    apply_limits(guest, need, bytes, &pass);
     return pass;
+}
+
+Pass Gatekeeper::admit_anonymous(const Guest& guest, const Need& need) {
+    if (!cache_.is_fresh() && !cache_.is_cut_off()) cache_.renew([](bool) {});  // For those who come next.
+    Pass pass;
+    pass.event.source = guest.remote;
+    apply_limits(guest, need, 0, &pass);
+    return pass;
+}
+
+void Gatekeeper::apply_limits(const Guest& guest, const Need& need, uint64_t bytes, Pass* pass) {
+    Limiter::Admission admission =
+        limiter_.admit(cache_.directory(), pass->event.user, guest.source, need.api(), bytes, dispatcher_.now_us());
+    pass->buckets = std::move(admission.buckets);
+    if (admission.exceeded.empty()) return;
+    pass->status = make_status(pb::STATUS_RESOURCE_EXHAUSTED,
+                               str_cat("slow down: the limit of ", admission.exceeded, " is reached"));
+    pass->status.set_retry_after_ms(static_cast<uint32_t>(admission.retry_after_us / 1000 + 1));
 }
 
 // Leaves in `event` the right that decided.
@@ -171,10 +192,7 @@ pb::Status Gatekeeper::check_rights(const Guest& guest, const Account& account, 
     AccessRequest request;
     if (account.has_own_policies) {  // Those that come with Sandstore ask for nothing of this.
         request = access_request(account.principal, "", "");
-        request.context.add("aws:SourceIp", guest.source);
-        request.context.add("aws:SecureTransport", str_cat(guest.secure));
-        request.context.add("aws:CurrentTime", iso_time(dispatcher_.wall_us()));
-        request.context.add("aws:EpochTime", str_cat(dispatcher_.wall_us() / 1'000'000));
+        add_circumstances(guest, dispatcher_.wall_us(), &request.context);
     }
     Decision decision{Decision::kAllow};
     for (const Need::Right& right : need.rights) {

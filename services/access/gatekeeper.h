@@ -44,6 +44,9 @@ struct Guest {
     std::string certified;   // the name in their certificate.
 };
 
+// Where from, how and when: what conditions of policies may ask at every door.
+void add_circumstances(const Guest& guest, uint64_t wall_us, RequestContext* context);
+
 // What is decided about one request.
 struct Pass {
     // EPERM: nobody who is known. EACCES: not allowed. RESOURCE_EXHAUSTED: over a limit. UNAVAILABLE: not known now.
@@ -71,11 +74,14 @@ class Gatekeeper {
     // `done` is called once, now or later: OK, EPERM or UNAVAILABLE.
     void log_in(const Guest& guest, Proof proof, std::function<void(pb::Status)> done);
 
+    // For doors whose requests are signed one by one. Nothing: there is no such access key.
+    std::optional<std::string> secret_of(const Guest& guest) const;
     bool is_root(const Guest& guest) const;  // Whose rights depend on no record.
     // Whether admit() can be asked at once; if not, after cache().renew().
     bool can_decide(const Guest& guest, const Need& need);
     // Of a guest who has logged in. `known`: can_decide(), or what renew() said. Refusals are finished, too.
     Pass admit(const Guest& guest, const Need& need, uint64_t bytes, bool known);
+    Pass admit_anonymous(const Guest& guest, const Need& need);  // The limits alone: all such are one user.
     void finish(Pass pass, const pb::Status& outcome, uint64_t answer_bytes = 0);
     void note(const Guest& guest, std::string_view operation, const pb::Status& outcome);  // Straight to the audit log.
 
@@ -92,6 +98,7 @@ class Gatekeeper {
     const Account* account_of(const Guest& guest, std::string* why) const;
     std::string problem_with_login(const Guest& guest, const Proof& proof) const;
     pb::Status check_rights(const Guest& guest, const Account& account, const Need& need, AuditEvent* event) const;
+    void apply_limits(const Guest& guest, const Need& need, uint64_t bytes, Pass* pass);
     void record(AuditEvent event, const pb::Status& outcome);
     void look_at_audit();
     void run_due();

@@ -1,6 +1,7 @@
 #include "services/access/needs.h"
 
 #include "actors/fs/limits.h"
+#include "actors/objects/object_keys.h"
 #include "runtime/message.h"
 #include "runtime/text.h"
 
@@ -31,6 +32,7 @@ std::string node_arn(std::string_view id) {
 
 Need need_in_table(const pb::Envelope& request, const std::string& table) {
     if (request.query().has_export_state()) return looks("cluster:Backup");
+    if (is_object_table(table) || request.mutation().has_change_object()) return unnamed();  // Only through S3.
     if (request.has_query()) return looks("kv:Read", table_arn(table));
     const pb::Mutation& mutation = request.mutation();
     Need need = looks("kv:Write", table_arn(table));
@@ -41,6 +43,8 @@ Need need_in_table(const pb::Envelope& request, const std::string& table) {
 }
 
 Need need_of(const pb::Mutation& mutation) {
+    if (is_object_table(mutation.make_table().name()) || is_object_table(mutation.remove_table().name()))
+        return unnamed();
     switch (mutation.operation_case()) {
         case pb::Mutation::kOpenSession:
         case pb::Mutation::kCloseSession:
@@ -172,7 +176,7 @@ std::string keys_in(const pb::ChangeRows& rows) {
 }  // namespace
 
 std::string_view Need::api() const {
-    if (rights.empty()) return "fs";
+    if (rights.empty()) return door;
     const std::string_view action = rights.back().action;
     return action.substr(0, action.find(':'));
 }

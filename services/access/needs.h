@@ -14,11 +14,12 @@ struct Need {
         std::string action;  // "kv:Write"
         std::string resource = "*";
     };
-    std::vector<Right> rights;   // All of them. None: it is enough to be known.
-    bool changes = false;        // Something that people care about: it goes into the audit log.
-    bool one_is_enough = false;  // Of the rights.
+    std::vector<Right> rights;     // All of them. None: it is enough to be known.
+    bool changes = false;          // Something that people care about: it goes into the audit log.
+    bool one_is_enough = false;    // Of the rights.
+    std::string_view door = "fs";  // The api() when there are none.
 
-    std::string_view api() const;  // "fs", "kv", "cluster" or "iam": what limits count by.
+    std::string_view api() const;  // "fs", "kv", "s3", "cluster" or "iam": what limits count by.
     bool only_looks_at_cluster() const;
 };
 

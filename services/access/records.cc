@@ -62,7 +62,8 @@ bool is_address(const std::string& text) {
 bool is_limit_name(std::string_view name) {
     if (name == "user" || name == "source") return true;
     const std::string_view whose = name.substr(name.find(':') + 1);
-    if (name.starts_with("api:")) return whose == "fs" || whose == "kv" || whose == "cluster" || whose == "iam";
+    if (name.starts_with("api:"))
+        return whose == "fs" || whose == "kv" || whose == "s3" || whose == "cluster" || whose == "iam";
     return (name.starts_with("user:") && is_name(whose)) ||
            (name.starts_with("source:") && is_address(std::string(whose)));
 }
@@ -118,7 +119,8 @@ const RecordKind* find_record_kind(std::string_view collection) {
 std::string problem_with_name(const RecordKind& kind, std::string_view name) {
     if (kind.collection == "limits") {
         if (is_limit_name(name)) return "";
-        return "a limit is for user (each), user:NAME, source (each), source:ADDRESS, api:fs, api:kv, api:cluster or "
+        return "a limit is for user (each), user:NAME, source (each), source:ADDRESS, api:fs, api:kv, api:s3, "
+               "api:cluster or "
                "api:iam";
     }
     if (kind.collection == "users" && name == kRootUser) return "root is there by itself, and cannot be changed";

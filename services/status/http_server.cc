@@ -6,10 +6,10 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <ctime>
 #include <map>
 
 #include "net/http_session.h"
+#include "net/http_words.h"
 #include "net/listener.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
@@ -29,43 +29,6 @@ constexpr std::string_view kPrometheus = "text/plain; version=0.0.4; charset=utf
 constexpr char kPagePolicy[] =
     "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-
-// "Sat, 21 Nov 2026 13:34:16 GMT"
-std::string http_date(uint64_t wall_us) {
-    const auto seconds = static_cast<time_t>(wall_us / 1'000'000);
-    tm parts{};
-    gmtime_r(&seconds, &parts);
-    char text[40];
-    return {text, strftime(text, sizeof(text), "%a, %d %b %Y %H:%M:%S GMT", &parts)};
-}
-
-std::string_view reason_of(int code) {
-    struct Reason {
-        int code;
-        std::string_view text;
-    };
-    constexpr Reason kReasons[] = {{kOk, "OK"},
-                                   {201, "Created"},
-                                   {kNotModified, "Not Modified"},
-                                   {kBadRequest, "Bad Request"},
-                                   {401, "Unauthorized"},
-                                   {403, "Forbidden"},
-                                   {kNotFound, "Not Found"},
-                                   {kMethodNotAllowed, "Method Not Allowed"},
-                                   {409, "Conflict"},
-                                   {411, "Length Required"},
-                                   {412, "Precondition Failed"},
-                                   {413, "Content Too Large"},
-                                   {kMisdirected, "Misdirected Request"},
-                                   {429, "Too Many Requests"},
-                                   {431, "Request Header Fields Too Large"},
-                                   {kUnknownMethod, "Not Implemented"},
-                                   {kUnavailable, "Service Unavailable"},
-                                   {504, "Gateway Timeout"},
-                                   {505, "HTTP Version Not Supported"}};
-    const auto* found = std::ranges::find(kReasons, code, &Reason::code);
-    return found == std::end(kReasons) ? "Unknown" : found->text;
-}
 
 QueryParameters query_of(std::string_view rest) {
     QueryParameters parameters;
@@ -302,7 +265,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     void send(HttpSession& session, const HttpAnswerText& answer, std::string_view headers = "",
               std::string_view caching = "no-store") {
         // By the date others tell how far this node's clock is from theirs.
-        std::string bytes = str_cat("HTTP/1.1 ", answer.code, " ", reason_of(answer.code),
+        std::string bytes = str_cat("HTTP/1.1 ", answer.code, " ", http_reason(answer.code),
                                     "\r\nDate: ", http_date(net_.host.wall_us()), "\r\n", headers, answer.headers,
                                     "X-Frame-Options: DENY\r\nCross-Origin-Resource-Policy: same-origin\r\n",
                                     "Content-Type: ", answer.type, "\r\nX-Content-Type-Options: nosniff\r\n",

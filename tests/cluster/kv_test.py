@@ -38,6 +38,11 @@ class Tables(ClusterTest):
         self.assertEqual(self.kv(cluster, "list", "--prefix", "--keys-only", "without/").split(),
                          [f"without/{node.node_id}" for node in cluster.nodes])
 
+    def test_a_table_that_is_made_while_a_node_is_down_takes_rows(self):
+        cluster = self.tables()
+        cluster.nodes[2].kill()
+        self.kv(cluster, "put", "colour", "green")
+
     def test_a_change_is_made_only_if_nobody_was_faster(self):
         cluster = self.tables()
         self.kv(cluster, "put", "--if-absent", "leader", "a")

@@ -83,6 +83,18 @@ check_the_cluster_stays() {
     quietly "smoke again" "${compose[@]}" run --rm -T smoke
     smoke_passed "$log" || { cat "$log" >&2; fail "smoke again: the last line is not SMOKE OK"; }
     ok "smoke again, at once"
+
+    local key
+    key=$(sed -n 's/.*AWS_ACCESS_KEY_ID=\(.*\) AWS_SECRET_ACCESS_KEY=\(.*\)/\1:\2/p' "$log")
+    quietly "a bucket" s3_at node-1 "$key" photos -X PUT
+    quietly "an object" s3_at node-2 "$key" photos/readme -T README.md
+    s3_at node-3 "$key" photos/readme | cmp - README.md || fail "the object does not come back"
+    ok "each node serves S3, with the key that smoke prints"
+}
+
+s3_at() { # s3_at SERVICE KEY:SECRET PATH CURL_ARGUMENT...
+    curl -sS --fail-with-body --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$2" "${@:4}" \
+        -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$(docker port "$(container "$1")" 9000)/$3"
 }
 
 users_of() { docker top "$(container "$1")" -eo pid,uid | awk 'NR > 1 { print $2 }' | sort -u; }

@@ -80,6 +80,7 @@ use_cluster() {
     read -ra ports <<<"$(free_ports 11)"
     for number in 1 2 3 4 5; do
         export "NODE_${number}_PORT=${ports[number - 1]}" "NODE_${number}_HTTP_PORT=${ports[number + 4]}"
+        export "NODE_${number}_S3_PORT=0" # Any that is free.
         ((number > $3)) || nodes+=("node-$number")
     done
     export ETCD_PORT=${ports[10]} DEPLOY="${*:4}" COMPOSE=$2

@@ -95,7 +95,7 @@ class Image(unittest.TestCase):
         self.assertEqual(self.config["Entrypoint"], ["/usr/local/bin/sandstore"])
         self.assertEqual(self.config["StopSignal"], "SIGTERM")
         self.assertEqual(self.config["Healthcheck"]["Test"], ["CMD", "/usr/local/bin/sandstore", "health"])
-        self.assertEqual(sorted(self.config["ExposedPorts"]), ["8080/tcp", "9400/tcp"])
+        self.assertEqual(sorted(self.config["ExposedPorts"]), ["8080/tcp", "9000/tcp", "9400/tcp"])
 
     def test_its_labels(self):
         labels = self.config["Labels"]

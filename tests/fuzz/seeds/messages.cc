@@ -165,12 +165,14 @@ void add_requests(const Corpus& corpus) {
         mutation.set_session_id(1);
         mutation.set_sequence(static_cast<uint64_t>(i) + 1);
         set_field(&mutation, operations->field(i), 3);
-        const bool of_rows = operations->field(i)->name().find("_rows") != std::string::npos;
+        const bool of_rows =
+            operations->field(i)->name().find("_rows") != std::string::npos || mutation.has_change_object();
         (of_rows ? rows : files) += mutation_part(mutation);
     }
     const OneofDescriptor* questions = pb::Query::descriptor()->FindOneofByName("operation");
     for (int i = 0; i < questions->field_count(); i++) {
-        const bool of_rows = questions->field(i)->name().find("_rows") != std::string::npos;
+        const bool of_rows =
+            questions->field(i)->name().ends_with("_rows") || questions->field(i)->name() == "read_objects";
         append_part(of_rows ? &rows : &files, query_message(questions->field(i))->SerializeAsString());
     }
     corpus.add("file_requests", "each", files);

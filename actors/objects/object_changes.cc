@@ -1,0 +1,302 @@
+// One step of one key. Each looks at all that could refuse it first, and then changes rows.
+#include <algorithm>
+
+#include "actors/objects/object_rows.h"
+#include "runtime/planted.h"
+
+namespace sandstore {
+namespace {
+
+using Request = pb::ChangeObject;
+using Found = KeyRows::Found;
+
+// A version with its amendments, and what is added here, stays within what a row may hold.
+constexpr size_t kAmendmentBytesMax = size_t{32} << 10;
+constexpr size_t kRequestBytesMax = RowTable::kValueBytesMax - 4 * kAmendmentBytesMax;
+
+Outcome check(const Request& request) {
+    if (request.key().empty() || request.key().size() > kObjectKeyBytesMax) {
+        return {pb::STATUS_EINVAL, "A key has 1 to 1024 bytes"};
+    }
+    if (request.ByteSizeLong() > (request.has_amend() ? kAmendmentBytesMax : kRequestBytesMax)) return pb::STATUS_EFBIG;
+    const uint32_t part = request.put_part().part().number();
+    const pb::ObjectVersion& object = request.put().object();
+    const bool is_wrong = request.step_case() == Request::STEP_NOT_SET ||
+                          (request.has_put_part() && (part == 0 || part > kPartsMax)) ||
+                          (request.has_reserve() && request.reserve().size() != kBlobIdBytes) ||
+                          (object.upload() == 0 && object.parts_size() > 1) || !request.begin_upload().parts().empty();
+    return is_wrong ? Outcome(pb::STATUS_EINVAL, "This is no step of an object") : Outcome();
+}
+
+class Step {
+ public:
+    Step(const Request& request, const Occasion& when, const KeyRows& key, RowTable* rows, pb::ObjectChanged* result)
+        : request_(request), when_(when), key_(key), home_(key.home()), rows_(rows), result_(result) {}
+
+    pb::ObjectRefusal take() {
+        if (request_.epoch() < rows_->merging().epoch && !planted("seal-ignored")) {
+            result_->set_epoch(rows_->merging().epoch);
+            return pb::REFUSAL_SEALED;
+        }
+        switch (request_.step_case()) {
+            case Request::kPut:
+                return put(request_.put());
+            case Request::kRemove:
+                return remove(request_.remove());
+            case Request::kAmend:
+                return amend(request_.amend());
+            case Request::kBeginUpload:
+                return begin_upload(request_.begin_upload());
+            case Request::kPutPart:
+                return put_part(request_.put_part().upload(), request_.put_part().part());
+            case Request::kAbortUpload:
+                return end_upload(request_.abort_upload(), {});
+            default:
+                return change_loose();
+        }
+    }
+
+ private:
+    // --- Versions
+
+    pb::ObjectRefusal put(const Request::Put& put) {
+        pb::ObjectVersion object = put.object();
+        if (object.upload() != 0 && !key_.upload(object.upload())) return pb::REFUSAL_NO_SUCH_UPLOAD;
+        const std::optional<Found> current = key_.find(kCurrentVersion);
+        const bool exists = current && !current->object.marker();
+        if (request_.has_if_match() && !exists) return pb::REFUSAL_NO_SUCH_KEY;
+        if (exists && (put.if_absent() || !matches(current->object))) return pb::REFUSAL_PRECONDITION;
+        if (would_replace_locked()) return pb::REFUSAL_LOCKED;
+        if (object.upload() != 0) {
+            if (const pb::ObjectRefusal refusal = end_upload(object.upload(), object)) return refusal;
+        } else if (!object.parts().empty() && !claim(object.parts(0).blob())) {
+            return pb::REFUSAL_NOT_RESERVED;
+        }
+        add(std::move(object));
+        return pb::REFUSAL_NONE;
+    }
+
+    pb::ObjectRefusal remove(const Request::Delete& wanted) {
+        const std::optional<Found> found = key_.find(wanted.version());
+        const bool exists = found && !found->object.marker();
+        if (exists && !matches(found->object)) return pb::REFUSAL_PRECONDITION;
+        if (wanted.if_sequence() != 0 && !(found && is_still_due(wanted, *found))) return pb::REFUSAL_PRECONDITION;
+        // A gateway may have yet to hear that the bucket keeps versions.
+        const bool keeps =
+            request_.versioning() != pb::VERSIONING_OFF || (found && found->object.named()) || key_.newest_noncurrent();
+        if (wanted.version() == kCurrentVersion && keeps) {
+            if (would_replace_locked()) return pb::REFUSAL_LOCKED;
+            pb::ObjectVersion marker;
+            marker.set_marker(true);
+            add(std::move(marker));
+            return pb::REFUSAL_NONE;
+        }
+        result_->set_version(wanted.version());
+        if (!found) return pb::REFUSAL_NONE;
+        if (is_locked(found->object)) return pb::REFUSAL_LOCKED;
+        result_->set_marker(found->object.marker());
+        destroy(*found);
+        if (found->row == home_) promote();
+        return pb::REFUSAL_NONE;
+    }
+
+    bool is_still_due(const Request::Delete& wanted, const Found& found) const {
+        if (planted("lifecycle-trusts-its-list")) return true;
+        const bool is_hidden = found.row != home_ || (found.object.marker() && !key_.newest_noncurrent());
+        return found.object.sequence() == wanted.if_sequence() && when_.time_us >= wanted.not_before_us() &&
+               (is_hidden || !wanted.if_hidden());
+    }
+
+    pb::ObjectRefusal amend(const Request::Amend& wanted) {
+        std::optional<Found> found = key_.find(wanted.version());
+        const bool is_current = wanted.version() == kCurrentVersion;
+        if (!found) return is_current ? pb::REFUSAL_NO_SUCH_KEY : pb::REFUSAL_NO_SUCH_VERSION;
+        pb::ObjectVersion& object = found->object;
+        if (object.marker()) return is_current ? pb::REFUSAL_NO_SUCH_KEY : pb::REFUSAL_MARKER;
+        if (!matches(object)) return pb::REFUSAL_PRECONDITION;
+        if (wanted.has_retention()) {
+            const bool only_grows = wanted.retention().mode() == object.retention().mode() &&
+                                    wanted.retention().until_us() >= object.retention().until_us();
+            if (!only_grows && is_retained(object)) return pb::REFUSAL_LOCKED;
+            *object.mutable_retention() = wanted.retention();
+        }
+        if (wanted.has_tags()) *object.mutable_tags() = wanted.tags().tags();
+        if (wanted.has_legal_hold()) object.set_legal_hold(wanted.legal_hold());
+        if (wanted.has_acl()) object.set_acl(wanted.acl());
+        write(found->row, object);
+        result_->set_version(version_of(object));
+        return pb::REFUSAL_NONE;
+    }
+
+    bool matches(const pb::ObjectVersion& object) const {
+        return !request_.has_if_match() || request_.if_match() == "*" || request_.if_match() == etag_of(object) ||
+               planted("object-condition-ignored");
+    }
+
+    bool is_retained(const pb::ObjectVersion& object) const {
+        const bool bypasses = object.retention().mode() == pb::Retention::GOVERNANCE && request_.bypass_governance();
+        return object.retention().until_us() > when_.time_us && !bypasses;
+    }
+    bool is_locked(const pb::ObjectVersion& object) const { return object.legal_hold() || is_retained(object); }
+
+    // What a new version takes the place of for good.
+    std::optional<Found> replaced() const {
+        return request_.versioning() == pb::VERSIONING_ENABLED ? std::nullopt : key_.find(kNullVersion);
+    }
+    bool would_replace_locked() const {
+        const std::optional<Found> found = replaced();
+        return found && is_locked(found->object);
+    }
+
+    // Higher than any that this range has given: of two entries the later one has the higher index, and no lower clock.
+    uint64_t next_sequence() const { return when_.clock_us + rows_->version_at(when_.index) + kNullVersion; }
+
+    void add(pb::ObjectVersion object) {
+        std::optional<Found> current = key_.find(kCurrentVersion);
+        object.set_sequence(std::max(next_sequence(), current ? current->object.sequence() + 1 : 0));
+        object.set_named(request_.versioning() == pb::VERSIONING_ENABLED);
+        object.set_modified_us(when_.time_us);
+        const std::optional<Found> null = replaced();
+        if (null) destroy(*null);
+        if (current && !(null && null->row == home_)) demote(std::move(current->object));
+        write(home_, object);
+        result_->set_version(version_of(object));
+        result_->set_marker(object.marker());
+        result_->set_modified_us(object.modified_us());
+    }
+
+    void demote(pb::ObjectVersion object) {
+        object.set_replaced_us(when_.time_us);
+        write(row_of(home_, RowKind::kVersion, object.sequence()), object);
+        if (object.named()) return;
+        pb::ObjectVersion which;
+        which.set_sequence(object.sequence());
+        write(row_of(home_, RowKind::kNull), which);
+    }
+
+    void promote() {
+        std::optional<Found> newest = key_.newest_noncurrent();
+        if (!newest) return;
+        take_out(*newest);
+        newest->object.clear_replaced_us();
+        write(home_, newest->object);
+    }
+
+    void take_out(const Found& found) {
+        erase(found.row);
+        if (!found.object.named()) erase(row_of(home_, RowKind::kNull));
+    }
+
+    void destroy(const Found& found) {
+        take_out(found);
+        if (planted("replaced-blobs-forgotten")) return;
+        for (const pb::ObjectPart& part : found.object.parts()) set_loose(part.blob(), false);
+    }
+
+    // --- Uploads
+
+    pb::ObjectRefusal begin_upload(pb::ObjectVersion upload) {
+        uint64_t id = next_sequence();
+        while (key_.upload(id)) ++id;  // Of a range that this one has taken over.
+        upload.set_sequence(id);
+        upload.set_modified_us(when_.time_us);
+        write(row_of(home_, RowKind::kUpload, id), upload);
+        result_->set_version(id);
+        return pb::REFUSAL_NONE;
+    }
+
+    pb::ObjectRefusal put_part(uint64_t id, pb::ObjectPart part) {
+        std::optional<Found> upload = key_.upload(id);
+        if (!upload) return pb::REFUSAL_NO_SUCH_UPLOAD;
+        if (!claim(part.blob())) return pb::REFUSAL_NOT_RESERVED;
+        key_.read_parts(part.number() - 1, 1, &upload->object);
+        for (const pb::ObjectPart& before : upload->object.parts()) {
+            if (before.number() == part.number()) set_loose(before.blob(), false);
+        }
+        part.set_modified_us(when_.time_us);
+        write(part_row(home_, id, part.number()), part);
+        result_->set_modified_us(when_.time_us);
+        return pb::REFUSAL_NONE;
+    }
+
+    // The parts that `object` names are its own from here on, if nobody has sent them anew meanwhile.
+    pb::ObjectRefusal end_upload(uint64_t id, const pb::ObjectVersion& object) {
+        std::optional<Found> upload = key_.upload(id);
+        if (!upload) return pb::REFUSAL_NO_SUCH_UPLOAD;
+        key_.read_parts(0, kPartsMax, &upload->object);
+        std::vector<std::string_view> unused;
+        auto named = object.parts().begin();
+        for (const pb::ObjectPart& part : upload->object.parts()) {
+            if (named != object.parts().end() && named->number() == part.number() && named->blob() == part.blob()) {
+                ++named;
+            } else {
+                unused.push_back(part.blob());
+            }
+        }
+        if (named != object.parts().end() && !planted("replaced-part-completed")) return pb::REFUSAL_INVALID_PART;
+        for (const std::string_view blob : unused) set_loose(blob, false);
+        for (const pb::ObjectPart& part : upload->object.parts()) erase(part_row(home_, id, part.number()));
+        erase(upload->row);
+        return pb::REFUSAL_NONE;
+    }
+
+    // --- Blobs
+
+    bool is_reserved(std::string_view blob) const { return key_.loose(blob).value_or(pb::LooseBlob()).reserved(); }
+
+    bool claim(const std::string& blob) {
+        if (blob.empty()) return true;
+        if (!is_reserved(blob) && !planted("released-blob-claimed")) return false;
+        erase(row_of(home_, RowKind::kLoose, blob));
+        return true;
+    }
+
+    void set_loose(std::string_view blob, bool reserved) {
+        if (blob.size() != kBlobIdBytes) return;
+        pb::LooseBlob loose;
+        loose.set_since_us(when_.time_us);
+        loose.set_reserved(reserved);
+        write(row_of(home_, RowKind::kLoose, blob), loose);
+    }
+
+    pb::ObjectRefusal change_loose() {
+        if (request_.has_reserve() && !key_.loose(request_.reserve())) set_loose(request_.reserve(), true);
+        if (request_.has_renew()) {
+            if (!is_reserved(request_.renew())) return pb::REFUSAL_NOT_RESERVED;
+            set_loose(request_.renew(), true);
+        }
+        if (request_.has_release() && is_reserved(request_.release())) set_loose(request_.release(), false);
+        if (request_.has_forget() && !is_reserved(request_.forget()))
+            erase(row_of(home_, RowKind::kLoose, request_.forget()));
+        return pb::REFUSAL_NONE;
+    }
+
+    void write(const std::string& row, const google::protobuf::MessageLite& value) {
+        rows_->put_unwatched(row, value.SerializeAsString(), when_.index);
+    }
+    void erase(const std::string& row) { rows_->remove_unwatched(row, when_.index); }
+
+    const Request& request_;
+    const Occasion& when_;
+    const KeyRows& key_;
+    const std::string& home_;
+    RowTable* rows_;
+    pb::ObjectChanged* result_;
+};
+
+}  // namespace
+
+Outcome change_object(const Request& request, const Occasion& when, RowTable* rows, pb::ObjectChanged* result) {
+    const KeyRows key(*rows, request.has_seal() ? request.key() : row_of(request.key()));
+    if (Outcome place = key.check_place(); !place.ok()) return place;
+    if (request.has_seal()) {
+        rows->raise_epoch(request.epoch());
+        result->set_next(rows->to());
+        return {};
+    }
+    if (Outcome outcome = check(request); !outcome.ok()) return outcome;
+    result->set_refusal(Step(request, when, key, rows, result).take());
+    return {};
+}
+
+}  // namespace sandstore

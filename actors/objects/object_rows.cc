@@ -1,0 +1,189 @@
+#include "actors/objects/object_rows.h"
+
+namespace sandstore {
+namespace {
+
+using List = pb::ReadObjects::List;
+
+// Of one answer: they keep the turn short.
+constexpr size_t kRowsLookedAtMax = 10'000;
+constexpr size_t kBytesLookedAtMax = size_t{8} << 20;
+constexpr size_t kAnswerBytesMax = size_t{1} << 20;
+
+// Beside the current rows, where those count.
+RowKind rows_for(List::Kind kind) {
+    if (kind == List::VERSIONS) return RowKind::kVersion;
+    if (kind == List::UPLOADS) return RowKind::kUpload;
+    return kind == List::LOOSE ? RowKind::kLoose : RowKind::kCurrent;
+}
+
+class Listing {
+ public:
+    Listing(const RowTable& rows, const List& list, pb::ObjectsRead* result)
+        : rows_(rows), list_(list), wanted_(rows_for(list.kind())), result_(result) {}
+
+    // Gives how many rows it has looked at.
+    size_t run(const std::string& from) {
+        const std::string end = behind_prefix(list_.prefix());
+        const auto is_before = [](const std::string& row, const std::string& bound) {
+            return bound.empty() || row < bound;
+        };
+        seek(std::max(first_row(from), row_of(list_.prefix())));
+        size_t steps = 0;
+        for (; !is_over_ && at_.valid() && is_before(at_.key(), end) && is_before(at_.key(), rows_.to()); ++steps) {
+            const bool is_full = static_cast<uint32_t>(result_->entries_size()) >= list_.limit();
+            if (is_full || steps >= kRowsLookedAtMax || read_bytes_ > kBytesLookedAtMax ||
+                answer_bytes_ > kAnswerBytesMax) {
+                result_->set_next(at_.key());
+                return steps;
+            }
+            step();
+        }
+        // A common prefix may reach far into the ranges that follow.
+        const std::string& next = std::max(sought_, rows_.to());
+        if (!is_over_ && !rows_.to().empty() && is_before(next, end)) result_->set_next(next);
+        return steps;
+    }
+
+ private:
+    // Versions that were deleted since the page before have left an older one as the current: that is not passed over.
+    std::string first_row(const std::string& from) const {
+        if (list_.behind() == 0 && !list_.behind_null()) return from;
+        const KeyRows key(rows_, from);
+        const auto null = list_.behind_null() ? key.find(kNullVersion) : std::nullopt;
+        const uint64_t behind = null ? null->object.sequence() : list_.behind();
+        const auto current = key.find(kCurrentVersion);
+        if (behind == 0 || !current || current->object.sequence() < behind) return from;
+        return row_of(from, RowKind::kVersion, behind - 1);
+    }
+
+    void seek(std::string row) {
+        sought_ = std::move(row);
+        at_ = rows_.rows().lower_bound(sought_);
+    }
+
+    void step() {
+        const std::string& row = at_.key();
+        const RowKind kind = kind_of(row);
+        if (kind == RowKind::kCurrent) {
+            if (list_.kind() != List::CURRENT && list_.kind() != List::VERSIONS) return at_.next();
+        } else if (kind != wanted_) {
+            const bool is_earlier = static_cast<uint8_t>(kind) < static_cast<uint8_t>(wanted_);
+            return seek(is_earlier ? row_of(home_of(row), wanted_) : behind_home(home_of(row)));
+        }
+        const std::string& value = at_.value().value;
+        read_bytes_ += value.size();
+        pb::LooseBlob loose;
+        const bool is_read = kind == RowKind::kLoose ? loose.ParseFromString(value) : object_.ParseFromString(value);
+        if (!is_read || (object_.marker() && list_.kind() == List::CURRENT)) return at_.next();
+        pb::ObjectEntry* entry = result_->add_entries();
+        entry->set_key(object_key_of(row));
+        answer_bytes_ += row.size();
+        if (const size_t length = common_prefix(entry->key(), list_.prefix(), list_.delimiter()).size(); length != 0) {
+            entry->mutable_key()->resize(length);
+            entry->set_is_prefix(true);
+            seek(behind_prefix(entry->key()));
+            is_over_ = sought_.empty();
+            return;
+        }
+        entry->set_latest(kind == RowKind::kCurrent);
+        if (kind == RowKind::kLoose) {
+            entry->set_blob(row.substr(row_of(home_of(row), kind).size()));
+            *entry->mutable_loose() = loose;
+        } else {
+            summarize(entry->mutable_object());
+        }
+        at_.next();
+    }
+
+    void summarize(pb::ObjectVersion* summary) {
+        object_.clear_data();
+        object_.clear_parts();
+        object_.clear_headers();
+        object_.clear_checksum();
+        if (!list_.with_tags()) object_.clear_tags();
+        *summary = object_;
+        answer_bytes_ += summary->ByteSizeLong();
+    }
+
+    const RowTable& rows_;
+    const List& list_;
+    const RowKind wanted_;
+    pb::ObjectsRead* result_;
+    RowTable::Rows::Cursor at_;
+    std::string sought_;
+    bool is_over_ = false;
+    pb::ObjectVersion object_;  // One for all rows: it keeps its memory.
+    size_t read_bytes_ = 0;
+    size_t answer_bytes_ = 0;
+};
+
+}  // namespace
+
+Outcome KeyRows::check_place() const {
+    pb::KeyRange range;
+    range.set_from(home_);
+    range.set_to(behind_home(home_));
+    return rows_.has(range) ? Outcome() : Outcome(pb::STATUS_ESTALE, RowTable::kMoved);
+}
+
+std::optional<KeyRows::Found> KeyRows::at(std::string row) const {
+    const RowTable::Row* stored = rows_.rows().find(row);
+    Found found{std::move(row), {}};
+    if (stored == nullptr || !found.object.ParseFromString(stored->value)) return std::nullopt;
+    return found;
+}
+
+std::optional<KeyRows::Found> KeyRows::find(uint64_t version) const {
+    std::optional<Found> found = at(home_);
+    if (!found || version == kCurrentVersion || version == version_of(found->object)) return found;
+    const std::optional<Found> null = version == kNullVersion ? at(row_of(home_, RowKind::kNull)) : std::nullopt;
+    found = at(row_of(home_, RowKind::kVersion, null ? null->object.sequence() : version));
+    if (found && version != version_of(found->object)) return std::nullopt;
+    return found;
+}
+
+std::optional<KeyRows::Found> KeyRows::newest_noncurrent() const {
+    const std::string versions = row_of(home_, RowKind::kVersion);
+    const auto first = rows_.rows().lower_bound(versions);
+    return first.valid() && first.key().starts_with(versions) ? at(first.key()) : std::nullopt;
+}
+
+void KeyRows::read_parts(uint32_t after, uint32_t limit, pb::ObjectVersion* upload) const {
+    const std::string parts = row_of(home_, RowKind::kPart, upload->sequence());
+    auto row = rows_.rows().upper_bound(part_row(home_, upload->sequence(), after));
+    for (; limit > 0 && row.valid() && row.key().starts_with(parts); row.next(), --limit) {
+        if (!upload->add_parts()->ParseFromString(row.value().value)) upload->mutable_parts()->RemoveLast();
+    }
+}
+
+std::optional<pb::LooseBlob> KeyRows::loose(std::string_view blob) const {
+    const RowTable::Row* stored = rows_.rows().find(row_of(home_, RowKind::kLoose, blob));
+    pb::LooseBlob found;
+    return stored != nullptr && found.ParseFromString(stored->value) ? std::optional(found) : std::nullopt;
+}
+
+Outcome read_objects(const pb::ReadObjects& query, const RowTable& rows, pb::ObjectsRead* result, uint64_t* looked_at) {
+    const KeyRows key(rows, query.has_list() ? std::string(home_of(query.key())) : row_of(query.key()));
+    if (Outcome place = key.check_place(); !place.ok()) return place;
+    result->set_range_bytes(rows.row_bytes());
+    if (query.has_list()) {
+        *looked_at += Listing(rows, query.list(), result).run(query.key());
+        return {};
+    }
+    auto found = query.has_parts() ? key.upload(query.parts().upload()) : key.find(query.get().version());
+    if (!found) {
+        result->set_refusal(query.has_parts()                          ? pb::REFUSAL_NO_SUCH_UPLOAD
+                            : query.get().version() == kCurrentVersion ? pb::REFUSAL_NO_SUCH_KEY
+                                                                       : pb::REFUSAL_NO_SUCH_VERSION);
+        return {};
+    }
+    if (query.has_parts())
+        key.read_parts(query.parts().after(), std::min(query.parts().limit(), kPartsMax), &found->object);
+    if (query.get().without_data()) found->object.clear_data();
+    *looked_at += static_cast<uint64_t>(found->object.parts_size());
+    *result->mutable_object() = std::move(found->object);
+    return {};
+}
+
+}  // namespace sandstore

@@ -1,0 +1,105 @@
+#include "apps/s3/node_s3.h"
+
+#include <gflags/gflags.h>
+
+#include "apps/access/node_gates.h"
+#include "apps/terminal/units.h"
+#include "client/client_actor.h"
+#include "runtime/event_runtime.h"
+#include "runtime/text.h"
+#include "services/objects/sweeper.h"
+#include "services/s3/gateway.h"
+
+DECLARE_string(cluster_key_file);
+DECLARE_string(root_access_key);
+DECLARE_string(encryption_key_file);
+DECLARE_string(encryption_key_command);
+DEFINE_string(s3_listen, "", "where S3 clients reach this node; needs --cluster-key-file or --root-access-key");
+DEFINE_string(s3_region, "us-east-1", "that clients sign for");
+DEFINE_string(s3_domain, "", "a host BUCKET.DOMAIN names a bucket; paths always do");
+DEFINE_string(s3_inline_size, "4KiB", "objects up to this size take one round and one sync, and stay in memory");
+DEFINE_string(s3_inline_memory, "256MiB", "no more do once the rows of the buckets in use take about so much");
+DEFINE_string(s3_reclaim_delay, "10m", "overwritten and deleted content stays so long, for downloads under way");
+DEFINE_string(s3_day, "24h", "for tests only: how long a day of lifecycle rules is");
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kDayUs = 86'400'000'000;
+
+const FlagRule kListenRule("s3_listen", {"host:port or :port", [](std::string_view text) {
+                                             return text.empty() || listen_address().accepts(text);
+                                         }});
+const FlagRule kRegionRule("s3_region", {"lower-case letters, digits and dashes", [](std::string_view text) {
+                                             return !text.empty() &&
+                                                    text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") ==
+                                                        std::string_view::npos;
+                                         }});
+const FlagRule kInlineRule("s3_inline_size", size_between(0, 64 << 10));
+const FlagRule kInlineMemoryRule("s3_inline_memory", size_between(0, uint64_t{1} << 40));
+const FlagRule kReclaimRule("s3_reclaim_delay", duration_between(1'000'000, 30 * kDayUs));
+const FlagRule kDayRule("s3_day", duration_between(1'000'000, kDayUs));
+
+s3::World world_of(const NodeDoors& node) {
+    return {node.runtime.dispatcher(), node.members, [] { return std::make_unique<ClientActor>(); },
+            std::bind_front(sleep_on, node.runtime.base()), random_bytes};
+}
+
+s3::StoreOptions store_options() {
+    return {.inline_bytes_max = parse_size(FLAGS_s3_inline_size).value(),
+            .inline_memory_bytes = parse_size(FLAGS_s3_inline_memory).value(),
+            .reclaim_delay_us = parse_duration_us(FLAGS_s3_reclaim_delay).value(),
+            .day_us = parse_duration_us(FLAGS_s3_day).value()};
+}
+
+s3::GatewayOptions gateway_options(const NodeDoors& node) {
+    const std::shared_ptr<Security> security = program_security();
+    return {.region = FLAGS_s3_region,
+            .domain = FLAGS_s3_domain,
+            .keeper = node.keeper,
+            .root = root_key_from_flags(),
+            .needs_tls = security && security->use() == Security::Use::kRequired,
+            .encrypts_disks = !FLAGS_encryption_key_file.empty() || !FLAGS_encryption_key_command.empty()};
+}
+
+HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
+    HttpDoor::Options options{.accepted_below = descriptors.accepted_below, .security = program_security()};
+    options.connections_max = std::clamp<size_t>(descriptors.connections / 2, 1, options.connections_max);
+    return options;
+}
+
+struct S3Service {
+    explicit S3Service(const NodeDoors& node)
+        : store(world_of(node), store_options()),
+          gateway(store, gateway_options(node)),
+          door(node.runtime.base(), node.runtime.dispatcher(), door_options(node.descriptors),
+               std::bind_front(&s3::Gateway::serve, &gateway)),
+          sweeper(s3::keep_sweeping(store)) {}
+
+    s3::ObjectStore store;
+    s3::Gateway gateway;
+    HttpDoor door;
+    Task<> sweeper;
+};
+
+}  // namespace
+
+std::vector<std::string_view> s3_flags() {
+    return {"s3_listen", "s3_region", "s3_domain", "s3_inline_size", "s3_inline_memory", "s3_reclaim_delay", "s3_day"};
+}
+
+std::string problem_with_s3_flags() {
+    if (FLAGS_s3_listen.empty() || !FLAGS_cluster_key_file.empty() || !FLAGS_root_access_key.empty()) return "";
+    return "--s3-listen needs a key for clients to sign with: --cluster-key-file, or --root-access-key and "
+           "--root-secret-key";
+}
+
+std::shared_ptr<void> open_s3(const NodeDoors& node) {
+    if (FLAGS_s3_listen.empty()) return nullptr;
+    const auto service = std::make_shared<S3Service>(node);
+    const std::string problem = service->door.listener().listen(FLAGS_s3_listen);
+    if (!problem.empty()) throw std::runtime_error(str_cat(problem, " (--s3-listen chooses another address)"));
+    return service;
+}
+
+}  // namespace sandstore

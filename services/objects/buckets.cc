@@ -1,0 +1,209 @@
+#include "services/objects/buckets.h"
+
+#include "actors/objects/object_keys.h"
+#include "runtime/hex.h"
+#include "runtime/text.h"
+
+namespace sandstore::s3 {
+namespace {
+
+constexpr const char* kFirstName = "0";  // Before it stands only the mark of a restore (apps/backup/table_export.h).
+constexpr uint64_t kKnownEverywhereUs = Buckets::kFreshUs + Buckets::kFreshUs / 10;
+constexpr size_t kIdBytes = 8;
+constexpr size_t kKnownMax = 10'000;
+constexpr uint32_t kOnlyRoot = 0700;
+
+BucketPointer bucket_in(const pb::TableRow& row) {
+    auto bucket = std::make_shared<Bucket>();
+    bucket->version = row.version();
+    bool is_good = bucket->settings.ParseFromString(row.value()) && bucket->settings.name() == row.key();
+    std::string error;
+    if (const std::string_view policy = bucket->document("policy"); !policy.empty()) {
+        bucket->policy = parse_policy(policy, PolicyKind::kResource, &error);
+        is_good = is_good && bucket->policy;  // It may deny something.
+    }
+    if (!is_good)
+        fail(kInternalError, str_cat("This node cannot read the settings of ", row.key(), ": update it. ", error));
+    return bucket;
+}
+
+BucketPointer demand_same(BucketPointer found, const Bucket& before) {
+    if (!found || found->settings.deleted() || found->settings.id() != before.settings.id()) fail_without_bucket();
+    return found;
+}
+
+Message make_table(const std::string& name) {
+    Message request;
+    request->mutable_mutation()->mutable_make_table()->set_name(name);
+    return request;
+}
+
+Message make_directory(std::string_view path) {
+    Message request;
+    pb::MakeDirectory& make = *request->mutable_mutation()->mutable_make_directory();
+    make.mutable_at()->set_path(std::string(path));
+    make.set_mode(kOnlyRoot);
+    make.set_parents(true);
+    return request;
+}
+
+}  // namespace
+
+std::string Bucket::table() const {
+    return bucket_table(settings.name(), settings.id());
+}
+
+std::string_view Bucket::document(const std::string& name) const {
+    const auto found = settings.documents().find(name);
+    return found == settings.documents().end() ? std::string_view() : found->second;
+}
+
+// --- Rows
+
+Task<pb::RowsRead> Buckets::read_rows(std::string from, std::string to) {
+    Message question;
+    pb::KeyRange& range = *question->mutable_query()->mutable_read_rows()->mutable_range();
+    range.set_from(from);
+    range.set_to(std::move(to));
+    try {
+        Message reply = co_await router_.ask_table(kBucketsTable, from, std::move(question));
+        co_return std::move(*reply->mutable_query_result()->mutable_rows());
+    } catch (const Error& error) {
+        if (error.code != kNoSuchBucket) throw;
+    }
+    co_return pb::RowsRead();
+}
+
+Task<bool> Buckets::swap_row(std::string key, uint64_t version, std::string value) {
+    Message request;
+    pb::ChangeRows& rows = *request->mutable_mutation()->mutable_change_rows();
+    rows.add_conditions()->set_key(key);
+    rows.mutable_conditions(0)->set_version(version);
+    pb::ChangeRows::Change& change = *rows.add_changes();
+    if (value.empty()) {
+        change.mutable_remove()->set_from(key);
+        change.mutable_remove()->set_to(key + '\0');
+    } else {
+        change.mutable_put()->set_key(key);
+        change.mutable_put()->set_value(std::move(value));
+    }
+    const Message reply = co_await router_.ask_table(kBucketsTable, key, std::move(request));
+    known_.erase(key);
+    co_return !reply->mutation_result().rows().refused();
+}
+
+Task<bool> Buckets::are_being_restored() {
+    const pb::RowsRead found = co_await read_rows("", kFirstName);
+    co_return !found.rows().empty();
+}
+
+// --- Looking
+
+Task<BucketPointer> Buckets::read(std::string name) {
+    if (name < kFirstName) co_return nullptr;
+    const uint64_t asked_us = router_.now_us();
+    const pb::RowsRead found = co_await read_rows(name, name + '\0');
+    if (found.rows().empty()) co_return nullptr;
+    if (known_.size() >= kKnownMax) known_.clear();
+    Known& known = known_[name];
+    if (!known.bucket || known.bucket->version != found.rows(0).version()) known.bucket = bucket_in(found.rows(0));
+    known.asked_us = asked_us;
+    co_return known.bucket;
+}
+
+// That there is none is never believed: so a new one need not wait.
+Task<BucketPointer> Buckets::find(std::string name) {
+    if (const auto found = known_.find(name); found != known_.end()) {
+        const Known& known = found->second;
+        if (known.bucket && !known.bucket->settings.deleted() && router_.now_us() < known.asked_us + kFreshUs)
+            co_return known.bucket;
+    }
+    const BucketPointer bucket = co_await read(name);
+    if (!bucket || bucket->settings.deleted()) fail_without_bucket();
+    co_return bucket;
+}
+
+Task<BucketPointer> Buckets::renew(BucketPointer bucket) {
+    const BucketPointer found = co_await find(bucket->settings.name());
+    co_return demand_same(found, *bucket);
+}
+
+Task<BucketPointer> Buckets::reread(BucketPointer bucket) {
+    const BucketPointer found = co_await read(bucket->settings.name());
+    co_return demand_same(found, *bucket);
+}
+
+Task<std::vector<BucketPointer>> Buckets::list() {
+    std::vector<BucketPointer> all;
+    for (std::string from = kFirstName;; from = all.back()->settings.name() + '\0') {
+        const pb::RowsRead found = co_await read_rows(from, "");
+        for (const pb::TableRow& row : found.rows()) all.push_back(bucket_in(row));
+        if (!found.more()) co_return all;
+    }
+}
+
+// --- Changing
+
+// The row comes last: a gateway that dies on the way leaves an empty table, and never a bucket without one.
+Task<BucketPointer> Buckets::create(pb::Bucket settings) {
+    const std::string name = settings.name();
+    Bucket made;
+    made.settings = std::move(settings);
+    made.settings.set_id(to_hex(router_.world().random(kIdBytes)));
+    made.settings.set_created_us(router_.wall_us());
+    for (bool has_places = false;; has_places = true) {
+        const BucketPointer other = co_await read(name);
+        if (other && !other->settings.deleted()) {
+            if (has_places) co_await remove_places(made);
+            co_return other;
+        }
+        if (other) co_await bury(name);
+        if (!has_places) co_await make_places(made);
+        const bool is_made = co_await swap_row(name, 0, made.settings.SerializeAsString());
+        if (is_made) co_return nullptr;
+    }
+}
+
+Task<> Buckets::make_places(const Bucket& bucket) {
+    co_await router_.ask_root(make_table(kBucketsTable), pb::STATUS_EEXIST);
+    const Message above = co_await router_.ask_root(make_directory(kBlobsDirectory));
+    if (above->mutation_result().attributes().uid() != 0) {
+        fail(kInternalError,
+             str_cat("The directory ", kBlobsDirectory, " is for objects, and is not root's: move it away"));
+    }
+    co_await router_.ask_root(make_directory(blob_directory(bucket.table())));
+    co_await router_.ask_root(make_table(bucket.table()));
+}
+
+Task<> Buckets::remove_places(const Bucket& bucket) {
+    Message table;
+    table->mutable_mutation()->mutable_remove_table()->set_name(bucket.table());
+    co_await router_.ask_root(std::move(table), pb::STATUS_ENOENT);
+    Message tree;
+    tree->mutable_mutation()->mutable_remove_tree()->mutable_at()->set_path(blob_directory(bucket.table()));
+    co_await router_.ask_root(std::move(tree), pb::STATUS_ENOENT);
+}
+
+Task<bool> Buckets::replace(const Bucket& before, const pb::Bucket& settings) {
+    return swap_row(settings.name(), before.version, settings.SerializeAsString());
+}
+
+Task<> Buckets::change(BucketPointer bucket, std::function<void(pb::Bucket*)> edit) {
+    for (bool is_changed = false; !is_changed;) {
+        bucket = co_await reread(bucket);
+        pb::Bucket settings = bucket->settings;
+        edit(&settings);
+        is_changed = co_await replace(*bucket, settings);
+    }
+    co_await router_.world().sleep(kKnownEverywhereUs);
+}
+
+Task<> Buckets::bury(std::string name) {
+    const BucketPointer bucket = co_await read(name);
+    if (!bucket || !bucket->settings.deleted()) co_return;
+    co_await router_.world().sleep(kKnownEverywhereUs);
+    co_await remove_places(*bucket);
+    co_await swap_row(name, bucket->version, "");
+}
+
+}  // namespace sandstore::s3

@@ -1,0 +1,67 @@
+// Which buckets there are, and their settings: the rows of one table. Each has a table for its objects, and a
+// directory for their blobs.
+//
+// A gateway believes what it has read for kFreshUs, and a change is acknowledged when more than that has passed: so it
+// holds at the next request on every node, as with identities (services/access/directory_cache.h).
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "actors/access/policy.h"
+#include "messages/buckets.pb.h"
+#include "services/objects/router.h"
+
+namespace sandstore::s3 {
+
+// As it was at one moment.
+struct Bucket {
+    pb::Bucket settings;
+    uint64_t version = 0;  // Of its row.
+    std::optional<Policy> policy;
+
+    std::string table() const;
+    std::string_view document(const std::string& name) const;  // Empty: it has none.
+};
+using BucketPointer = std::shared_ptr<const Bucket>;
+
+class Buckets {
+ public:
+    static constexpr uint64_t kFreshUs = 200'000;
+
+    explicit Buckets(Router& router) : router_(router) {}
+
+    Task<BucketPointer> find(std::string name);       // Or NoSuchBucket,
+    Task<BucketPointer> renew(BucketPointer bucket);  // here also when another one has its name by now.
+    Task<std::vector<BucketPointer>> list();          // By name; deleted ones too.
+
+    // Null when it was made; else the one that has the name.
+    Task<BucketPointer> create(pb::Bucket settings);
+    // `edit` may throw, and is called again when somebody else was faster.
+    Task<> change(BucketPointer bucket, std::function<void(pb::Bucket*)> edit);
+
+    // --- Steps of a deletion (ObjectStore::delete_bucket)
+    Task<BucketPointer> reread(BucketPointer bucket);                      // As renew(), but as it is now.
+    Task<bool> replace(const Bucket& before, const pb::Bucket& settings);  // False: it has changed since.
+    // Takes away what is left of one that is marked as deleted, if there is such a one. Anybody may, and again.
+    Task<> bury(std::string name);
+
+    Task<bool> are_being_restored();  // From a backup: rows and files are still missing.
+
+ private:
+    struct Known {
+        BucketPointer bucket;
+        uint64_t asked_us = 0;
+    };
+
+    Task<BucketPointer> read(std::string name);  // Null: there is no row.
+    Task<pb::RowsRead> read_rows(std::string from, std::string to);
+    Task<bool> swap_row(std::string key, uint64_t version, std::string value);  // No value: it is removed.
+    Task<> make_places(const Bucket& bucket);
+    Task<> remove_places(const Bucket& bucket);
+
+    Router& router_;
+    std::map<std::string, Known> known_;
+};
+
+}  // namespace sandstore::s3

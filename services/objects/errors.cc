@@ -1,0 +1,61 @@
+#include "services/objects/errors.h"
+
+#include "runtime/text.h"
+
+namespace sandstore::s3 {
+
+void fail(ErrorCode code, std::string_view message, std::string_view details, std::string_view headers) {
+    Error error(code, message);
+    error.details = details;
+    error.headers = headers;
+    throw error;
+}
+
+void fail_without_bucket() {
+    fail(kNoSuchBucket, "The specified bucket does not exist");
+}
+
+void demand(const pb::Status& status) {
+    switch (status.code()) {
+        case pb::STATUS_OK:
+            return;
+        case pb::STATUS_RESOURCE_EXHAUSTED:
+            fail(kSlowDown, status.message(), "", str_cat("Retry-After: ", status.retry_after_ms() / 1000 + 1, "\r\n"));
+        case pb::STATUS_UNAVAILABLE:
+        case pb::STATUS_DEADLINE_EXCEEDED:
+        case pb::STATUS_ESTALE:
+            fail(kUnavailable, status.message());
+        case pb::STATUS_ENOSPC:
+        case pb::STATUS_EDQUOT:
+            fail({507, "InsufficientStorage"}, status.message());
+        default:
+            fail(kInternalError, status.message());
+    }
+}
+
+void demand(pb::ObjectRefusal refusal) {
+    switch (refusal) {
+        case pb::REFUSAL_NONE:
+            return;
+        case pb::REFUSAL_NO_SUCH_KEY:
+            fail(kNoSuchKey, "The specified key does not exist.");
+        case pb::REFUSAL_NO_SUCH_VERSION:
+            fail({404, "NoSuchVersion"}, "The specified version does not exist.");
+        case pb::REFUSAL_NO_SUCH_UPLOAD:
+            fail(kNoSuchUpload, "The specified upload does not exist. It may have been aborted or completed.");
+        case pb::REFUSAL_PRECONDITION:
+            fail(kPreconditionFailed, "At least one of the pre-conditions you specified did not hold");
+        case pb::REFUSAL_INVALID_PART:
+            fail(kInvalidPart, "A part was not uploaded, or its ETag or checksum is another.");
+        case pb::REFUSAL_LOCKED:
+            fail(kAccessDenied, "Access Denied because object protected by object lock.");
+        case pb::REFUSAL_MARKER:
+            fail(kMethodNotAllowed, "The specified version is a delete marker.");
+        case pb::REFUSAL_NOT_RESERVED:
+            fail({400, "RequestTimeout"}, "The upload stood still for too long and was given up: send it again.");
+        default:
+            fail(kSlowDown, "Somebody keeps trying to delete the bucket: try again.");
+    }
+}
+
+}  // namespace sandstore::s3

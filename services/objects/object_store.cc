@@ -1,0 +1,155 @@
+#include "services/objects/object_store.h"
+
+#include <algorithm>
+#include <bit>
+
+namespace sandstore::s3 {
+namespace {
+
+constexpr int kAttempts = 8;  // Of a writer and a deletion that keep getting in each other's way.
+constexpr uint64_t kRetentionDayUs = 86'400'000'000;
+constexpr uint64_t kAlwaysInlineBytes = 256;  // A blob takes more memory than that.
+constexpr uint64_t kPutsPerMeasure = 251;
+constexpr size_t kPieceBytesMin = 128 << 10;
+constexpr size_t kPieceBytesMax = 4 << 20;
+
+template <typename Value>
+Task<> without_result(Task<Value> task) {
+    co_await task;
+}
+
+}  // namespace
+
+// Each has one piece on its way and one at the socket.
+size_t ObjectStore::Transfer::piece_bytes() const {
+    const size_t share = store_.options_.transfer_memory_bytes / (2 * store_.transfers_);
+    return std::clamp(std::bit_floor(share), kPieceBytesMin, kPieceBytesMax);
+}
+
+uint64_t ObjectStore::inline_bytes_max(const BucketPointer& bucket, const std::string& key) {
+    // Only a read tells how large its range is.
+    if (puts_++ % kPutsPerMeasure == 0) errands_.add(without_result(get(*bucket, key, kCurrentVersion, false)));
+    const bool has_room = router_.row_bytes() < options_.inline_memory_bytes;
+    return has_room ? options_.inline_bytes_max : std::min(options_.inline_bytes_max, kAlwaysInlineBytes);
+}
+
+// --- Changing
+
+Task<pb::ObjectChanged> ObjectStore::send(const Bucket& bucket, const pb::ChangeObject& step) {
+    Message request;
+    *request->mutable_mutation()->mutable_change_object() = step;
+    std::string row = step.has_seal() ? step.key() : row_of(step.key());
+    const Message reply = co_await router_.ask_table(bucket.table(), std::move(row), std::move(request));
+    co_return reply->mutation_result().object();
+}
+
+Task<pb::ObjectChanged> ObjectStore::change(BucketPointer bucket, std::string key, pb::ChangeObject step) {
+    step.set_key(std::move(key));
+    for (int attempt = 1;; ++attempt) {
+        bucket = co_await buckets_.renew(bucket);
+        step.set_epoch(bucket->settings.epoch());
+        step.set_versioning(bucket->settings.versioning());
+        if (step.has_put() && !step.put().object().has_retention() && bucket->settings.default_days() != 0) {
+            pb::Retention& retention = *step.mutable_put()->mutable_object()->mutable_retention();
+            retention.set_mode(bucket->settings.default_mode());
+            retention.set_until_us(router_.wall_us() + bucket->settings.default_days() * kRetentionDayUs);
+        }
+        const pb::ObjectChanged changed = co_await send(*bucket, step);
+        if (changed.refusal() != pb::REFUSAL_SEALED || attempt == kAttempts) co_return changed;
+        bucket = co_await buckets_.reread(bucket);
+        if (bucket->settings.epoch() >= changed.epoch()) continue;
+        pb::Bucket reopened = bucket->settings;
+        reopened.set_epoch(changed.epoch());
+        co_await buckets_.replace(*bucket, reopened);
+    }
+}
+
+void ObjectStore::change_later(BucketPointer bucket, std::string key, pb::ChangeObject step) {
+    errands_.add(without_result(change(std::move(bucket), std::move(key), std::move(step))));
+}
+
+Task<> ObjectStore::delete_bucket(BucketPointer bucket) {
+    for (int attempt = 0; attempt < kAttempts; ++attempt) {
+        bucket = co_await buckets_.reread(bucket);
+        co_await demand_empty(bucket);  // Writers are not disturbed for nothing.
+        pb::ChangeObject seal;
+        seal.set_seal(true);
+        seal.set_epoch(bucket->settings.epoch() + 1);
+        do {
+            const pb::ObjectChanged sealed = co_await send(*bucket, seal);
+            seal.set_key(sealed.next());
+        } while (!seal.key().empty());
+        co_await demand_empty(bucket);
+        pb::Bucket deleted = bucket->settings;
+        deleted.set_deleted(true);
+        const bool is_deleted = co_await buckets_.replace(*bucket, deleted);
+        if (!is_deleted) continue;
+        co_await buckets_.bury(deleted.name());
+        co_return;
+    }
+    fail({409, "OperationAborted"}, "Others are writing to the bucket: try again.");
+}
+
+Task<> ObjectStore::demand_empty(BucketPointer bucket) {
+    static constexpr List::Kind kKinds[] = {List::VERSIONS, List::UPLOADS};
+    for (const List::Kind kind : kKinds) {
+        List any;
+        any.set_kind(kind);
+        any.set_limit(1);
+        const pb::ObjectsRead found = co_await list(bucket, "", any);
+        if (found.entries().empty()) continue;
+        fail({409, "BucketNotEmpty"}, kind == List::UPLOADS
+                                          ? "The bucket has multipart uploads under way: abort them first"
+                                          : "The bucket you tried to delete is not empty");
+    }
+}
+
+// --- Reading
+
+Task<pb::ObjectsRead> ObjectStore::read(std::string table, pb::ReadObjects question) {
+    std::string row = question.has_list() ? question.key() : row_of(question.key());
+    Message request;
+    *request->mutable_query()->mutable_read_objects() = std::move(question);
+    Message reply = co_await router_.ask_table(std::move(table), std::move(row), std::move(request));
+    co_return std::move(*reply->mutable_query_result()->mutable_objects());
+}
+
+Task<pb::ObjectsRead> ObjectStore::get(const Bucket& bucket, std::string key, uint64_t version, bool with_data) {
+    pb::ReadObjects question;
+    question.set_key(std::move(key));
+    question.mutable_get()->set_version(version);
+    question.mutable_get()->set_without_data(!with_data);
+    return read(bucket.table(), std::move(question));
+}
+
+Task<pb::ObjectsRead> ObjectStore::parts(const Bucket& bucket, std::string key, uint64_t upload, uint32_t after,
+                                         uint32_t limit) {
+    pb::ReadObjects question;
+    question.set_key(std::move(key));
+    question.mutable_parts()->set_upload(upload);
+    question.mutable_parts()->set_after(after);
+    question.mutable_parts()->set_limit(limit);
+    return read(bucket.table(), std::move(question));
+}
+
+Task<pb::ObjectsRead> ObjectStore::list(BucketPointer bucket, std::string from, List list) {
+    pb::ObjectsRead all;
+    all.set_next(std::max(from, row_of(list.prefix())));
+    do {
+        pb::ReadObjects question;
+        question.set_key(all.next());
+        List& asked = *question.mutable_list() = list;
+        asked.set_limit(list.limit() - static_cast<uint32_t>(all.entries_size()));
+        if (all.next() != from) {
+            asked.clear_behind();
+            asked.clear_behind_null();
+        }
+        pb::ObjectsRead part = co_await read(bucket->table(), std::move(question));
+        all.set_next(part.next());
+        if (all.entries().empty()) all.mutable_entries()->Swap(part.mutable_entries());
+        for (pb::ObjectEntry& entry : *part.mutable_entries()) *all.add_entries() = std::move(entry);
+    } while (!all.next().empty() && static_cast<uint32_t>(all.entries_size()) < list.limit());
+    co_return all;
+}
+
+}  // namespace sandstore::s3

@@ -1,0 +1,70 @@
+// Objects as a gateway sees them, whichever ranges they are in. What is decided, the ranges decide
+// (actors/objects/object_rows.h). Everything here throws Error when the cluster does not answer.
+#pragma once
+
+#include "actors/objects/object_keys.h"
+#include "services/objects/buckets.h"
+
+namespace sandstore::s3 {
+
+struct StoreOptions {
+    uint64_t inline_bytes_max = 4096;  // Of content that stands in its row, and so in the memory of each replica;
+    uint64_t inline_memory_bytes = uint64_t{256} << 20;    // beyond so many bytes of rows only the very smallest does.
+    uint64_t transfer_memory_bytes = uint64_t{128} << 20;  // That the pieces of all long transfers share.
+    uint64_t reclaim_delay_us = 600'000'000;  // Content that was replaced stays so long, for who is reading it.
+    uint64_t abandon_delay_us = 900'000'000;  // A blob whose writer is not heard of for so long is given up.
+    uint64_t day_us = 86'400'000'000;         // Of lifecycle rules.
+};
+
+class ObjectStore {
+ public:
+    using List = pb::ReadObjects::List;
+
+    ObjectStore(World world, StoreOptions options) : options_(options), router_(std::move(world)), buckets_(router_) {}
+
+    const StoreOptions& options() const { return options_; }
+    Router& router() { return router_; }
+    Buckets& buckets() { return buckets_; }
+
+    // Epoch, versioning and default retention are filled in, as the bucket has them now.
+    Task<pb::ObjectChanged> change(BucketPointer bucket, std::string key, pb::ChangeObject step);
+    void change_later(BucketPointer bucket, std::string key, pb::ChangeObject step);  // Nobody hears how it ends.
+
+    Task<pb::ObjectsRead> get(const Bucket& bucket, std::string key, uint64_t version, bool with_data);
+    Task<pb::ObjectsRead> parts(const Bucket& bucket, std::string key, uint64_t upload, uint32_t after, uint32_t limit);
+    // From this row on (object_keys.h), over as many ranges as it takes: fewer than the limit only at the end.
+    Task<pb::ObjectsRead> list(BucketPointer bucket, std::string from, List list);
+
+    // BucketNotEmpty while it has a version or an upload. Its ranges are sealed before they are looked into, and a
+    // writer who meets a seal changes the bucket's row to get past it: so either that fails, or the deletion does.
+    Task<> delete_bucket(BucketPointer bucket);
+
+    // How much of a new object may stand in its row.
+    uint64_t inline_bytes_max(const BucketPointer& bucket, const std::string& key);
+
+    // One of the long transfers under way. The more they are, the smaller their pieces: nobody waits for a slow one.
+    class Transfer {
+     public:
+        explicit Transfer(ObjectStore& store) : store_(store) { ++store_.transfers_; }
+        Transfer(const Transfer&) = delete;
+        ~Transfer() { --store_.transfers_; }
+        size_t piece_bytes() const;
+
+     private:
+        ObjectStore& store_;
+    };
+
+ private:
+    Task<pb::ObjectsRead> read(std::string table, pb::ReadObjects question);
+    Task<pb::ObjectChanged> send(const Bucket& bucket, const pb::ChangeObject& step);
+    Task<> demand_empty(BucketPointer bucket);
+
+    const StoreOptions options_;
+    Router router_;
+    Buckets buckets_;
+    size_t transfers_ = 0;
+    uint64_t puts_ = 0;
+    Errands errands_;
+};
+
+}  // namespace sandstore::s3

@@ -1,0 +1,148 @@
+#include "services/objects/sweeper.h"
+
+#include "runtime/crc32c.h"
+#include "runtime/metrics.h"
+#include "services/objects/lifecycle.h"
+
+namespace sandstore::s3 {
+namespace {
+
+using List = ObjectStore::List;
+
+constexpr uint32_t kStepsAtOnce = 128;
+constexpr uint64_t kTurnMaxUs = 300'000'000;
+
+class Sweep {
+ public:
+    Sweep(ObjectStore& store, BucketPointer bucket) : store_(store), bucket_(std::move(bucket)) {}
+
+    Task<> through(List::Kind kind) {
+        List list;
+        list.set_kind(kind);
+        list.set_limit(kStepsAtOnce);
+        list.set_with_tags(true);
+        pb::ObjectsRead page;
+        do {
+            page = co_await store_.list(bucket_, page.next(), list);
+            bucket_ = co_await store_.buckets().renew(bucket_);  // A rule that was taken back deletes no more.
+            std::vector<Task<>> steps;
+            for (const pb::ObjectEntry& entry : page.entries()) {
+                steps.push_back(kind == List::LOOSE ? reclaim(entry) : expire(entry, kind == List::UPLOADS));
+            }
+            for (const Task<>& step : steps) co_await step;
+        } while (!page.next().empty());
+    }
+
+ private:
+    Task<> expire(const pb::ObjectEntry& entry, bool is_upload) {
+        const pb::ObjectVersion& object = entry.object();
+        const Lifecycle rules(bucket_->settings, store_.options().day_us);
+        if (std::exchange(key_, entry.key()) != entry.key()) newer_ = 0;
+        const Expiry expiry = is_upload        ? rules.of_upload(key_, object)
+                              : entry.latest() ? rules.of_current(key_, object)
+                                               : rules.of_noncurrent(key_, object, newer_++);
+        if (store_.router().wall_us() < expiry.at_us) co_return;
+        pb::ChangeObject step;
+        if (is_upload) {
+            step.set_abort_upload(object.sequence());
+        } else {
+            pb::ChangeObject::Delete& remove = *step.mutable_remove();
+            remove.set_if_hidden(!entry.latest() || object.marker());
+            remove.set_version(remove.if_hidden() ? version_of(object) : kCurrentVersion);
+            remove.set_if_sequence(object.sequence());
+            remove.set_not_before_us(expiry.at_us);
+        }
+        const pb::ObjectChanged changed = co_await store_.change(bucket_, entry.key(), std::move(step));
+        if (changed.refusal() == pb::REFUSAL_NONE) count(is_upload ? "upload" : "version");
+    }
+
+    // One that is reserved becomes garbage first, and waits as all garbage does: its writer may have a write under way.
+    Task<> reclaim(const pb::ObjectEntry& entry) {
+        const bool is_reserved = entry.loose().reserved();
+        const uint64_t delay_us = is_reserved ? store_.options().abandon_delay_us : store_.options().reclaim_delay_us;
+        if (store_.router().wall_us() < entry.loose().since_us() + delay_us) co_return;
+        pb::ChangeObject step;
+        if (is_reserved) {
+            step.set_release(entry.blob());
+        } else {
+            // However short the delay is: a write that was under way may yet make the file.
+            const bool may_come_again =
+                store_.router().wall_us() < entry.loose().since_us() + 2 * store_.router().world().timeout_us;
+            Message removal;
+            removal->mutable_mutation()->mutable_remove_file()->mutable_at()->set_path(
+                blob_path(bucket_->table(), entry.blob()));
+            const Message reply = co_await store_.router().ask_root(std::move(removal), pb::STATUS_ENOENT);
+            if (status_of(reply).code() == pb::STATUS_OK) count("blob");
+            if (may_come_again) co_return;
+            step.set_forget(entry.blob());
+        }
+        co_await store_.change(bucket_, entry.key(), std::move(step));
+    }
+
+    void count(const char* what) {
+        MetricsRegistry& metrics = store_.router().world().dispatcher.metrics();
+        metrics.counter("sandstore_s3_swept_total", "What this node has removed in the background.", {{"what", what}})
+            .add();
+    }
+
+    ObjectStore& store_;
+    BucketPointer bucket_;
+    std::string key_;     // Of the entry before,
+    uint64_t newer_ = 0;  // and its noncurrent versions so far.
+};
+
+// Nobody is asked, so it goes on when disks are full; and where only one node serves S3, each bucket comes to that.
+bool is_ours(const World& world, const Bucket& bucket, uint64_t turn) {
+    const auto place =
+        static_cast<uint64_t>(std::distance(world.nodes.begin(), world.nodes.find(world.dispatcher.node_id())));
+    return (crc32c(bucket.settings.id()) + turn + place) % std::max<size_t>(world.nodes.size(), 1) == 0;
+}
+
+void complain(Router& router, std::string_view bucket, const Error& error) {
+    if (error.code == kNoSuchBucket) return;
+    router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "s3", "Not swept in this turn",
+                                             {{"bucket", bucket}, {"error", error.what()}});
+}
+
+}  // namespace
+
+Task<> sweep(ObjectStore& store, BucketPointer bucket) {
+    if (bucket->settings.deleted()) {
+        co_await store.buckets().bury(bucket->settings.name());
+        co_return;
+    }
+    Sweep sweep(store, bucket);
+    co_await sweep.through(List::LOOSE);
+    if (!bucket->settings.lifecycle().empty()) {
+        co_await sweep.through(List::VERSIONS);
+        co_await sweep.through(List::UPLOADS);
+    }
+}
+
+Task<> keep_sweeping(ObjectStore& store) {
+    Router& router = store.router();
+    const uint64_t turn_us =
+        std::min(kTurnMaxUs, std::min(store.options().reclaim_delay_us, store.options().day_us) / 2);
+    for (uint64_t turn = router.wall_us() / turn_us;; ++turn) {
+        co_await router.world().sleep(turn_us);
+        std::vector<BucketPointer> buckets;
+        try {
+            buckets = co_await store.buckets().list();
+            const bool must_wait = co_await store.buckets().are_being_restored();
+            std::erase_if(buckets, [&](const BucketPointer& bucket) {
+                return must_wait || !is_ours(router.world(), *bucket, turn);
+            });
+        } catch (const Error& error) {
+            complain(router, "all", error);
+        }
+        for (const BucketPointer& bucket : buckets) {
+            try {
+                co_await sweep(store, bucket);
+            } catch (const Error& error) {
+                complain(router, bucket->settings.name(), error);
+            }
+        }
+    }
+}
+
+}  // namespace sandstore::s3

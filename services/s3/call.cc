@@ -1,0 +1,124 @@
+#include "services/s3/call.h"
+
+#include "actors/cluster/strict_json.h"
+#include "services/s3/protocol/settings.h"
+
+namespace sandstore::s3 {
+
+Call::Call(Gateway& gateway, HttpExchange& on, std::string id)
+    : exchange(on),
+      store(gateway.store()),
+      options(gateway.options()),
+      gateway_(gateway),
+      id_(std::move(id)),
+      guest_(on.remote(), on.is_secure()),
+      common_headers_(str_cat("Server: Sandstore\r\nx-amz-request-id: ", id_, "\r\n")) {
+    outcome_.set_code(pb::STATUS_UNAVAILABLE);  // Until there is an answer.
+}
+
+uint64_t Call::version() const {
+    return request.query.contains("versionId") ? version_argument(request.parameter("versionId")) : kCurrentVersion;
+}
+
+// --- The body
+
+void Call::expect_body(uint64_t bytes_max, ErrorCode beyond) {
+    decoder_.emplace(request.headers, claim_ ? &*claim_ : nullptr, key_);
+    body_bytes_left_ = bytes_max;
+    beyond_ = beyond;
+    if (decoder_->length() > bytes_max) fail(beyond, str_cat("The body may have ", bytes_max, " bytes at most."));
+}
+
+Task<std::string> Call::read() {
+    while (true) {
+        std::string bytes = co_await exchange.read();
+        received_bytes_ += bytes.size();
+        if (bytes.empty()) {
+            decoder_->finish();
+            co_return bytes;
+        }
+        bytes = decoder_->decode(std::move(bytes));
+        if (bytes.size() > body_bytes_left_) fail(beyond_, "The body is longer than it may be.");
+        body_bytes_left_ -= bytes.size();
+        if (!bytes.empty()) co_return bytes;
+    }
+}
+
+Task<std::string> Call::read_document(uint64_t bytes_max) {
+    expect_body(bytes_max, {400, "MaxMessageLengthExceeded"});
+    ContentCheck check(request.headers, pb::CHECKSUM_NONE);
+    std::string document;
+    while (true) {
+        const std::string bytes = co_await read();
+        if (bytes.empty()) break;
+        check.add(bytes);
+        document += bytes;
+    }
+    check.finish(trailers());
+    if (bucket) bucket = co_await store.buckets().renew(bucket);  // Its policy, however long this took.
+    co_return document;
+}
+
+// --- The answer
+
+void Call::allow_origin() {
+    if (bucket->settings.cors().empty()) return;
+    common_headers_ += "Vary: Origin, Access-Control-Request-Headers, Access-Control-Request-Method\r\n";
+    if (request.headers.contains("origin"))
+        common_headers_ += cors_headers(bucket->settings, request.header("origin"), request.method, "");
+}
+
+void Call::add_header(std::string_view name, const TextPiece& value) {
+    headers_.append(name).append(": ").append(value.text()).append("\r\n");
+}
+
+void Call::add_version(uint64_t version) {
+    if (version > kNullVersion || (version == kNullVersion && bucket->settings.versioning() != pb::VERSIONING_OFF)) {
+        add_header("x-amz-version-id", id_text(version));
+    }
+}
+
+Task<> Call::answer(int code, uint64_t length, Payload first) {
+    constexpr int kFirstError = 400;
+    code_ = code;
+    if (code < kFirstError) outcome_.Clear();
+    if (request.method != "HEAD") sent_bytes_ = length;
+    return exchange.answer(code, common_headers_ += headers_, length, std::move(first));
+}
+
+Task<> Call::answer_document(std::string text, std::string_view type, int code) {
+    add_header("Content-Type", type);
+    const size_t length = text.size();
+    return answer(code, length, Payload(std::move(text)));
+}
+
+// In the middle of a body there is nothing but to stop short.
+Task<> Call::refuse(const Error& error) {
+    outcome_ = outcome_of(error);
+    code_ = error.code.http;
+    if (exchange.is_answered()) co_return;
+    const auto readable = [](const std::string& text) {
+        const bool is_plain =
+            is_utf8(text) && std::ranges::none_of(text, [](unsigned char c) { return c < ' ' && c != '\n'; });
+        return is_plain ? text : url_encode(text, true);
+    };
+    XmlWriter xml("Error");
+    xml.add("Code", error.code.name).add("Message", readable(error.what())).add_raw(error.details);
+    if (!request.bucket.empty()) xml.add("BucketName", readable(request.bucket));
+    if (!request.key.empty()) xml.add("Key", readable(request.key));
+    xml.add("Resource", readable(request.path))
+        .add("RequestId", id_)
+        .add("HostId", store.router().world().dispatcher.node_id());
+    headers_ = error.headers;
+    co_await answer_document(xml.finish(), "application/xml", error.code.http);
+}
+
+pb::Status outcome_of(const Error& error) {
+    pb::StatusCode code = error.code.http >= kInternalError.http ? pb::STATUS_UNAVAILABLE : pb::STATUS_EINVAL;
+    if (error.code.http == kAccessDenied.http) code = pb::STATUS_EACCES;
+    if (error.code.http == kNoSuchKey.http) code = pb::STATUS_ENOENT;
+    if (error.code == kNotImplemented) code = pb::STATUS_EOPNOTSUPP;
+    return make_status(code, error.code.name);
+}
+
+}  // namespace sandstore::s3

@@ -1,0 +1,100 @@
+// One request on its way through the gateway: what is known of it so far, and what every operation does with it.
+// Whatever fails throws Error. Its end, however it comes, is told to the limits and the audit log.
+#pragma once
+
+#include "services/s3/gateway.h"
+#include "services/s3/protocol/attributes.h"
+#include "services/s3/protocol/body_decoder.h"
+#include "services/s3/protocol/words.h"
+
+namespace sandstore::s3 {
+
+inline constexpr int kOk = 200, kNoContent = 204;
+inline constexpr uint64_t kDocumentBytesMax = 64 << 10;
+inline constexpr uint64_t kListBytesMax = 4 << 20;  // Of one that names keys or parts.
+
+// Headers that policies may ask for. An upload keeps them, since clients send them only when they create it.
+inline constexpr std::string_view kFactsOfNewObjects[] = {"x-amz-acl",
+                                                          "x-amz-tagging",
+                                                          "x-amz-storage-class",
+                                                          "x-amz-server-side-encryption",
+                                                          "x-amz-server-side-encryption-customer-algorithm",
+                                                          "x-amz-object-lock-mode",
+                                                          "x-amz-object-lock-legal-hold",
+                                                          "x-amz-object-lock-retain-until-date"};
+
+class Call {
+ public:
+    Call(Gateway& gateway, HttpExchange& on, std::string id);
+    Call(const Call&) = delete;
+    ~Call();
+
+    HttpExchange& exchange;
+    ObjectStore& store;
+    const GatewayOptions& options;
+    Request request;
+    std::string_view operation = "Unknown";
+    BucketPointer bucket;      // Of the request, where it names one that has to be there.
+    pb::ObjectVersion object;  // Likewise, for operations on a version.
+
+    uint64_t version() const;  // That the request names.
+    uint64_t wall_us() const { return store.router().wall_us(); }
+
+    // --- Who it is, and what they may do (call_rights.cc)
+    Task<> log_in(std::optional<Claim> claim);         // Once more by a form.
+    const std::string& user() const { return user_; }  // Empty: anonymous.
+    bool is_private() const;                           // Nobody on the way can listen.
+    bool has_right(std::string_view action, const Bucket* in, std::string_view key,
+                   const pb::ObjectVersion* existing = nullptr);
+    [[noreturn]] void deny() const;              // The one that was asked for last.
+    void demand_right(std::string_view action);  // On what the request names.
+    // A version that is there and no marker, if they may do this with it. Who may not list is not told what is missing.
+    Task<pb::ObjectVersion> open(BucketPointer in, std::string key, uint64_t version, std::string_view action,
+                                 bool with_data);
+    bool bypasses_governance(std::string_view key);
+    void audit_key(std::string_view key, const Error* failure);  // A line of its own, for one of many.
+
+    // --- The body
+    void expect_body(uint64_t bytes_max, ErrorCode beyond);
+    Task<std::string> read();  // The next bytes; none when it is complete and proven.
+    const Fields& trailers() const { return decoder_->trailers(); }
+    Task<std::string> read_document(uint64_t bytes_max = kDocumentBytesMax);  // All of it, checksums compared.
+
+    // --- The answer
+    void allow_origin();  // CORS, for errors too.
+    void add_header(std::string_view name, const TextPiece& value);
+    void add_headers(std::string_view lines) { headers_ += lines; }
+    void add_version(uint64_t version);  // Where the bucket has versions.
+    Task<> answer(int code) { return answer(code, 0, Payload()); }
+    Task<> answer(int code, uint64_t length, Payload first);
+    Task<> answer_document(std::string text, std::string_view type = "application/xml", int code = kOk);
+    Task<> refuse(const Error& error);
+
+    int code() const { return code_; }
+    uint64_t received_bytes() const { return received_bytes_; }
+    uint64_t sent_bytes() const { return sent_bytes_; }
+
+ private:
+    void add_facts(const pb::ObjectVersion* existing, RequestContext* context) const;
+
+    Gateway& gateway_;
+    const std::string id_;
+    Guest guest_;
+    std::optional<Claim> claim_;
+    std::shared_ptr<SigningKey> key_;
+    std::string user_;
+    Pass pass_;
+    pb::Status outcome_;
+    std::optional<BodyDecoder> decoder_;
+    uint64_t body_bytes_left_ = 0;
+    ErrorCode beyond_ = kEntityTooLarge;
+    std::string common_headers_;  // Of errors too.
+    std::string headers_;
+    int code_ = 0;
+    uint64_t received_bytes_ = 0;
+    uint64_t sent_bytes_ = 0;
+};
+
+pb::Status outcome_of(const Error& error);  // As the audit log has it.
+
+}  // namespace sandstore::s3

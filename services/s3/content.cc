@@ -1,0 +1,255 @@
+#include "services/s3/content.h"
+
+#include "actors/cluster/base64.h"
+#include "net/http_words.h"
+#include "services/objects/lifecycle.h"
+#include "services/s3/protocol/settings.h"
+
+namespace sandstore::s3 {
+namespace {
+
+constexpr size_t kCopiedPerTurn = 512 << 10;
+
+pb::Acknowledge acknowledge_in(const Request& request) {
+    const std::string level = lower_case(request.header("x-sandstore-consistency"));
+    if (level == "all") return pb::ACKNOWLEDGE_ALL;
+    if (level.empty() || level == "quorum" || level == "one") return pb::ACKNOWLEDGE_QUORUM;
+    fail(kInvalidArgument, "x-sandstore-consistency is one, quorum or all.");
+}
+
+void check_encryption(const Call& call) {
+    const std::string_view wanted = call.request.header("x-amz-server-side-encryption");
+    if (wanted.starts_with("aws:kms")) fail(kNotImplemented, "SSE-KMS is not implemented.");
+    if (!wanted.empty() && (wanted != "AES256" || customer_key(call))) {
+        fail(kInvalidArgument, "x-amz-server-side-encryption is AES256, and does not go with a key of the client's.");
+    }
+    if (!wanted.empty() || !call.bucket->document("encryption").empty()) demand_encrypted_disks(call);
+}
+
+void describe_lock(Call& call, pb::ObjectVersion* object) {
+    const std::string_view mode = call.request.header("x-amz-object-lock-mode");
+    const std::string_view until = call.request.header("x-amz-object-lock-retain-until-date");
+    if (!mode.empty() || !until.empty()) {
+        demand_object_lock(call);
+        call.demand_right("s3:PutObjectRetention");
+        *object->mutable_retention() = retention_of(mode, until, call.wall_us());
+    }
+    const std::string_view hold = call.request.header("x-amz-object-lock-legal-hold");
+    if (hold.empty()) return;
+    demand_object_lock(call);
+    call.demand_right("s3:PutObjectLegalHold");
+    if (hold != "ON" && hold != "OFF") fail(kInvalidArgument, "A legal hold is ON or OFF.");
+    object->set_legal_hold(hold == "ON");
+}
+
+}  // namespace
+
+CustomerKey customer_key(const Call& call, std::string_view prefix) {
+    const CustomerKey key(call.request.headers, prefix);
+    if (key && !call.is_private())
+        fail(kInvalidArgument, "A key of the client's must be sent over a secure connection.");
+    return key;
+}
+
+void demand_object_lock(const Call& call) {
+    if (!call.bucket->settings.object_lock()) fail(kInvalidRequest, "Bucket is missing Object Lock Configuration");
+}
+
+void demand_encrypted_disks(const Call& call) {
+    if (!call.options.encrypts_disks)
+        fail(kNotImplemented, "SSE-S3 needs nodes with encrypted disks (--encryption-key-file).");
+}
+
+pb::ObjectVersion describe_new(Call& call) {
+    const Request& request = call.request;
+    // As a plain put each of them would replace the object by what was meant to be a piece of it.
+    for (const char* name : {"x-amz-write-offset-bytes", "content-range"}) {
+        if (request.headers.contains(name)) fail(kNotImplemented, str_cat(name, " is not implemented."));
+    }
+    if (request.query.contains("partNumber") || request.query.contains("versionId")) {
+        fail(kInvalidArgument, "This operation takes neither a partNumber nor a versionId.");
+    }
+    if (request.headers.contains("x-amz-website-redirect-location"))
+        fail(kNotImplemented, "Websites are not implemented.");
+    check_encryption(call);
+    pb::ObjectVersion object;
+    *object.mutable_headers() = metadata_in(request.headers);
+    *object.mutable_tags() = tags_in(request.header("x-amz-tagging"));
+    object.set_storage_class(storage_class_in(request.headers));
+    object.set_key_check(customer_key(call).make_check());
+    object.set_acl(acl_in(request.headers));
+    check_acl(object.acl(), call.bucket->settings);
+    if (object.acl() != pb::ACL_PRIVATE) call.demand_right("s3:PutObjectAcl");
+    if (!object.tags().empty()) call.demand_right("s3:PutObjectTagging");
+    describe_lock(call, &object);
+    return object;
+}
+
+pb::ChangeObject put_step(const Call& call, pb::ObjectVersion object) {
+    pb::ChangeObject step;
+    *step.mutable_put()->mutable_object() = std::move(object);
+    if (call.request.headers.contains("if-match"))
+        step.set_if_match(std::string(unquoted(call.request.header("if-match"))));
+    if (!call.request.headers.contains("if-none-match")) return step;
+    if (unquoted(call.request.header("if-none-match")) != "*")
+        fail(kNotImplemented, "If-None-Match of a write must be *.");
+    step.mutable_put()->set_if_absent(true);
+    return step;
+}
+
+bool is_wanted(const Request& request, std::string_view prefix, const pb::ObjectVersion& object) {
+    const auto header = [&](std::string_view name) { return request.header(str_cat(prefix, name)); };
+    const auto names_it = [&object](std::string_view etags, bool also_weakly) {
+        return std::ranges::any_of(list_in(etags, ","), [&](std::string_view etag) {
+            if (also_weakly && etag.starts_with("W/")) etag.remove_prefix(2);
+            return etag == "*" || unquoted(etag) == etag_of(object);
+        });
+    };
+    const uint64_t modified_us = whole_seconds(object.modified_us());
+    const bool holds = header("match").empty()
+                           ? modified_us <= parse_http_time(header("unmodified-since")).value_or(UINT64_MAX)
+                           : names_it(header("match"), false);
+    if (!holds) demand(pb::REFUSAL_PRECONDITION);
+    if (!header("none-match").empty()) return !names_it(header("none-match"), true);
+    return modified_us > parse_http_time(header("modified-since")).value_or(0);
+}
+
+Task<CopySource> open_copy_source(Call& call) {
+    std::string_view named = call.request.header("x-amz-copy-source");
+    CopySource source;
+    const bool has_version = named.find("?versionId=") != std::string_view::npos;
+    const std::string path = url_decode(take_until(&named, "?versionId="));
+    if (has_version) source.version = version_argument(named);
+    std::string_view rest = std::string_view(path).substr(path.starts_with('/'));
+    const std::string bucket(take_until(&rest, "/"));
+    source.key = rest;
+    if (bucket.empty() || rest.empty())
+        fail(kInvalidArgument, "Copy Source must mention the source bucket and key: sourcebucket/sourcekey");
+    check_key(source.key);
+    source.bucket = co_await call.store.buckets().find(bucket);
+    source.object = co_await call.open(source.bucket, source.key, source.version, "s3:GetObject", true);
+    customer_key(call, CustomerKey::kOfSource).demand_fits(source.object);
+    if (!is_wanted(call.request, "x-amz-copy-source-if-", source.object)) demand(pb::REFUSAL_PRECONDITION);
+    if (source.bucket->settings.versioning() != pb::VERSIONING_OFF) {
+        call.add_header("x-amz-copy-source-version-id", id_text(version_of(source.object)));
+    }
+    co_return source;
+}
+
+// --- Taking bytes in
+
+Intake::Intake(Call& call, const Fields& claims, pb::ChecksumKind kept)
+    : call_(call),
+      key_(customer_key(call)),
+      check_(claims, kept),
+      writer_(call.store, call.bucket, call.request.key, acknowledge_in(call.request)) {}
+
+Task<> Intake::add(std::string bytes) {
+    check_.add(bytes);
+    key_.apply(writer_.id(), writer_.size(), &bytes);
+    co_await writer_.write(bytes);
+}
+
+Task<> Intake::add_body() {
+    const RequestHead& head = call_.exchange.head();
+    if (!head.content_length && !head.chunked)
+        fail(kMissingContentLength, "You must provide the Content-Length HTTP header.");
+    call_.expect_body(kPutBytesMax, kEntityTooLarge);
+    while (true) {
+        std::string bytes = co_await call_.read();
+        if (bytes.empty()) break;
+        co_await add(std::move(bytes));
+    }
+    trailers_ = call_.trailers();
+}
+
+Task<> Intake::add_copy(const CopySource& source, uint64_t offset, uint64_t length) {
+    if (length > kPutBytesMax) fail(kInvalidRequest, "More than 5 GiB are copied in parts.");
+    const CustomerKey key = customer_key(call_, CustomerKey::kOfSource);
+    BlobReader reader(call_.store, source.bucket, source.object, offset, length);
+    while (true) {
+        const BlobReader::Piece piece = co_await reader.next();
+        call_.exchange.demand_client();  // It may have tried again, and gone on to write something newer.
+        if (piece.bytes.empty()) break;
+        for (size_t at = 0; at < piece.bytes.size(); at += kCopiedPerTurn) {
+            if (at != 0) co_await call_.store.router().world().sleep(0);
+            std::string bytes = piece.bytes.slice(at, kCopiedPerTurn).to_string();
+            key.apply(piece.blob, piece.offset + at, &bytes);
+            co_await add(std::move(bytes));
+        }
+    }
+}
+
+Task<pb::ObjectChanged> Intake::commit(pb::ChangeObject* step) {
+    check_.finish(trailers_);
+    const auto fill = [this](auto* made) {
+        made->set_etag(key_.etag(check_.md5()));
+        made->set_checksum(check_.kept());
+        made->set_size(size());
+    };
+    if (step->has_put()) {
+        fill(step->mutable_put()->mutable_object());
+        step->mutable_put()->mutable_object()->set_checksum_kind(check_.kept_kind());
+    } else {
+        fill(step->mutable_put_part()->mutable_part());
+    }
+    return writer_.commit(*step);
+}
+
+// --- Telling of it
+
+std::string in_quotes(std::string_view etag) {
+    return str_cat('"', etag, '"');
+}
+
+std::string checksum_text(const pb::ObjectVersion& object) {
+    return base64_encode(object.checksum()) + (object.composite() ? str_cat("-", object.parts_count()) : "");
+}
+
+std::string_view checksum_type(const pb::ObjectVersion& object) {
+    return object.composite() ? "COMPOSITE" : "FULL_OBJECT";
+}
+
+void add_checksum(const pb::ObjectVersion& object, XmlWriter* xml) {
+    xml->add(names_of(object.checksum_kind()).element, checksum_text(object))
+        .add("ChecksumType", checksum_type(object));
+}
+
+void add_upload(const pb::ObjectVersion& upload, XmlWriter* xml) {
+    xml->add("UploadId", id_text(upload.sequence())).add("StorageClass", storage_class_of(upload));
+    add_owner(xml, "Initiator");
+    add_owner(xml);
+    if (upload.checksum_kind() == pb::CHECKSUM_NONE) return;
+    xml->add("ChecksumAlgorithm", names_of(upload.checksum_kind()).algorithm)
+        .add("ChecksumType", checksum_type(upload));
+}
+
+std::string location_of(const Call& call) {
+    const Request& request = call.request;
+    return str_cat(call.exchange.is_secure() ? "https://" : "http://", request.header("host"), "/",
+                   request.is_virtual_host ? "" : request.bucket + "/", url_encode(request.key, true));
+}
+
+void add_encryption_headers(Call& call) {
+    const CustomerKey key = customer_key(call);
+    call.add_headers(key.headers());
+    if (!key && call.options.encrypts_disks) call.add_header("x-amz-server-side-encryption", "AES256");
+}
+
+void add_expiry_header(Call& call, const pb::ObjectVersion& object) {
+    const Expiry expiry =
+        Lifecycle(call.bucket->settings, call.store.options().day_us).of_current(call.request.key, object);
+    if (expiry.at_us == UINT64_MAX || object.replaced_us() != 0) return;
+    call.add_header("x-amz-expiration", str_cat("expiry-date=", in_quotes(http_date(expiry.at_us)),
+                                                ", rule-id=", in_quotes(url_encode(expiry.rule))));
+}
+
+void add_headers_of_new(Call& call, pb::ObjectVersion* object, const pb::ObjectChanged& changed) {
+    object->set_modified_us(changed.modified_us());
+    if (changed.version() != kNullVersion) call.add_version(changed.version());
+    if (!object->storage_class().empty()) call.add_header("x-amz-storage-class", object->storage_class());
+    add_encryption_headers(call);
+    add_expiry_header(call, *object);
+}
+
+}  // namespace sandstore::s3

@@ -1,0 +1,99 @@
+#include "services/s3/gateway.h"
+
+#include "services/s3/operations.h"
+#include "services/s3/protocol/settings.h"
+
+namespace sandstore::s3 {
+namespace {
+
+constexpr size_t kKeysMax = 4096;
+
+Counter& body_bytes(Dispatcher& dispatcher, const char* direction) {
+    return dispatcher.metrics().counter("sandstore_s3_body_bytes_total", "Of S3 requests and answers.",
+                                        {{"direction", direction}});
+}
+
+}  // namespace
+
+Gateway::Gateway(ObjectStore& store, GatewayOptions options)
+    : store_(store),
+      options_(std::move(options)),
+      dispatcher_(store.router().world().dispatcher),
+      requests_(from_big_endian(random_bytes(sizeof(requests_)))),
+      received_bytes_(body_bytes(dispatcher_, "received")),
+      sent_bytes_(body_bytes(dispatcher_, "sent")) {}
+
+Task<> Gateway::serve(HttpExchange& exchange) {
+    const uint64_t since_us = dispatcher_.now_us();
+    Call call(*this, exchange, to_hex(big_endian(++requests_)));
+    std::optional<Error> failure;
+    try {
+        co_await dispatch(call);
+    } catch (const Error& error) {
+        failure = error;
+    }
+    if (failure && (failure->code == kInternalError || exchange.is_answered())) {
+        dispatcher_.logger().write(LogLevel::kError, dispatcher_.wall_us(), "s3", "A request failed",
+                                   {{"path", call.request.path}, {"error", failure->what()}});
+    }
+    if (failure) co_await call.refuse(*failure);
+    measure(call, dispatcher_.now_us() - since_us);
+}
+
+Task<> Gateway::dispatch(Call& call) {
+    RequestHead& head = call.exchange.head();
+    Request& request = call.request =
+        Request::parse(head.method, head.target, std::move(head.headers), options_.domain);
+    if (options_.needs_tls && !call.exchange.is_secure())
+        fail(kInvalidRequest, "This port speaks HTTPS only (--tls=required).");
+    std::optional<Claim> claim;
+    // A browser asks ahead with the URL that was signed for the request to come.
+    if (request.method != "OPTIONS") claim = claim_of(&request, options_.region, dispatcher_.wall_us());
+    co_await call.log_in(std::move(claim));
+    const Operation& operation = operation_of(request);
+    call.operation = operation.name;
+    if (!request.bucket.empty() && operation.run != create_bucket) {
+        call.bucket = co_await store_.buckets().find(request.bucket);
+        call.allow_origin();
+    }
+    if (operation.check == Operation::kOnVersion) {
+        const bool with_data = operation.run == get_object && request.method == "GET";
+        call.object = co_await call.open(call.bucket, request.key, call.version(), operation.action, with_data);
+    } else if (operation.check == Operation::kBefore) {
+        call.demand_right(operation.action);
+    }
+    co_await operation.run(call);
+}
+
+// Wrong signatures bar nobody, as failed logins do: whoever was given a presigned URL could lock its key out.
+std::shared_ptr<SigningKey> Gateway::prove(const Guest& guest, const Claim& claim) {
+    std::optional<std::string> secret = options_.keeper ? options_.keeper->secret_of(guest) : std::nullopt;
+    if (!options_.keeper && options_.root && options_.root->id == claim.access_key) secret = options_.root->secret;
+    if (!secret) fail({403, "InvalidAccessKeyId"}, "The AWS Access Key Id you provided does not exist in our records.");
+    if (keys_.size() >= kKeysMax) keys_.clear();
+    std::shared_ptr<SigningKey>& known = keys_[claim.access_key];
+    const bool is_known = known && known->scope == claim.scope && same_secret(known->secret, *secret);
+    const auto key = is_known ? known : std::make_shared<SigningKey>(*secret, claim.scope);
+    if (claim.is_proven_by(*key)) return known = key;
+    XmlWriter details;
+    if (dispatcher_.logger().enabled(LogLevel::kDebug))
+        details.add("StringToSign", claim.texts[0]).add("CanonicalRequest", claim.canonical);
+    fail(kSignatureDoesNotMatch,
+         "The request signature we calculated does not match the signature you provided. Check your key and signing "
+         "method.",
+         details.finish());
+}
+
+void Gateway::measure(const Call& call, uint64_t took_us) {
+    Histogram*& durations = durations_[{call.operation, call.code()}];
+    if (durations == nullptr) {
+        durations = &dispatcher_.metrics().histogram(
+            "sandstore_s3_request_duration_seconds", "From the head of an S3 request to the end of its answer.",
+            {{"op", std::string(call.operation)}, {"code", str_cat(call.code())}});
+    }
+    durations->observe_us(took_us);
+    received_bytes_.add(call.received_bytes());
+    sent_bytes_.add(call.sent_bytes());
+}
+
+}  // namespace sandstore::s3

@@ -1,0 +1,54 @@
+// The S3 service of one node (docs/s3.md). Every request takes the same way, in serve():
+//
+//   parse -> who is it? -> which operation? -> which bucket? -> may they? -> the operation -> the answer, or the error
+//
+// No content is read before "may they?". Like the other gates it stands on the loop beside the actors: it sees secrets,
+// and all that an actor hears may be recorded.
+#pragma once
+
+#include "net/http_door.h"
+#include "services/access/gatekeeper.h"
+#include "services/objects/object_store.h"
+#include "services/s3/protocol/signature.h"
+
+namespace sandstore::s3 {
+
+class Call;
+
+struct GatewayOptions {
+    std::string region = "us-east-1";
+    std::string domain;                  // Under which hosts name buckets. Empty: none.
+    std::shared_ptr<Gatekeeper> keeper;  // Null: the cluster has no identities,
+    std::optional<AccessKey> root;       // and this is the only key.
+    bool needs_tls = false;
+    bool encrypts_disks = false;
+};
+
+class Gateway {
+ public:
+    Gateway(ObjectStore& store, GatewayOptions options);
+
+    Task<> serve(HttpExchange& exchange);
+
+    ObjectStore& store() { return store_; }
+    const GatewayOptions& options() const { return options_; }
+    const Directory& directory() const { return options_.keeper ? options_.keeper->cache().directory() : only_root_; }
+    // Throws InvalidAccessKeyId and SignatureDoesNotMatch.
+    std::shared_ptr<SigningKey> prove(const Guest& guest, const Claim& claim);
+
+ private:
+    Task<> dispatch(Call& call);
+    void measure(const Call& call, uint64_t took_us);
+
+    ObjectStore& store_;
+    const GatewayOptions options_;
+    Dispatcher& dispatcher_;
+    const Directory only_root_;
+    uint64_t requests_;
+    std::map<std::string, std::shared_ptr<SigningKey>> keys_;  // By access key: the one that proved it last.
+    std::map<std::pair<std::string_view, int>, Histogram*> durations_;
+    Counter& received_bytes_;
+    Counter& sent_bytes_;
+};
+
+}  // namespace sandstore::s3

@@ -1,0 +1,176 @@
+// Listings. Markers and tokens are places in the order of keys, and name no row and no range: they stay good whatever
+// is deleted, split or merged meanwhile.
+#include "runtime/crc32c.h"
+#include "services/s3/content.h"
+#include "services/s3/operations.h"
+
+namespace sandstore::s3 {
+namespace {
+
+using List = ObjectStore::List;
+
+constexpr uint32_t kListedMax = 1000;
+constexpr size_t kTokenCheckBytes = 4;
+
+std::string token_of(std::string_view key) {
+    return to_hex(str_cat(big_endian(crc32c(key), kTokenCheckBytes), key));
+}
+
+std::string key_in_token(std::string_view token) {
+    const std::string key = from_hex(token).value_or("").erase(0, kTokenCheckBytes);
+    if (token_of(key) != token) fail(kInvalidArgument, "The continuation token provided is incorrect");
+    return key;
+}
+
+// One page, and what the answers of all kinds have in common.
+class Page {
+ public:
+    Page(Call& call, List::Kind kind, std::string_view root)
+        : xml(root), call_(call), is_encoded_(call.request.query.contains("encoding-type")) {
+        const Request& request = call.request;
+        const bool of_uploads = kind == List::UPLOADS;
+        if (is_encoded_ && request.parameter("encoding-type") != "url")
+            fail(kInvalidArgument, "Invalid Encoding Method specified in Request");
+        most_ = request.count(of_uploads ? "max-uploads" : "max-keys", kListedMax, kListedMax);
+        list.set_kind(kind);
+        list.set_prefix(std::string(request.parameter("prefix")));
+        list.set_delimiter(std::string(request.parameter("delimiter")));
+        list.set_limit(most_ + 1);  // To know whether there is more.
+        xml.add(of_uploads ? "Bucket" : "Name", request.bucket).add(of_uploads ? "MaxUploads" : "MaxKeys", most_);
+        add_key("Prefix", list.prefix());
+        if (!list.delimiter().empty()) add_key("Delimiter", list.delimiter());
+        if (is_encoded_) xml.add("EncodingType", "url");
+    }
+
+    // What follows the marker. `within`: the row of that very key to go on at, if it is not done with.
+    Task<> read(std::string marker, std::string within) {
+        const std::string_view common = common_prefix(marker, list.prefix(), list.delimiter());
+        if (!common.empty()) {
+            within = behind_prefix(common);
+            list.clear_behind();
+            list.clear_behind_null();
+        } else if (!marker.empty() && within.empty()) {
+            within = behind_home(row_of(marker));
+        }
+        if (most_ != 0) found_ = co_await call_.store.list(call_.bucket, within, list);
+        is_truncated_ = found_.entries_size() > static_cast<int>(most_);
+        if (is_truncated_) found_.mutable_entries()->RemoveLast();
+        xml.add("IsTruncated", is_truncated_);
+    }
+
+    int size() const { return found_.entries_size(); }
+    const pb::ObjectEntry* last() const {
+        return is_truncated_ ? &found_.entries(size() - 1) : nullptr;
+    }  // If more follow.
+
+    void add_key(std::string_view element, std::string_view key) {
+        is_encoded_ ? xml.add(element, url_encode(key, true)) : xml.add(element, key);
+    }
+
+    void add_next_markers(std::string_view of_id) {
+        if (last() != nullptr) add_key("NextKeyMarker", last()->key());
+        // Of the null version too: by its number the place is found though it is deleted.
+        if (last() != nullptr && !last()->is_prefix()) xml.add(of_id, id_text(last()->object().sequence()));
+    }
+
+    Task<> answer(bool with_owner) {
+        for (const pb::ObjectEntry& entry : found_.entries()) {
+            if (!entry.is_prefix()) add_entry(entry, with_owner);
+        }
+        for (const pb::ObjectEntry& entry : found_.entries()) {
+            if (!entry.is_prefix()) continue;
+            xml.open("CommonPrefixes");
+            add_key("Prefix", entry.key());
+            xml.close();
+        }
+        return call_.answer_document(xml.finish());
+    }
+
+    XmlWriter xml;
+    List list;
+
+ private:
+    void add_entry(const pb::ObjectEntry& entry, bool with_owner) {
+        constexpr std::string_view kElements[] = {"Contents", "Version", "Upload"};
+        const pb::ObjectVersion& object = entry.object();
+        xml.open(object.marker() ? "DeleteMarker" : kElements[list.kind()]);
+        add_key("Key", entry.key());
+        if (list.kind() == List::UPLOADS) {
+            add_upload(object, &xml.add("Initiated", xml_time(object.modified_us())));
+        } else {
+            if (list.kind() == List::VERSIONS)
+                xml.add("VersionId", id_text(version_of(object))).add("IsLatest", entry.latest());
+            xml.add("LastModified", xml_time(whole_seconds(object.modified_us())));
+            if (!object.marker())
+                xml.add("ETag", in_quotes(etag_of(object)))
+                    .add("Size", object.size())
+                    .add("StorageClass", storage_class_of(object));
+        }
+        if (with_owner) add_owner(&xml);
+        xml.close();
+    }
+
+    Call& call_;
+    const bool is_encoded_;
+    uint32_t most_ = 0;
+    pb::ObjectsRead found_;
+    bool is_truncated_ = false;
+};
+
+}  // namespace
+
+Task<> list_objects(Call& call) {
+    const Request& request = call.request;
+    const bool is_first_version = request.parameter("list-type") != "2";
+    Page page(call, List::CURRENT, "ListBucketResult");
+    std::string marker(request.parameter(is_first_version ? "marker" : "start-after"));
+    if (is_first_version || !marker.empty()) page.add_key(is_first_version ? "Marker" : "StartAfter", marker);
+    if (!is_first_version && request.query.contains("continuation-token")) {
+        marker = key_in_token(request.parameter("continuation-token"));
+        page.xml.add("ContinuationToken", token_of(marker));
+    }
+    co_await page.read(marker, "");
+    if (!is_first_version) {
+        page.xml.add("KeyCount", page.size());
+        if (page.last() != nullptr) page.xml.add("NextContinuationToken", token_of(page.last()->key()));
+    } else if (page.last() != nullptr && !page.list.delimiter().empty()) {
+        page.add_key("NextMarker", page.last()->key());
+    }
+    const bool with_owner = is_first_version || request.parameter("fetch-owner") == "true";
+    co_await page.answer(with_owner);
+}
+
+Task<> list_versions(Call& call) {
+    Page page(call, List::VERSIONS, "ListVersionsResult");
+    const std::string marker(call.request.parameter("key-marker"));
+    const std::string_view version = call.request.parameter("version-id-marker");
+    std::string within;
+    if (!version.empty()) {
+        if (marker.empty()) fail(kInvalidArgument, "A version-id marker cannot be specified without a key marker.");
+        version == "null" ? page.list.set_behind_null(true) : page.list.set_behind(version_argument(version));
+        within = row_of(marker);
+    }
+    page.add_key("KeyMarker", marker);
+    page.xml.add("VersionIdMarker", version);
+    co_await page.read(marker, within);
+    page.add_next_markers("NextVersionIdMarker");
+    co_await page.answer(true);
+}
+
+Task<> list_uploads(Call& call) {
+    Page page(call, List::UPLOADS, "ListMultipartUploadsResult");
+    const std::string marker(call.request.parameter("key-marker"));
+    const std::string_view upload = marker.empty() ? "" : call.request.parameter("upload-id-marker");
+    std::string within;
+    if (!upload.empty()) {
+        if (!parse_id(upload)) fail(kInvalidArgument, "Invalid uploadId marker");
+        within = row_of(row_of(marker), RowKind::kUpload, *parse_id(upload)) + '\0';
+    }
+    page.add_key("KeyMarker", marker);
+    page.xml.add("UploadIdMarker", upload);
+    co_await page.read(marker, within);
+    page.add_next_markers("NextUploadIdMarker");
+    co_await page.answer(false);
+}
+
+}  // namespace sandstore::s3

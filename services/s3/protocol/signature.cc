@@ -1,0 +1,247 @@
+#include "services/s3/protocol/signature.h"
+
+#include <openssl/hmac.h>
+
+#include <algorithm>
+
+#include "actors/access/request_context.h"
+#include "actors/cluster/base64.h"
+#include "services/objects/errors.h"
+#include "services/s3/protocol/checksums.h"
+#include "services/s3/protocol/words.h"
+#include "services/s3/protocol/xml.h"
+
+namespace sandstore::s3 {
+namespace {
+
+constexpr uint64_t kSkewUs = 15 * 60 * kSecondUs;
+constexpr uint64_t kExpiresMaxS = 7 * 86'400;
+constexpr std::string_view kInHeader = "REST-HEADER", kInQuery = "REST-QUERY-STRING";
+constexpr ErrorCode kBadHeader{400, "AuthorizationHeaderMalformed"};
+constexpr ErrorCode kBadQuery{400, "AuthorizationQueryParametersError"};
+
+std::string derive(const std::string& secret, std::string_view scope) {
+    std::string key = "AWS4" + secret;
+    while (!scope.empty()) key = Signer(key).sign(take_until(&scope, "/"));
+    return key;
+}
+
+uint64_t time_in_headers(const Request& request, uint64_t wall_us) {
+    const std::string_view text = request.header(request.headers.contains("x-amz-date") ? "x-amz-date" : "date");
+    std::optional<uint64_t> time = parse_amz_time(text);
+    if (!time) time = parse_http_time(text);
+    if (!time) fail(kAccessDenied, "AWS authentication requires a valid Date or x-amz-date header");
+    if (*time + kSkewUs >= wall_us && *time <= wall_us + kSkewUs) return *time;
+    fail({403, "RequestTimeTooSkewed"}, "The difference between the request time and the current time is too large.",
+         XmlWriter().add("RequestTime", amz_time(*time)).add("ServerTime", xml_time(wall_us)).finish());
+}
+
+// Not checksums: SDKs presign that of an empty body, whatever is sent later.
+void make_headers_of_parameters(Request* request) {
+    for (const auto& [name, value] : request->query) {
+        if (name.starts_with("x-amz-") && !name.starts_with("x-amz-checksum-crc"))
+            request->headers[lower_case(name)] = value;
+    }
+}
+
+// --- Version 4
+
+void read_credential(std::string_view text, std::string_view region, ErrorCode malformed, Claim* claim) {
+    claim->access_key = take_until(&text, "/");
+    claim->scope = text;
+    const std::string_view day = take_until(&text, "/");
+    const std::string_view named = take_until(&text, "/");
+    if (claim->access_key.empty() || text != "s3/aws4_request")
+        fail(malformed, "The Credential must be KEY/YYYYMMDD/REGION/s3/aws4_request.");
+    if (day != claim->time.substr(0, 8)) fail(malformed, "The date of the Credential is not that of the request.");
+    if (named == region) return;
+    fail(malformed, str_cat("The region '", url_encode(named), "' is wrong; expecting '", region, "'"),
+         XmlWriter().add("Region", region).finish(), str_cat("x-amz-bucket-region: ", region, "\r\n"));
+}
+
+// An x-amz- header that somebody has added would turn a signed PUT into a copy of anything the signer may read.
+void add_texts(const Request& request, std::string_view signed_headers, std::string_view payload, Claim* claim) {
+    const std::vector<std::string_view> names = list_in(signed_headers, ";");
+    if (std::ranges::adjacent_find(names, std::greater_equal()) != names.end()) {
+        fail(kSignatureDoesNotMatch, "SignedHeaders must be sorted, and name each header once.");
+    }
+    if (!std::ranges::binary_search(names, "host")) fail(kAccessDenied, "The Host header must be signed.");
+    for (const auto& [name, value] : request.headers) {
+        const bool is_payload = name == "x-amz-content-sha256" && value == payload;
+        if (!name.starts_with("x-amz-") || is_payload || std::ranges::binary_search(names, name)) continue;
+        fail(kAccessDenied, "There were headers present in the request which were not signed",
+             XmlWriter().add("HeadersNotSigned", name).finish());
+    }
+    claim->canonical = canonical_request(request, request.path, signed_headers, payload);
+    claim->texts.push_back(string_to_sign(claim->time, claim->scope, claim->canonical));
+    const std::string usual = url_encode(url_decode(request.path), true);
+    if (usual == request.path) return;
+    claim->texts.push_back(
+        string_to_sign(claim->time, claim->scope, canonical_request(request, usual, signed_headers, payload)));
+}
+
+Claim in_header(const Request& request, std::string_view words, std::string_view region, uint64_t wall_us) {
+    Fields parts;
+    for (std::string_view part : list_in(words, ",")) {
+        const std::string_view name = take_until(&part, "=");
+        parts.emplace(name, part);
+    }
+    if (parts.size() != 3 || !parts.contains("SignedHeaders") || !parts.contains("Signature")) {
+        fail(kBadHeader, "The Authorization header needs Credential, SignedHeaders and Signature.");
+    }
+    Claim claim;
+    claim.place = kInHeader;
+    claim.time = amz_time(time_in_headers(request, wall_us));
+    claim.signature = parts["Signature"];
+    read_credential(parts["Credential"], region, kBadHeader, &claim);
+    const std::string_view payload = request.header("x-amz-content-sha256");
+    if (payload.empty()) fail(kInvalidRequest, "Missing required header for this request: x-amz-content-sha256");
+    add_texts(request, parts["SignedHeaders"], payload, &claim);
+    return claim;
+}
+
+Claim in_query(const Request& request, std::string_view region, uint64_t wall_us) {
+    Claim claim;
+    claim.place = kInQuery;
+    claim.time = request.parameter("X-Amz-Date");
+    claim.signature = request.parameter("X-Amz-Signature");
+    const std::optional<uint64_t> time = parse_amz_time(claim.time);
+    const std::string_view signed_headers = request.parameter("X-Amz-SignedHeaders");
+    if (request.parameter("X-Amz-Algorithm") != kAlgorithm || !time || claim.signature.empty() ||
+        signed_headers.empty()) {
+        fail(kBadQuery,
+             "A presigned URL needs X-Amz-Algorithm, -Credential, -Signature, -Date, -SignedHeaders and -Expires.");
+    }
+    const uint64_t expires_s = whole_number(request.parameter("X-Amz-Expires")).value_or(0);
+    if (expires_s == 0 || expires_s > kExpiresMaxS) fail(kBadQuery, "X-Amz-Expires must be 1 to 604800 seconds.");
+    read_credential(request.parameter("X-Amz-Credential"), region, kBadQuery, &claim);
+    if (*time > wall_us + kSkewUs) fail(kAccessDenied, "Request is not valid yet");
+    if (*time + expires_s * kSecondUs < wall_us) fail(kAccessDenied, "Request has expired");
+    const bool signs_payload = signed_headers.find("x-amz-content-sha256") != std::string_view::npos;
+    add_texts(request, signed_headers, signs_payload ? request.header("x-amz-content-sha256") : kUnsignedPayload,
+              &claim);
+    return claim;
+}
+
+// --- Version 2
+
+Claim of_version_2(const Request& request, std::string_view place, std::string_view access_key,
+                   std::string_view signature, std::string_view date) {
+    std::string text = str_cat(request.method, "\n", request.header("content-md5"), "\n",
+                               request.header("content-type"), "\n", date, "\n");
+    for (const auto& [name, value] : request.headers) {
+        if (!name.starts_with("x-amz-")) continue;
+        if (name.find_first_of(":\n") != std::string::npos || value.find('\n') != std::string::npos)
+            fail(kInvalidArgument, "A header has two lines.");
+        str_append(&text, name, ":", value, "\n");
+    }
+    str_append(&text, request.is_virtual_host ? "/" + request.bucket : "", request.path);
+    std::string query;
+    for (const auto& [name, value] : request.query) {
+        if (!is_subresource(name) && name != "partNumber" && name != "versionId" && !name.starts_with("response-"))
+            continue;
+        // One parameter could swallow the next, and with it the version or the upload that was meant.
+        if (name.find_first_of("&=") != std::string::npos || value.find('&') != std::string::npos)
+            fail(kInvalidArgument, "A parameter with & needs Signature Version 4.");
+        str_append(&query, query.empty() ? "?" : "&", name, value.empty() ? "" : "=", value);
+    }
+    Claim claim{place, std::string(access_key), "", "", std::string(signature), {text + query}, text + query};
+    if (request.key.empty() && !text.ends_with('/')) claim.texts.push_back(text + "/" + query);
+    return claim;
+}
+
+}  // namespace
+
+SigningKey::SigningKey(std::string of_secret, std::string of_scope)
+    : secret(std::move(of_secret)), scope(std::move(of_scope)), signer(derive(secret, scope)) {}
+
+bool Claim::is_proven_by(SigningKey& key) const {
+    return std::ranges::any_of(texts, [&](std::string_view text) {
+        if (!scope.empty()) return same_secret(to_hex(key.signer.sign(text)), signature);
+        std::string mac(names_of(pb::CHECKSUM_SHA1).bytes, '\0');
+        return HMAC(EVP_sha1(), key.secret.data(), static_cast<int>(key.secret.size()), bytes_of(text), text.size(),
+                    bytes_of(mac), nullptr) != nullptr &&
+               same_secret(base64_encode(mac), signature);
+    });
+}
+
+std::optional<Claim> claim_of(Request* request, std::string_view region, uint64_t wall_us) {
+    const Fields& query = request->query;
+    const bool is_presigned =
+        query.contains("X-Amz-Algorithm") || query.contains("X-Amz-Credential") || query.contains("X-Amz-Signature");
+    const bool is_old = query.contains("AWSAccessKeyId");
+    std::string_view words = request->header("authorization");
+    if (is_presigned + is_old + !words.empty() > 1) fail(kInvalidArgument, "Only one auth mechanism allowed");
+    if (is_presigned) {
+        const Claim claim = in_query(*request, region, wall_us);
+        make_headers_of_parameters(request);
+        return claim;
+    }
+    if (is_old) {
+        const std::string_view expires = request->parameter("Expires");
+        if (whole_number(expires).value_or(0) < wall_us / kSecondUs) fail(kAccessDenied, "Request has expired");
+        make_headers_of_parameters(request);
+        return of_version_2(*request, kInQuery, request->parameter("AWSAccessKeyId"), request->parameter("Signature"),
+                            expires);
+    }
+    if (words.empty()) return std::nullopt;
+    const std::string_view scheme = take_until(&words, " ");
+    if (scheme == kAlgorithm) return in_header(*request, words, region, wall_us);
+    if (scheme.starts_with("AWS4-ECDSA")) fail(kNotImplemented, "Signature Version 4A is not implemented.");
+    if (scheme != "AWS" || words.find(':') == std::string_view::npos)
+        fail(kInvalidArgument, "Unsupported Authorization Type");
+    time_in_headers(*request, wall_us);
+    const std::string_view access_key = take_until(&words, ":");
+    return of_version_2(*request, kInHeader, access_key, words,
+                        request->headers.contains("x-amz-date") ? "" : request->header("date"));
+}
+
+std::optional<Claim> claim_of_form(const Fields& fields, std::string_view region) {
+    const bool is_old = fields.contains("awsaccesskeyid");
+    if (!is_old && !fields.contains("x-amz-credential") && !fields.contains("policy")) return std::nullopt;
+    Claim claim;
+    claim.place = "POST";
+    claim.signature = value_in(fields, is_old ? "signature" : "x-amz-signature");
+    claim.texts.emplace_back(value_in(fields, "policy"));
+    if (claim.signature.empty() || claim.texts[0].empty())
+        fail(kInvalidArgument, "The form needs a policy and its signature.");
+    claim.access_key = value_in(fields, "awsaccesskeyid");
+    if (is_old) return claim;
+    claim.time = value_in(fields, "x-amz-date");
+    if (value_in(fields, "x-amz-algorithm") != kAlgorithm || !parse_amz_time(claim.time)) {
+        fail(kInvalidArgument, "The form needs x-amz-algorithm and x-amz-date.");
+    }
+    read_credential(value_in(fields, "x-amz-credential"), region, kInvalidArgument, &claim);
+    return claim;
+}
+
+std::string canonical_query(const Fields& query) {
+    Fields encoded;
+    for (const auto& [name, value] : query) {
+        if (name != "X-Amz-Signature") encoded[url_encode(name)] = url_encode(value);
+    }
+    std::string text;
+    for (const auto& [name, value] : encoded) str_append(&text, text.empty() ? "" : "&", name, "=", value);
+    return text;
+}
+
+std::string canonical_request(const Request& request, std::string_view path, std::string_view signed_headers,
+                              std::string_view payload) {
+    std::string text = str_cat(request.method, "\n", path, "\n", canonical_query(request.query), "\n");
+    for (const std::string_view name : list_in(signed_headers, ";")) {
+        text.append(name) += ':';
+        for (const char c : trimmed(request.header(name))) {
+            const bool is_blank = c == ' ' || c == '\t';
+            if (!is_blank || text.back() != ' ') text += is_blank ? ' ' : c;
+        }
+        text += '\n';
+    }
+    str_append(&text, "\n", signed_headers, "\n", payload);
+    return text;
+}
+
+std::string string_to_sign(std::string_view time, std::string_view scope, std::string_view canonical) {
+    return str_cat(kAlgorithm, "\n", time, "\n", scope, "\n", sha256_hex(canonical));
+}
+
+}  // namespace sandstore::s3

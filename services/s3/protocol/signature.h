@@ -1,0 +1,49 @@
+// Who a request says it is from, and what they must have signed: AWS Signature Version 4 in a header, a URL or a form,
+// and Version 2, with which boto3 still presigns. Nothing here knows a secret before Claim::is_proven_by().
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "services/access/crypto.h"
+#include "services/s3/protocol/request.h"
+
+namespace sandstore::s3 {
+
+inline constexpr std::string_view kAlgorithm = "AWS4-HMAC-SHA256";
+inline constexpr std::string_view kUnsignedPayload = "UNSIGNED-PAYLOAD";
+
+// What a secret is for one day and region. It takes four HMACs to make: keep it.
+struct SigningKey {
+    SigningKey(std::string of_secret, std::string of_scope);
+
+    const std::string secret;
+    const std::string scope;
+    Signer signer;
+};
+
+struct Claim {
+    std::string_view place;  // "REST-HEADER", "REST-QUERY-STRING" or "POST", as policies call them.
+    std::string access_key;
+    std::string time;   // "20260131T123456Z"
+    std::string scope;  // "20260131/us-east-1/s3/aws4_request". Empty: Version 2.
+    std::string signature;
+    std::vector<std::string> texts;  // One of them was signed: clients differ in how they write the path.
+    std::string canonical;           // For who looks for the reason.
+
+    bool is_proven_by(SigningKey& key) const;  // In constant time.
+};
+
+// Nothing: it is anonymous. Throws Error for what is malformed, out of date, or has an x-amz- header that is not
+// signed. The x-amz- parameters of a presigned URL become headers.
+std::optional<Claim> claim_of(Request* request, std::string_view region, uint64_t wall_us);
+std::optional<Claim> claim_of_form(const Fields& fields, std::string_view region);
+
+// --- For who signs
+std::string canonical_query(const Fields& query);
+std::string canonical_request(const Request& request, std::string_view path, std::string_view signed_headers,
+                              std::string_view payload);
+std::string string_to_sign(std::string_view time, std::string_view scope, std::string_view canonical);
+
+}  // namespace sandstore::s3

@@ -1,0 +1,167 @@
+// GetObject, HeadObject, GetObjectAttributes. The gateway has read the version; all that is sent is of that one.
+#include "actors/cluster/base64.h"
+#include "net/http_words.h"
+#include "services/s3/content.h"
+#include "services/s3/operations.h"
+
+namespace sandstore::s3 {
+namespace {
+
+constexpr int kPartialContent = 206, kNotModified = 304;
+constexpr uint64_t kPartsListedMax = 1000;
+
+struct Range {
+    uint64_t offset;
+    uint64_t length;
+};
+
+// Nothing: all of it is to be sent, as HTTP wants it for what is malformed.
+std::optional<Range> range_in(std::string_view header, uint64_t size) {
+    if (take_until(&header, "=") != "bytes" || header.find('-') == std::string_view::npos) return std::nullopt;
+    const std::string_view from = take_until(&header, "-");
+    const std::optional<uint64_t> first = whole_number(from);
+    const std::optional<uint64_t> last = header.empty() && first ? UINT64_MAX : whole_number(header);
+    if (!last || (!from.empty() && (!first || *first > *last))) return std::nullopt;
+    const uint64_t offset = first.value_or(size - std::min(size, *last));
+    if (offset < size) return Range{offset, (first ? std::min(*last, size - 1) + 1 : size) - offset};
+    fail({416, "InvalidRange"}, "The requested range is not satisfiable",
+         XmlWriter().add("ActualObjectSize", size).finish(), str_cat("Content-Range: bytes */", size, "\r\n"));
+}
+
+std::optional<Range> range_of(Call& call) {
+    const Request& request = call.request;
+    const pb::ObjectVersion& object = call.object;
+    if (!request.query.contains("partNumber")) {
+        const std::string_view known = request.header("if-range");
+        const bool is_same =
+            known.empty() || unquoted(known) == etag_of(object) || known == http_date(object.modified_us());
+        return is_same ? range_in(request.header("range"), object.size()) : std::nullopt;
+    }
+    if (request.headers.contains("range"))
+        fail(kInvalidRequest, "Cannot specify both Range header and partNumber query parameter");
+    const auto number = static_cast<int>(number_argument("partNumber", request.parameter("partNumber"), 1, kPartsMax));
+    if (number > std::max(object.parts_size(), 1))
+        fail({416, "InvalidPartNumber"}, "The requested partnumber is not satisfiable");
+    if (object.parts_count() == 0) return Range{0, object.size()};
+    call.add_header("x-amz-mp-parts-count", object.parts_count());
+    Range range{0, object.parts(number - 1).size()};
+    for (int i = 0; i + 1 < number; ++i) range.offset += object.parts(i).size();
+    return range;
+}
+
+void add_metadata(Call& call) {
+    Fields headers = {{"content-type", "binary/octet-stream"}};
+    for (const pb::NamedValue& header : call.object.headers()) headers[header.name()] = header.value();
+    for (const auto& [parameter, value] : call.request.query) {
+        std::string_view name = parameter;
+        if (take_until(&name, "-") != "response" || std::ranges::count(kContentHeaders, name) == 0) continue;
+        if (call.user().empty())
+            fail(kInvalidRequest, "Request specific response headers cannot be used for anonymous GET requests.");
+        check_header_value(value);
+        headers[std::string(name)] = value;
+    }
+    for (const auto& [name, value] : headers) call.add_header(name, value);
+}
+
+void add_attributes(Call& call) {
+    const pb::ObjectVersion& object = call.object;
+    const auto may = [&](std::string_view action) {
+        return call.has_right(action, call.bucket.get(), call.request.key, &object);
+    };
+    if (!object.storage_class().empty()) call.add_header("x-amz-storage-class", object.storage_class());
+    if (!object.tags().empty() && may("s3:GetObjectTagging"))
+        call.add_header("x-amz-tagging-count", object.tags_size());
+    if (object.legal_hold() && may("s3:GetObjectLegalHold")) call.add_header("x-amz-object-lock-legal-hold", "ON");
+    if (object.retention().until_us() != 0 && may("s3:GetObjectRetention")) {
+        call.add_header("x-amz-object-lock-mode", pb::Retention::Mode_Name(object.retention().mode()));
+        call.add_header("x-amz-object-lock-retain-until-date", xml_time(object.retention().until_us()));
+    }
+    add_encryption_headers(call);
+    add_expiry_header(call, object);
+}
+
+Payload readable(BlobReader::Piece piece, const CustomerKey& key) {
+    if (!key) return std::move(piece.bytes);
+    std::string bytes = piece.bytes.to_string();
+    key.apply(piece.blob, piece.offset, &bytes);
+    return Payload(std::move(bytes));
+}
+
+void add_parts(const Call& call, XmlWriter* xml) {
+    const auto number = [&call](std::string_view header, uint64_t otherwise) {
+        return call.request.headers.contains(header)
+                   ? number_argument(header, call.request.header(header), 0, INT32_MAX)
+                   : otherwise;
+    };
+    const uint64_t most = std::min(number("x-amz-max-parts", kPartsListedMax), kPartsListedMax);
+    uint64_t last = number("x-amz-part-number-marker", 0);
+    xml->open("ObjectParts")
+        .add("PartsCount", call.object.parts_count())
+        .add("PartNumberMarker", last)
+        .add("MaxParts", most);
+    uint64_t found = 0;
+    for (const pb::ObjectPart& part : call.object.parts()) {
+        if (part.number() <= last || ++found > most) continue;
+        xml->open("Part").add("PartNumber", last = part.number()).add("Size", part.size());
+        xml->add(names_of(call.object.checksum_kind()).element, base64_encode(part.checksum())).close();
+    }
+    xml->add("NextPartNumberMarker", last).add("IsTruncated", found > most).close();
+}
+
+}  // namespace
+
+Task<> get_object(Call& call) {
+    const pb::ObjectVersion& object = call.object;
+    const CustomerKey key = customer_key(call);
+    key.demand_fits(object);
+    call.add_header("ETag", in_quotes(etag_of(object)));
+    call.add_header("Last-Modified", http_date(object.modified_us()));
+    call.add_version(version_of(object));
+    add_metadata(call);
+    if (!is_wanted(call.request, "if-", object)) {
+        co_await call.answer(kNotModified);
+        co_return;
+    }
+    add_attributes(call);
+    call.add_header("Accept-Ranges", "bytes");
+    const std::optional<Range> asked = range_of(call);
+    const Range range = asked.value_or(Range{0, object.size()});
+    const int code = asked && range.length != 0 ? kPartialContent : kOk;
+    if (code == kPartialContent) {
+        call.add_header("Content-Range",
+                        str_cat("bytes ", range.offset, "-", range.offset + range.length - 1, "/", object.size()));
+    } else if (!asked && call.request.header("x-amz-checksum-mode") == "ENABLED") {
+        call.add_header(names_of(object.checksum_kind()).header, checksum_text(object));
+        call.add_header("x-amz-checksum-type", checksum_type(object));
+    }
+    // The first piece comes before the head: what cannot be read at all is an error, and no short body.
+    BlobReader reader(call.store, call.bucket, object, range.offset, call.request.method == "HEAD" ? 0 : range.length);
+    BlobReader::Piece piece = co_await reader.next();
+    co_await call.answer(code, range.length, readable(std::move(piece), key));
+    while (!reader.is_done()) {
+        piece = co_await reader.next();
+        co_await call.exchange.send(readable(std::move(piece), key));
+    }
+}
+
+Task<> get_attributes(Call& call) {
+    const pb::ObjectVersion& object = call.object;
+    customer_key(call).demand_fits(object);
+    std::vector<std::string_view> wanted = list_in(call.request.header("x-amz-object-attributes"), ",");
+    if (wanted.empty()) fail(kInvalidRequest, "The x-amz-object-attributes header is missing or empty.");
+    XmlWriter xml("GetObjectAttributesResponse");
+    if (std::erase(wanted, "ETag") > 0) xml.add("ETag", etag_of(object));
+    if (std::erase(wanted, "Checksum") > 0) {
+        xml.open("Checksum").add(names_of(object.checksum_kind()).element, base64_encode(object.checksum()));
+        xml.add("ChecksumType", checksum_type(object)).close();
+    }
+    if (std::erase(wanted, "ObjectParts") > 0 && object.parts_count() != 0) add_parts(call, &xml);
+    if (std::erase(wanted, "StorageClass") > 0) xml.add("StorageClass", storage_class_of(object));
+    if (std::erase(wanted, "ObjectSize") > 0) xml.add("ObjectSize", object.size());
+    if (!wanted.empty()) fail(kInvalidArgument, "Invalid attribute name specified.");
+    call.add_header("Last-Modified", http_date(object.modified_us()));
+    call.add_version(version_of(object));
+    return call.answer_document(xml.finish());
+}
+
+}  // namespace sandstore::s3
