@@ -81,6 +81,8 @@ RaftCore::RequestOutcome RaftCore::raise_features(const pb::ChangeMembership& re
     }
     RequestOutcome outcome = RequestOutcome::kNotNow;
     *problem = who_does_not_know(level, &outcome);
+    // Of a table's group only the Balancer asks, and for the first group's level: who is silent has said so there.
+    if (options_.may_sleep && outcome == RequestOutcome::kNotNow) problem->clear();
     if (problem->empty()) *problem = why_not_committable(configuration());
     if (!problem->empty()) return outcome;
     pb::RaftConfiguration raised = configuration().message();
@@ -101,7 +103,8 @@ bool RaftCore::gets_its_features() const {
 // The first voters all begin with the same entry, each by itself: it cannot say more than the oldest of their programs
 // knows. So a new log gets the level of its programs when a leader has heard what they know.
 void RaftCore::raise_features_of_new_log() {
-    if (!gets_its_features()) return;
+    RequestOutcome unheard = RequestOutcome::kNotNow;
+    if (!gets_its_features() || !who_does_not_know(options_.feature_level, &unheard).empty()) return;
     pb::ChangeMembership request;
     request.set_raise_feature_level(options_.feature_level);
     std::string problem;

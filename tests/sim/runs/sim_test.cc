@@ -151,6 +151,10 @@ TEST(SimRun, a_host_that_is_one_of_two_homes_of_chunks_is_not_taken_away) {
     EXPECT_EQ(run_schedule(draw_schedule(1798203737)).failure, "");
 }
 
+TEST(SimRun, ranges_merge_though_one_of_their_first_nodes_was_never_heard) {
+    EXPECT_EQ(run_schedule(draw_schedule(1798311918)).failure, "");
+}
+
 TEST(SimRun, a_hand_over_to_a_node_that_was_wiped_meanwhile_does_no_harm) {
     EXPECT_EQ(run_schedule(draw_schedule(1798204545)).failure, "");
 }
