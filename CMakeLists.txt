@@ -129,9 +129,9 @@ if(TARGET PkgConfig::OPENSSL)  # Nothing else may ask OpenSSL for anything: TLS=
     target_sources(sandstore_tls PRIVATE ${tls} ${keys})
     sandstore_layer(gates services/access EXCEPT ${keys}
                     LINK sandstore_tls sandstore_access sandstore_status sandstore_fs)
-    sandstore_layer(objects services/objects LINK sandstore_table sandstore_access)
     sandstore_layer(s3 services/s3 services/s3/protocol LINK sandstore_objects sandstore_gates PkgConfig::PUGIXML)
     target_sources(sandstore_s3 PRIVATE ${http_door})
+    sandstore_layer(api services/api LINK sandstore_s3)
 endif()
 if(TARGET sandstore_status)
     # The status page becomes part of the binary.
@@ -141,7 +141,7 @@ if(TARGET sandstore_status)
                        COMMAND ${CMAKE_COMMAND} -DOUTPUT=${page_source} -DFOLDER=${page_folder}
                                -P ${page_folder}/embed.cmake
                        DEPENDS ${page_folder}/embed.cmake ${page_folder}/page.html ${page_folder}/page.css
-                               ${page_folder}/page.js
+                               ${page_folder}/page.js ${page_folder}/buckets.js services/api/openapi.json
                        COMMENT "The status page")
     target_sources(sandstore_status PRIVATE ${page_source})
 endif()
@@ -175,6 +175,8 @@ endif()
 if(TARGET sandstore_stripe)
     target_link_libraries(sandstore_stripe PUBLIC sandstore_fs sandstore_chunk)
 endif()
+target_link_libraries(sandstore_mount PUBLIC sandstore_table)
+sandstore_layer(objects services/objects LINK sandstore_table sandstore_access)
 sandstore_layer(client client LINK sandstore_net sandstore_fs sandstore_chunk)
 
 # --- Programs: what all of them share, one object for each value of each option, and main() ---------------------------
@@ -184,14 +186,14 @@ sandstore_layer(apps_common apps/common apps/terminal apps/operator apps/node ap
                 apps/fsck apps/sync
                 EXCEPT apps/smoke/main.cc
                 LINK sandstore_client sandstore_status sandstore_raft sandstore_log sandstore_fs sandstore_chunk
-                     sandstore_stripe sandstore_cluster sandstore_groups)
+                     sandstore_stripe sandstore_cluster sandstore_groups sandstore_objects)
 target_sources(sandstore_apps_common PRIVATE apps/modules/modules.cc)
 if(TARGET sandstore_kernel_door)
     sandstore_layer(mounting apps/mount LINK sandstore_apps_common sandstore_mount sandstore_kernel_door)
 endif()
 sandstore_layer(commands apps/sandstore EXCEPT apps/sandstore/main.cc LINK sandstore_apps_common sandstore_access)
 if(TARGET sandstore_tls)
-    sandstore_layer(security_commands apps/access apps/s3 LINK sandstore_commands sandstore_s3)
+    sandstore_layer(security_commands apps/access apps/s3 LINK sandstore_commands sandstore_api)
     target_sources(sandstore_security_commands PRIVATE apps/security/cert_command.cc)
 endif()
 

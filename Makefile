@@ -7,7 +7,7 @@ SEEDS ?= 20000
 
 .DEFAULT_GOAL := help
 .PHONY: help run setup build test test-containers asan tsan image up logs smoke down clean format tidy profiles check \
-        bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients
+        bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients s3-up s3-health s3-down
 
 # --- The selection: checked before anything runs, whatever the target -------------------------------------------------
 # Variables that are no build options. A name that stands neither here nor in scripts/profiles.txt is refused.
@@ -64,6 +64,7 @@ test-long: build ## SEEDS=20000 simulated clusters, planted faults, a million op
 	@SANDSTORE_POSIX_OPERATIONS=1000000 build/release/tests/sim_test --gtest_filter='SimPosix*'
 	@SANDSTORE_OBJECT_SEEDS=500 build/release/tests/sim_objects_test
 	@scripts/chaos --duration 600s
+	@scripts/chaos --duration 600s --load=s3
 
 test-clients: build ## S3 with today's boto3, aws-cli and JavaScript SDKs too; needs python3-venv and npm
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli
@@ -117,6 +118,16 @@ up: ## start the cluster in containers and run the smoke check; DEPLOY="five-nod
 
 monitoring-up: ## the cluster with Prometheus and Grafana beside it
 	@DEPLOY="$(DEPLOY) monitoring" scripts/compose up -d
+
+s3-up: ## S3 on two nodes behind nginx, at http://127.0.0.1:9000
+	@DEPLOY=s3-two-nodes scripts/compose up -d
+
+s3-health: ## how those two are; fails unless they are healthy
+	@DEPLOY=s3-two-nodes scripts/compose exec -T balancer curl -sS http://127.0.0.1:9400/cluster/health | \
+	    awk '{ print } /"status":"healthy"/ { good = 1 } END { exit !good }'
+
+s3-down: ## stop them, keep their data
+	@DEPLOY=s3-two-nodes scripts/compose down
 
 logs: ## follow the containers' logs
 	@scripts/compose logs -f

@@ -119,6 +119,7 @@ services:
     environment:
       <<: *node-environment
       NODE_ID: node-1
+      SANDSTORE_S3_ADVERTISE: ":${NODE_1_S3_PORT:-9001}"
     ports:
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_1_PORT:-8081}:8080
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_1_HTTP_PORT:-9401}:9400
@@ -132,6 +133,7 @@ services:
     environment:
       <<: *node-environment
       NODE_ID: node-2
+      SANDSTORE_S3_ADVERTISE: ":${NODE_2_S3_PORT:-9002}"
     ports:
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_2_PORT:-8082}:8080
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_2_HTTP_PORT:-9402}:9400
@@ -145,6 +147,7 @@ services:
     environment:
       <<: *node-environment
       NODE_ID: node-3
+      SANDSTORE_S3_ADVERTISE: ":${NODE_3_S3_PORT:-9003}"
     ports:
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_3_PORT:-8083}:8080
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${NODE_3_HTTP_PORT:-9403}:9400

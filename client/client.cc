@@ -2,9 +2,11 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
+#include "actors/objects/view_places.h"
 #include "client/client_actor.h"
 #include "client/settings.h"
 #include "net/transport.h"
@@ -51,6 +53,7 @@ Client::Client(ClientOptions options) : options_(std::move(options)), inside_(st
     runtime.own_port(LocalAddress{pb::PORT_TRANSPORT},
                      std::make_unique<Transport>(runtime.base(), runtime.dispatcher(),
                                                  TransportOptions::of_client(pb::Hello::CLIENT)));
+    if (options_.add_view != nullptr) options_.add_view(runtime, options_.timeout_us);
     pb::StartClient start;
     for (const std::string& server : options_.servers) start.add_servers(server);
     start.set_uid(geteuid());
@@ -70,7 +73,8 @@ Client::~Client() {
 }
 
 void Client::submit(Message request, std::function<void(Message)> done, uint64_t timeout_us) {
-    inside_->runtime.dispatcher().ask(Address(pb::ACTOR_CLIENT), std::move(request),
+    const bool is_for_view = options_.add_view != nullptr && place_in_view(request.envelope());
+    inside_->runtime.dispatcher().ask({pb::ACTOR_CLIENT, is_for_view ? kViewAddress.instance : 0}, std::move(request),
                                       timeout_us == 0 ? options_.timeout_us : timeout_us, std::move(done));
 }
 
@@ -192,8 +196,10 @@ Result<std::vector<pb::DirectoryEntry>> Client::list(std::string_view path) {
         Result<pb::QueryResult> result = query(std::move(request));
         if (!result.ok()) return result.status();
         for (const pb::DirectoryEntry& entry : result->entries()) entries.push_back(entry);
-        if (!result->more() || result->entries_size() == 0) return entries;
+        if (!result->more() || result->entries_size() == 0) break;
     }
+    std::ranges::sort(entries, {}, &pb::DirectoryEntry::name);  // Those of a bucket come in the order of keys.
+    return entries;
 }
 
 ClientStatus Client::link_file(std::string_view from, std::string_view to) {

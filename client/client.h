@@ -23,6 +23,8 @@ namespace sandstore {
 class EventRuntime;
 class FileLease;
 
+class EventRuntime;
+
 struct ClientOptions {
     std::vector<std::string> servers;  // host:port of any nodes; the leader is found.
     uint64_t timeout_us = 30'000'000;  // Of each operation; of each piece of a long transfer.
@@ -34,6 +36,8 @@ struct ClientOptions {
     std::function<void(const std::string& sentence)> on_silence;
     bool read_any_node = false;  // Reads of the namespace go to all servers in turn; they are just as fresh.
     uint32_t group = 0;          // Not 0: a group that has rows instead of files (table.h).
+    void (*add_view)(EventRuntime& runtime,
+                     uint64_t timeout_us) = nullptr;  // Of /.buckets. Null: that is a name like others.
 };
 
 // Fills the buffer from the source: the number of bytes, 0 at the end, or a negated errno. -EAGAIN: nothing within a

@@ -79,7 +79,7 @@ class Operation {
     void call_reader(uint64_t tag, pb::Query query, Work& work, uint64_t delay_us = 0) {
         CallRequest request;
         request.owner = owner(tag);
-        if (work.settings.read_any_node) {
+        if (work.settings.read_any_node || query.stale()) {
             request.target = CallRequest::Target::kEachInTurn;
             query.set_any_node(true);
         }

@@ -68,6 +68,7 @@ class ReadOperation final : public Operation {
     void fetch(size_t index, Work& work);
     void on_bytes(size_t index, CallEnd end, Work& work);
     bool halve(size_t index);
+    void go_on_with(size_t index, Work& work);
     void on_no_replica(const Piece& piece, Work& work);
     void begin_anew(Work& work, uint64_t delay_us);
     void finish(Work& work);
@@ -95,6 +96,7 @@ class ReadOperation final : public Operation {
     unsigned replaced_ = 0;  // Rounds in which the file was replaced while its extents were read.
     pb::ChunkId missing_;    // The extents were read anew because no replica had it.
     std::string last_error_;
+    uint32_t bad_copies_ = 0;
 };
 
 void ReadOperation::start(Work& work) {
@@ -121,6 +123,7 @@ void ReadOperation::ask_extents(uint64_t offset, Work& work, uint64_t delay_us) 
     pb::Query query;
     pb::ReadExtents& extents = *query.mutable_read_extents();
     *extents.mutable_at() = read_.at();
+    query.set_stale(read_.stale());
     if (have_attributes_) {  // The rest of the same file, whatever its name became meanwhile.
         extents.mutable_at()->set_inode(attributes_.inode());
         extents.mutable_at()->clear_path();
@@ -277,11 +280,14 @@ void ReadOperation::on_bytes(size_t index, CallEnd end, Work& work) {
     if (code == pb::STATUS_OK) {
         const bool intact = end.reply.payload.size() == piece.length &&
                             crc32c(end.reply.payload) == end.reply->chunk_get_reply().payload_crc32c();
+        if (intact && !piece.bytes.empty() && crc32c(piece.bytes) != end.reply->chunk_get_reply().payload_crc32c()) {
+            return fail(make_status(pb::STATUS_EIO,
+                                    str_cat("intact copies of chunk ", to_string(key_of(piece.chunk)), " differ")),
+                        work);
+        }
         if (intact) {
             piece.bytes = std::move(end.reply.payload);
-            --under_way_;
-            ++done_;
-            return fetch_more(work);
+            return go_on_with(index, work);
         }
         end.status = make_status(pb::STATUS_CORRUPTED, "the bytes received do not match their checksum or length");
     }
@@ -294,7 +300,18 @@ void ReadOperation::on_bytes(size_t index, CallEnd end, Work& work) {
     piece.may_come_back |=
         code == pb::STATUS_UNAVAILABLE || code == pb::STATUS_DEADLINE_EXCEEDED || code == pb::STATUS_RESOURCE_EXHAUSTED;
     piece.damaged |= code == pb::STATUS_CORRUPTED;
-    fetch(index, work);
+    if (read_.every_copy() && piece.may_come_back) return fail(make_status(pb::STATUS_UNAVAILABLE, last_error_), work);
+    if (read_.every_copy()) ++bad_copies_;
+    go_on_with(index, work);
+}
+
+void ReadOperation::go_on_with(size_t index, Work& work) {
+    const Piece& piece = pieces_[index];
+    const bool has_more_copies = piece.tried < piece.sources.size() && !piece.sources[piece.tried].computes;
+    if (piece.bytes.empty() || (read_.every_copy() && has_more_copies)) return fetch(index, work);
+    --under_way_;
+    ++done_;
+    fetch_more(work);
 }
 
 // Damage costs the blocks that are damaged. The second half joins the pieces that wait: the end puts them in order.
@@ -370,6 +387,7 @@ void ReadOperation::finish(Work& work) {
     pb::ClientReadReply reply;
     *reply.mutable_attributes() = std::move(attributes_);
     reply.set_content(content_);
+    reply.set_bad_copies(bad_copies_);
     answer(message_of(std::move(reply), std::move(bytes)), work);
 }
 

@@ -25,13 +25,6 @@ constexpr int kNoContent = 204, kNotModified = 304, kBadRequest = 400, kHeadTooL
 
 }  // namespace
 
-Task<> sleep_on(event_base* base, uint64_t delay_us) {
-    const Awaited<bool> over;
-    LoopTimer timer(base, std::bind_front(over.callback(), true));
-    timer.start_us(delay_us);
-    co_await over;
-}
-
 // --- Connections
 
 HttpDoor::HttpDoor(event_base* base, PortHost& host, Options options, Handler handler)

@@ -11,11 +11,10 @@
 #include "net/channel.h"
 #include "net/listener.h"
 #include "net/request_parser.h"
+#include "net/sleep.h"
 #include "runtime/task.h"
 
 namespace sandstore {
-
-Task<> sleep_on(event_base* base, uint64_t delay_us);
 
 // The other side has gone, is too slow, or speaks no HTTP: there is nobody to answer.
 struct ConnectionLost : std::runtime_error {

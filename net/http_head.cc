@@ -122,6 +122,8 @@ bool HttpHeadParser::read_header() {
         return head_.content_length.has_value();
     } else if (name == "if-none-match") {
         head_.if_none_match = value;
+    } else if (name == "origin") {
+        head_.has_origin = true;
     } else if (name == "host") {
         if (!head_.host.empty()) return false;
         head_.host = value;

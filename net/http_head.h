@@ -22,7 +22,8 @@ struct HttpHead {
     std::string host;
     std::string authorization;
     std::string cookie;
-    std::string csrf_token;  // X-CSRF-Token
+    std::string csrf_token;   // X-CSRF-Token
+    bool has_origin = false;  // A browser has sent it.
 };
 
 class HttpHeadParser {

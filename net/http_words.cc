@@ -20,6 +20,7 @@ std::string_view http_reason(int code) {
     };
     static constexpr Reason kReasons[] = {{200, "OK"},
                                           {201, "Created"},
+                                          {202, "Accepted"},
                                           {204, "No Content"},
                                           {206, "Partial Content"},
                                           {303, "See Other"},

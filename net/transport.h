@@ -57,6 +57,10 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     void handle(Message message) override;
 
     const std::map<std::string, std::string>& members() const { return members_; }  // Their addresses by id.
+    bool is_connected(const std::string& node) const {
+        const auto found = peers_.find(node);
+        return found != peers_.end() && found->second.control->up();
+    }
     size_t inbound_connections() const { return inbound_.size(); }
 
  private:

@@ -276,7 +276,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
         set(tls_tests access cert encryption etcd_https tls)
-        foreach(name clients cluster operations protocol)
+        foreach(name api clients cluster commands consistency operations protocol)
             add_test(NAME s3_${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/s3/${name}_test.py)
             set_tests_properties(s3_${name} PROPERTIES LABELS cluster TIMEOUT 600
                                  ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")

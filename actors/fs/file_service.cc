@@ -175,6 +175,7 @@ void FileService::on_start_files(const pb::StartFiles& start, Context& context) 
 void FileService::on_role_changed(const pb::RoleChanged& role, Context& context) {
     role_known_ = true;
     role_ = role;
+    knew_leader_ = knew_leader_ || !role.leader_id().empty();
     plan_housekeeping(context);
     // A term has one leader, and that leader counts: no two chunks get the same id. The count goes on when the same
     // term is announced again.
@@ -297,10 +298,10 @@ void FileService::on_configuration_changed(const pb::ConfigurationChanged& chang
     members_changed();
     feature_level_ = feature_level_of(change.configuration().feature_level());
     log_is_new_ = change.index() == 1;
+    configuration_ = change.configuration();
     takes_content_ = takes_content_ || (change.committed() && feature_level_ >= kContentLevel);
     if (!has_files()) return;  // Who has a table, GroupHost is told.
     nodes_.set_configuration(change.configuration());
-    configuration_ = change.configuration();
 }
 
 Outcome FileService::check(const pb::Mutation& mutation) const {
@@ -425,6 +426,9 @@ void FileService::on_query(Message message, Context& context) {
     Pending pending;
     pending.origin = origin;
     pending.query = std::move(*message->mutable_query());
+    // Not for clients: rights that were taken from them would still count.
+    if (pending.query.stale() && !message->from_node().starts_with('~'))
+        return on_stale_query(std::move(pending), context);
     pb::ReadIndex read;
     read.set_leader_only(!pending.query.any_node());
     ask(pb::ACTOR_RAFT, message_of(read), std::move(pending), context);
@@ -452,7 +456,7 @@ void FileService::on_chunk_audit(const Message& message, Context& context) {
 // --- Answers from Raft and the state machine -------------------------------------------------------------------------
 
 void FileService::ask(pb::ActorKind whom, Message message, Pending pending, Context& context) {
-    const uint64_t timeout_us = time_left_us(pending.origin.asker, context);
+    const uint64_t timeout_us = pending.confirms ? kStaleWaitUs : time_left_us(pending.origin.asker, context);
     const RequestId id = context.ask({whom, context.self().instance}, std::move(message), timeout_us);
     pending_.emplace(id, std::move(pending));
     in_flight_->set(static_cast<double>(pending_.size()));
@@ -492,6 +496,7 @@ void FileService::on_propose_reply(Message message, Context& context) {
 void FileService::on_read_index_reply(const Message& message, Context& context) {
     Pending pending;
     if (!take_pending(message, &pending)) return;
+    if (pending.confirms) return on_confirmation(message, std::move(pending), context);
     const pb::ReadIndexReply& outcome = message->read_index_reply();
     if (outcome.status().code() != pb::STATUS_OK) {
         return refuse(pending.origin, status_for_client(outcome.status()), context);
@@ -521,49 +526,8 @@ void FileService::on_request_failed(const Message& message, Context& context) {
     if (recoveries_.contains(message->reply_to())) return on_survivor_chosen(message, context);
     Pending pending;
     if (!take_pending(message, &pending)) return;
+    if (pending.confirms) return on_confirmation(message, std::move(pending), context);
     refuse(pending.origin, status_for_client(message->request_failed().status()), context);
-}
-
-void FileService::answer_query(pb::QueryResult* result, Payload payload, const Pending& pending, Context& context) {
-    for (pb::Extent& extent : *result->mutable_extents()) fill_addresses(extent.mutable_chunk());
-    for (pb::ChunkPlace& place : *result->mutable_chunks()) fill_addresses(&place);
-    if (pending.query.has_stat_file_system()) {
-        result->set_disk_total_bytes(nodes_.disk_total_bytes());
-        result->set_disk_free_bytes(nodes_.disk_free_bytes());
-        result->set_copies(nodes_.copies_of(settings_.copies()));
-    }
-    const pb::StatusCode code = result->status().code();
-    answer(pending.origin, code, message_of(std::move(*result), std::move(payload)), context);
-}
-
-void FileService::answer_audit(pb::QueryResult* result, const Pending& pending, Context& context) {
-    note_clock(result->clock_us(), context);
-    // An idle cluster's clock stands still: chunks that were never committed would not grow old.
-    const uint64_t clock_us = cluster_clock_us(context);
-    if (clock_us > result->clock_us() + kClockLagMaxUs && housekeeping_ == 0) on_timer_fired(context);
-    pb::ChunkAuditReply reply;
-    *reply.mutable_status() = std::move(*result->mutable_status());
-    reply.set_clock_us(result->clock_us());
-    reply.set_began_us(result->began_us());
-    *reply.mutable_verdicts() = std::move(*result->mutable_verdicts());
-    for (pb::ChunkPlace& place : *result->mutable_chunks()) {
-        fill_addresses(&place);
-        *reply.add_chunks() = std::move(place);
-    }
-    // An empty answer is one too: nothing beyond `after`.
-    *reply.mutable_last() = result->has_last_chunk() ? result->last_chunk() : pending.query.chunks_of_node().after();
-    reply.set_done(reply.status().code() == pb::STATUS_OK && !result->more());
-    const pb::StatusCode code = reply.status().code();
-    answer(pending.origin, code, message_of(std::move(reply)), context);
-}
-
-void FileService::fill_addresses(pb::ChunkPlace* place) const {
-    place->clear_addresses();
-    for (const std::string& node : place->replicas()) place->add_addresses(std::string(nodes_.address_of(node)));
-    if (!place->has_stripe()) return;
-    for (pb::Stripe::Part& part : *place->mutable_stripe()->mutable_parts()) {
-        for (const std::string& node : part.nodes()) part.add_addresses(std::string(nodes_.address_of(node)));
-    }
 }
 
 // --- Refusals --------------------------------------------------------------------------------------------------------

@@ -43,11 +43,19 @@ class FileService final : public Actor {
     static constexpr uint32_t kContentLevel = 3;
     static constexpr uint64_t kHousekeepingEveryUs = 200'000;  // At most so often,
     static constexpr uint64_t kClockLagMaxUs = 300'000'000;    // and when nobody wrote for so long.
+    static constexpr uint64_t kStaleUs = 1'000'000;            // Stale queries go by a read index for so long,
+    static constexpr uint64_t kStaleWaitUs = 500'000;          // and wait no longer for a new one.
 
     void receive(Message message, Context& context) override;
 
  private:
     enum class Kind { kMutation, kQuery, kAllocation, kAudit, kHousekeeping, kClock };
+
+    // All that was acknowledged before this time is at or below this index.
+    struct Confirmed {
+        uint64_t at_us = 0;
+        uint64_t index = 0;
+    };
 
     // A request as it came in.
     struct Origin {
@@ -61,8 +69,10 @@ class FileService final : public Actor {
     // A request that Raft or the state machine is asked about.
     struct Pending {
         Origin origin;
-        pb::Query query;                // Of a query, an audit or the clock: what to ask the state machine.
-        pb::AllocateChunks allocation;  // That waits for how many copies there shall be.
+        pb::Query query;                 // Of a query, an audit or the clock: what to ask the state machine.
+        pb::AllocateChunks allocation;   // That waits for how many copies there shall be.
+        bool confirms = false;           // A stale query that waits for Raft;
+        std::optional<Confirmed> as_of;  // and as of when it is answered.
     };
 
     void on_start_files(const pb::StartFiles& start, Context& context);
@@ -72,6 +82,9 @@ class FileService final : public Actor {
     void on_timer_fired(Context& context);
     void on_mutation(Message message, Context& context);
     void on_query(Message message, Context& context);
+    void on_stale_query(Pending pending, Context& context);
+    void on_confirmation(const Message& reply, Pending pending, Context& context);
+    void read_stale(Pending pending, Context& context);
     void on_allocate_chunks(Message message, Context& context);
     void give_places(const Origin& origin, const pb::AllocateChunks& request, uint32_t own_copies, Context& context);
     void give_parts(const Origin& origin, const pb::AllocateChunks& request, Context& context);
@@ -131,6 +144,9 @@ class FileService final : public Actor {
     bool own_copies_ = false;  // Some file or directory has a number of copies of its own.
     bool role_known_ = false;
     pb::RoleChanged role_;
+    bool knew_leader_ = false;  // At any time since the start.
+    std::optional<Confirmed> confirmed_;
+    std::optional<Confirmed> reached_;        // The last one that was seen to be applied.
     uint32_t feature_level_ = 1;              // Of the log.
     bool log_is_new_ = false;                 // The leader is about to raise its level.
     bool takes_content_ = false;              // The log, from every leader from now on.

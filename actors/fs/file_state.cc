@@ -235,6 +235,7 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
             case pb::Query::kReadObjects:
             case pb::Query::kReadRows:  // Of another group.
             case pb::Query::kWatchRows:
+            case pb::Query::kDigestRows:
             case pb::Query::kExportState:  // The state machine's own affair.
             case pb::Query::OPERATION_NOT_SET:
                 outcome = {pb::STATUS_INVALID_ARGUMENT, "Not a question about the state"};

@@ -39,6 +39,7 @@ class FileState final : public SessionedState {
     }
     uint64_t groups_epoch() const override { return groups_.epoch(); }
     void fill_groups(google::protobuf::RepeatedPtrField<pb::Group>* groups) const override { groups_.fill(groups); }
+    bool is_in_maintenance() const override { return namespace_.jobs().has(pb::JOB_MAINTENANCE); }
 
     const Namespace& files() const { return namespace_; }
     uint64_t format_version() const;  // Of its snapshots (file_state_format.h).

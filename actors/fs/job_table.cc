@@ -4,12 +4,15 @@
 
 namespace sandstore {
 
-bool JobTable::restore(uint64_t id, const Job& job) {
-    if (job.kind == pb::JOB_NONE || !pb::JobKind_IsValid(job.kind)) return false;
+bool JobTable::has(pb::JobKind kind) const {
     for (auto at = jobs_.begin(); at.valid(); at.next()) {
-        if (at.value().kind == job.kind) return false;
+        if (at.value().kind == kind) return true;
     }
-    return jobs_.insert(id, job);
+    return false;
+}
+
+bool JobTable::restore(uint64_t id, const Job& job) {
+    return job.kind != pb::JOB_NONE && pb::JobKind_IsValid(job.kind) && !has(job.kind) && jobs_.insert(id, job);
 }
 
 Outcome JobTable::start(pb::JobKind kind, uint64_t index, uint64_t clock_us) {

@@ -26,6 +26,7 @@ class JobTable {
     bool restore(uint64_t id, const Job& job);
 
     const Jobs& jobs() const { return jobs_; }
+    bool has(pb::JobKind kind) const;
     bool empty() const { return jobs_.empty(); }
     uint64_t hash() const;  // 0 without any.
     bool discard(size_t* nodes) { return jobs_.discard(nodes); }

@@ -313,6 +313,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
 
 uint32_t level_needed(const pb::Mutation& mutation) {
     if (mutation.has_change_object() || is_object_table(mutation.make_table().name())) return kObjectsLevel;
+    if (mutation.start_job().kind() == pb::JOB_MAINTENANCE) return kObjectsLevel;
     if (mutation.has_caller() || mutation.has_change_identities()) return kIdentitiesLevel;
     if (mutation.has_recover_group()) return kRecoveryLevel;
     if (mutation.has_merge_group() || mutation.has_close_rows() || mutation.has_take_rows())
@@ -424,6 +425,7 @@ Outcome check_query(const pb::Query& query) {
         case pb::Query::kReadObjects:
         case pb::Query::kReadRows:
         case pb::Query::kWatchRows:
+        case pb::Query::kDigestRows:
             return {pb::STATUS_INVALID_ARGUMENT, kRowsElsewhere};
         case pb::Query::OPERATION_NOT_SET:
             break;

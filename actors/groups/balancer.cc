@@ -26,6 +26,7 @@ void Balancer::receive(Message message, Context& context) {
             groups_.clear();
             for (const pb::Group& group : message->groups_changed().groups()) groups_.emplace(group.id(), group);
             groups_index_ = message->groups_changed().index();
+            maintenance_ = message->groups_changed().maintenance();
             tell_hosts(context);
             return go_on_soon(kSoonUs, context);
         case pb::Envelope::kRoleChanged:
@@ -149,7 +150,7 @@ GroupNodes Balancer::known_nodes(Context& context) {
         if (const auto zone = zones_.find(name); zone != zones_.end()) node.zone = zone->second;
         if (node.is_up) continue;
         const uint64_t since_us = away_since_us_.try_emplace(name, context.now_us()).first->second;
-        node.is_away = context.now_us() - since_us >= settings_->replace_delay_us();
+        node.is_away = !maintenance_ && context.now_us() - since_us >= settings_->replace_delay_us();
     }
     for (const std::string& name : members_.leaving()) nodes[name].is_leaving = true;
     return nodes;

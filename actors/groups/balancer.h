@@ -114,6 +114,7 @@ class Balancer final : public Actor {
     std::optional<GroupMerge> merge_;          // or this.
     MergePlan merges_;
     std::set<uint32_t> moved_;  // Groups whose rows are all where they belong.
+    bool maintenance_ = false;
 
     struct Recovery {
         ReplyTo asker;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/objects/view_places.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
@@ -118,7 +119,10 @@ void MountActor::on_drain(const Message& message, Context& context) {
 
 void MountActor::ask(Message request, Then then, Context& context, uint64_t timeout_us) {
     const uint64_t until_us = timeout_us == 0 ? settings_.timeout_us() : timeout_us;
-    const RequestId id = context.ask(pb::ACTOR_CLIENT, std::move(request), until_us);
+    const bool is_for_view = place_in_view(request.envelope()).has_value();
+    if (is_for_view) ++changes_heard_;  // Nobody tells of changes there: so the kernel is to remember nothing of it.
+    const RequestId id =
+        context.ask({pb::ACTOR_CLIENT, is_for_view ? kViewAddress.instance : 0}, std::move(request), until_us);
     pending_.emplace(id, std::move(then));
 }
 

@@ -284,6 +284,25 @@ class Step {
     pb::ObjectChanged* result_;
 };
 
+// On a copy, which costs nothing, and takes the place of the rows when no step was refused.
+Outcome take_batch(const Request& request, const Occasion& when, RowTable* rows, pb::ObjectChanged* result) {
+    const auto is_step = [](const Request& step) { return (step.has_put() || step.has_remove()) && check(step).ok(); };
+    if (request.batch().steps_size() > kBatchKeysMax || !std::ranges::all_of(request.batch().steps(), is_step)) {
+        return {pb::STATUS_EINVAL, "A batch has at most 100 puts and removals"};
+    }
+    RowTable draft = *rows;
+    for (const Request& step : request.batch().steps()) {
+        const KeyRows key(draft, row_of(step.key()));
+        pb::ObjectChanged* changed = result->add_steps();
+        result->set_refusal(key.check_place().ok() ? Step(step, when, key, &draft, changed).take()
+                                                   : pb::REFUSAL_OTHER_RANGE);
+        result->set_epoch(changed->epoch());
+        if (result->refusal() != pb::REFUSAL_NONE) break;
+    }
+    if (result->refusal() == pb::REFUSAL_NONE || planted("half-a-batch-kept")) *rows = std::move(draft);
+    return {};
+}
+
 }  // namespace
 
 Outcome change_object(const Request& request, const Occasion& when, RowTable* rows, pb::ObjectChanged* result) {
@@ -295,6 +314,7 @@ Outcome change_object(const Request& request, const Occasion& when, RowTable* ro
         return {};
     }
     if (Outcome outcome = check(request); !outcome.ok()) return outcome;
+    if (request.has_batch()) return take_batch(request, when, rows, result);
     result->set_refusal(Step(request, when, key, rows, result).take());
     return {};
 }

@@ -23,6 +23,7 @@ inline constexpr uint32_t kObjectsLevel = 8;  // actors/raft/feature_level.h
 inline constexpr size_t kObjectKeyBytesMax = 1024;
 inline constexpr size_t kBlobIdBytes = 16;
 inline constexpr uint32_t kPartsMax = 10'000;
+inline constexpr int kBatchKeysMax = 100;
 inline constexpr uint64_t kCurrentVersion = 0;
 inline constexpr uint64_t kNullVersion = 1;
 

@@ -118,6 +118,25 @@ class Listing {
     size_t answer_bytes_ = 0;
 };
 
+Outcome read_batch(const pb::ReadObjects::Batch& batch, const RowTable& rows, pb::ObjectsRead* result) {
+    if (batch.keys_size() > kBatchKeysMax) return {pb::STATUS_EINVAL, "A batch has at most 100 keys"};
+    size_t bytes = 0;
+    for (const std::string& name : batch.keys()) {
+        const KeyRows key(rows, row_of(name));
+        pb::ObjectEntry* entry = result->add_entries();
+        if (!key.check_place().ok()) {
+            result->set_refusal(pb::REFUSAL_OTHER_RANGE);
+            break;
+        }
+        auto found = key.find(kCurrentVersion);
+        if (!found || found->object.marker()) continue;
+        bytes += found->object.ByteSizeLong();
+        if (bytes > kAnswerBytesMax) return {pb::STATUS_EFBIG, "The objects of a batch have at most 1 MiB"};
+        *entry->mutable_object() = std::move(found->object);
+    }
+    return {};
+}
+
 }  // namespace
 
 Outcome KeyRows::check_place() const {
@@ -167,6 +186,10 @@ Outcome read_objects(const pb::ReadObjects& query, const RowTable& rows, pb::Obj
     const KeyRows key(rows, query.has_list() ? std::string(home_of(query.key())) : row_of(query.key()));
     if (Outcome place = key.check_place(); !place.ok()) return place;
     result->set_range_bytes(rows.row_bytes());
+    if (query.has_batch()) {
+        *looked_at += static_cast<uint64_t>(query.batch().keys_size());
+        return read_batch(query.batch(), rows, result);
+    }
     if (query.has_list()) {
         *looked_at += Listing(rows, query.list(), result).run(query.key());
         return {};

@@ -208,6 +208,7 @@ class Mover final : public Actor {
     uint64_t copied_bytes_ = 0;  // Since this node leads.
     uint64_t told_at_us_ = 0;
     std::optional<pb::Job> job_;  // The rebalancing that is under way.
+    bool maintenance_ = false;
     std::optional<BalancePlan> plan_;
     uint64_t balanced_bytes_ = 0;  // For the job at hand.
 

@@ -1,5 +1,6 @@
 // Mover: jobs that stand in the log, and what is told of all that it does.
 #include <algorithm>
+#include <utility>
 
 #include "actors/placement/mover.h"
 #include "runtime/message_of.h"
@@ -11,6 +12,9 @@ namespace sandstore {
 
 // Each page tells them: one that was cancelled ends there.
 void Mover::note_jobs(const pb::QueryResult& page, Context& context) {
+    const bool maintenance = std::ranges::count(page.jobs(), pb::JOB_MAINTENANCE, &pb::Job::kind) > 0;
+    if (maintenance) round_->nodes.gone.clear();
+    if (std::exchange(maintenance_, maintenance) != maintenance) report(context);
     std::optional<pb::Job> job;
     for (const pb::Job& one : page.jobs()) {
         if (one.kind() == pb::JOB_REBALANCE) job = one;
@@ -85,6 +89,7 @@ void Mover::report(Context& context) {
         const auto here = static_cast<uint64_t>(std::ranges::count_if(round_->page, lacks));
         told.set_fewer(std::max(told.fewer(), round_->report.fewer() + here));
     }
+    told.set_maintenance(maintenance_ && leads_);
     told.set_copied_bytes(copied_bytes_);
     told.set_copied_bytes_per_s(copies_.idle() && told.copies_to_make() == 0 ? 0 : rate_.bytes_per_s(told_at_us_));
     if (job_ && leads_) {

@@ -130,6 +130,20 @@ class CowMap {
     size_t size() const { return root_ == nullptr ? 0 : root_->totals.entries; }
     bool empty() const { return root_ == nullptr; }
     uint64_t weight() const { return root_ == nullptr ? 0 : root_->totals.weight; }  // Of all values together.
+    // Of the entries with lower keys.
+    Totals totals_before(const Key& key) const {
+        Totals sum;
+        descend([&](const Node* node) {
+            const size_t at = node->is_leaf ? entry_index(as_leaf(node), key) : child_index(as_inner(node), key);
+            for (size_t i = 0; i < at; ++i) {
+                sum.entries += node->is_leaf ? 1 : as_inner(node)->children[i]->totals.entries;
+                sum.weight +=
+                    node->is_leaf ? Weight()(as_leaf(node)->values[i]) : as_inner(node)->children[i]->totals.weight;
+            }
+            return at;
+        });
+        return sum;
+    }
 
     template <typename Sought>
     const Value* find(const Sought& key) const {

@@ -13,7 +13,7 @@ bool has_unknown_field(const Message& message) {
     return !message.GetReflection()->GetUnknownFields(message).empty();
 }
 
-// A message has few levels: the recursion ends with the types.
+// The parser has bounded how deep it is.
 bool holds_unknown_field(const Message& message) {
     if (has_unknown_field(message)) return true;
     const google::protobuf::Reflection& reflection = *message.GetReflection();

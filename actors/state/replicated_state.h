@@ -80,6 +80,7 @@ class ReplicatedState {
     // Which groups there are beside the first one, as its state says: the entry that changed it last, and all of them.
     virtual uint64_t groups_epoch() const { return 0; }
     virtual void fill_groups(google::protobuf::RepeatedPtrField<pb::Group>*) const {}
+    virtual bool is_in_maintenance() const { return false; }
     // What GroupHost is to know of a table's group; nothing of others.
     virtual void fill_shape(pb::GroupShape*) const {}
     // One of those whose rows the last command changed. Not part of the state. Empty: none, or there are no rows.

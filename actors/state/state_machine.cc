@@ -260,13 +260,16 @@ void StateMachine::tell_unfinished(Context& context) {
 }
 
 void StateMachine::tell_groups(Context& context) {
-    if (state_->groups_epoch() == told_groups_) return;
+    const bool are_the_same = state_->groups_epoch() == told_groups_;
+    if (are_the_same && state_->is_in_maintenance() == told_maintenance_) return;
+    told_maintenance_ = state_->is_in_maintenance();
     told_groups_ = state_->groups_epoch();
     pb::GroupsChanged changed;
     changed.set_index(told_groups_);
+    changed.set_maintenance(told_maintenance_);
     state_->fill_groups(changed.mutable_groups());
     context.send(pb::ACTOR_BALANCER, message_of(pb::GroupsChanged(changed)));
-    context.send(pb::ACTOR_GROUPS, message_of(std::move(changed)));
+    if (!are_the_same) context.send(pb::ACTOR_GROUPS, message_of(std::move(changed)));
 }
 
 // Where it would be cut moves with every row: that is told once.

@@ -159,6 +159,7 @@ class StateMachine final : public Actor {
     uint64_t told_clock_us_ = 0;  // Likewise.
     bool told_own_copies_ = false;
     uint64_t told_groups_ = 0;  // Their epoch.
+    bool told_maintenance_ = false;
     pb::GroupShape told_shape_;
     RangeLoad load_;
     bool watching_load_ = false;  // A timer is armed.

@@ -372,6 +372,16 @@ Outcome RowTable::read(const pb::ReadRows& query, pb::QueryResult* result) const
 
 // --- The hash, and snapshots -----------------------------------------------------------------------------------------
 
+Outcome RowTable::digest(const pb::KeyRange& range, pb::RowsDigest* answer) const {
+    if (!has(range)) return {pb::STATUS_ESTALE, kMoved};
+    const auto first = rows_.totals_before(range.from());
+    const auto last = rows_.totals_before(std::max(range.from(), range.to()));
+    answer->set_rows((range.to().empty() ? rows_.size() : last.entries) - first.entries);
+    answer->set_hash((range.to().empty() ? rows_.weight() : last.weight) - first.weight);
+    if (answer->rows() != 0) answer->set_middle(rows_.nth(first.entries + answer->rows() / 2).key());
+    return {};
+}
+
 uint64_t RowTable::hash_of(const std::string& key, const Row& row) {
     return StateHasher(StateHasher::Kind::kRow)
         .add(key)

@@ -119,6 +119,7 @@ class RowTable {
     bool has(const pb::KeyRange& range) const;  // All keys of it are here.
     Outcome read(const pb::ReadRows& query, pb::QueryResult* result) const;
     Outcome watch(const pb::WatchRows& query, uint64_t applied_version, pb::RowChanges* answer) const;
+    Outcome digest(const pb::KeyRange& range, pb::RowsDigest* answer) const;  // In logarithmic time.
 
     const Rows& rows() const { return rows_; }
     const Changes& changes() const { return changes_; }

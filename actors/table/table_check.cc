@@ -28,7 +28,8 @@ Outcome check_table_mutation(const pb::Mutation& mutation) {
 }
 
 Outcome check_table_query(const pb::Query& query) {
-    if (query.has_read_rows() || query.has_watch_rows() || query.has_read_objects()) return {};
+    if (query.has_read_rows() || query.has_watch_rows() || query.has_read_objects() || query.has_digest_rows())
+        return {};
     if (query.has_export_state()) {  // For backups: as of the first group.
         const bool begins = query.export_state().export_id() == 0;
         if (!query.any_node() && begins == (query.export_state().piece() == 0)) return {};

@@ -60,6 +60,8 @@ uint64_t TableState::answer(const pb::Query& query, pb::QueryResult* result) con
         outcome = read_objects(query.read_objects(), rows_, result->mutable_objects(), &work);
     } else if (query.has_read_rows()) {
         outcome = rows_.read(query.read_rows(), result);
+    } else if (query.has_digest_rows()) {
+        outcome = rows_.digest(query.digest_rows(), result->mutable_digest());
     } else if (query.has_watch_rows()) {
         outcome = rows_.watch(query.watch_rows(), rows_.version_at(applied_index_), result->mutable_row_changes());
     } else {

@@ -58,6 +58,8 @@ constexpr Belonging kFlags[] = {
     {"s3_inline_memory", "TLS", "on"},
     {"s3_reclaim_delay", "TLS", "on"},
     {"s3_day", "TLS", "on"},
+    {"s3_advertise", "TLS", "on"},
+    {"s3_cache", "TLS", "on"},
     {"trace_file", "TRACE", "on"},
     {"trace_content", "TRACE", "on"},
 };
@@ -76,6 +78,8 @@ constexpr Belonging kCommands[] = {
     {"mount", "MOUNT", "fuse"},
     {"umount", "MOUNT", "fuse"},
     {"cert", "TLS", "on"},
+    {"s3", "TLS", "on"},
+    {"migrate", "TLS", "on"},
     {"user", "TLS", "on"},
     {"group", "TLS", "on"},
     {"key", "TLS", "on"},

@@ -27,6 +27,9 @@ class EventRuntime;
 class Gatekeeper;
 
 // A command of the `sandstore` program, or of `sandstore cluster`.
+class HttpServer;
+class Transport;
+
 struct Command {
     std::string_view name;
     int (*run)(int argc, char** argv);
@@ -52,8 +55,9 @@ struct NodeGates {
 struct NodeDoors {
     EventRuntime& runtime;
     const DescriptorPlan& descriptors;
-    const std::map<std::string, std::string>& members;  // As Transport knows them.
-    std::shared_ptr<Gatekeeper> keeper;                 // Null without identities.
+    const Transport& transport;
+    HttpServer& http;
+    std::shared_ptr<Gatekeeper> keeper;  // Null without identities.
 };
 
 // What a module brings along. What it leaves empty it does not have.
@@ -66,8 +70,9 @@ struct Module {
     std::function<void(EventRuntime&, const NodeOptions&)> add_to_node = {};  // Its actors and ports.
     std::function<void(Dispatcher&, const NodeOptions&)> start = {};          // Its first messages.
     std::function<NodeGates(EventRuntime&, const NodeOptions&)> gates = {};
-    std::function<std::shared_ptr<void>(const NodeDoors&)> open_s3 = {};  // As apps/s3/node_s3.h says,
-    std::vector<std::string_view> s3_flags = {};                          // by these flags of `sandstore node`.
+    std::function<std::shared_ptr<void>(const NodeDoors&)> open_doors = {};  // As apps/s3/node_s3.h says,
+    std::vector<std::string_view> s3_flags = {};                             // by these flags of `sandstore node`.
+    void (*add_bucket_view)(EventRuntime& runtime, uint64_t timeout_us) = nullptr;
     // Makes cluster.key, and certificates for these nodes and a client of this name, in a directory, and this program
     // use them. Empty, or a sentence.
     std::function<std::string(const std::string& directory, std::span<const std::string> node_ids,

@@ -5,8 +5,10 @@
 
 #include "apps/access/access_commands.h"
 #include "apps/access/node_gates.h"
+#include "apps/common/add_bucket_view.h"
 #include "apps/modules/modules.h"
 #include "apps/s3/node_s3.h"
+#include "apps/s3/s3_commands.h"
 #include "apps/sandstore/commands.h"
 #include "apps/security/certificate_facts.h"
 #include "apps/security/cluster_certificates.h"
@@ -55,6 +57,8 @@ std::vector<Command> commands() {
     std::vector<Command> all = record_commands();
     all.push_back({"audit", audit_command, "whether an audit log is whole"});
     all.push_back({"cert", cert_command, "certificates: make an authority, nodes' and clients'; show them"});
+    all.push_back({"s3", s3_command, "buckets and objects, as `aws s3` has them"});
+    all.push_back({"migrate", migrate_command, "copy a bucket from any S3 service to any other"});
     return all;
 }
 
@@ -68,8 +72,9 @@ const Module& tls_module() {
         .read_flags = read_gate_flags,
         .check = check_node,
         .gates = make_gates,
-        .open_s3 = open_s3,
+        .open_doors = open_doors,
         .s3_flags = s3_flags(),
+        .add_bucket_view = add_bucket_view,
         .secure = secure,
         .commands = commands(),
         .policy_commands = policy_record_commands(),

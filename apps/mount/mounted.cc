@@ -8,6 +8,7 @@
 #include <stdexcept>
 
 #include "actors/mount/mount_actor.h"
+#include "apps/common/add_bucket_view.h"
 #include "client/client_actor.h"
 #include "net/event_handle.h"
 #include "net/kernel_door.h"
@@ -89,6 +90,7 @@ class Mounted {
         runtime_.own_port(
             LocalAddress{pb::PORT_TRANSPORT},
             std::make_unique<Transport>(runtime_.base(), dispatcher, TransportOptions::of_client(pb::Hello::CLIENT)));
+        add_bucket_view(runtime_, settings_.timeout_us);
         pb::StartClient start;
         for (const std::string& server : settings_.servers) start.add_servers(server);
         dispatcher.send(Address(pb::ACTOR_CLIENT), message_of(std::move(start)));

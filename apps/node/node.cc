@@ -347,8 +347,8 @@ std::string Node::listen() {
     if (const std::string problem = parts_->http->listen(options_.http_listen); !problem.empty()) {
         return str_cat(problem, " (--http-listen chooses another address)");
     }
-    if (tls_module().open_s3)
-        parts_->s3 = tls_module().open_s3({runtime, descriptors, parts_->transport->members(), gates.keeper});
+    if (tls_module().open_doors)
+        parts_->s3 = tls_module().open_doors({runtime, descriptors, *parts_->transport, *parts_->http, gates.keeper});
     return "";
 }
 

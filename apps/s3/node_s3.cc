@@ -5,16 +5,21 @@
 #include "apps/access/node_gates.h"
 #include "apps/terminal/units.h"
 #include "client/client_actor.h"
+#include "net/transport.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
+#include "services/api/cluster_api.h"
 #include "services/objects/sweeper.h"
 #include "services/s3/gateway.h"
+#include "services/status/http_server.h"
 
 DECLARE_string(cluster_key_file);
 DECLARE_string(root_access_key);
 DECLARE_string(encryption_key_file);
 DECLARE_string(encryption_key_command);
 DEFINE_string(s3_listen, "", "where S3 clients reach this node; needs --cluster-key-file or --root-access-key");
+DEFINE_string(s3_advertise, "", "where browsers reach that port, if not at the host of the page: host:port or :port");
+DEFINE_string(s3_cache, "64MiB", "for the content of objects up to 1 MiB that were read last");
 DEFINE_string(s3_region, "us-east-1", "that clients sign for");
 DEFINE_string(s3_domain, "", "a host BUCKET.DOMAIN names a bucket; paths always do");
 DEFINE_string(s3_inline_size, "4KiB", "objects up to this size take one round and one sync, and stay in memory");
@@ -27,9 +32,11 @@ namespace {
 
 constexpr uint64_t kDayUs = 86'400'000'000;
 
-const FlagRule kListenRule("s3_listen", {"host:port or :port", [](std::string_view text) {
-                                             return text.empty() || listen_address().accepts(text);
-                                         }});
+const ValueRule kAddressOrNone{"host:port or :port",
+                               [](std::string_view text) { return text.empty() || listen_address().accepts(text); }};
+const FlagRule kListenRule("s3_listen", kAddressOrNone);
+const FlagRule kAdvertiseRule("s3_advertise", kAddressOrNone);
+const FlagRule kCacheRule("s3_cache", size_between(0, uint64_t{1} << 40));
 const FlagRule kRegionRule("s3_region", {"lower-case letters, digits and dashes", [](std::string_view text) {
                                              return !text.empty() &&
                                                     text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") ==
@@ -41,13 +48,18 @@ const FlagRule kReclaimRule("s3_reclaim_delay", duration_between(1'000'000, 30 *
 const FlagRule kDayRule("s3_day", duration_between(1'000'000, kDayUs));
 
 s3::World world_of(const NodeDoors& node) {
-    return {node.runtime.dispatcher(), node.members, [] { return std::make_unique<ClientActor>(); },
-            std::bind_front(sleep_on, node.runtime.base()), random_bytes};
+    return {.dispatcher = node.runtime.dispatcher(),
+            .nodes = node.transport.members(),
+            .make_client = [] { return std::make_unique<ClientActor>(); },
+            .sleep = std::bind_front(sleep_on, node.runtime.base()),
+            .random = random_bytes,
+            .is_connected = std::bind_front(&Transport::is_connected, &node.transport)};
 }
 
 s3::StoreOptions store_options() {
     return {.inline_bytes_max = parse_size(FLAGS_s3_inline_size).value(),
             .inline_memory_bytes = parse_size(FLAGS_s3_inline_memory).value(),
+            .cache_bytes = parse_size(FLAGS_s3_cache).value(),
             .reclaim_delay_us = parse_duration_us(FLAGS_s3_reclaim_delay).value(),
             .day_us = parse_duration_us(FLAGS_s3_day).value()};
 }
@@ -69,23 +81,39 @@ HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
 }
 
 struct S3Service {
-    explicit S3Service(const NodeDoors& node)
-        : store(world_of(node), store_options()),
-          gateway(store, gateway_options(node)),
+    S3Service(const NodeDoors& node, s3::ObjectStore& store)
+        : gateway(store, gateway_options(node)),
           door(node.runtime.base(), node.runtime.dispatcher(), door_options(node.descriptors),
                std::bind_front(&s3::Gateway::serve, &gateway)),
           sweeper(s3::keep_sweeping(store)) {}
 
-    s3::ObjectStore store;
     s3::Gateway gateway;
     HttpDoor door;
     Task<> sweeper;
 };
 
+struct Doors {
+    explicit Doors(const NodeDoors& node) : store(world_of(node), store_options()) {
+        std::string address;
+        if (!FLAGS_s3_listen.empty()) {
+            Listener& listener = objects.emplace(node, store).door.listener();
+            const std::string problem = listener.listen(FLAGS_s3_listen);
+            if (!problem.empty()) throw std::runtime_error(str_cat(problem, " (--s3-listen chooses another address)"));
+            address = FLAGS_s3_advertise.empty() ? str_cat(":", listener.port()) : FLAGS_s3_advertise;
+        }
+        node.http.set_api(&api.emplace(store, gateway_options(node), address));
+    }
+
+    s3::ObjectStore store;
+    std::optional<S3Service> objects;
+    std::optional<api::ClusterApi> api;
+};
+
 }  // namespace
 
 std::vector<std::string_view> s3_flags() {
-    return {"s3_listen", "s3_region", "s3_domain", "s3_inline_size", "s3_inline_memory", "s3_reclaim_delay", "s3_day"};
+    return {"s3_listen",      "s3_advertise",     "s3_region",        "s3_domain", "s3_cache",
+            "s3_inline_size", "s3_inline_memory", "s3_reclaim_delay", "s3_day"};
 }
 
 std::string problem_with_s3_flags() {
@@ -94,12 +122,8 @@ std::string problem_with_s3_flags() {
            "--root-secret-key";
 }
 
-std::shared_ptr<void> open_s3(const NodeDoors& node) {
-    if (FLAGS_s3_listen.empty()) return nullptr;
-    const auto service = std::make_shared<S3Service>(node);
-    const std::string problem = service->door.listener().listen(FLAGS_s3_listen);
-    if (!problem.empty()) throw std::runtime_error(str_cat(problem, " (--s3-listen chooses another address)"));
-    return service;
+std::shared_ptr<void> open_doors(const NodeDoors& node) {
+    return std::make_shared<Doors>(node);
 }
 
 }  // namespace sandstore

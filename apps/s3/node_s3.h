@@ -7,7 +7,7 @@ namespace sandstore {
 
 std::vector<std::string_view> s3_flags();
 std::string problem_with_s3_flags();  // Empty, or a sentence.
-// It serves for as long as this lives; null without --s3-listen. Throws std::runtime_error when it cannot listen.
-std::shared_ptr<void> open_s3(const NodeDoors& node);
+// The cluster API, and with --s3-listen S3, for as long as this lives. Throws std::runtime_error when it cannot listen.
+std::shared_ptr<void> open_doors(const NodeDoors& node);
 
 }  // namespace sandstore

@@ -3,7 +3,6 @@
 #include <json/json.h>
 
 #include <cstdio>
-#include <map>
 #include <string>
 #include <vector>
 
@@ -32,59 +31,27 @@ CommandSpec groups_spec() {
     return spec;
 }
 
-std::string_view phase_name(pb::GroupReplica::Phase phase) {
-    return phase == pb::GroupReplica::COMES ? "comes" : phase == pb::GroupReplica::GOES ? "goes" : "stays";
-}
-
-std::string text_of(const pb::GroupReplica& replica) {
-    const char* sign = replica.phase() == pb::GroupReplica::COMES ? "+" : "";
-    return str_cat(sign, replica.node(), replica.phase() == pb::GroupReplica::GOES ? "-" : "");
-}
-
 // One without keys only answers for what it was asked before.
-std::string content_of(const pb::Group& group) {
-    if (group.kind() == pb::GROUP_ROOT) return "files";
-    return str_cat("table ", group.name(), group.gone_at_us() != 0 ? " (merged)" : "");
+std::string content_of(const Json::Value& group) {
+    if (group["kind"] == "files") return "files";
+    return str_cat("table ", group["table"].asString(), group["merged"].asBool() ? " (merged)" : "");
 }
 
-struct Groups {
-    std::vector<pb::Group> all;
-    std::map<uint32_t, std::string> leaders;
-};
-
-void print_groups(const Groups& groups) {
+void print_groups(const Json::Value& groups) {
     std::vector<std::vector<std::string>> rows = {{"GROUP", "HAS", "LEADER", "NODES"}};
-    for (const pb::Group& group : groups.all) {
+    for (const Json::Value& group : groups) {
         std::string nodes;
-        for (const pb::GroupReplica& replica : group.replicas()) {
-            str_append(&nodes, nodes.empty() ? "" : " ", text_of(replica));
+        for (const Json::Value& replica : group["replicas"]) {
+            str_append(&nodes, nodes.empty() ? "" : " ", replica["phase"] == "comes" ? "+" : "",
+                       replica["node"].asString(), replica["phase"] == "goes" ? "-" : "");
         }
-        const auto leader = groups.leaders.find(group.id());
-        rows.push_back({str_cat(group.id()), content_of(group), leader == groups.leaders.end() ? "-" : leader->second,
-                        std::move(nodes)});
+        const std::string leader = group["leader"].asString();
+        rows.push_back({group["id"].asString(), content_of(group), leader.empty() ? "-" : leader, std::move(nodes)});
     }
     print_table(rows, {"GROUP"});
 }
 
-void print_groups_json(const Groups& groups) {
-    Json::Value json(Json::arrayValue);
-    for (const pb::Group& group : groups.all) {
-        Json::Value line(Json::objectValue);
-        line["id"] = group.id();
-        line["kind"] = group.kind() == pb::GROUP_ROOT ? "files" : "table";
-        line["table"] = group.name();
-        line["merged"] = group.gone_at_us() != 0;
-        const auto leader = groups.leaders.find(group.id());
-        line["leader"] = leader == groups.leaders.end() ? "" : leader->second;
-        line["replicas"] = Json::Value(Json::arrayValue);
-        for (const pb::GroupReplica& replica : group.replicas()) {
-            Json::Value node(Json::objectValue);
-            node["node"] = replica.node();
-            node["phase"] = std::string(phase_name(replica.phase()));
-            line["replicas"].append(std::move(node));
-        }
-        json.append(std::move(line));
-    }
+void print_groups_json(const Json::Value& json) {
     Json::StreamWriterBuilder builder;
     builder["indentation"] = "  ";
     std::printf("%s\n", Json::writeString(builder, json).c_str());
@@ -106,17 +73,7 @@ int cluster_groups(int argc, char** argv) {
     const Result<std::vector<pb::Group>> tables = Table::list(client);
     if (!tables.ok()) return fail(tables.status().text());
 
-    Groups groups;
-    pb::Group& first = groups.all.emplace_back();
-    first.set_kind(pb::GROUP_ROOT);
-    for (const std::string& voter : best_informed(cluster.status())->raft().configuration().voters()) {
-        first.add_replicas()->set_node(voter);
-    }
-    groups.leaders[0] = cluster.status().leader_id();
-    groups.all.insert(groups.all.end(), tables->begin(), tables->end());
-    for (const pb::NodeStatus& node : cluster.status().nodes()) {
-        for (const uint32_t led : node.groups().led()) groups.leaders[led] = node.id();
-    }
+    const Json::Value groups = groups_json(cluster.status(), *tables);
     FLAGS_json ? print_groups_json(groups) : print_groups(groups);
     return 0;
 }

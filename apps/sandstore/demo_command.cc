@@ -227,7 +227,7 @@ std::string Demo::check_ports() const {
 
 // The secret goes by the environment: everybody on this machine can read command lines.
 std::string Demo::prepare_s3() {
-    if (!tls_module().open_s3) return "";
+    if (!tls_module().open_doors) return "";
     const auto is_taken = [](uint32_t port) {
         return port - FLAGS_port < FLAGS_nodes || port - FLAGS_http_port < FLAGS_nodes || !port_is_free(port);
     };

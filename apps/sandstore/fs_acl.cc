@@ -87,7 +87,7 @@ int fs_setfacl(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     const bool says = !FLAGS_acl_modify.empty() || !FLAGS_acl_remove.empty();
     if (says == FLAGS_acl_remove_all) return usage_error(spec, "expected entries to change (-m, -x), or -b");
-    Client client(client_options_from_flags());
+    Client client(fs_client_options());
     FsErrors errors;
     for (const std::string& path : parsed.positionals) change(client, path, errors);
     return errors.exit_status();

@@ -81,7 +81,7 @@ int fs_rm(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     if (parsed.positionals.empty() && !FLAGS_force) return usage_error(spec, "missing PATH");
-    Client client(client_options_from_flags());
+    Client client(fs_client_options());
     FsErrors errors;
     for (const std::string& path : parsed.positionals) remove(client, path, errors);
     return errors.exit_status();

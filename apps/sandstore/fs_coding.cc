@@ -44,7 +44,7 @@ int fs_setcoding(int argc, char** argv) {
         return usage_error(
             spec, str_cat("bad coding \"", parsed.positionals.front(), "\": expected 2+1 to 8+4, off or inherit"));
     }
-    Client client(client_options_from_flags());
+    Client client(fs_client_options());
     FsErrors errors;
     for (size_t i = 1; i < parsed.positionals.size(); ++i) {
         pb::SetAttributes set;

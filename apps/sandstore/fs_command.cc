@@ -68,7 +68,7 @@ CommandSpec command_spec(const FsSpec& fs) {
 int run_fs(int argc, char** argv, const CommandSpec& spec, const FsWork& work) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
-    Client client(client_options_from_flags());
+    Client client(fs_client_options());
     FsErrors errors;
     work(client, parsed.positionals, errors);
     return errors.exit_status();
@@ -120,6 +120,12 @@ int fs_command(int argc, char** argv) {
                                        "All take --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and --timeout; "
                                        "`sandstore fs COMMAND --help` tells more."};
     return run_subcommand(kFamily, kCommands, argc, argv);
+}
+
+ClientOptions fs_client_options() {
+    ClientOptions options = client_options_from_flags();
+    options.add_view = tls_module().add_bucket_view;
+    return options;
 }
 
 }  // namespace sandstore

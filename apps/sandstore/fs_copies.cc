@@ -67,7 +67,7 @@ int fs_setcopies(int argc, char** argv) {
         return usage_error(spec, str_cat("bad number of copies \"", parsed.positionals.front(), "\": expected 1..",
                                          kOwnCopiesMax, " or ", kInherit));
     }
-    Client client(client_options_from_flags());
+    Client client(fs_client_options());
     FsErrors errors;
     for (size_t i = 1; i < parsed.positionals.size(); ++i) set_copies(client, parsed.positionals[i], *copies, errors);
     return errors.exit_status();

@@ -152,7 +152,7 @@ int fs_find(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     Wanted wanted;
     if (const std::string wrong = read_wanted(&wanted); !wrong.empty()) return usage_error(spec, wrong);
-    Client client(client_options_from_flags());
+    Client client(fs_client_options());
     FsErrors errors;
     for_each(client, parsed.positionals, errors, [&](const std::string& path, const pb::Attributes& attributes) {
         find(client, path, attributes, wanted, 0, errors);

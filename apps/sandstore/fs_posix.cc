@@ -34,7 +34,7 @@ int change_attributes(int argc, char** argv, const CommandSpec& spec,
     if (const std::string wrong = read(parsed.positionals.front(), &wanted); !wrong.empty()) {
         return usage_error(spec, wrong);
     }
-    Client client(client_options_from_flags());
+    Client client(fs_client_options());
     FsErrors errors;
     for (size_t i = 1; i < parsed.positionals.size(); ++i) {
         const std::string& path = parsed.positionals[i];

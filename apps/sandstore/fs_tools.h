@@ -89,4 +89,6 @@ int fs_sync(int argc, char** argv);       // fs_sync.cc
 int fs_find(int argc, char** argv);       // fs_find.cc
 int fs_du(int argc, char** argv);         // fs_find.cc
 
+ClientOptions fs_client_options();  // From the flags, and with /.buckets.
+
 }  // namespace sandstore

@@ -203,7 +203,7 @@ int run_transfer(int argc, char** argv, const CommandSpec& spec, const FsWork& w
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     catch_interrupts();
-    Client client(client_options_from_flags());
+    Client client(fs_client_options());
     FsErrors errors;
     work(client, parsed.positionals, errors);
     return interrupted != 0 ? kSignalStatus + interrupted : errors.exit_status();

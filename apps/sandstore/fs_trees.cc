@@ -147,7 +147,7 @@ int fs_snapshot(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     if (FLAGS_remove_snapshot && parsed.positionals.size() < 2) return usage_error(spec, "missing NAME");
-    Client client(client_options_from_flags());
+    Client client(fs_client_options());
     FsErrors errors;
     const std::string& directory = parsed.positionals[0];
     if (parsed.positionals.size() < 2) {

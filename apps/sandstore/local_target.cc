@@ -35,11 +35,12 @@ bool is_descriptor(const std::string& path) {
     return length > 0 && std::string_view(target, static_cast<size_t>(length)).starts_with("/proc/");
 }
 
-mode_t present_umask() {
+// To read it is to change it: so that is done before there are threads.
+const mode_t kUmask = [] {
     const mode_t mask = ::umask(0);
     ::umask(mask);
     return mask;
-}
+}();
 
 }  // namespace
 
@@ -85,7 +86,7 @@ int LocalTarget::open_beside(const std::string& place) {
 int LocalTarget::commit(mode_t mode) {
     if (place_.empty()) return close();
     if (!is_new_ && ::fchown(descriptor_, owner_, group_) != 0 && errno != EPERM) return errno;
-    if (::fchmod(descriptor_, is_new_ ? mode & 0777 & ~present_umask() : mode_) != 0) return errno;
+    if (::fchmod(descriptor_, is_new_ ? mode & 0777 & ~kUmask : mode_) != 0) return errno;
     if (const int error = close(); error != 0) return error;
     if (::rename(temporary_.c_str(), place_.c_str()) != 0) return errno;
     temporary_.clear();

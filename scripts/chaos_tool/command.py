@@ -10,7 +10,8 @@ from chaos_tool import schedule
 
 EXIT_HELD, EXIT_BROKEN, EXIT_USAGE, EXIT_INTERRUPTED = 0, 1, 2, 130
 LOADS = {"light": {"groups": 2, "clients": 3, "journals": 2, "pause_ms": 50},
-         "normal": {"groups": 3, "clients": 3, "journals": 4, "pause_ms": 40}}
+         "normal": {"groups": 3, "clients": 3, "journals": 4, "pause_ms": 40},
+         "s3": {"groups": 2, "clients": 3, "journals": 3, "pause_ms": 40}}
 
 
 def parse(arguments):
@@ -31,7 +32,8 @@ def parse(arguments):
     parser.add_argument("--nodes", type=int, default=3, help="how many (default: 3; in containers always 3)")
     parser.add_argument("--node-flag", action="append", default=[], metavar="NAME=VALUE",
                         help="a flag for every local node, such as lease-reads=true; again for more")
-    parser.add_argument("--load", choices=LOADS, default="normal", help="how many clients (default: normal)")
+    parser.add_argument("--load", choices=LOADS, default="normal",
+                        help="few or more clients of files, or clients of S3 (default: normal)")
     parser.add_argument("--report", metavar="DIR", help="where report, picture, events, history and logs go "
                                                         "(default: run/chaos/seed-N)")
     parser.set_defaults(mode=schedule.LOCAL)
@@ -46,6 +48,8 @@ def parse(arguments):
             raise ValueError("--nodes: docker-compose.yaml has three")
         if options.node_flag and options.mode == schedule.COMPOSE:
             raise ValueError("--node-flag: local nodes only; containers take theirs from docker-compose.yaml")
+        if options.load == "s3" and options.mode == schedule.COMPOSE:
+            raise ValueError("--load=s3: local nodes only")
         if any("=" not in flag for flag in options.node_flag):
             raise ValueError("--node-flag: expected NAME=VALUE")
         if options.duration_s < 10:
@@ -105,7 +109,7 @@ def execute(options, faults):
         return EXIT_USAGE
     try:
         run = Run(cluster, faults, options.duration_s, options.seed, options.report,
-                  say=lambda text: print(text, flush=True), clients=LOADS[options.load])
+                  say=lambda text: print(text, flush=True), clients=LOADS[options.load], s3=options.load == "s3")
         run.take_signals()
         try:
             held = run.execute()

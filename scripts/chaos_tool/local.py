@@ -36,6 +36,14 @@ class LocalCluster(harness.Cluster):
         """The others, and clients, reach a node through the proxy."""
         return ",".join(f"{node.node_id}=127.0.0.1:{node.proxy_port}" for node in self.nodes)
 
+    def serve_s3(self):
+        """Before the start. Gives the ports; the key is that of tests/s3. Ranges are small, so that they split."""
+        ports = [harness.free_port() for _ in self.nodes]
+        for node, port in zip(self.nodes, ports):
+            node.flags = {"s3-listen": f"127.0.0.1:{port}", "root-access-key": "tester", "range-rows": 1000,
+                          "root-secret-key": "a-secret-of-the-tests", "s3-reclaim-delay": "30s", **node.flags}
+        return ports
+
     def names(self):
         return list(self.by_id)
 

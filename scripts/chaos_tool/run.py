@@ -7,6 +7,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import time
 
 import harness
@@ -14,6 +15,7 @@ from chaos_tool import faults as fault_steps
 from chaos_tool.watch import LeaderWatch
 
 LOAD = os.path.join(harness.BINARY_DIR, "tests", "chaos_load")
+S3_LOAD = [sys.executable, os.path.join(harness.SOURCE_DIR, "tests", "history", "s3_load.py")]
 CHECK = os.path.join(harness.BINARY_DIR, "tests", "chaos_check")
 CONVERGENCE_S = 90
 READY_S = 60
@@ -52,11 +54,13 @@ class Journal:
 
 
 class Run:
-    def __init__(self, cluster, schedule, duration_s, seed, folder, say=print, clients=None):
+    def __init__(self, cluster, schedule, duration_s, seed, folder, say=print, clients=None, s3=False):
         self.cluster, self.schedule, self.duration_s, self.seed = cluster, schedule, duration_s, seed
         self.folder = folder
         self.history_path = os.path.join(folder, "history.txt")
         self.clients = clients or {}
+        self.program = S3_LOAD if s3 else [LOAD]
+        self.s3_ports = cluster.serve_s3() if s3 else []
         self.stop = None  # The name of the signal that wants it to end.
         self.load = None
         self.watch = None
@@ -109,9 +113,9 @@ class Run:
         self._wait("every node is ready", READY_S, lambda: all(node_ready(cluster, name) for name in cluster.names()))
         self._wait("a leader has said so", READY_S, lambda: self.watch.leader()[0])
         self.journal.say(f"cluster: {cluster.describe()}")
-        settings = {"seed": self.seed, **self.clients}
+        settings = [f"{name}={value}" for name, value in {"seed": self.seed, **self.clients}.items()]
         with open(os.path.join(self.folder, "load.log"), "wb") as log:
-            self.load = harness.spawn([LOAD, "run", self.history_path, *(f"{k}={v}" for k, v in settings.items())],
+            self.load = harness.spawn([*self.program, "run", self.history_path, *settings],
                                       stdin=subprocess.PIPE, stdout=log, stderr=log, env=self._client_environment(),
                                       start_new_session=True)
         self._wait("the first operations", READY_S,
@@ -129,7 +133,7 @@ class Run:
 
     def _client_environment(self):
         servers = ",".join(self.cluster.host_address(name) for name in self.cluster.names())
-        return harness.clean_environment(SANDSTORE_SERVERS=servers)
+        return harness.clean_environment(SANDSTORE_SERVERS=servers, S3_PORTS=",".join(map(str, self.s3_ports)))
 
     def _faults(self):
         began = time.monotonic()
@@ -254,7 +258,7 @@ class Run:
                          f"{'one state' if state['equal'] else 'DIFFERENT STATES'} at index {state['seen'][0][1]}")
 
     def _final_reads(self):
-        done = self._run([LOAD, "final", self.history_path, "timeout_ms=15000"], FINAL_READS_S)
+        done = self._run([*self.program, "final", self.history_path, "timeout_ms=15000"], FINAL_READS_S)
         if done.returncode != 0:
             self.problems.append(f"not everything could be read at the end: {done.stderr.decode().strip()}")
         self.journal.note("final_reads")

@@ -33,6 +33,24 @@ bool only_reads(const WebRequest& request) {
     return request.head.first == "GET" || request.head.first == "HEAD";
 }
 
+// A session is for the page, and the page shows the cluster.
+Need need_of(const WebRequest& request) {
+    Need need{{}, !only_reads(request)};
+    need.door = "cluster";
+    if (!request.work) {
+        need.rights.push_back(
+            {request.path == "/session" || only_reads(request) ? "cluster:GetStatus" : "cluster:Internal"});
+    } else if (!request.work->action.empty()) {
+        need.rights.push_back({request.work->action, request.work->resource});
+    }
+    return need;
+}
+
+pb::Status outcome_of(const HttpAnswerText& answer) {
+    if (answer.code < 300) return {};
+    return make_status(answer.code < 500 ? pb::STATUS_EINVAL : pb::STATUS_UNAVAILABLE, str_cat("HTTP ", answer.code));
+}
+
 pb::AccessCall call_in(const WebRequest& request) {
     size_t length = 0;
     const std::unique_ptr<char, void (*)(void*)> path(
@@ -123,14 +141,19 @@ void WebGate::serve(const std::shared_ptr<Visit>& visit) {
     }
     const bool is_session = request.path == "/session";
     if (is_session && request.head.first == "DELETE") return visit->done(answer_session(*visit, ""));
-    // A session is for the page, and the page shows the cluster.
-    const Need need{{{is_session || only_reads(request) ? "cluster:GetStatus" : "cluster:Internal"}},
-                    !only_reads(request)};
+    const Need need = need_of(request);
     const auto decide = [this, visit, need, id, is_session](bool known) {
         Pass pass = keeper_->admit(visit->guest, need, visit->request.body.size(), known);
         pass.event.operation = visit->request.head.first;
         pass.event.subject = visit->request.path.substr(0, kPathBytesNoted);
         pass.event.request = id;
+        if (pass.ok() && visit->request.work) {
+            return visit->request.work->run(
+                visit->guest.access_key, [this, visit, pass](std::optional<HttpAnswerText> answer) {
+                    keeper_->finish(pass, outcome_of(answer.value()), answer.value().body.size());
+                    visit->done(std::move(answer));
+                });
+        }
         const pb::Status status = pass.status;
         const std::string user = pass.event.user;
         keeper_->finish(std::move(pass), status);

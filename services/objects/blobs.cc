@@ -77,31 +77,41 @@ Task<> BlobWriter::await_stored() {
     fail(kInternalError, str_cat(blob_path(bucket_->table(), id_), " or its directory was removed"));
 }
 
-Task<pb::ObjectChanged> BlobWriter::commit(pb::ChangeObject step) {
-    pb::ObjectVersion* object = step.has_put() ? step.mutable_put()->mutable_object() : nullptr;
+Task<> BlobWriter::attach(pb::ChangeObject* step) {
+    pb::ObjectVersion* object = step->has_put() ? step->mutable_put()->mutable_object() : nullptr;
     if (object != nullptr) object->set_size(size());
     // What a client's key encrypts is bound to its blob.
     if (object != nullptr && stored_ == 0 && object->key_check().empty() &&
         size() <= store_.inline_bytes_max(bucket_, key_)) {
         object->set_data(piece_);
     } else if (size() != 0) {
-        pb::ObjectPart* part = object != nullptr ? object->add_parts() : step.mutable_put_part()->mutable_part();
+        pb::ObjectPart* part = object != nullptr ? object->add_parts() : step->mutable_put_part()->mutable_part();
         part->set_size(size());
         part->set_blob(id_);
         co_await store_piece();
         co_await await_stored();
     }
+}
+
+Task<pb::ObjectChanged> BlobWriter::commit(pb::ChangeObject step) {
+    co_await attach(&step);
     const pb::ObjectChanged changed = co_await store_.change(bucket_, key_, std::move(step));
     demand(changed.refusal());
-    reserved_us_.reset();
+    note_committed();
     co_return changed;
 }
 
 // --- Reading
 
 BlobReader::BlobReader(ObjectStore& store, BucketPointer bucket, const pb::ObjectVersion& object, uint64_t offset,
-                       uint64_t length)
-    : store_(store), transfer_(store), bucket_(std::move(bucket)), object_(object), offset_(offset), left_(length) {}
+                       uint64_t length, pb::Consistency level)
+    : store_(store),
+      transfer_(store),
+      bucket_(std::move(bucket)),
+      object_(object),
+      offset_(offset),
+      left_(length),
+      level_(level) {}
 
 Task<BlobReader::Piece> BlobReader::next() {
     if (!ahead_) ahead_.emplace(fetch());
@@ -128,18 +138,34 @@ Task<BlobReader::Piece> BlobReader::fetch() {
     piece.offset = offset_;
     offset_ += length;
     left_ -= length;
-    Message request;
-    pb::ClientRead& read = *request->mutable_client_read();
-    read.mutable_at()->set_path(blob_path(bucket_->table(), part.blob()));
-    read.set_offset(piece.offset);
-    read.set_length(length);
-    Message reply = co_await store_.router().ask_root(std::move(request), pb::STATUS_ENOENT);
-    if (reply.payload.size() != length) {
-        fail(kInternalError, str_cat("The content is gone, in ", blob_path(bucket_->table(), part.blob()),
-                                     ": the object was replaced while it was read, or somebody has removed that file"));
+    const bool is_small = level_ != pb::CONSISTENCY_ALL && store_.cache().is_for(part.size());
+    if (const Payload* kept = is_small ? store_.cache().find(part.blob()) : nullptr) {
+        piece.bytes = kept->slice(piece.offset, length);
+        co_return piece;
     }
-    piece.bytes = std::move(reply.payload);
+    piece.bytes = co_await read(part.blob(), piece.offset, length);
+    if (is_small && length == part.size()) store_.cache().add(part.blob(), piece.bytes);
     co_return piece;
+}
+
+Task<Payload> BlobReader::read(const std::string& blob, uint64_t offset, uint64_t length) {
+    const std::string path = blob_path(bucket_->table(), blob);
+    while (true) {
+        Message request;
+        pb::ClientRead& wanted = *request->mutable_client_read();
+        wanted.mutable_at()->set_path(path);
+        wanted.set_offset(offset);
+        wanted.set_length(length);
+        wanted.set_stale(level_ == pb::CONSISTENCY_ONE);
+        wanted.set_every_copy(level_ == pb::CONSISTENCY_ALL);
+        Message reply = co_await store_.router().ask_root(std::move(request), pb::STATUS_ENOENT);
+        if (reply->client_read_reply().bad_copies() != 0) store_.repair_soon();
+        if (reply.payload.size() == length) co_return std::move(reply.payload);
+        if (level_ != pb::CONSISTENCY_ONE) break;
+        level_ = pb::CONSISTENCY_QUORUM;  // The row was newer than what that replica knows of files.
+    }
+    fail(kInternalError, str_cat("The content is gone, in ", path,
+                                 ": the object was replaced while it was read, or somebody has removed that file"));
 }
 
 }  // namespace sandstore::s3

@@ -18,6 +18,9 @@ class BlobWriter {
     Task<> write(std::string_view bytes);
     // A put or a put_part, which gets the content and its size here, once all of it is durable. Throws refusals too.
     Task<pb::ObjectChanged> commit(pb::ChangeObject step);
+    // The same in two halves, for who sends the step along with others in between.
+    Task<> attach(pb::ChangeObject* step);
+    void note_committed() { reserved_us_.reset(); }
 
  private:
     Task<> keep_reserved();
@@ -47,13 +50,14 @@ class BlobReader {
 
     // The object must outlive it, and the range lie within that.
     BlobReader(ObjectStore& store, BucketPointer bucket, const pb::ObjectVersion& object, uint64_t offset,
-               uint64_t length);
+               uint64_t length, pb::Consistency level = pb::CONSISTENCY_QUORUM);
 
     bool is_done() const { return left_ == 0 && !ahead_; }
     Task<Piece> next();
 
  private:
     Task<Piece> fetch();
+    Task<Payload> read(const std::string& blob, uint64_t offset, uint64_t length);
 
     ObjectStore& store_;
     const ObjectStore::Transfer transfer_;
@@ -62,6 +66,7 @@ class BlobReader {
     int part_ = 0;
     uint64_t offset_;  // From the beginning of that part.
     uint64_t left_;
+    pb::Consistency level_;
     std::optional<Task<Piece>> ahead_;
 };
 

@@ -60,13 +60,13 @@ std::string_view Bucket::document(const std::string& name) const {
 
 // --- Rows
 
-Task<pb::RowsRead> Buckets::read_rows(std::string from, std::string to) {
+Task<pb::RowsRead> Buckets::read_rows(std::string from, std::string to, Reading* reading) {
     Message question;
     pb::KeyRange& range = *question->mutable_query()->mutable_read_rows()->mutable_range();
     range.set_from(from);
     range.set_to(std::move(to));
     try {
-        Message reply = co_await router_.ask_table(kBucketsTable, from, std::move(question));
+        Message reply = co_await router_.ask_table(kBucketsTable, from, std::move(question), reading);
         co_return std::move(*reply->mutable_query_result()->mutable_rows());
     } catch (const Error& error) {
         if (error.code != kNoSuchBucket) throw;
@@ -99,11 +99,12 @@ Task<bool> Buckets::are_being_restored() {
 
 // --- Looking
 
-Task<BucketPointer> Buckets::read(std::string name) {
+Task<BucketPointer> Buckets::read(std::string name, Reading* reading) {
     if (name < kFirstName) co_return nullptr;
     const uint64_t asked_us = router_.now_us();
-    const pb::RowsRead found = co_await read_rows(name, name + '\0');
+    const pb::RowsRead found = co_await read_rows(name, name + '\0', reading);
     if (found.rows().empty()) co_return nullptr;
+    if (is_at(reading, pb::CONSISTENCY_ONE)) co_return bucket_in(found.rows(0));  // Others must not go by it.
     if (known_.size() >= kKnownMax) known_.clear();
     Known& known = known_[name];
     if (!known.bucket || known.bucket->version != found.rows(0).version()) known.bucket = bucket_in(found.rows(0));
@@ -112,13 +113,13 @@ Task<BucketPointer> Buckets::read(std::string name) {
 }
 
 // That there is none is never believed: so a new one need not wait.
-Task<BucketPointer> Buckets::find(std::string name) {
+Task<BucketPointer> Buckets::find(std::string name, Reading* reading) {
     if (const auto found = known_.find(name); found != known_.end()) {
         const Known& known = found->second;
         if (known.bucket && !known.bucket->settings.deleted() && router_.now_us() < known.asked_us + kFreshUs)
             co_return known.bucket;
     }
-    const BucketPointer bucket = co_await read(name);
+    const BucketPointer bucket = co_await read(name, reading);
     if (!bucket || bucket->settings.deleted()) fail_without_bucket();
     co_return bucket;
 }
@@ -133,10 +134,10 @@ Task<BucketPointer> Buckets::reread(BucketPointer bucket) {
     co_return demand_same(found, *bucket);
 }
 
-Task<std::vector<BucketPointer>> Buckets::list() {
+Task<std::vector<BucketPointer>> Buckets::list(Reading* reading) {
     std::vector<BucketPointer> all;
     for (std::string from = kFirstName;; from = all.back()->settings.name() + '\0') {
-        const pb::RowsRead found = co_await read_rows(from, "");
+        const pb::RowsRead found = co_await read_rows(from, "", reading);
         for (const pb::TableRow& row : found.rows()) all.push_back(bucket_in(row));
         if (!found.more()) co_return all;
     }

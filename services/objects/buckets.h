@@ -31,9 +31,9 @@ class Buckets {
 
     explicit Buckets(Router& router) : router_(router) {}
 
-    Task<BucketPointer> find(std::string name);       // Or NoSuchBucket,
+    Task<BucketPointer> find(std::string name, Reading* reading = nullptr);  // Or NoSuchBucket,
     Task<BucketPointer> renew(BucketPointer bucket);  // here also when another one has its name by now.
-    Task<std::vector<BucketPointer>> list();          // By name; deleted ones too.
+    Task<std::vector<BucketPointer>> list(Reading* reading = nullptr);  // By name; deleted ones too.
 
     // Null when it was made; else the one that has the name.
     Task<BucketPointer> create(pb::Bucket settings);
@@ -54,8 +54,8 @@ class Buckets {
         uint64_t asked_us = 0;
     };
 
-    Task<BucketPointer> read(std::string name);  // Null: there is no row.
-    Task<pb::RowsRead> read_rows(std::string from, std::string to);
+    Task<BucketPointer> read(std::string name, Reading* reading = nullptr);  // Null: there is no row.
+    Task<pb::RowsRead> read_rows(std::string from, std::string to, Reading* reading = nullptr);
     Task<bool> swap_row(std::string key, uint64_t version, std::string value);  // No value: it is removed.
     Task<> make_places(const Bucket& bucket);
     Task<> remove_places(const Bucket& bucket);

@@ -25,6 +25,10 @@ void demand(const pb::Status& status) {
         case pb::STATUS_DEADLINE_EXCEEDED:
         case pb::STATUS_ESTALE:
             fail(kUnavailable, status.message());
+        case pb::STATUS_EACCES:
+            fail(kAccessDenied, status.message());
+        case pb::STATUS_EFBIG:
+            fail(kEntityTooLarge, status.message());
         case pb::STATUS_ENOSPC:
         case pb::STATUS_EDQUOT:
             fail({507, "InsufficientStorage"}, status.message());
@@ -53,6 +57,9 @@ void demand(pb::ObjectRefusal refusal) {
             fail(kMethodNotAllowed, "The specified version is a delete marker.");
         case pb::REFUSAL_NOT_RESERVED:
             fail({400, "RequestTimeout"}, "The upload stood still for too long and was given up: send it again.");
+        case pb::REFUSAL_OTHER_RANGE:
+            fail({409, "KeysInSeveralRanges"},
+                 "This key is in another range than the lowest of the batch: send it in one of its own.");
         default:
             fail(kSlowDown, "Somebody keeps trying to delete the bucket: try again.");
     }

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <bit>
 
+#include "runtime/text.h"
+#include "services/objects/anti_entropy.h"
+
 namespace sandstore::s3 {
 namespace {
 
@@ -10,12 +13,34 @@ constexpr int kAttempts = 8;  // Of a writer and a deletion that keep getting in
 constexpr uint64_t kRetentionDayUs = 86'400'000'000;
 constexpr uint64_t kAlwaysInlineBytes = 256;  // A blob takes more memory than that.
 constexpr uint64_t kPutsPerMeasure = 251;
+constexpr uint64_t kRepairEveryUs = 10'000'000;  // At most.
 constexpr size_t kPieceBytesMin = 128 << 10;
 constexpr size_t kPieceBytesMax = 4 << 20;
 
 template <typename Value>
 Task<> without_result(Task<Value> task) {
     co_await task;
+}
+
+void follow_settings(const pb::Bucket& bucket, uint64_t wall_us, pb::ChangeObject* step) {
+    step->set_epoch(bucket.epoch());
+    step->set_versioning(bucket.versioning());
+    if (step->has_put() && !step->put().object().has_retention() && bucket.default_days() != 0) {
+        pb::Retention& retention = *step->mutable_put()->mutable_object()->mutable_retention();
+        retention.set_mode(bucket.default_mode());
+        retention.set_until_us(wall_us + bucket.default_days() * kRetentionDayUs);
+    }
+    for (int i = 0; i < step->batch().steps_size(); ++i)
+        follow_settings(bucket, wall_us, step->mutable_batch()->mutable_steps(i));
+}
+
+// Those that it may look at, in the range that it goes to.
+pb::KeyRange rows_of(const pb::ReadObjects& question) {
+    pb::KeyRange rows;
+    rows.set_from(question.has_list() ? question.key() : row_of(question.key()));
+    const std::string last = question.has_batch() ? row_of(std::ranges::max(question.batch().keys())) : rows.from();
+    rows.set_to(question.has_list() ? behind_prefix(question.list().prefix()) : behind_home(last));
+    return rows;
 }
 
 }  // namespace
@@ -47,13 +72,7 @@ Task<pb::ObjectChanged> ObjectStore::change(BucketPointer bucket, std::string ke
     step.set_key(std::move(key));
     for (int attempt = 1;; ++attempt) {
         bucket = co_await buckets_.renew(bucket);
-        step.set_epoch(bucket->settings.epoch());
-        step.set_versioning(bucket->settings.versioning());
-        if (step.has_put() && !step.put().object().has_retention() && bucket->settings.default_days() != 0) {
-            pb::Retention& retention = *step.mutable_put()->mutable_object()->mutable_retention();
-            retention.set_mode(bucket->settings.default_mode());
-            retention.set_until_us(router_.wall_us() + bucket->settings.default_days() * kRetentionDayUs);
-        }
+        follow_settings(bucket->settings, router_.wall_us(), &step);
         const pb::ObjectChanged changed = co_await send(*bucket, step);
         if (changed.refusal() != pb::REFUSAL_SEALED || attempt == kAttempts) co_return changed;
         bucket = co_await buckets_.reread(bucket);
@@ -106,20 +125,30 @@ Task<> ObjectStore::demand_empty(BucketPointer bucket) {
 
 // --- Reading
 
-Task<pb::ObjectsRead> ObjectStore::read(std::string table, pb::ReadObjects question) {
+Task<pb::ObjectsRead> ObjectStore::read(std::string table, pb::ReadObjects question, Reading* reading) {
+    if (is_at(reading, pb::CONSISTENCY_ALL)) co_await demand_same_rows(table, rows_of(question));
     std::string row = question.has_list() ? question.key() : row_of(question.key());
     Message request;
     *request->mutable_query()->mutable_read_objects() = std::move(question);
-    Message reply = co_await router_.ask_table(std::move(table), std::move(row), std::move(request));
+    Message reply = co_await router_.ask_table(std::move(table), std::move(row), std::move(request), reading);
     co_return std::move(*reply->mutable_query_result()->mutable_objects());
 }
 
-Task<pb::ObjectsRead> ObjectStore::get(const Bucket& bucket, std::string key, uint64_t version, bool with_data) {
+Task<pb::ObjectsRead> ObjectStore::get(const Bucket& bucket, std::string key, uint64_t version, bool with_data,
+                                       Reading* reading) {
     pb::ReadObjects question;
     question.set_key(std::move(key));
     question.mutable_get()->set_version(version);
     question.mutable_get()->set_without_data(!with_data);
-    return read(bucket.table(), std::move(question));
+    return read(bucket.table(), std::move(question), reading);
+}
+
+Task<pb::ObjectsRead> ObjectStore::get_all(const Bucket& bucket, const std::vector<std::string>& keys,
+                                           Reading* reading) {
+    pb::ReadObjects question;
+    question.set_key(std::ranges::min(keys));
+    question.mutable_batch()->mutable_keys()->Add(keys.begin(), keys.end());
+    return read(bucket.table(), std::move(question), reading);
 }
 
 Task<pb::ObjectsRead> ObjectStore::parts(const Bucket& bucket, std::string key, uint64_t upload, uint32_t after,
@@ -132,7 +161,7 @@ Task<pb::ObjectsRead> ObjectStore::parts(const Bucket& bucket, std::string key, 
     return read(bucket.table(), std::move(question));
 }
 
-Task<pb::ObjectsRead> ObjectStore::list(BucketPointer bucket, std::string from, List list) {
+Task<pb::ObjectsRead> ObjectStore::list(BucketPointer bucket, std::string from, List list, Reading* reading) {
     pb::ObjectsRead all;
     all.set_next(std::max(from, row_of(list.prefix())));
     do {
@@ -144,12 +173,40 @@ Task<pb::ObjectsRead> ObjectStore::list(BucketPointer bucket, std::string from, 
             asked.clear_behind();
             asked.clear_behind_null();
         }
-        pb::ObjectsRead part = co_await read(bucket->table(), std::move(question));
+        pb::ObjectsRead part = co_await read(bucket->table(), std::move(question), reading);
         all.set_next(part.next());
         if (all.entries().empty()) all.mutable_entries()->Swap(part.mutable_entries());
         for (pb::ObjectEntry& entry : *part.mutable_entries()) *all.add_entries() = std::move(entry);
     } while (!all.next().empty() && static_cast<uint32_t>(all.entries_size()) < list.limit());
     co_return all;
+}
+
+// --- All copies
+
+Task<> ObjectStore::demand_same_rows(std::string table, pb::KeyRange rows) {
+    const std::vector<pb::Group> groups = co_await router_.groups(table);
+    Comparison found;
+    for (const pb::Group& group : groups) {
+        const std::string& end = group.range().to();
+        if (group.gone_at_us() != 0 || rows.from() < group.range().from() || (!end.empty() && end <= rows.from()))
+            continue;
+        if (rows.to().empty() || (!end.empty() && end < rows.to())) rows.set_to(end);
+        co_await compare_replicas(router_, group, rows, &found);
+    }
+    for (const Difference& one : found.differences) {
+        fail(kInternalError,
+             str_cat(one.node, " and ", one.other_node, " differ in group ", one.group, ": see docs/s3.md"));
+    }
+}
+
+void ObjectStore::repair_soon() {
+    if (router_.now_us() < next_repair_us_) return;
+    next_repair_us_ = router_.now_us() + kRepairEveryUs;
+    for (const auto& [node, address] : router_.world().nodes) {
+        Message request;
+        request->mutable_run_repair()->set_node_id(node);
+        errands_.add(without_result(router_.ask_node("", pb::ACTOR_STATUS, 0, std::move(request))));
+    }
 }
 
 }  // namespace sandstore::s3

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "actors/objects/object_keys.h"
+#include "services/objects/blob_cache.h"
 #include "services/objects/buckets.h"
 
 namespace sandstore::s3 {
@@ -11,6 +12,7 @@ struct StoreOptions {
     uint64_t inline_bytes_max = 4096;  // Of content that stands in its row, and so in the memory of each replica;
     uint64_t inline_memory_bytes = uint64_t{256} << 20;    // beyond so many bytes of rows only the very smallest does.
     uint64_t transfer_memory_bytes = uint64_t{128} << 20;  // That the pieces of all long transfers share.
+    uint64_t cache_bytes = uint64_t{64} << 20;
     uint64_t reclaim_delay_us = 600'000'000;  // Content that was replaced stays so long, for who is reading it.
     uint64_t abandon_delay_us = 900'000'000;  // A blob whose writer is not heard of for so long is given up.
     uint64_t day_us = 86'400'000'000;         // Of lifecycle rules.
@@ -20,20 +22,31 @@ class ObjectStore {
  public:
     using List = pb::ReadObjects::List;
 
-    ObjectStore(World world, StoreOptions options) : options_(options), router_(std::move(world)), buckets_(router_) {}
+    ObjectStore(World world, StoreOptions options)
+        : options_(options),
+          router_(std::move(world)),
+          buckets_(router_),
+          cache_(options.cache_bytes, router_.world().dispatcher.metrics()) {}
 
     const StoreOptions& options() const { return options_; }
     Router& router() { return router_; }
     Buckets& buckets() { return buckets_; }
+    BlobCache& cache() { return cache_; }
 
     // Epoch, versioning and default retention are filled in, as the bucket has them now.
     Task<pb::ObjectChanged> change(BucketPointer bucket, std::string key, pb::ChangeObject step);
     void change_later(BucketPointer bucket, std::string key, pb::ChangeObject step);  // Nobody hears how it ends.
 
-    Task<pb::ObjectsRead> get(const Bucket& bucket, std::string key, uint64_t version, bool with_data);
+    Task<pb::ObjectsRead> get(const Bucket& bucket, std::string key, uint64_t version, bool with_data,
+                              Reading* reading = nullptr);
+    // As they are at one moment; at least one key.
+    Task<pb::ObjectsRead> get_all(const Bucket& bucket, const std::vector<std::string>& keys,
+                                  Reading* reading = nullptr);
     Task<pb::ObjectsRead> parts(const Bucket& bucket, std::string key, uint64_t upload, uint32_t after, uint32_t limit);
     // From this row on (object_keys.h), over as many ranges as it takes: fewer than the limit only at the end.
-    Task<pb::ObjectsRead> list(BucketPointer bucket, std::string from, List list);
+    Task<pb::ObjectsRead> list(BucketPointer bucket, std::string from, List list, Reading* reading = nullptr);
+
+    void repair_soon();  // A read has met a copy that is damaged or missing.
 
     // BucketNotEmpty while it has a version or an upload. Its ranges are sealed before they are looked into, and a
     // writer who meets a seal changes the bucket's row to get past it: so either that fails, or the deletion does.
@@ -55,13 +68,16 @@ class ObjectStore {
     };
 
  private:
-    Task<pb::ObjectsRead> read(std::string table, pb::ReadObjects question);
+    Task<pb::ObjectsRead> read(std::string table, pb::ReadObjects question, Reading* reading = nullptr);
+    Task<> demand_same_rows(std::string table, pb::KeyRange rows);
     Task<pb::ObjectChanged> send(const Bucket& bucket, const pb::ChangeObject& step);
     Task<> demand_empty(BucketPointer bucket);
 
     const StoreOptions options_;
     Router router_;
     Buckets buckets_;
+    BlobCache cache_;
+    uint64_t next_repair_us_ = 0;
     size_t transfers_ = 0;
     uint64_t puts_ = 0;
     Errands errands_;

@@ -14,6 +14,11 @@ constexpr uint64_t kMoveMinUs = 1'000;   // Rows on their way to another group a
 constexpr uint64_t kMoveMaxUs = 50'000;  // then after twice as long, up to this.
 constexpr uint64_t kRetryMinMs = 2, kRetryMaxMs = 50;
 
+void note_staleness(const pb::QueryResult& result, Reading* reading) {
+    if (!result.has_staleness_us()) reading->staleness_us.reset();
+    if (reading->staleness_us) reading->staleness_us = std::max(*reading->staleness_us, result.staleness_us());
+}
+
 }  // namespace
 
 const pb::Status& status_of(const Message& reply) {
@@ -21,11 +26,16 @@ const pb::Status& status_of(const Message& reply) {
     if (reply->has_mutation_result()) return reply->mutation_result().status();
     if (reply->has_client_read_reply()) return reply->client_read_reply().status();
     if (reply->has_client_write_reply()) return reply->client_write_reply().status();
+    if (reply->has_cluster_status()) return reply->cluster_status().status();
+    if (reply->has_membership_changed()) return reply->membership_changed().status();
+    if (reply->has_status_reply()) return reply->status_reply().status();
     return reply->request_failed().status();
 }
 
 void Router::send(const Route& route, Message request, const Awaited<Message>& reply) {
     const LocalAddress address{pb::ACTOR_CLIENT, route.group};
+    if (world_.is_outside && route.group == 0)
+        return world_.dispatcher.ask(address, std::move(request), world_.timeout_us, reply.callback());
     const auto [entry, is_new] = clients_.try_emplace(route.group);
     Client& client = entry->second;
     client.used_us = now_us();
@@ -39,6 +49,7 @@ void Router::send(const Route& route, Message request, const Awaited<Message>& r
         start.set_retry_max_ms(kRetryMaxMs);
         for (const auto& [id, at] : world_.nodes) {
             if (route.nodes.empty() || std::ranges::count(route.nodes, id) > 0) start.add_servers(at);
+            if (world_.is_outside) continue;
             pb::Member* member = start.add_members();
             member->set_id(id);
             member->set_address(at);
@@ -56,19 +67,43 @@ Task<Message> Router::ask_root(Message request, pb::StatusCode tolerated) {
     co_return reply;
 }
 
-Task<Message> Router::ask_table(std::string table, std::string row, Message request) {
+Task<Message> Router::ask_node(std::string node, pb::ActorKind actor, uint32_t group, Message request) {
+    const Awaited<Message> answer;
+    world_.dispatcher.ask(Address(node, actor, group), std::move(request), world_.timeout_us, answer.callback());
+    co_return co_await answer;
+}
+
+Task<Message> Router::ask_range(Route route, Message request) {
+    const std::string self(world_.dispatcher.node_id());
+    if (request->query().stale() && std::ranges::count(route.nodes, self) > 0) {
+        Message reply = co_await ask_node(self, pb::ACTOR_FILES, route.group, request.clone());
+        if (status_of(reply).code() == pb::STATUS_OK) co_return reply;
+    }
+    const Awaited<Message> answer;
+    send(route, std::move(request), answer);
+    co_return co_await answer;
+}
+
+Task<Message> Router::ask_table(std::string table, std::string row, Message request, Reading* reading) {
+    const bool stale = is_at(reading, pb::CONSISTENCY_ONE);
+    if (stale) request->mutable_query()->set_stale(true);
     const uint64_t until_us = now_us() + world_.timeout_us;
     const auto found = tables_.find(table);
-    if (found == tables_.end() || now_us() > found->second.asked_us + kRoutesMaxUs) co_await learn(table);
+    if (found == tables_.end() || now_us() > found->second.asked_us + kRoutesMaxUs ||
+        (found->second.is_stale && !stale)) {
+        // If it says that there is no such table, nobody knows as of when.
+        const auto known_us = stale ? std::exchange(reading->staleness_us, std::nullopt) : std::nullopt;
+        co_await learn(table, stale);
+        if (stale) reading->staleness_us = known_us;
+    }
     for (uint64_t pause_us = kMoveMinUs;; pause_us = std::min(2 * pause_us, kMoveMaxUs)) {
         Table& known = tables_.at(table);
         const Route& route = std::prev(known.ranges.upper_bound(row))->second;
         const uint32_t group = route.group;
-        const Awaited<Message> answer;
-        send(route, request.clone(), answer);
+        const Task<Message> answer = ask_range(route, request.clone());
         if (now_us() > known.asked_us + kRoutesUs) {
             known.asked_us = now_us();
-            errands_.add(learn(table));
+            errands_.add(learn(table, stale));
         }
         Message reply = co_await answer;
         if (const auto client = clients_.find(group); client != clients_.end() && reply->query_result().has_objects()) {
@@ -77,23 +112,58 @@ Task<Message> Router::ask_table(std::string table, std::string row, Message requ
         }
         if (status_of(reply).code() != pb::STATUS_ESTALE || now_us() >= until_us) {
             demand(status_of(reply));
+            if (stale) note_staleness(reply->query_result(), reading);
             co_return reply;
         }
         co_await world_.sleep(pause_us);
-        co_await learn(table);
+        co_await learn(table, stale);
     }
 }
 
-Task<> Router::learn(std::string table) {
+Task<std::vector<pb::Group>> Router::groups(std::string table, bool stale) {
     Message question;
+    question->mutable_query()->set_stale(stale);
     question->mutable_query()->mutable_list_groups()->set_table(table);
     const Message reply = co_await ask_root(std::move(question), pb::STATUS_ENOENT);
+    co_return std::vector<pb::Group>(reply->query_result().groups().begin(), reply->query_result().groups().end());
+}
+
+Task<pb::ClusterStatus> Router::status(bool local) {
+    Message question;
+    question->mutable_cluster_status_request()->set_local(local);
+    Message reply = co_await ask_node("", pb::ACTOR_STATUS, 0, std::move(question));
+    demand(status_of(reply));
+    co_return std::move(*reply->mutable_cluster_status());
+}
+
+Task<std::string> Router::lost_partner() {
+    if (world_.nodes.size() != 2 || !world_.is_connected) co_return "";
+    const bool is_first = world_.nodes.begin()->first == world_.dispatcher.node_id();
+    const std::string other = is_first ? world_.nodes.rbegin()->first : world_.nodes.begin()->first;
+    if (world_.is_connected(other)) co_return "";
+    const pb::ClusterStatus own = co_await status(true);
+    for (const pb::NodeStatus& node : own.nodes()) {
+        if (node.raft().voters_size() != 2 || std::ranges::count(node.raft().voters(), other) == 0) continue;
+        Message probe;
+        probe->mutable_query()->set_stale(true);
+        probe->mutable_query()->mutable_stat()->mutable_at()->set_path("/");
+        const Message reply = co_await ask_node("", pb::ACTOR_FILES, 0, std::move(probe));
+        if (status_of(reply).code() != pb::STATUS_NOT_LEADER) co_return other;
+        fail(kUnavailable,
+             other + " is lost, and this node was started since: it does not know how much of its log counts.");
+    }
+    co_return "";
+}
+
+Task<> Router::learn(std::string table, bool stale) {
+    const std::vector<pb::Group> found = co_await groups(table, stale);
     forget_idle();
     tables_.erase(table);
-    if (reply->query_result().groups().empty()) fail_without_bucket();
+    if (found.empty()) fail_without_bucket();
     Table& known = tables_[table];
+    known.is_stale = stale;
     known.asked_us = now_us();
-    for (const pb::Group& group : reply->query_result().groups()) {
+    for (const pb::Group& group : found) {
         if (group.gone_at_us() != 0) continue;
         Route& route = known.ranges[group.range().from()];
         route.group = group.id();

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "messages/buckets.pb.h"
 #include "messages/envelope.pb.h"
 #include "runtime/dispatcher.h"
 #include "runtime/task.h"
@@ -23,8 +24,21 @@ struct World {
     std::function<std::unique_ptr<Actor>()> make_client;
     std::function<Task<>(uint64_t delay_us)> sleep;
     std::function<std::string(size_t bytes)> random;
-    uint64_t timeout_us = 15'000'000;  // Of each step.
+    uint64_t timeout_us = 15'000'000;                                // Of each step.
+    std::function<bool(const std::string& node)> is_connected = {};  // Null: nobody knows.
+    bool is_outside = false;  // In a client's process: it is no peer, and has the first group's ClientActor already.
 };
+
+// How one request reads, and what has come of that. Where none is given, reads are linearizable.
+struct Reading {
+    pb::Consistency level = pb::CONSISTENCY_QUORUM;
+    std::optional<uint64_t> staleness_us =
+        0;  // Of ONE: it has seen all that was acknowledged earlier. Nothing: unknown.
+};
+
+inline bool is_at(const Reading* reading, pb::Consistency level) {
+    return reading != nullptr && reading->level == level;
+}
 
 class Router {
  public:
@@ -37,7 +51,15 @@ class Router {
     // A request of the ClientActor, for the first group. Throws unless its status is OK or `tolerated`.
     Task<Message> ask_root(Message request, pb::StatusCode tolerated = pb::STATUS_OK);
     // A Mutation or Query, for whoever has the row. Throws unless it is OK; NoSuchBucket when there is no such table.
-    Task<Message> ask_table(std::string table, std::string row, Message request);
+    Task<Message> ask_table(std::string table, std::string row, Message request, Reading* reading = nullptr);
+    // Once, of any actor of any node. It throws nothing: the reply may be RequestFailed.
+    Task<Message> ask_node(std::string node, pb::ActorKind actor, uint32_t group, Message request);
+
+    Task<std::vector<pb::Group>> groups(std::string table, bool stale = false);  // No name: of all tables.
+    Task<pb::ClusterStatus> status(bool local);
+    // Of two voters, the other one when it is out of reach: then nobody can change anything. Else empty.
+    // Throws when this one cannot even read.
+    Task<std::string> lost_partner();
 
     // What the rows of the ranges take that were read lately.
     uint64_t row_bytes() const { return row_bytes_; }
@@ -50,6 +72,7 @@ class Router {
     struct Table {
         std::map<std::string, Route> ranges;  // By their first rows.
         uint64_t asked_us = 0;
+        bool is_stale = false;  // Good for stale reads alone.
     };
     struct Client {
         std::vector<std::string> nodes;
@@ -58,7 +81,8 @@ class Router {
         uint64_t row_bytes = 0;
     };
 
-    Task<> learn(std::string table);
+    Task<> learn(std::string table, bool stale);
+    Task<Message> ask_range(Route route, Message request);
     void send(const Route& route, Message request, const Awaited<Message>& reply);
     void forget_idle();
 

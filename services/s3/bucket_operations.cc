@@ -37,7 +37,7 @@ Task<> list_buckets(Call& call) {
     uint32_t left = request.count("max-buckets", kBucketsListedMax, kBucketsListedMax);
     if (left == 0) fail(kInvalidArgument, "max-buckets must be at least 1.");
     std::string_view last = request.parameter("continuation-token");
-    const std::vector<BucketPointer> buckets = co_await call.store.buckets().list();
+    const std::vector<BucketPointer> buckets = co_await call.store.buckets().list(&call.settings_reading);
     XmlWriter xml("ListAllMyBucketsResult");
     add_owner(&xml);
     if (request.query.contains("prefix")) xml.add("Prefix", request.parameter("prefix"));

@@ -55,17 +55,26 @@ Task<std::string> Call::read_document(uint64_t bytes_max) {
         document += bytes;
     }
     check.finish(trailers());
-    if (bucket) bucket = co_await store.buckets().renew(bucket);  // Its policy, however long this took.
+    if (bucket && settings_reading.level != pb::CONSISTENCY_ONE)
+        bucket = co_await store.buckets().renew(bucket);  // Its policy, however long this took.
     co_return document;
 }
 
 // --- The answer
 
 void Call::allow_origin() {
-    if (bucket->settings.cors().empty()) return;
+    if (bucket->settings.cors().empty() || request.query.contains(kFromPage)) return;
     common_headers_ += "Vary: Origin, Access-Control-Request-Headers, Access-Control-Request-Method\r\n";
     if (request.headers.contains("origin"))
         common_headers_ += cors_headers(bucket->settings, request.header("origin"), request.method, "");
+}
+
+// Version 2 signs no such parameter, and without a signature any site could use what is open to its visitor's address.
+void Call::allow_page() {
+    if (request.method != "OPTIONS" && (!claim_ || claim_->scope.empty())) deny();
+    common_headers_ +=
+        "Access-Control-Allow-Origin: *\r\nAccess-Control-Allow-Methods: GET, PUT, DELETE\r\n"
+        "Access-Control-Allow-Headers: content-type\r\n";
 }
 
 void Call::add_header(std::string_view name, const TextPiece& value) {
@@ -81,6 +90,7 @@ void Call::add_version(uint64_t version) {
 Task<> Call::answer(int code, uint64_t length, Payload first) {
     constexpr int kFirstError = 400;
     code_ = code;
+    tell_consistency();
     if (code < kFirstError) outcome_.Clear();
     if (request.method != "HEAD") sent_bytes_ = length;
     return exchange.answer(code, common_headers_ += headers_, length, std::move(first));

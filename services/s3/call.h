@@ -54,6 +54,13 @@ class Call {
     bool bypasses_governance(std::string_view key);
     void audit_key(std::string_view key, const Error* failure);  // A line of its own, for one of many.
 
+    // --- How many copies take part (call_consistency.cc)
+    Reading reading;                                      // Of objects,
+    Reading settings_reading;                             // and of buckets.
+    Task<> find_bucket(bool is_needed, bool only_reads);  // Sets these, and `bucket`.
+    void begin_writing();                                 // For an operation that does, though it might only have read.
+    pb::Acknowledge acknowledge() const;
+
     // --- The body
     void expect_body(uint64_t bytes_max, ErrorCode beyond);
     Task<std::string> read();  // The next bytes; none when it is complete and proven.
@@ -62,6 +69,7 @@ class Call {
 
     // --- The answer
     void allow_origin();  // CORS, for errors too.
+    void allow_page();    // Likewise, for a URL that was signed with kFromPage.
     void add_header(std::string_view name, const TextPiece& value);
     void add_headers(std::string_view lines) { headers_ += lines; }
     void add_version(uint64_t version);  // Where the bucket has versions.
@@ -76,6 +84,8 @@ class Call {
 
  private:
     void add_facts(const pb::ObjectVersion* existing, RequestContext* context) const;
+    void tell_consistency();
+    void demand_partner() const;
 
     Gateway& gateway_;
     const std::string id_;
@@ -83,6 +93,8 @@ class Call {
     std::optional<Claim> claim_;
     std::shared_ptr<SigningKey> key_;
     std::string user_;
+    pb::Consistency asked_ = pb::CONSISTENCY_DEFAULT;
+    std::string lost_partner_;
     Pass pass_;
     pb::Status outcome_;
     std::optional<BodyDecoder> decoder_;

@@ -169,7 +169,7 @@ void Call::demand_right(std::string_view action) {
 
 Task<pb::ObjectVersion> Call::open(BucketPointer in, std::string key, uint64_t version, std::string_view action,
                                    bool with_data) {
-    pb::ObjectsRead found = co_await store.get(*in, key, version, with_data);
+    pb::ObjectsRead found = co_await store.get(*in, key, version, with_data, &reading);
     const bool is_there = found.has_object() && !found.object().marker();
     if (!has_right(action_on(action, version), in.get(), key, &found.object())) deny();
     if (!is_there && !has_right("s3:ListBucket", in.get(), "")) deny();

@@ -10,13 +10,6 @@ namespace {
 
 constexpr size_t kCopiedPerTurn = 512 << 10;
 
-pb::Acknowledge acknowledge_in(const Request& request) {
-    const std::string level = lower_case(request.header("x-sandstore-consistency"));
-    if (level == "all") return pb::ACKNOWLEDGE_ALL;
-    if (level.empty() || level == "quorum" || level == "one") return pb::ACKNOWLEDGE_QUORUM;
-    fail(kInvalidArgument, "x-sandstore-consistency is one, quorum or all.");
-}
-
 void check_encryption(const Call& call) {
     const std::string_view wanted = call.request.header("x-amz-server-side-encryption");
     if (wanted.starts_with("aws:kms")) fail(kNotImplemented, "SSE-KMS is not implemented.");
@@ -142,7 +135,7 @@ Intake::Intake(Call& call, const Fields& claims, pb::ChecksumKind kept)
     : call_(call),
       key_(customer_key(call)),
       check_(claims, kept),
-      writer_(call.store, call.bucket, call.request.key, acknowledge_in(call.request)) {}
+      writer_(call.store, call.bucket, call.request.key, call.acknowledge()) {}
 
 Task<> Intake::add(std::string bytes) {
     check_.add(bytes);
@@ -180,7 +173,7 @@ Task<> Intake::add_copy(const CopySource& source, uint64_t offset, uint64_t leng
     }
 }
 
-Task<pb::ObjectChanged> Intake::commit(pb::ChangeObject* step) {
+BlobWriter& Intake::finish(pb::ChangeObject* step) {
     check_.finish(trailers_);
     const auto fill = [this](auto* made) {
         made->set_etag(key_.etag(check_.md5()));
@@ -193,7 +186,7 @@ Task<pb::ObjectChanged> Intake::commit(pb::ChangeObject* step) {
     } else {
         fill(step->mutable_put_part()->mutable_part());
     }
-    return writer_.commit(*step);
+    return writer_;
 }
 
 // --- Telling of it

@@ -42,8 +42,8 @@ class Intake {
     uint64_t size() const { return writer_.size(); }
     const ContentCheck& check() const { return check_; }
 
-    // A put or put_part gets ETag, checksum and size, and is taken.
-    Task<pb::ObjectChanged> commit(pb::ChangeObject* step);
+    BlobWriter& finish(pb::ChangeObject* step);  // A put or put_part gets ETag, checksum and size,
+    Task<pb::ObjectChanged> commit(pb::ChangeObject* step) { return finish(step).commit(*step); }  // and is taken.
 
  private:
     Call& call_;

@@ -50,12 +50,17 @@ Task<> Gateway::dispatch(Call& call) {
     // A browser asks ahead with the URL that was signed for the request to come.
     if (request.method != "OPTIONS") claim = claim_of(&request, options_.region, dispatcher_.wall_us());
     co_await call.log_in(std::move(claim));
+    if (request.query.contains(kFromPage)) {
+        call.allow_page();
+        if (request.method == "OPTIONS") co_return co_await call.answer(kOk);
+    }
     const Operation& operation = operation_of(request);
     call.operation = operation.name;
-    if (!request.bucket.empty() && operation.run != create_bucket) {
-        call.bucket = co_await store_.buckets().find(request.bucket);
-        call.allow_origin();
-    }
+    const bool needs_bucket = !request.bucket.empty() && operation.run != create_bucket;
+    const bool only_reads =
+        request.method == "GET" || request.method == "HEAD" || operation.run == preflight || operation.run == batch;
+    co_await call.find_bucket(needs_bucket, only_reads);
+    if (needs_bucket) call.allow_origin();
     if (operation.check == Operation::kOnVersion) {
         const bool with_data = operation.run == get_object && request.method == "GET";
         call.object = co_await call.open(call.bucket, request.key, call.version(), operation.action, with_data);

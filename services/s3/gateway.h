@@ -15,6 +15,9 @@ namespace sandstore::s3 {
 
 class Call;
 
+// A parameter of URLs that our page uses: their answers may be read from any origin, whatever the bucket says.
+inline constexpr const char* kFromPage = "x-sandstore-page";
+
 struct GatewayOptions {
     std::string region = "us-east-1";
     std::string domain;                  // Under which hosts name buckets. Empty: none.

@@ -52,7 +52,7 @@ class Page {
         } else if (!marker.empty() && within.empty()) {
             within = behind_home(row_of(marker));
         }
-        if (most_ != 0) found_ = co_await call_.store.list(call_.bucket, within, list);
+        if (most_ != 0) found_ = co_await call_.store.list(call_.bucket, within, list, &call_.reading);
         is_truncated_ = found_.entries_size() > static_cast<int>(most_);
         if (is_truncated_) found_.mutable_entries()->RemoveLast();
         xml.add("IsTruncated", is_truncated_);

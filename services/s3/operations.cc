@@ -78,6 +78,12 @@ constexpr Operation kOperations[] = {
     {"DeleteBucketTagging", "DELETE", kBucket, "tagging", "s3:PutBucketTagging", delete_bucket_setting},
     {"GetBucketVersioning", "GET", kBucket, "versioning", "s3:GetBucketVersioning", get_bucket_setting},
     {"PutBucketVersioning", "PUT", kBucket, "versioning", "s3:PutBucketVersioning", put_bucket_setting},
+
+    // Sandstore's own.
+    {"Batch", "POST", kBucket, "batch", "s3:PutObject", batch, kItself},
+    {"GetBucketConsistency", "GET", kBucket, "consistency", "s3:GetBucketConsistency", get_bucket_setting},
+    {"PutBucketConsistency", "PUT", kBucket, "consistency", "s3:PutBucketConsistency", put_bucket_setting},
+    {"DeleteBucketConsistency", "DELETE", kBucket, "consistency", "s3:PutBucketConsistency", delete_bucket_setting},
 };
 
 }  // namespace

@@ -52,6 +52,9 @@ Task<> post_object(Call& call);
 Task<> delete_object(Call& call);
 Task<> delete_objects(Call& call);
 
+// batch_operations.cc
+Task<> batch(Call& call);
+
 // attribute_operations.cc
 Task<> get_acl(Call& call);
 Task<> put_acl(Call& call);

@@ -135,7 +135,8 @@ Task<> get_object(Call& call) {
         call.add_header("x-amz-checksum-type", checksum_type(object));
     }
     // The first piece comes before the head: what cannot be read at all is an error, and no short body.
-    BlobReader reader(call.store, call.bucket, object, range.offset, call.request.method == "HEAD" ? 0 : range.length);
+    BlobReader reader(call.store, call.bucket, object, range.offset, call.request.method == "HEAD" ? 0 : range.length,
+                      call.reading.level);
     BlobReader::Piece piece = co_await reader.next();
     co_await call.answer(code, range.length, readable(std::move(piece), key));
     while (!reader.is_done()) {

@@ -25,10 +25,10 @@ constexpr int kOk = 200, kNotModified = 304, kBadRequest = 400, kNotFound = 404,
               kMisdirected = 421, kUnknownMethod = 501, kUnavailable = 503;
 constexpr std::string_view kMethods[] = {"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"};
 constexpr std::string_view kPrometheus = "text/plain; version=0.0.4; charset=utf-8";
-// The page is one HTML, one CSS and one JavaScript file of this node; it asks this node alone, and nobody may frame it.
+// The page is made of files of this node; it asks this node alone, and nobody may frame it.
 constexpr char kPagePolicy[] =
-    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; "
-    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; connect-src 'self'";
 
 QueryParameters query_of(std::string_view rest) {
     QueryParameters parameters;
@@ -63,6 +63,10 @@ std::string_view path_of(const HttpSession& session) {
     return target.substr(0, target.find_first_of("?#"));
 }
 
+WebRequest request_of(const HttpSession& session) {
+    return {session.head(), std::string(path_of(session)), session.body(), session.remote(), session.secure()};
+}
+
 }  // namespace
 
 class HttpServer::Server : public std::enable_shared_from_this<Server>, private HttpSessionOwner {
@@ -89,6 +93,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     uint16_t port() const { return listener_.port(); }
     void close_listener() { listener_.close(); }
     void add_handler(std::string path, HttpHandler handler) { handlers_[std::move(path)] = std::move(handler); }
+    void set_api(HttpApi* api) { api_ = api; }
 
  private:
     struct Question {
@@ -160,13 +165,16 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
             return send(session,
                         error_answer(kMisdirected, "this node does not know that name as its own: see --http-hosts"));
         }
-        if (options_.guard && find_page_file(path) == nullptr) return ask_guard(session);
+        WebRequest request = request_of(session);
+        if (api_ != nullptr) request.work = api_->work_of(request);
+        if (request.work || (options_.guard && find_page_file(path) == nullptr))
+            return ask_guard(session, std::move(request));
         if (path != "/session") return serve(session);
         send(session, {kOk, kJsonType, str_cat(R"({"identities":"off","open_to_all":)", options_.open_to_all, "}\n")});
     }
 
     // Failed logins are answered late: they must leave room for probes, and those of one source for other sources.
-    void ask_guard(HttpSession& session) {
+    void ask_guard(HttpSession& session, WebRequest request) {
         const std::string source = session.remote().substr(0, session.remote().rfind(':'));
         const auto same = static_cast<size_t>(
             std::ranges::count_if(guarded_, [&](const auto& entry) { return entry.second == source; }));
@@ -174,12 +182,11 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
             return send(session, error_answer(kUnavailable, "too many requests at once"), "Retry-After: 1\r\n");
         }
         guarded_[session.number()] = source;
-        WebRequest request{session.head(), std::string(path_of(session)), session.body(), session.remote(),
-                           session.secure()};
-        options_.guard(std::move(request),
-                       [weak = weak_from_this(), number = session.number()](std::optional<HttpAnswerText> own) {
-                           if (const auto server = weak.lock()) server->on_guarded(number, own);
-                       });
+        WebDone done = [weak = weak_from_this(), number = session.number()](std::optional<HttpAnswerText> own) {
+            if (const auto server = weak.lock()) server->on_guarded(number, own);
+        };
+        if (options_.guard) return options_.guard(std::move(request), std::move(done));
+        request.work->run("", std::move(done));
     }
 
     void on_guarded(uint64_t number, const std::optional<HttpAnswerText>& own) {
@@ -248,13 +255,22 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
             error = status->status().message();
             status = nullptr;
         }
-        if (status != nullptr) return send(session, question.route->answer(*status, node_id_, question.query));
+        const std::string s3 = s3_origin(session);
+        if (status != nullptr) {
+            return send(session, question.route->answer(*status, node_id_, question.query),
+                        s3.empty() ? "" : str_cat("X-Sandstore-S3: ", s3, "\r\n"));
+        }
         if (question.route->failure == nullptr) return send(session, error_answer(kUnavailable, error));
         send(session, question.route->failure(error, question.query));
     }
 
+    std::string s3_origin(const HttpSession& session) const {
+        return api_ == nullptr ? "" : api_->s3_origin(request_of(session));
+    }
+
     void send_file(HttpSession& session, const PageFile& file) {
-        const std::string headers = str_cat("Content-Security-Policy: ", kPagePolicy,
+        const std::string s3 = s3_origin(session);
+        const std::string headers = str_cat("Content-Security-Policy: ", kPagePolicy, s3.empty() ? "" : " ", s3,
                                             "\r\nReferrer-Policy: no-referrer\r\nETag: ", file.etag, "\r\n");
         if (session.head().if_none_match.find(file.etag) != std::string::npos) {
             return send(session, {kNotModified, file.content_type, ""}, headers, "no-cache");
@@ -285,6 +301,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     const std::string node_id_;
     AskStatus ask_status_;
     HttpServerOptions options_;
+    HttpApi* api_ = nullptr;
     Listener listener_;
     Sessions sessions_;  // By number: the oldest first.
     uint64_t last_session_ = 0;
@@ -309,6 +326,10 @@ uint16_t HttpServer::port() const {
 
 void HttpServer::add_handler(std::string path, HttpHandler handler) {
     server_->add_handler(std::move(path), std::move(handler));
+}
+
+void HttpServer::set_api(HttpApi* api) {
+    server_->set_api(api);
 }
 
 void HttpServer::close_listener() {

@@ -57,6 +57,7 @@ class HttpServer {
     void close_listener();
     // Before the first request. `handler` runs on the loop and must not wait.
     void add_handler(std::string path, HttpHandler handler);
+    void set_api(HttpApi* api);  // Likewise. It must be there while the loop runs.
 
  private:
     class Server;

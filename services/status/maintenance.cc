@@ -193,6 +193,10 @@ std::vector<std::string> warnings(const pb::ClusterStatus& status) {
     std::vector<std::string> found;
     for (const pb::NodeStatus& node : status.nodes()) {
         if (node.repair().deletions_stopped()) found.push_back(node.repair().problem());
+        if (node.copies_report().maintenance()) {
+            found.emplace_back(
+                "maintenance is on: nodes that are away get no successors (POST /cluster/maintenance/disable)");
+        }
     }
     return found;
 }

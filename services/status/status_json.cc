@@ -3,6 +3,7 @@
 #include <json/json.h>
 
 #include <algorithm>
+#include <map>
 
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
@@ -178,6 +179,8 @@ Json::Value node_json(const pb::NodeStatus& node) {
     json["last_index"] = number(node.raft().last_index());
     json["chunks"] = number(node.chunks().chunk_count());
     json["chunk_bytes"] = number(node.chunks().chunk_bytes());
+    json["groups_hosted"] = node.groups().hosted();
+    json["groups_led"] = node.groups().led_size();
     json["volumes"] = node.chunks().volumes();
     json["garbage_bytes"] = number(node.chunks().garbage_bytes());
     if (!node.chunks().disks().empty()) json["disks"] = disks_json(node.chunks());
@@ -303,6 +306,37 @@ Json::Value status_json(const pb::ClusterStatus& status) {
         line["lag"] = lag ? number(*lag) : Json::Value();
         line["may_be_stopped"] = verdict_json(may_be_stopped(status, node.id()));
         json["nodes"].append(std::move(line));
+    }
+    return json;
+}
+
+Json::Value groups_json(const pb::ClusterStatus& status, const std::vector<pb::Group>& tables) {
+    std::vector<pb::Group> groups(1);
+    if (const pb::NodeStatus* informed = best_informed(status)) {
+        for (const std::string& voter : informed->raft().configuration().voters())
+            groups[0].add_replicas()->set_node(voter);
+    }
+    groups.insert(groups.end(), tables.begin(), tables.end());
+    std::map<uint32_t, std::string> leaders = {{0, status.leader_id()}};
+    for (const pb::NodeStatus& node : status.nodes()) {
+        for (const uint32_t led : node.groups().led()) leaders[led] = node.id();
+    }
+    Json::Value json(Json::arrayValue);
+    for (const pb::Group& group : groups) {
+        Json::Value& line = json.append(Json::objectValue);
+        line["id"] = group.id();
+        line["kind"] = group.kind() == pb::GROUP_ROOT ? "files" : "table";
+        line["table"] = group.name();
+        line["merged"] = group.gone_at_us() != 0;
+        line["leader"] = leaders[group.id()];
+        line["replicas"] = Json::Value(Json::arrayValue);
+        for (const pb::GroupReplica& replica : group.replicas()) {
+            Json::Value& node = line["replicas"].append(Json::objectValue);
+            node["node"] = replica.node();
+            node["phase"] = replica.phase() == pb::GroupReplica::COMES  ? "comes"
+                            : replica.phase() == pb::GroupReplica::GOES ? "goes"
+                                                                        : "stays";
+        }
     }
     return json;
 }

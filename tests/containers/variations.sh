@@ -6,6 +6,7 @@ check_variations() {
     check_static_list
     check_single_node
     check_secure
+    check_two_nodes
 }
 
 # Two zones of two nodes and one of one: with three copies, the node that is alone in its zone must have every chunk,
@@ -94,5 +95,25 @@ check_secure() {
     quietly "the audit log" "${compose[@]}" exec -T node-1 \
         sandstore audit verify --reaches=1 /var/log/sandstore/node-1.audit </dev/null
     ok "secure: the nodes take certificates and keys, nobody without one, and keep an audit log"
+    down
+}
+
+check_two_nodes() {
+    local key=demo:everybody-knows-this
+    export S3_PORT=0
+    use_cluster two "$new_tool" 2 s3-two-nodes
+    quietly "make s3-up" make s3-up
+    await 60 "make s3-health" make s3-health
+    quietly "a bucket" s3_at balancer "$key" photos -X PUT
+    quietly "an object" s3_at balancer "$key" photos/readme -T README.md
+    quietly "both have applied it" s3_at balancer "$key" photos/readme -H 'x-sandstore-consistency: all'
+    quietly "one of two killed" docker kill "$(container node-1)"
+    await 60 "the other says that it is alone" bash -c 'make s3-health | grep read-only'
+    s3_at balancer "$key" photos/readme | cmp - README.md || fail "the object is not served by the one that is left"
+    if s3_at balancer "$key" photos/readme -X DELETE >"$log" 2>&1; then fail "one of two takes a write"; fi
+    grep -q "node-1 is lost" "$log" || { cat "$log" >&2; fail "a writer is not told why"; }
+    quietly "make s3-down" make s3-down
+    ok "two nodes behind nginx: one alone serves reads, and says why it takes no writes"
+    unset S3_PORT
     down
 }

@@ -50,7 +50,7 @@ def modules(profile):
 
 
 def node_flags(profile):
-    return set(re.findall(r"^  --(?:\[no-\])?([a-z-]+)", output(binary(profile), "node", "--help"), re.M))
+    return set(re.findall(r"^  --(?:\[no-\])?([a-z0-9-]+)", output(binary(profile), "node", "--help"), re.M))
 
 
 class Contents(unittest.TestCase):

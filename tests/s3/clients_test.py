@@ -3,10 +3,12 @@ import os
 import random
 import shutil
 import tempfile
+import unittest
 
 from s3_kit import KEY, MIB, SECRET, OnOneCluster
 
 import harness
+from mount_test import can_mount
 
 FETCHED = os.environ.get("SANDSTORE_S3_CLIENTS")
 FILES = {"empty": b"", "a b+c ü%41": b"text", "deep/er/long": random.randbytes(17 * MIB)}
@@ -40,7 +42,7 @@ const minio = new Client({endPoint: "127.0.0.1", port: +env.PORT, useSSL: false,
 """
 
 
-class Clients(OnOneCluster):
+class InShell(OnOneCluster):
     def script(self, program, text):
         """Runs it in a folder that has in/. `program`: of Debian's; None: one that was fetched."""
         if not (shutil.which(program) or "SANDSTORE_TEST_NEEDS_TOOLS" in os.environ if program else FETCHED):
@@ -51,13 +53,16 @@ class Clients(OnOneCluster):
                 with open(f"{folder}/in/{name}", "wb") as file:
                     file.write(content)
             environment = dict(
-                PATH=(f"{FETCHED}/bin:" if FETCHED else "") + os.environ["PATH"], NODE_PATH=f"{FETCHED}/node_modules",
+                PATH=(f"{FETCHED}/bin:" if FETCHED else "") + f"{harness.BINARY_DIR}:{os.environ['PATH']}",
+                NODE_PATH=f"{FETCHED}/node_modules", SANDSTORE_SERVERS=self.nodes.servers(),
                 HOME=folder, LANG="C.UTF-8", B=self.bucket, PORT=str(self.s3.port), BOTO3=BOTO3, JAVASCRIPT=JAVASCRIPT,
                 AWS_ENDPOINT_URL=f"http://127.0.0.1:{self.s3.port}", AWS_REGION="us-east-1", AWS_ACCESS_KEY_ID=KEY,
                 AWS_SECRET_ACCESS_KEY=SECRET)
             done = harness.run(["bash", "-exc", text], cwd=folder, env=environment, timeout=6 * harness.PATIENCE_S)
             self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode()[-3000:])
 
+
+class Clients(InShell):
     def test_rclone_syncs_checks_and_purges(self):
         self.script("rclone", """
             export RCLONE_S3_ENDPOINT=$AWS_ENDPOINT_URL RCLONE_S3_ENV_AUTH=true RCLONE_S3_UPLOAD_CUTOFF=5M
@@ -75,6 +80,15 @@ class Clients(OnOneCluster):
         self.script("restic", """
             export RESTIC_REPOSITORY=s3:$AWS_ENDPOINT_URL/$B-new RESTIC_PASSWORD=a
             restic init; restic backup in; restic check --read-data; restic restore latest -t out; diff -r in out/in""")
+
+    @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
+    def test_s3fs_mounts_renames_and_appends(self):
+        self.script("s3fs", """
+            mkdir mnt; trap 'umount -l mnt' EXIT
+            s3fs $B mnt -o url=$AWS_ENDPOINT_URL -o use_path_request_style
+            cp -r in mnt/first; mv mnt/first mnt/second; echo more | tee -a in/deep/er/long >>mnt/second/deep/er/long
+            diff -r in mnt/second; rm -r mnt/second""")
+        self.assertEqual(self.s3.keys(self.bucket), [])
 
     def test_aws_cli_syncs_moves_and_presigns(self):
         self.script(None, """

@@ -58,6 +58,13 @@ class Clusters(S3Test):
             wait_until("some of it is stored", lambda: len(blobs_of(cluster, "node-1")) == 2)
             self.assertEqual(cluster.nodes[0].terminate()[0], 0, cluster.nodes[0].log())
 
+    def test_under_chaos_nothing_is_lost_or_stale(self):
+        done = harness.run([f"{harness.SOURCE_DIR}/scripts/chaos", "--load=s3", "--seed=1462", "--duration=15s",
+                            "--faults=kill,partition,pause", f"--report={self.cluster().folder}"], timeout=300,
+                           env=harness.clean_environment(SANDSTORE_BINARY_DIR=harness.BINARY_DIR))
+        self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode())
+        self.assertRegex(done.stdout.decode(), r"Lost writes: 0 +\(of \d\d+ acknowledged")
+
     def test_a_counter_of_conditional_writes_loses_no_increment(self):
         def count(s3):
             won = 0
@@ -84,6 +91,8 @@ class Clusters(S3Test):
             wanted = {prefix + "".join(key[len(prefix):].partition(delimiter)[:2])
                       for key in keys if key.startswith(prefix)}
             self.assertEqual(other.keys("split", prefix=prefix, delimiter=delimiter, max_keys=7), sorted(wanted))
+        for verb in ("get", "delete"):
+            self.expect("409 KeysInSeveralRanges", s3.batch("split", {verb: keys[0]}, {verb: keys[-1]}))
         found = other.get("split", "versions")
         self.assertEqual(found.all("Version/Key"), sorted(keys * 2))
         s3.delete_many("split", [{"Key": key, "VersionId": version}
@@ -132,7 +141,7 @@ class Identities(S3Test, AccessTest):
 
     def test_no_operation_is_done_without_its_right(self):
         bodies = {"tagging": xml(Tagging={"TagSet": ""}), "retention": "<Retention/>",
-                  "legal-hold": xml(LegalHold={"Status": "ON"})}
+                  "legal-hold": xml(LegalHold={"Status": "ON"}), "batch": '[{"get": "bob/a"}]'}
         with open(f"{harness.SOURCE_DIR}/services/s3/operations.cc") as file:
             rows = re.findall(r'\{"(\w+)", "([A-Z]+)", k(\w+), "([\w-]*)",\s+"s3:', file.read())
         self.assertGreater(len(rows), 55)
@@ -147,6 +156,8 @@ class Identities(S3Test, AccessTest):
             self.expect("403 AccessDenied", self.ada.ask("PUT", "homes/ada/a", **more))
         for method in ("GET", "DELETE"):
             self.expect("403 AccessDenied", self.ada.ask(method, "homes/ada/a", {"versionId": "null"}))
+        for other in ({"delete": "bob/a"}, {"put": "bob/a", "data": ""}):
+            self.expect("403 AccessDenied", self.ada.batch("homes", {"delete": "ada/a"}, other))
         both = self.ada.delete_many("homes", [{"Key": "ada/a"}, {"Key": "bob/a"}])
         self.assertEqual((both.all("Deleted/Key"), both.all("Error/Key")), (["ada/a"], ["bob/a"]))
         self.expect("403 AccessDenied", self.ada.ask("GET", "homes/ada/a"))  # She may not list.
@@ -187,6 +198,9 @@ class Demo(S3Test):
             s3.put("photos/a", data, x_amz_server_side_encryption="AES256" if flags else None)
             self.assertTrue(s3.get("photos/a").body == data)
             self.expect("400 InvalidRequest" if flags else "200", S3(*key).ask("GET", "photos"))
+            copy = [harness.SANDSTORE, "s3", "cp", "s3://photos/a", "-"]
+            self.assertTrue(harness.run(copy, env=told).stdout == data)
+            self.assertEqual(b"--ca-bundle" in harness.run(copy, env={**told, "AWS_CA_BUNDLE": ""}).stderr, bool(flags))
             self.assertEqual(demo.terminate()[0], 0)
             self.assertEqual(harness.run(["grep", "-rlF", data[:30], f"{folder}/data"]).returncode, len(flags))
 

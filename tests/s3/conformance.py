@@ -8,7 +8,7 @@ PAGE = HERE.parent.parent / "docs" / "s3.md"
 HEAD = "| | what holds | in `tests/s3/` |\n|---|---|---|\n"
 
 rows = ""
-for name in ("operations", "protocol", "cluster", "clients"):
+for name in ("operations", "protocol", "cluster", "consistency", "clients", "commands", "api"):
     for suite in (HERE / f"{name}_test.py").read_text().split("\nclass ")[1:]:
         for test in re.findall(r"def test_(\w+)", suite):
             rows += f"| {suite.split('(')[0]} | {test.replace('_', ' ')} | {name} |\n"

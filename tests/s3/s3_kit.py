@@ -4,6 +4,7 @@ import hashlib
 import hmac
 import http.client
 import itertools
+import json
 import os
 import socket
 import sys
@@ -167,6 +168,9 @@ class S3:
 
     def complete(self, path, upload, parts, **headers):
         return self.ask("POST", path, {"uploadId": upload}, xml(CompleteMultipartUpload={"Part": parts}), **headers)
+
+    def batch(self, bucket, *items, **headers):
+        return self.ask("POST", bucket, "batch", json.dumps(items), **headers)
 
     def delete_many(self, bucket, objects, **more):
         body = xml(Delete={"Object": objects, **more}).encode()

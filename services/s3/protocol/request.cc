@@ -32,7 +32,7 @@ bool is_parameter(std::string_view name) {
 
 bool is_subresource(std::string_view name) {
     return is_among(
-        " accelerate acl analytics attributes cors delete encryption intelligent-tiering inventory "
+        " accelerate acl analytics attributes batch consistency cors delete encryption intelligent-tiering inventory "
         "legal-hold lifecycle location logging metrics notification object-lock ownershipControls policy "
         "policyStatus publicAccessBlock renameObject replication requestPayment restore retention select "
         "session tagging torrent uploadId uploads versioning versions website ",

@@ -193,6 +193,12 @@ void read_versioning(const Element& document, pb::Bucket* bucket) {
     bucket->set_versioning(is_enabled ? pb::VERSIONING_ENABLED : pb::VERSIONING_SUSPENDED);
 }
 
+void read_consistency(const Element& document, pb::Bucket* bucket) {
+    document.allow_only({"Reads", "Writes"});
+    bucket->set_reads(consistency_called(document["Reads"].text));
+    bucket->set_writes(consistency_called(document["Writes"].text));
+}
+
 void read_object_lock(const Element& document, pb::Bucket* bucket) {
     document.allow_only({"ObjectLockEnabled", "Rule"});
     document.needed("ObjectLockEnabled").choice({"Enabled"});
@@ -232,6 +238,7 @@ constexpr Setting kSettings[] = {
     {"publicAccessBlock", "PublicAccessBlockConfiguration", "NoSuchPublicAccessBlockConfiguration", read_public_access},
     {"tagging", "Tagging", "NoSuchTagSet", read_tagging},
     {"versioning", "VersioningConfiguration", "", read_versioning},
+    {"consistency", "ConsistencyConfiguration", "", read_consistency},
 };
 
 }  // namespace
@@ -255,6 +262,13 @@ void put_setting(std::string_view subresource, const std::string& document, pb::
 void delete_setting(std::string_view subresource, pb::Bucket* bucket) {
     setting_called(subresource).read({}, bucket);
     bucket->mutable_documents()->erase(std::string(subresource));
+}
+
+pb::Consistency consistency_called(std::string_view word) {
+    constexpr std::string_view kWords[] = {"", "one", "quorum", "all"};
+    const auto found = std::ranges::find(kWords, lower_case(word));
+    if (found == std::end(kWords)) fail(kInvalidArgument, "A consistency is one, quorum or all.");
+    return static_cast<pb::Consistency>(found - kWords);
 }
 
 void check_acl(pb::CannedAcl acl, const pb::Bucket& bucket) {

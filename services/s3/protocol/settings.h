@@ -23,6 +23,7 @@ const Setting& setting_called(std::string_view subresource);  // There is one; c
 void put_setting(std::string_view subresource, const std::string& document, pb::Bucket* bucket);
 void delete_setting(std::string_view subresource, pb::Bucket* bucket);
 
+pb::Consistency consistency_called(std::string_view word);    // InvalidArgument.
 void check_acl(pb::CannedAcl acl, const pb::Bucket& bucket);  // Whether it or one of its objects may get it.
 bool is_public(const Policy& policy);                         // It allows strangers something, on whatever condition.
 

@@ -15,7 +15,6 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr uint64_t kSkewUs = 15 * 60 * kSecondUs;
-constexpr uint64_t kExpiresMaxS = 7 * 86'400;
 constexpr std::string_view kInHeader = "REST-HEADER", kInQuery = "REST-QUERY-STRING";
 constexpr ErrorCode kBadHeader{400, "AuthorizationHeaderMalformed"};
 constexpr ErrorCode kBadQuery{400, "AuthorizationQueryParametersError"};
@@ -150,6 +149,25 @@ Claim of_version_2(const Request& request, std::string_view place, std::string_v
     return claim;
 }
 
+// --- For who signs
+
+std::string scope_at(std::string_view time, const Credential& who) {
+    return str_cat(time.substr(0, 8), "/", who.region, "/s3/aws4_request");
+}
+
+std::string header_names(const Request& request) {
+    std::string names;
+    for (const auto& [name, value] : request.headers) str_append(&names, names.empty() ? "" : ";", name);
+    return names;
+}
+
+std::string signature_of(const Request& request, std::string_view payload, std::string_view time,
+                         const Credential& who) {
+    SigningKey key(who.secret, scope_at(time, who));
+    const std::string canonical = canonical_request(request, request.path, header_names(request), payload);
+    return to_hex(key.signer.sign(string_to_sign(time, key.scope, canonical)));
+}
+
 }  // namespace
 
 SigningKey::SigningKey(std::string of_secret, std::string of_scope)
@@ -242,6 +260,25 @@ std::string canonical_request(const Request& request, std::string_view path, std
 
 std::string string_to_sign(std::string_view time, std::string_view scope, std::string_view canonical) {
     return str_cat(kAlgorithm, "\n", time, "\n", scope, "\n", sha256_hex(canonical));
+}
+
+std::string sign(Request* request, std::string_view body, const Credential& who, uint64_t wall_us) {
+    const std::string time = request->headers["x-amz-date"] = amz_time(wall_us);
+    const std::string payload = request->headers["x-amz-content-sha256"] = sha256_hex(body);
+    request->headers.emplace("authorization", str_cat(kAlgorithm, " Credential=", who.access_key, "/",
+                                                      scope_at(time, who), ", SignedHeaders=", header_names(*request),
+                                                      ", Signature=", signature_of(*request, payload, time, who)));
+    return str_cat(request->path, request->query.empty() ? "" : "?", canonical_query(request->query));
+}
+
+std::string presign(Request request, uint64_t expires_s, const Credential& who, uint64_t wall_us) {
+    const std::string time = request.query["X-Amz-Date"] = amz_time(wall_us);
+    request.query["X-Amz-Algorithm"] = kAlgorithm;
+    request.query["X-Amz-Credential"] = str_cat(who.access_key, "/", scope_at(time, who));
+    request.query["X-Amz-Expires"] = str_cat(expires_s);
+    request.query["X-Amz-SignedHeaders"] = header_names(request);
+    return str_cat(request.path, "?", canonical_query(request.query),
+                   "&X-Amz-Signature=", signature_of(request, kUnsignedPayload, time, who));
 }
 
 }  // namespace sandstore::s3

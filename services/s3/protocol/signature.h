@@ -13,6 +13,7 @@ namespace sandstore::s3 {
 
 inline constexpr std::string_view kAlgorithm = "AWS4-HMAC-SHA256";
 inline constexpr std::string_view kUnsignedPayload = "UNSIGNED-PAYLOAD";
+inline constexpr uint64_t kExpiresMaxS = 7 * 86'400;  // Of a presigned URL.
 
 // What a secret is for one day and region. It takes four HMACs to make: keep it.
 struct SigningKey {
@@ -45,5 +46,14 @@ std::string canonical_query(const Fields& query);
 std::string canonical_request(const Request& request, std::string_view path, std::string_view signed_headers,
                               std::string_view payload);
 std::string string_to_sign(std::string_view time, std::string_view scope, std::string_view canonical);
+
+struct Credential {
+    std::string access_key;
+    std::string secret;
+    std::string region;
+};
+// Both need method, path and the header `host`, sign all headers that are there, and give the target to ask for.
+std::string sign(Request* request, std::string_view body, const Credential& who, uint64_t wall_us);  // Adds headers.
+std::string presign(Request request, uint64_t expires_s, const Credential& who, uint64_t wall_us);
 
 }  // namespace sandstore::s3

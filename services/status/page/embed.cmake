@@ -2,7 +2,8 @@
 # source file.
 set(constants "")
 set(entries "")
-foreach(entry "/ page.html text/html" "/page.css page.css text/css" "/page.js page.js text/javascript")
+foreach(entry "/ page.html text/html" "/page.css page.css text/css" "/page.js page.js text/javascript"
+              "/buckets.js buckets.js text/javascript" "/openapi.json ../../api/openapi.json application/json")
     string(REPLACE " " ";" entry "${entry}")
     list(GET entry 0 path)
     list(GET entry 1 name)
@@ -10,7 +11,7 @@ foreach(entry "/ page.html text/html" "/page.css page.css text/css" "/page.js pa
     file(READ ${FOLDER}/${name} hex HEX)
     file(SHA256 ${FOLDER}/${name} hash)
     string(SUBSTRING ${hash} 0 16 hash)
-    string(MAKE_C_IDENTIFIER k_${name} symbol)
+    string(MAKE_C_IDENTIFIER k${path} symbol)
     string(REGEX REPLACE "(................................................)" "\\1\n" hex "${hex}")
     string(REGEX REPLACE "([0-9a-f][0-9a-f])" "'\\\\x\\1'," bytes "${hex}")
     string(APPEND constants "constexpr char ${symbol}[] = {\n${bytes}\n};\n\n")

@@ -725,6 +725,27 @@ function showFrame() {
   say(byId("build"), `Sandstore ${build}`);
 }
 
+const kGroupsEveryMs = 5000;
+let groupsAskedAt = 0, groupsShown = "";
+
+async function showGroups() {
+  const hosts = known.status.nodes.filter((node) => node.groups_hosted);
+  byId("groups").hidden = !hosts.length;
+  say(byId("groups-now"), hosts.map((one) => `${one.id} leads ${one.groups_led} of ${one.groups_hosted}`).join(", "));
+  if (!hosts.length || Date.now() < groupsAskedAt + kGroupsEveryMs) return;
+  groupsAskedAt = Date.now();
+  const told = await fetch("/cluster/groups").then((answer) => (answer.ok ? answer.text() : "[]")).catch(() => "[]");
+  if (told === groupsShown) return;
+  groupsShown = told;
+  byId("group-list").replaceChildren(...JSON.parse(told).filter((group) => !group.merged).map((group) => {
+    const row = make("li");
+    const nodes = group.replicas.map(({ node, phase }) => (phase === "stays" ? node : `${node} (${phase})`));
+    row.append(make("span", "", `${group.id}: ${group.table || "files"}`), make("span", "fact", `on ${listed(nodes)}`),
+      make("span", "fact", group.leader ? `${group.leader} leads` : "no leader"));
+    return row;
+  }));
+}
+
 function show() {
   showHeadline();
   if (!known.status) return;
@@ -736,6 +757,7 @@ function show() {
   for (const chart of Object.values(charts)) chart.show();
   showMembers();
   showStores();
+  showGroups();
   showEvents();
 }
 
@@ -862,6 +884,7 @@ async function ask() {
     if (answer.status === 401 || answer.status === 403) session = null;
     if (!answer.ok) throw new Error(told.error || `it answers ${answer.status}`);
     learn(told);
+    if (answer.headers.has("X-Sandstore-S3")) document.dispatchEvent(new Event("serves-s3"));
   } catch (error) {
     known.problem = error.name === "AbortError" ? "It does not answer in time." :
       error instanceof TypeError ? "It does not answer." : `It says: ${error.message}.`;

@@ -9,6 +9,7 @@
 #include "runtime/hex.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
+#include "services/objects/anti_entropy.h"
 #include "services/objects/blobs.h"
 #include "services/objects/sweeper.h"
 #include "tests/sim/sim_cluster.h"
@@ -142,8 +143,10 @@ class ObjectsRun {
 
     Task<> be_client(ObjectStore& store) {
         static constexpr Task<> (ObjectsRun::*kWork[])(ObjectStore&) = {
-            &ObjectsRun::count,          &ObjectsRun::count,         &ObjectsRun::count,       &ObjectsRun::race_upload,
-            &ObjectsRun::race_lifecycle, &ObjectsRun::race_deletion, &ObjectsRun::write_slowly};
+            &ObjectsRun::count,        &ObjectsRun::count,          &ObjectsRun::count,
+            &ObjectsRun::race_upload,  &ObjectsRun::race_lifecycle, &ObjectsRun::race_deletion,
+            &ObjectsRun::write_slowly, &ObjectsRun::read_stale,     &ObjectsRun::count_in_pairs,
+            &ObjectsRun::compare};
         while (!is_over_) {
             try {
                 const Task<> work = (this->*kWork[dice_.below(std::size(kWork))])(store);
@@ -191,8 +194,43 @@ class ObjectsRun {
         pb::ChangeObject step = put_of(value + 1);
         value == 0 ? step.mutable_put()->set_if_absent(true) : step.set_if_match(etag_of(found.object()));
         co_await write(store, key, step, content_of(value + 1, dice_.below(200)), dice_.below(50 * kMs));
-        expect(won_.emplace(key, value + 1).second, "two conditional writes have won");
+        expect(won_.emplace(std::pair(key, value + 1), cluster_.runtime().now_us()).second,
+               "two conditional writes have won");
         known_[key] = std::max(known_[key], value + 1);
+    }
+
+    Task<> read_stale(ObjectStore& store) {
+        for (int reads = 0; reads < 8; ++reads) {
+            const uint64_t began_us = cluster_.runtime().now_us();
+            Reading reading{pb::CONSISTENCY_ONE};
+            const pb::ObjectsRead found = co_await store.get(*bucket_, "counter-0", kCurrentVersion, false, &reading);
+            const auto missed = won_.find({"counter-0", from_big_endian(found.object().etag()) + 1});
+            expect(missed == won_.end() || !reading.staleness_us || missed->second + *reading.staleness_us >= began_us,
+                   "staler than it says");
+            co_await sleep(dice_.below(200 * kMs));
+        }
+    }
+
+    // Two keys that are only ever changed together, by batches whose second step may be refused.
+    Task<> count_in_pairs(ObjectStore& store) {
+        const std::vector<std::string> keys = {"pair-a", "pair-b"};
+        const pb::ObjectsRead found = co_await store.get_all(*bucket_, keys);
+        demand(found.refusal());
+        expect(found.entries(0).object().etag() == found.entries(1).object().etag(), "half a batch");
+        pb::ChangeObject both;
+        ++names_;
+        for (const std::string& key : keys) (*both.mutable_batch()->add_steps() = put_of(names_)).set_key(key);
+        both.mutable_batch()->mutable_steps(1)->mutable_put()->set_if_absent(dice_.below(2) == 0);
+        co_await store.change(bucket_, keys[0], both);
+    }
+
+    Task<> compare(ObjectStore& store) {
+        const std::vector<pb::Group> groups = co_await store.router().groups(bucket_->table());
+        Comparison found;
+        for (const pb::Group& group : groups) {
+            co_await compare_replicas(store.router(), group, group.range(), &found);
+            expect(found.differences.empty(), "replicas are said to differ");
+        }
     }
 
     // A complete against an abort, and against the same part sent anew.
@@ -312,8 +350,8 @@ class ObjectsRun {
     SimCluster cluster_;
     std::map<std::string, std::string> addresses_;
     BucketPointer bucket_;
-    std::map<std::string, uint64_t> known_;  // By key: somebody was told of this number.
-    std::set<std::pair<std::string, uint64_t>> won_;
+    std::map<std::string, uint64_t> known_;                     // By key: somebody was told of this number.
+    std::map<std::pair<std::string, uint64_t>, uint64_t> won_;  // By key and number: when that was acknowledged.
     uint64_t names_ = 0;
     int ranges_ = 0;
     bool is_over_ = false;
@@ -338,6 +376,8 @@ TEST(SimObjects, nothing_acknowledged_is_lost_and_nothing_else_stays) {
 TEST(SimObjects, each_planted_fault_is_found) {
     const std::pair<const char*, const char*> faults[] = {{"seal-ignored", "a bucket was deleted"},
                                                           {"lifecycle-trusts-its-list", "lost: expiry"},
+                                                          {"half-a-batch-kept", "half a batch"},
+                                                          {"staleness-understated", "staler than"},
                                                           {"object-condition-ignored", "two conditional writes"},
                                                           {"replaced-blobs-forgotten", "a blob is never"},
                                                           {"replaced-part-completed", "The content is gone"},

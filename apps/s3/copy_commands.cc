@@ -1,0 +1,357 @@
+// cp, mv, sync, rm and migrate: which entries are concerned, and then each of them. One that fails stops no other.
+#include <fnmatch.h>
+#include <gflags/gflags.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <cstdio>
+#include <filesystem>
+
+#include "apps/s3/s3_commands.h"
+#include "apps/s3/transfer.h"
+#include "apps/terminal/progress_bar.h"
+#include "apps/terminal/units.h"
+#include "runtime/one_line.h"
+#include "services/s3/protocol/words.h"
+
+DEFINE_bool(s3_recursive, false, "all that is below it");
+DEFINE_bool(dryrun, false, "only say what would be done");
+DEFINE_bool(quiet, false, "say only what fails");
+DEFINE_bool(s3_delete, false, "then delete what the source does not have");
+DEFINE_string(exclude, "", "leave alone what matches one of these: '*.tmp,logs/*'");
+DEFINE_string(include, "", "but not what matches one of these");
+DEFINE_string(content_type, "", "of new objects; else by the ending of a file's name");
+DEFINE_uint32(parallel, 8, "so many requests at once");
+DEFINE_string(migrate_from, "", "s3://BUCKET[/PREFIX] that is read");
+DEFINE_string(migrate_to, "", "s3://BUCKET[/PREFIX] of --endpoint-url; the bucket is made if it is missing");
+DEFINE_string(from_endpoint_url, "", "else it is the same service");
+DEFINE_string(from_region, "", "else the same region");
+DEFINE_string(from_access_key, "", "else the same key");
+DEFINE_string(from_secret_key, "", "its secret; better in the environment than here");
+DEFINE_string(from_session_token, "", "of a key that is only good for a while");
+DEFINE_bool(overwrite, false, "also replace objects that differ and are newer at the target");
+DEFINE_bool(read_back, false, "compare all bytes, also where the ETags are the same");
+
+namespace sandstore::s3 {
+namespace {
+
+const FlagRule kParallelRule("parallel", number_between(1, 64));
+
+// Of one entry. It gives the line to print, if any.
+using Step = std::function<std::string(const std::string& name, const TransferOptions& options)>;
+
+// Short ones side by side; then the long ones in turn, with their parts side by side.
+void for_each(const Entries& entries, const Step& step) {
+    std::vector<const std::string*> small, large;
+    uint64_t total = 0, done = 0, failures = 0;
+    for (const auto& [name, entry] : entries) {
+        (entry.size > kPartBytes || entries.size() == 1 ? large : small).push_back(&name);
+        total += entry.size;
+    }
+    std::mutex mutex;
+    ProgressBar bar(str_cat(entries.size(), entries.size() == 1 ? " object" : " objects"), total);
+    TransferOptions options;
+    if (!FLAGS_content_type.empty()) options.headers["content-type"] = FLAGS_content_type;
+    options.progress = [&](uint64_t bytes) {
+        const std::lock_guard lock(mutex);
+        if (!FLAGS_quiet) bar.update(done += bytes);
+    };
+    const auto say = [&](FILE* stream, const std::string& line) {
+        const std::lock_guard lock(mutex);
+        if (isatty(STDERR_FILENO) != 0) std::fputs("\r\033[K", stderr);  // The bar comes again below it.
+        std::fprintf(stream, "%s\n", one_line(line).c_str());
+        failures += stream == stderr;
+    };
+    const auto run = [&](const std::string& name) {
+        try {
+            const std::string line = step(name, options);
+            if (!line.empty() && !FLAGS_quiet) say(stdout, FLAGS_dryrun ? "(dryrun) " + line : line);
+        } catch (const std::runtime_error& why) {
+            const auto* refused = dynamic_cast<const Refused*>(&why);
+            if (refused != nullptr && refused->code == 0) throw;  // All others would fail too, and slowly.
+            say(stderr, str_cat("failed: ", name, ": ", why.what()));
+        }
+    };
+    stop_on_signals();
+    in_parallel(small.size(), FLAGS_parallel, [&](size_t i) { run(*small[i]); });
+    options.threads = FLAGS_parallel;
+    in_parallel(large.size(), 1, [&](size_t i) { run(*large[i]); });
+    if (failures != 0) throw std::runtime_error(str_cat(failures, " of ", entries.size(), " failed"));
+}
+
+// `markers`: also the empty objects that stand for directories.
+Entries chosen_in(const Place& directory, bool markers) {
+    Entries entries = directory.walk();
+    std::erase_if(entries, [&](const auto& entry) {
+        const auto matches = [&entry](std::string_view patterns) {
+            std::vector<std::string_view> all = list_in(patterns, ",");
+            if (all.size() > 1) all.push_back(patterns);  // The comma may be part of a name.
+            return std::ranges::any_of(all, [&](std::string_view one) {
+                return fnmatch(std::string(one).c_str(), entry.first.c_str(), 0) == 0;
+            });
+        };
+        const bool is_marker = entry.second.size == 0 && (entry.first.empty() || entry.first.ends_with('/'));
+        return (is_marker && !markers) || (matches(FLAGS_exclude) && !matches(FLAGS_include));
+    });
+    return entries;
+}
+
+void demand_no_filter() {
+    if (!FLAGS_exclude.empty()) throw std::invalid_argument("--exclude needs --recursive");
+}
+
+std::string copy_one(const Place& from, const Place& to, bool moves, TransferOptions options) {
+    options.durable = moves;
+    for (const Place* end : {&from, &to}) {
+        if (!moves || end->endpoint != nullptr) continue;
+        const std::filesystem::file_status found = std::filesystem::symlink_status(end->path);
+        if (exists(found) && !is_regular_file(found))
+            throw std::runtime_error("only regular files are moved, or moved onto");
+    }
+    if (!FLAGS_dryrun) {
+        const Transferred done = transfer(from, to, options);
+        if (moves) from.remove(&done.source);
+    }
+    const char* verb = moves                      ? "move"
+                       : from.endpoint == nullptr ? "upload"
+                       : to.endpoint == nullptr   ? "download"
+                                                  : "copy";
+    return to.is_stream() || from.is_stream() ? "" : str_cat(verb, ": ", from.text(), " to ", to.text());
+}
+
+std::string remove_one(const Place& place) {
+    if (!FLAGS_dryrun) place.remove();
+    return "delete: " + place.text();
+}
+
+void remove_each(const Place& directory, Entries entries) {
+    for (auto& [name, entry] : entries) entry.size = 0;
+    for_each(entries,
+             [&](const std::string& name, const TransferOptions&) { return remove_one(directory.below(name)); });
+}
+
+struct Ends {
+    Ends(Place source, Place target, bool are_directories)
+        : from(are_directories ? source.as_directory() : source), to(are_directories ? target.as_directory() : target) {
+        if (from.endpoint == nullptr && to.endpoint == nullptr)
+            throw std::invalid_argument("one of the two must begin with s3://");
+        if (are_directories && from.overlaps(to)) throw std::invalid_argument("one of the two is within the other");
+    }
+    Ends(Endpoint& endpoint, const Arguments& given, bool are_directories)
+        : Ends(Place::parse(given[0], &endpoint), Place::parse(given[1], &endpoint), are_directories) {}
+
+    void copy(const Entries& entries, bool moves) const {
+        for_each(entries, [&](const std::string& name, TransferOptions options) {
+            options.replaces = true;
+            return copy_one(from.below(name), to.below(name), moves, options);
+        });
+    }
+
+    Place from;
+    Place to;
+};
+
+void copy(bool moves, Endpoint& endpoint, const Arguments& given) {
+    Ends ends(endpoint, given, FLAGS_s3_recursive);
+    if (FLAGS_s3_recursive) return ends.copy(chosen_in(ends.from, false), moves);
+    demand_no_filter();
+    const Place& from = ends.from;
+    Place& to = ends.to;
+    const bool is_into =
+        to.path.empty() || to.path.ends_with('/') || (to.endpoint == nullptr && std::filesystem::is_directory(to.path));
+    if (from.path.empty() || from.path.ends_with('/')) throw std::invalid_argument("a directory needs --recursive");
+    if (is_into && from.is_stream()) throw std::invalid_argument("what comes from - needs a key");
+    if (is_into) to = to.below(from.path.substr(from.path.rfind('/') + 1));
+    if (moves && (from.text() == to.text() || from.is_stream() || to.is_stream()))
+        throw std::invalid_argument("nothing is moved onto itself, or from or to -");
+    Entries one;
+    try {
+        one[from.text()] = from.look();
+    } catch (const std::runtime_error& why) {
+        throw std::runtime_error(str_cat(from.text(), ": ", why.what()));
+    }
+    for_each(one,
+             [&](const std::string&, const TransferOptions& options) { return copy_one(from, to, moves, options); });
+}
+
+// S3 tells whole seconds. Within the same one only the bytes can say.
+bool is_current(const Ends& ends, const std::string& name, const Entry& source, const Entry& target) {
+    if (source.size != target.size) return false;
+    if (source.etag == target.etag) return true;
+    const uint64_t changed = whole_seconds(source.modified_us);
+    if (ends.to.endpoint == nullptr) return changed == target.modified_us;  // As download() has set it.
+    if (changed != whole_seconds(target.modified_us)) return changed < target.modified_us;
+    try {
+        return have_same_bytes(ends.from.below(name), ends.to.below(name), 1);
+    } catch (const std::runtime_error&) {
+        return false;
+    }
+}
+
+void sync(Endpoint& endpoint, const Arguments& given) {
+    const Ends ends(endpoint, given, true);
+    Entries wanted = chosen_in(ends.from, false);
+    Entries there =
+        ends.to.endpoint != nullptr || std::filesystem::exists(ends.to.path) ? chosen_in(ends.to, false) : Entries();
+    if (FLAGS_s3_delete && wanted.empty() && !there.empty())
+        throw std::runtime_error("the source has nothing, and --delete would take all: `rm` does that");
+    std::erase_if(wanted, [&](const auto& entry) {
+        const auto found = there.extract(entry.first);
+        return found && is_current(ends, entry.first, entry.second, found.mapped());
+    });
+    ends.copy(wanted, false);
+    std::erase_if(there, [](const auto& entry) { return entry.second.is_prefix; });
+    if (FLAGS_s3_delete) remove_each(ends.to, std::move(there));
+}
+
+// --- migrate
+
+Endpoint::Options source_from_flags() {
+    Endpoint::Options options = endpoint_from_flags();
+    if (FLAGS_from_access_key.empty() != FLAGS_from_secret_key.empty())
+        throw std::invalid_argument("--from-access-key and --from-secret-key go together");
+    if (!FLAGS_from_endpoint_url.empty()) options.url = FLAGS_from_endpoint_url;
+    if (!FLAGS_from_region.empty()) options.who.region = FLAGS_from_region;
+    if (!FLAGS_from_endpoint_url.empty()) options.session_token = FLAGS_from_session_token;
+    if (FLAGS_from_access_key.empty()) return options;
+    return {options.url,
+            {FLAGS_from_access_key, FLAGS_from_secret_key, options.who.region},
+            FLAGS_from_session_token,
+            options.ca_file};
+}
+
+Entries prepare_target(const Place& to) {
+    try {
+        return to.walk();
+    } catch (const Refused& refused) {
+        if (refused.code != 404) throw;
+    }
+    if (!FLAGS_dryrun) make_bucket(to);
+    return {};
+}
+
+// Of a run that was killed.
+void abort_leftovers(const Place& object) {
+    try {
+        object.abort_uploads(false);
+    } catch (const Refused&) {  // It takes rights that copying does not.
+    }
+}
+
+// The two buckets are all the state that it has: so it goes on wherever it was stopped.
+void migrate(Endpoint& target, const Arguments&) {
+    Endpoint source(source_from_flags());
+    const Ends ends(remote_place(FLAGS_migrate_from, source), remote_place(FLAGS_migrate_to, target), true);
+    Entries wanted = chosen_in(ends.from, true);
+    if (ends.to.path.empty() && wanted.contains("") && wanted[""].size == 0) wanted.erase("");
+    const Entries there = prepare_target(ends.to);
+    std::atomic<uint64_t> copied = 0, bytes = 0;
+    for_each(wanted, [&](const std::string& name, const TransferOptions& options) -> std::string {
+        const Place from = ends.from.below(name), to = ends.to.below(name);
+        const auto are_same = [&](const std::string& etag, const std::string& other) {
+            return (!etag.empty() && etag == other && !FLAGS_read_back) || have_same_bytes(from, to, options.threads);
+        };
+        const Entry& entry = wanted.at(name);
+        const auto found = there.find(name);
+        if (found != there.end() && found->second.size == entry.size && are_same(entry.etag, found->second.etag)) {
+            options.progress(entry.size);
+            return "";
+        }
+        if (found != there.end() && found->second.modified_us >= entry.modified_us && !FLAGS_overwrite) {
+            throw std::runtime_error("the target has another one, which is no older: see --overwrite");
+        }
+        if (!FLAGS_dryrun) {
+            if (entry.size > kPartBytes || entry.etag.find('-') != std::string::npos) abort_leftovers(to);
+            const Transferred done = transfer(from, to, options);
+            if (!are_same(done.source.etag, done.etag)) throw std::runtime_error("the copy differs from its source");
+        }
+        ++copied;
+        bytes += entry.size;
+        return str_cat("copy: ", from.text(), " to ", to.text());
+    });
+    std::puts(str_cat(copied.load(), " objects (", format_bytes(bytes),
+                      FLAGS_dryrun ? ") would be copied, " : ") copied and verified, ", wanted.size() - copied,
+                      " were there already")
+                  .c_str());
+}
+
+// With `aws s3` these add up; here the last one would win, and --delete take what the others were to spare.
+int run_filtered(CommandSpec spec, int argc, char** argv,
+                 const std::function<void(Endpoint&, const Arguments&)>& work) {
+    std::vector<std::string_view> filters;
+    for (const std::string_view given : std::span(argv, static_cast<size_t>(argc))) {
+        const std::string_view name = given.substr(0, given.find('='));
+        if (name == "--exclude" || name == "--include") filters.push_back(name);
+    }
+    if (std::ranges::adjacent_find(filters, std::greater_equal()) != filters.end()) {
+        return usage_error(spec, "give --exclude once and then --include once, with commas between their patterns");
+    }
+    spec.groups.push_back({"Which, and how", {"exclude", "include", "dryrun", "quiet", "parallel"}});
+    return run_command(std::move(spec), argc, argv, work);
+}
+
+CommandSpec spec_of(std::string_view name, std::string_view summary, std::string_view usage, std::string_view flag) {
+    return {.name = name,
+            .summary = summary,
+            .usage = usage,
+            .groups = {{"Options", {flag, "content_type"}}},
+            .positionals_min = 2,
+            .positionals_max = 2,
+            .positionals_name = "FROM TO"};
+}
+
+}  // namespace
+
+int copy_command(int argc, char** argv) {
+    return run_filtered(spec_of("s3 cp", "Copies. Each of the two is s3://BUCKET/KEY, a path, or - for a pipe.",
+                                "sandstore s3 cp FROM TO [flags]", "recursive=s3_recursive"),
+                        argc, argv, std::bind_front(copy, false));
+}
+
+int move_command(int argc, char** argv) {
+    return run_filtered(spec_of("s3 mv", "Copies, and then deletes the source unless it has changed.",
+                                "sandstore s3 mv FROM TO [flags]", "recursive=s3_recursive"),
+                        argc, argv, std::bind_front(copy, true));
+}
+
+int sync_command(int argc, char** argv) {
+    return run_filtered(spec_of("s3 sync", "Copies what is missing, or differs by size or time.",
+                                "sandstore s3 sync FROM TO [flags]", "delete=s3_delete"),
+                        argc, argv, sync);
+}
+
+void remove_all(const Place& directory) {
+    remove_each(directory, chosen_in(directory, true));
+}
+
+int remove_command(int argc, char** argv) {
+    const CommandSpec spec{.name = "s3 rm",
+                           .summary = "Deletes objects.",
+                           .usage = "sandstore s3 rm s3://BUCKET/KEY [flags]",
+                           .groups = {{"Options", {"recursive=s3_recursive"}}},
+                           .positionals_min = 1,
+                           .positionals_max = 1,
+                           .positionals_name = "s3://BUCKET/KEY"};
+    return run_filtered(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
+        if (FLAGS_s3_recursive) return remove_all(remote_place(given[0], endpoint).as_directory());
+        demand_no_filter();
+        const Place place = object_place(given[0], endpoint);
+        remove_each({&endpoint, place.bucket, ""}, {{place.path, {}}});
+    });
+}
+
+}  // namespace sandstore::s3
+
+int sandstore::migrate_command(int argc, char** argv) {
+    const CommandSpec spec{
+        .name = "migrate",
+        .summary =
+            "Copies the current objects of a bucket, with metadata and tags, from any S3 service to any other, and "
+            "verifies each. Run again, it goes on where it was stopped. It deletes no object.",
+        .usage = "sandstore migrate --from s3://BUCKET --to s3://BUCKET [--from-endpoint-url URL] [flags]",
+        .groups = {{"What", {"from=migrate_from", "to=migrate_to", "read_back", "overwrite"}},
+                   {"The source",
+                    {"from_endpoint_url", "from_region", "from_access_key", "from_secret_key", "from_session_token"}}},
+        .required = {"from", "to"}};
+    return s3::run_filtered(spec, argc, argv, s3::migrate);
+}

@@ -1,0 +1,129 @@
+#include "apps/s3/place.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "services/s3/protocol/words.h"
+
+namespace sandstore::s3 {
+namespace {
+
+std::string key_in(const Element& page, std::string text) {
+    if (page["EncodingType"].text != "url") return text;
+    std::ranges::replace(text, '+', ' ');
+    return url_decode(text);
+}
+
+}  // namespace
+
+Place Place::parse(std::string_view text, Endpoint* endpoint) {
+    if (text.empty()) throw std::invalid_argument("a path is empty");
+    if (!text.starts_with("s3://")) return {nullptr, "", std::string(text)};
+    take_until(&text, "//");
+    const std::string bucket(take_until(&text, "/"));
+    if (bucket.empty()) throw std::invalid_argument("s3:// needs a bucket");
+    return {endpoint, bucket, std::string(text)};
+}
+
+std::string Place::text() const {
+    return endpoint == nullptr ? path : str_cat("s3://", bucket, "/", path);
+}
+
+Place Place::as_directory() const {
+    if (is_stream()) throw std::invalid_argument("- is one file, no directory");
+    return {endpoint, bucket, str_cat(path, path.empty() || path.ends_with('/') ? "" : "/")};
+}
+
+Place Place::below(const std::string& name) const {
+    const std::string all = str_cat("/", name, "/");
+    const auto has = [&all](std::string_view part) { return all.find(part) != std::string::npos; };
+    if (endpoint == nullptr && (has("//") || has("/./") || has("/../") || name.find('\0') != std::string::npos)) {
+        throw std::runtime_error("no file can have this name: copy it alone, to another one");
+    }
+    if (path.empty() && name.empty()) throw std::runtime_error("no object can have an empty name");
+    return {endpoint, bucket, str_cat(as_directory().path, name)};
+}
+
+bool Place::overlaps(const Place& other) const {
+    return endpoint != nullptr && other.endpoint != nullptr && endpoint->url() == other.endpoint->url() &&
+           bucket == other.bucket && (path.starts_with(other.path) || other.path.starts_with(path));
+}
+
+void Place::list(bool recursive, const std::function<void(const std::string& key, const Entry&)>& each) const {
+    Ask ask{"GET", {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", path}}};
+    if (!recursive) ask.query.emplace("delimiter", "/");
+    const auto give = [&](const std::string& key, const Entry& entry) {
+        if (!key.starts_with(path)) throw std::runtime_error("the endpoint lists what was not asked for");
+        each(key, entry);
+    };
+    while (true) {
+        const Element page = call_bucket(ask).xml("ListBucketResult");
+        for (const Element* one : page.all("CommonPrefixes"))
+            give(key_in(page, one->needed("Prefix").text), {.is_prefix = true});
+        for (const Element* one : page.all("Contents")) {
+            give(key_in(page, one->needed("Key").text),
+                 {number_argument("Size", one->needed("Size").text, 0, INT64_MAX),
+                  parse_xml_time((*one)["LastModified"].text).value_or(0), (*one)["ETag"].text});
+        }
+        if (!page["IsTruncated"].is_true()) return;
+        ask.query["continuation-token"] = page.needed("NextContinuationToken").text;
+    }
+}
+
+Entries Place::walk() const {
+    Entries entries;
+    if (endpoint != nullptr) {
+        list(true, [&](const std::string& key, const Entry& entry) { entries[key.substr(path.size())] = entry; });
+        return entries;
+    }
+    for (const auto& found : std::filesystem::recursive_directory_iterator(path)) {
+        const std::string name = found.path().string().substr(path.size());
+        if (found.is_symlink() && found.is_directory()) entries[name].is_prefix = true;
+        if (found.is_regular_file()) entries[name] = Place{nullptr, "", found.path()}.look();
+    }
+    return entries;
+}
+
+Entry Place::look(Fields* headers) const {
+    if (endpoint != nullptr) {
+        Fields found = call({"HEAD"}).headers;
+        if (headers != nullptr) *headers = found;
+        return {number_argument("Content-Length", found["content-length"], 0, INT64_MAX),
+                parse_http_time(found["last-modified"]).value_or(0), found["etag"]};
+    }
+    struct stat facts {};
+    if (!is_stream() && ::stat(path.c_str(), &facts) != 0) throw std::system_error(errno, std::generic_category());
+    if (S_ISDIR(facts.st_mode))
+        throw std::runtime_error("it is a directory (see --recursive), or a link to one (see --exclude)");
+    if (!S_ISREG(facts.st_mode)) return {};
+    return {static_cast<uint64_t>(facts.st_size),
+            static_cast<uint64_t>(facts.st_mtim.tv_sec * 1'000'000 + facts.st_mtim.tv_nsec / 1000)};
+}
+
+void Place::remove(const Entry* if_still) const {
+    if (endpoint != nullptr) {
+        call({"DELETE", {}, if_still != nullptr ? Fields{{"if-match", if_still->etag}} : Fields()});
+    } else if (if_still != nullptr && look().modified_us != if_still->modified_us) {
+        throw std::runtime_error("it has changed meanwhile, and stays");
+    } else if (::unlink(path.c_str()) != 0) {
+        throw std::system_error(errno, std::generic_category());
+    }
+}
+
+void Place::abort_uploads(bool of_prefix) const {
+    for (bool has_more = true; has_more;) {
+        const Element page = call_bucket({"GET", {{"uploads", ""}, {"encoding-type", "url"}, {"prefix", path}}})
+                                 .xml("ListMultipartUploadsResult");
+        for (const Element* upload : page.all("Upload")) {
+            const std::string key = key_in(page, upload->needed("Key").text);
+            if (!of_prefix && key != path) return;
+            endpoint->call(bucket, key, {"DELETE", {{"uploadId", upload->needed("UploadId").text}}});
+        }
+        has_more = page["IsTruncated"].is_true();
+    }
+}
+
+}  // namespace sandstore::s3

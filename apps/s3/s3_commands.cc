@@ -1,0 +1,276 @@
+#include "apps/s3/s3_commands.h"
+
+#include <gflags/gflags.h>
+#include <signal.h>
+
+#include <cstdio>
+#include <cstring>
+#include <fstream>
+#include <sstream>
+
+#include "apps/sandstore/subcommands.h"
+#include "apps/security/key_flags.h"
+#include "apps/terminal/units.h"
+#include "runtime/one_line.h"
+#include "services/s3/protocol/words.h"
+
+DECLARE_string(access_key);
+DECLARE_string(secret_key);
+DECLARE_string(secret_key_file);
+DECLARE_bool(s3_recursive);
+DEFINE_string(endpoint_url, "", "of the S3 service; else AWS_ENDPOINT_URL");
+DEFINE_string(region, "", "else AWS_REGION, AWS_DEFAULT_REGION, or us-east-1");
+DEFINE_string(ca_bundle, "", "certificates of authorities to trust; else AWS_CA_BUNDLE");
+DEFINE_bool(no_sign_request, false, "be anonymous");
+DEFINE_bool(s3_force, false, "delete its objects and uploads first; not earlier versions");
+DEFINE_bool(human_readable, false, "sizes with units");
+DEFINE_bool(summarize, false, "end with how many objects and bytes these are");
+DEFINE_bool(s3_unset, false, "take it away");
+DEFINE_uint32(expires_in, 3600, "how long the URL is good");
+DEFINE_string(s3_method, "GET", "that it is good for");
+
+namespace sandstore::s3 {
+namespace {
+
+constexpr const char* kFirstRegion = "us-east-1";
+
+const FlagRule kExpiresRule("expires_in", number_between(1, kExpiresMaxS, "seconds"));
+const FlagRule kMethodRule("s3_method", one_of({"GET", "HEAD", "PUT", "DELETE"}));
+
+CommandSpec spec_of(std::string_view name, std::string_view summary, std::string_view usage,
+                    std::vector<std::string_view> flags = {}) {
+    CommandSpec spec{.name = name,
+                     .summary = summary,
+                     .usage = usage,
+                     .positionals_min = 1,
+                     .positionals_max = 1,
+                     .positionals_name = "s3://BUCKET"};
+    if (!flags.empty()) spec.groups.push_back({"Options", std::move(flags)});
+    return spec;
+}
+
+Place bucket_place(const std::string& text, Endpoint& endpoint) {
+    const Place place = remote_place(text, endpoint);
+    if (!place.path.empty()) throw std::invalid_argument("this takes a bucket, without a key");
+    return place;
+}
+
+int make(int argc, char** argv) {
+    return run_command(spec_of("s3 mb", "Makes a bucket.", "sandstore s3 mb s3://BUCKET [flags]"), argc, argv,
+                       [](Endpoint& endpoint, const Arguments& given) {
+                           const Place place = bucket_place(given[0], endpoint);
+                           make_bucket(place);
+                           std::printf("make_bucket: %s\n", place.bucket.c_str());
+                       });
+}
+
+int remove_bucket(int argc, char** argv) {
+    const CommandSpec spec =
+        spec_of("s3 rb", "Removes an empty bucket.", "sandstore s3 rb s3://BUCKET [flags]", {"force=s3_force"});
+    return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
+        const Place place = bucket_place(given[0], endpoint);
+        if (FLAGS_s3_force) {
+            remove_all(place);
+            place.abort_uploads(true);
+        }
+        place.call({"DELETE"});
+        std::printf("remove_bucket: %s\n", place.bucket.c_str());
+    });
+}
+
+void print_buckets(Endpoint& endpoint) {
+    const Element all = endpoint.call("", "", {}).xml("ListAllMyBucketsResult");
+    for (const Element* bucket : all["Buckets"].all("Bucket")) {
+        std::printf("%s %s\n", format_time(parse_xml_time((*bucket)["CreationDate"].text).value_or(0)).c_str(),
+                    one_line((*bucket)["Name"].text).c_str());
+    }
+}
+
+void print_objects(const Place& place) {
+    const auto size_text = [](uint64_t bytes) { return FLAGS_human_readable ? format_bytes(bytes) : str_cat(bytes); };
+    size_t lines = 0, objects = 0, bytes = 0;
+    place.list(FLAGS_s3_recursive, [&](const std::string& key, const Entry& entry) {
+        const std::string name = one_line(key.substr(FLAGS_s3_recursive ? 0 : place.path.rfind('/') + 1));
+        std::printf("%19s %10s %s\n", entry.is_prefix ? "" : format_time(entry.modified_us).c_str(),
+                    entry.is_prefix ? "PRE" : size_text(entry.size).c_str(), name.c_str());
+        ++lines;
+        objects += !entry.is_prefix;
+        bytes += entry.size;
+    });
+    if (lines == 0 && !place.path.empty()) throw std::runtime_error("no key begins so");
+    if (FLAGS_summarize) std::printf("\nTotal Objects: %zu\n   Total Size: %s\n", objects, size_text(bytes).c_str());
+}
+
+int list(int argc, char** argv) {
+    CommandSpec spec = spec_of("s3 ls", "Lists buckets, or objects.", "sandstore s3 ls [s3://BUCKET/PREFIX] [flags]",
+                               {"recursive=s3_recursive", "human_readable", "summarize"});
+    spec.positionals_min = 0;
+    return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
+        given.empty() || given[0] == "s3://" ? print_buckets(endpoint)
+                                             : print_objects(remote_place(given[0], endpoint));
+    });
+}
+
+int show(int argc, char** argv) {
+    const CommandSpec spec = spec_of("s3 stat", "Shows size, checksums and metadata of an object.",
+                                     "sandstore s3 stat s3://BUCKET/KEY [flags]");
+    return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
+        Fields headers =
+            object_place(given[0], endpoint).call({"HEAD", {}, {{"x-amz-checksum-mode", "ENABLED"}}}).headers;
+        for (const char* name : {"date", "server", "connection", "accept-ranges", "vary", "x-amz-request-id"})
+            headers.erase(name);
+        for (const auto& [name, value] : headers) std::puts(one_line(str_cat(name, ": ", value)).c_str());
+    });
+}
+
+int print_url(int argc, char** argv) {
+    const CommandSpec spec =
+        spec_of("s3 presign", "Prints a URL that anybody can use for a while.",
+                "sandstore s3 presign s3://BUCKET/KEY [flags]", {"expires_in", "method=s3_method"});
+    return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
+        const Place place = object_place(given[0], endpoint);
+        std::puts(endpoint.presigned(place.bucket, place.path, {FLAGS_s3_method}, FLAGS_expires_in).c_str());
+    });
+}
+
+// --- Settings of a bucket
+
+std::string document_of(const std::string& setting, std::string_view given) {
+    if (setting == "versioning") {
+        if (given != "enable" && given != "suspend") throw std::invalid_argument("expected enable or suspend");
+        return XmlWriter("VersioningConfiguration").add("Status", given == "enable" ? "Enabled" : "Suspended").finish();
+    }
+    if (setting == "consistency") {
+        XmlWriter xml("ConsistencyConfiguration");
+        xml.add("Reads", take_until(&given, ","));
+        return xml.add("Writes", given).finish();
+    }
+    std::ifstream file(given == "-" ? "/dev/stdin" : std::string(given));
+    std::ostringstream text;
+    if (!(text << file.rdbuf())) throw std::runtime_error(str_cat(given, " cannot be read, or is empty"));
+    return text.str();
+}
+
+int configure(int argc, char** argv) {
+    const std::string setting = argv[0];
+    const bool is_words = setting == "versioning" || setting == "consistency";
+    const char* value = !is_words ? "FILE" : setting == "versioning" ? "enable|suspend" : "READS[,WRITES]";
+    const std::string name = "s3 " + setting;
+    const std::string usage = str_cat("sandstore ", name, " s3://BUCKET [", value, "] [flags]");
+    CommandSpec spec = spec_of(
+        name,
+        is_words ? "Shows this setting of a bucket, or sets it."
+                 : "Shows this setting of a bucket, or sets it. FILE is as S3 has it: JSON for a policy, else XML.",
+        usage);
+    if (!is_words) spec.groups.push_back({"Options", {"delete=s3_unset"}});
+    spec.positionals_max = 2;
+    return run_command(spec, argc, argv, [&](Endpoint& endpoint, const Arguments& given) {
+        if (FLAGS_s3_unset && given.size() == 2) throw std::invalid_argument("--delete takes only the bucket");
+        const std::string document = given.size() == 2 ? document_of(setting, given[1]) : "";
+        const Ask ask{FLAGS_s3_unset ? "DELETE" : document.empty() ? "GET" : "PUT", {{setting, ""}}, {}, document};
+        // A service that does not know the setting would take the request for one to delete the bucket.
+        if (FLAGS_s3_unset) bucket_place(given[0], endpoint).call({"GET", ask.query});
+        const Reply reply = bucket_place(given[0], endpoint).call(ask);
+        if (ask.method != "GET") return;
+        std::string text = is_words ? "" : reply.body;
+        for (const Element& line : is_words ? reply.xml("").children : std::vector<Element>()) {
+            if (!line.text.empty()) str_append(&text, line.name, ": ", line.text, "\n");
+        }
+        std::puts(text.empty() ? "not set" : std::string(trimmed(text)).c_str());
+    });
+}
+
+constexpr Command kCommands[] = {
+    {"mb", make, "make a bucket"},
+    {"rb", remove_bucket, "remove a bucket"},
+    {"ls", list, "list buckets, or objects"},
+    {"cp", copy_command, "copy files and objects"},
+    {"mv", move_command, "move them"},
+    {"sync", sync_command, "copy what is new or has changed"},
+    {"rm", remove_command, "delete objects"},
+    {"stat", show, "size, checksums and metadata of an object"},
+    {"presign", print_url, "a URL that anybody can use for a while"},
+    {"versioning", configure, "whether a bucket keeps earlier versions"},
+    {"policy", configure, "who may do what with it"},
+    {"cors", configure, "which sites may use it"},
+    {"lifecycle", configure, "what expires when"},
+    {"consistency", configure, "how many copies its reads and writes take: one, quorum or all"},
+};
+
+}  // namespace
+
+Endpoint::Options endpoint_from_flags() {
+    Environment aws = process_environment();
+    const auto first = [](std::initializer_list<std::string> values) {
+        const auto found = std::ranges::find(values, false, &std::string::empty);
+        return found == values.end() ? "" : *found;
+    };
+    Endpoint::Options options{
+        first({FLAGS_endpoint_url, aws["AWS_ENDPOINT_URL_S3"], aws["AWS_ENDPOINT_URL"]}),
+        {"", "", first({FLAGS_region, aws["AWS_REGION"], aws["AWS_DEFAULT_REGION"], kFirstRegion})},
+        "",
+        first({FLAGS_ca_bundle, aws["AWS_CA_BUNDLE"]})};
+    if (options.url.empty()) throw std::invalid_argument("which service? Give --endpoint-url, or set AWS_ENDPOINT_URL");
+    if (FLAGS_no_sign_request) return options;
+    AccessKey key{aws["AWS_ACCESS_KEY_ID"], aws["AWS_SECRET_ACCESS_KEY"]};
+    if (key.id.empty() || flag_source("access_key") == "command line") {
+        key = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
+    } else {
+        options.session_token = aws["AWS_SESSION_TOKEN"];
+    }
+    if (key.secret.empty())
+        throw std::invalid_argument("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give --no-sign-request");
+    options.who.access_key = key.id;
+    options.who.secret = key.secret;
+    return options;
+}
+
+int run_command(CommandSpec spec, int argc, char** argv, const std::function<void(Endpoint&, const Arguments&)>& work) {
+    spec.groups.push_back(
+        {"Service (the key: else AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
+         {"endpoint_url", "region", "access_key", "secret_key", "secret_key_file", "no_sign_request", "ca_bundle"}});
+    spec.notes =
+        "--force, --delete and --recursive count only on the command line.\nExit status: 0 done, 1 not all of it, 2 "
+        "bad command line.";
+    // Set for `sandstore fs`, these would have a command delete what it was only to show.
+    for (const char* name : {"SANDSTORE_FORCE", "SANDSTORE_DELETE", "SANDSTORE_RECURSIVE"}) unsetenv(name);
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    signal(SIGPIPE, SIG_IGN);
+    try {
+        Endpoint endpoint(endpoint_from_flags());
+        work(endpoint, parsed.positionals);
+        return 0;
+    } catch (const std::invalid_argument& why) {
+        return usage_error(spec, why.what());
+    } catch (const std::runtime_error& why) {
+        std::fprintf(stderr, "sandstore %s: %s\n", std::string(spec.name).c_str(), one_line(why.what()).c_str());
+        return 1;
+    }
+}
+
+Place remote_place(const std::string& text, Endpoint& endpoint) {
+    if (!text.starts_with("s3://")) throw std::invalid_argument(str_cat("expected s3://BUCKET, not ", one_line(text)));
+    return Place::parse(text, &endpoint);
+}
+
+Place object_place(const std::string& text, Endpoint& endpoint) {
+    const Place place = remote_place(text, endpoint);
+    if (place.path.empty())
+        throw std::invalid_argument(str_cat(one_line(text), " is a bucket: name a key, or see --help"));
+    return place;
+}
+
+void make_bucket(const Place& place) {
+    const std::string region = endpoint_from_flags().who.region;
+    const std::string where = XmlWriter("CreateBucketConfiguration").add("LocationConstraint", region).finish();
+    place.call_bucket({"PUT", {}, {}, region == kFirstRegion ? std::string_view() : where});
+}
+
+}  // namespace sandstore::s3
+
+int sandstore::s3_command(int argc, char** argv) {
+    return run_subcommand({"s3", "buckets and objects, of this or any other S3 service.", "[arguments] [flags]",
+                           "`sandstore demo --env-file=F` writes what they need: `. F`."},
+                          s3::kCommands, argc, argv);
+}

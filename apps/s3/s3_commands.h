@@ -1,0 +1,30 @@
+// sandstore s3 and sandstore migrate, and what their files share.
+#pragma once
+
+#include "apps/s3/place.h"
+#include "runtime/flags.h"
+
+namespace sandstore {
+
+int s3_command(int argc, char** argv);
+int migrate_command(int argc, char** argv);
+
+namespace s3 {
+
+using Arguments = std::vector<std::string>;
+// Adds the flags of the endpoint, parses, and makes a line and an exit status of what is thrown: 2 of invalid_argument.
+int run_command(CommandSpec spec, int argc, char** argv, const std::function<void(Endpoint&, const Arguments&)>& work);
+Endpoint::Options endpoint_from_flags();
+Place remote_place(const std::string& text, Endpoint& endpoint);
+Place object_place(const std::string& text, Endpoint& endpoint);  // With a key.
+void make_bucket(const Place& place);
+
+// copy_commands.cc
+int copy_command(int argc, char** argv);
+int move_command(int argc, char** argv);
+int sync_command(int argc, char** argv);
+int remove_command(int argc, char** argv);
+void remove_all(const Place& directory);
+
+}  // namespace s3
+}  // namespace sandstore

@@ -1,0 +1,260 @@
+#include "apps/s3/transfer.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <filesystem>
+#include <thread>
+
+#include "actors/objects/object_keys.h"
+#include "apps/sandstore/local_target.h"
+#include "runtime/hex.h"
+#include "services/s3/protocol/attributes.h"
+#include "services/s3/protocol/checksums.h"
+#include "services/s3/protocol/words.h"
+
+namespace sandstore::s3 {
+namespace {
+
+constexpr uint64_t kPartBytesMin = 5 << 20;
+constexpr uint64_t kPartsOfOneLength = 1000;  // Of a pipe: they grow, since there are only so many.
+constexpr uint64_t kMemoryBytes = 256 << 20;  // Of the parts that are under way, unless one is longer.
+
+std::atomic<bool> interrupted = false;
+
+using Parts = std::vector<std::string>;
+
+void check(int error) {
+    if (error != 0) throw std::system_error(error, std::generic_category());
+}
+
+std::string type_of(std::string_view path) {
+    constexpr std::string_view kTypes =
+        "html=text/html htm=text/html css=text/css js=text/javascript txt=text/plain md=text/markdown csv=text/csv "
+        "json=application/json xml=application/xml pdf=application/pdf zip=application/zip wasm=application/wasm "
+        "png=image/png jpg=image/jpeg jpeg=image/jpeg gif=image/gif svg=image/svg+xml webp=image/webp mp4=video/mp4";
+    for (std::string_view type : list_in(kTypes, " ")) {
+        if (path.ends_with(str_cat(".", take_until(&type, "=")))) return std::string(type);
+    }
+    return "application/octet-stream";
+}
+
+// All that it gives is of one version, or it throws: at the latest before it gives the last part.
+class Source {
+ public:
+    Source(const Place& place, size_t threads) : place_(place), entry_(place.look(&headers_)), threads_(threads) {
+        part_bytes_ = std::max(kPartBytes, entry_.size / kPartsMax + 1);
+        if (place.endpoint != nullptr) return;
+        file_.reset(place.is_stream() ? fdopen(dup(STDIN_FILENO), "r") : std::fopen(place.path.c_str(), "re"));
+        if (!file_) check(errno);
+    }
+
+    const Entry& entry() const { return entry_; }
+    bool is_done() const { return is_done_; }
+    bool was_multipart() const { return entry_.etag.find('-') != std::string::npos; }
+
+    void keep_its_parts() {
+        if (!was_multipart()) return;
+        try {
+            const uint64_t first =
+                whole_number(place_.call({"HEAD", {{"partNumber", "1"}}}).headers["content-length"]).value_or(0);
+            if (first >= kPartBytesMin && first <= kMemoryBytes && first * kPartsMax >= entry_.size)
+                part_bytes_ = first;
+        } catch (const Refused&) {  // Not every service tells.
+        }
+    }
+
+    Fields metadata() const {
+        if (file_) return {{"content-type", type_of(place_.path)}};
+        Fields kept = headers_;
+        std::erase_if(kept, [](const auto& header) {
+            return !header.first.starts_with("x-amz-meta-") && std::ranges::count(kContentHeaders, header.first) == 0;
+        });
+        if (has_tags_ || headers_.contains("x-amz-tagging-count")) {
+            kept["x-amz-tagging"] =
+                tags_header(tags_in(place_.call({"GET", {{"tagging", ""}}}).xml("Tagging"), kObjectTagsMax));
+        }
+        return kept;
+    }
+
+    // One part for each thread; at least one, which may be empty.
+    Parts next() {
+        const size_t count = std::clamp<size_t>(kMemoryBytes / part_bytes_, 1, threads_);
+        return file_ ? from_file(count) : from_object(count);
+    }
+
+ private:
+    Parts from_file(size_t count) {
+        Parts parts;
+        while (parts.size() < count && !is_done_) {
+            if (entry_.size == 0 && ++parts_read_ % kPartsOfOneLength == 0)
+                part_bytes_ = std::min(2 * part_bytes_, kPartBytesMax);
+            std::string& part =
+                parts.emplace_back(entry_.size == 0 ? part_bytes_ : std::min(part_bytes_, entry_.size), '\0');
+            part.resize(std::fread(part.data(), 1, part.size(), file_.get()));
+            if (std::ferror(file_.get()) == 0) is_done_ = std::ungetc(std::fgetc(file_.get()), file_.get()) == EOF;
+            if (std::ferror(file_.get()) != 0) check(errno);
+        }
+        const Entry now = place_.look();
+        if (now.size != entry_.size || now.modified_us != entry_.modified_us)
+            throw std::runtime_error("it has changed while it was read");
+        // Ctrl-C has ended who writes to the pipe, too: that is no end of the content.
+        if (interrupted) check(EINTR);
+        return parts;
+    }
+
+    Parts from_object(size_t count) {
+        Parts parts(std::clamp<size_t>((entry_.size - offset_ + part_bytes_ - 1) / part_bytes_, 1, count));
+        in_parallel(parts.size(), threads_, [&](size_t i) {
+            const uint64_t from = offset_ + i * part_bytes_;
+            const uint64_t length = std::min(part_bytes_, entry_.size - from);
+            Ask ask{"GET", {}, {{"if-match", entry_.etag}}};
+            if (length != entry_.size) ask.headers["range"] = str_cat("bytes=", from, "-", from + length - 1);
+            Reply reply = place_.call(ask);
+            if (reply.body.size() != length) throw std::runtime_error("the endpoint has sent another range");
+            if (from == 0) has_tags_ = reply.headers.contains("x-amz-tagging-count");
+            parts[i] = std::move(reply.body);
+        });
+        const bool is_md5 = unquoted(entry_.etag).size() == 32 && !was_multipart() &&
+                            !value_in(headers_, "x-amz-server-side-encryption").starts_with("aws:kms");
+        for (const std::string& part : parts) {
+            offset_ += part.size();
+            if (is_md5) md5_.add(part);
+        }
+        is_done_ = offset_ == entry_.size;
+        if (is_done_ && is_md5 &&
+            strcasecmp(to_hex(md5_.finish()).c_str(), std::string(unquoted(entry_.etag)).c_str()) != 0) {
+            throw std::runtime_error("what was read does not match its ETag");
+        }
+        return parts;
+    }
+
+    const Place& place_;
+    Fields headers_;
+    const Entry entry_;
+    const size_t threads_;
+    std::unique_ptr<FILE, int (*)(FILE*)> file_{nullptr, std::fclose};
+    uint64_t part_bytes_ = 0;
+    uint64_t offset_ = 0;
+    uint64_t parts_read_ = 0;
+    bool is_done_ = false;
+    bool has_tags_ = false;
+    Hash md5_;
+};
+
+void write_all(Source& source, int descriptor, const TransferOptions& options) {
+    while (!source.is_done()) {
+        for (std::string_view rest : source.next()) {
+            options.progress(rest.size());
+            while (!rest.empty()) {
+                const ssize_t count = ::write(descriptor, rest.data(), rest.size());
+                if (count < 0) check(errno);
+                rest.remove_prefix(static_cast<size_t>(count));
+            }
+        }
+    }
+}
+
+void download(Source& source, const std::string& path, const TransferOptions& options) {
+    const std::filesystem::path directory = std::filesystem::absolute(path).parent_path();
+    std::filesystem::create_directories(directory);
+    LocalTarget target(path, options.replaces);
+    check(target.open());
+    write_all(source, target.descriptor(), options);
+    const timespec times[] = {{0, UTIME_OMIT}, {static_cast<time_t>(source.entry().modified_us / kSecondUs), 0}};
+    futimens(target.descriptor(), times);
+    check(target.commit(0666));
+    if (!options.durable) return;
+    const std::unique_ptr<FILE, int (*)(FILE*)> disk(std::fopen(directory.c_str(), "re"), std::fclose);
+    if (!disk || syncfs(fileno(disk.get())) != 0) check(errno);
+}
+
+std::string upload_parts(Source& source, Parts parts, const Place& to, const std::string& id,
+                         const TransferOptions& options) {
+    XmlWriter xml("CompleteMultipartUpload");
+    for (size_t number = 1;; parts = source.next()) {
+        std::vector<std::string> etags(parts.size());
+        in_parallel(parts.size(), options.threads, [&](size_t i) {
+            const std::string part = std::move(parts[i]);
+            etags[i] =
+                to.call({"PUT", {{"uploadId", id}, {"partNumber", str_cat(number + i)}}, {}, part}).headers["etag"];
+            options.progress(part.size());
+        });
+        for (const std::string& etag : etags) xml.open("Part").add("PartNumber", number++).add("ETag", etag).close();
+        if (source.is_done()) break;
+    }
+    return to.call({"POST", {{"uploadId", id}}, {}, xml.finish()}).xml("CompleteMultipartUploadResult")["ETag"].text;
+}
+
+std::string upload(Source& source, const Place& to, const TransferOptions& options) {
+    source.keep_its_parts();
+    Parts parts = source.next();
+    Fields headers = options.headers;
+    headers.merge(source.metadata());
+    if (source.is_done() && parts.size() == 1 && !source.was_multipart()) {
+        options.progress(parts[0].size());
+        return to.call({"PUT", {}, headers, parts[0]}).headers["etag"];
+    }
+    const std::string id = to.call({"POST", {{"uploads", ""}}, headers}).xml("").needed("UploadId").text;
+    try {
+        return upload_parts(source, std::move(parts), to, id, options);
+    } catch (const std::exception& why) {
+        try {
+            to.call({"DELETE", {{"uploadId", id}}});
+        } catch (const Refused&) {
+            throw std::runtime_error(str_cat(why.what(), "; its parts may still be there, as upload ", id));
+        }
+        throw;
+    }
+}
+
+}  // namespace
+
+Transferred transfer(const Place& from, const Place& to, const TransferOptions& options) {
+    Source source(from, options.threads);
+    if (to.endpoint != nullptr) return {source.entry(), upload(source, to, options)};
+    to.is_stream() ? write_all(source, STDOUT_FILENO, options) : download(source, to.path, options);
+    return {source.entry(), ""};
+}
+
+bool have_same_bytes(const Place& one, const Place& other, size_t threads) {
+    Source first(one, threads);
+    Source second(other, threads);
+    bool are_same = first.entry().size == second.entry().size;
+    while (are_same && !first.is_done()) are_same = first.next() == second.next();
+    return are_same;
+}
+
+void in_parallel(size_t count, size_t threads, const std::function<void(size_t)>& work) {
+    std::atomic<size_t> next = 0;
+    std::atomic<bool> has_failed = false;
+    std::exception_ptr failure;
+    const auto run = [&] {
+        try {
+            for (size_t i = next++; i < count && !has_failed; i = next++) {
+                if (interrupted) throw std::runtime_error("interrupted");
+                work(i);
+            }
+        } catch (const std::exception&) {
+            if (!has_failed.exchange(true)) failure = std::current_exception();
+        }
+    };
+    std::vector<std::jthread> others;
+    while (others.size() + 1 < std::min(count, threads)) others.emplace_back(run);
+    run();
+    others.clear();
+    if (failure) std::rethrow_exception(failure);
+}
+
+void stop_on_signals() {
+    struct sigaction action {};
+    action.sa_handler = [](int) { interrupted = true; };
+    action.sa_flags = SA_RESETHAND;
+    for (const int number : {SIGINT, SIGTERM}) sigaction(number, &action, nullptr);
+}
+
+}  // namespace sandstore::s3

@@ -1,0 +1,31 @@
+// A file or an object to another place: in parts when it is long, whole or not at all, and with its metadata and
+// tags when both are objects. Parts are as long as the source's first one, so that the ETag stays the same.
+#pragma once
+
+#include "apps/s3/place.h"
+
+namespace sandstore::s3 {
+
+inline constexpr uint64_t kPartBytes = 8 << 20;
+
+struct TransferOptions {
+    size_t threads = 1;
+    Fields headers = {};    // Of the new object.
+    bool replaces = false;  // As LocalTarget says.
+    bool durable = false;   // A new file is on the disk at the end.
+    std::function<void(uint64_t bytes)> progress = {};
+};
+
+struct Transferred {
+    Entry source;
+    std::string etag;  // Of the new object.
+};
+Transferred transfer(const Place& from, const Place& to, const TransferOptions& options);
+bool have_same_bytes(const Place& one, const Place& other, size_t threads);  // Reads both.
+
+// work(0) to work(count - 1). After one has thrown no more are begun, and that is thrown.
+void in_parallel(size_t count, size_t threads, const std::function<void(size_t)>& work);
+// From here on the first SIGINT or SIGTERM makes in_parallel() throw, so that what is half done is taken away.
+void stop_on_signals();
+
+}  // namespace sandstore::s3

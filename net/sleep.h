@@ -1,0 +1,18 @@
+// A pause of a Task, during which the loop goes on.
+#pragma once
+
+#include <functional>
+
+#include "net/event_handle.h"
+#include "runtime/task.h"
+
+namespace sandstore {
+
+inline Task<> sleep_on(event_base* base, uint64_t delay_us) {
+    const Awaited<bool> over;
+    LoopTimer timer(base, std::bind_front(over.callback(), true));
+    timer.start_us(delay_us);
+    co_await over;
+}
+
+}  // namespace sandstore

@@ -1,0 +1,52 @@
+// What answers the paths of the cluster API. Each throws s3::Error, of which the code and the sentence are told.
+#pragma once
+
+#include "actors/cluster/strict_json.h"
+#include "services/api/cluster_api.h"
+
+namespace sandstore::api {
+
+inline constexpr s3::ErrorCode kNotFound{404, "NotFound"}, kConflict{409, "Conflict"};
+inline constexpr int kAccepted = 202;
+
+struct Call {
+    ClusterApi& api;
+    s3::Router& router;
+    WebRequest request;
+    std::string name;  // What the path has in the place of {}.
+    std::string access_key;
+    int code = 200;
+};
+using Answer = Task<Json::Value>;
+
+// node_calls.cc
+Answer get_health(Call& call);
+Answer get_status(Call& call);
+Answer get_nodes(Call& call);
+Answer get_node(Call& call);
+Answer drain(Call& call);
+Answer undrain(Call& call);
+Answer decommission(Call& call);
+Answer remove_node(Call& call);
+Answer get_groups(Call& call);
+
+// job_calls.cc; the last three are about the kind that the path names.
+Answer get_jobs(Call& call);
+Answer cancel_job(Call& call);
+Answer get_job(Call& call);
+Answer start_job(Call& call);
+Answer end_job(Call& call);
+
+// metric_calls.cc
+Answer get_metrics(Call& call);
+Answer get_node_metrics(Call& call);
+Answer get_replication(Call& call);
+Answer get_storage(Call& call);
+Answer compare(Call& call);
+
+// bucket_calls.cc
+Answer get_buckets(Call& call);
+Answer get_bucket(Call& call);
+Answer presign(Call& call);
+
+}  // namespace sandstore::api

@@ -1,0 +1,187 @@
+// How the cluster is, and who belongs to it.
+#include "runtime/members.h"
+#include "runtime/text.h"
+#include "services/api/calls.h"
+#include "services/status/maintenance.h"
+#include "services/status/status_json.h"
+
+namespace sandstore::api {
+namespace {
+
+using Change = pb::ChangeMembership::Change;
+
+constexpr uint64_t kLookEveryUs = 1'000'000;
+
+bool is_leaving(const pb::NodeStatus& informed, const std::string& node) {
+    return std::ranges::count(informed.raft().configuration().leaving(), node) > 0;
+}
+
+// Why it cannot be removed without a loss. Empty: it can.
+std::string what_keeps(const pb::ClusterStatus& status, const std::string& node) {
+    const pb::NodeStatus& leader = *best_informed(status);
+    const pb::CopiesReport& report = leader.copies_report();
+    if (!is_leaving(leader, node)) return "it is not drained";
+    if (!report.current() || report.configuration_index() < leader.raft().configuration_index())
+        return "its chunks are being counted";
+    for (const pb::CopiesReport::Node& line : report.nodes()) {
+        if (line.node_id() != node || line.places() == 0) continue;
+        return str_cat(line.places(), " chunks are still on it", report.problem().empty() ? "" : ": ",
+                       report.problem());
+    }
+    for (const pb::NodeStatus& line : status.nodes()) {
+        if (line.id() == node && line.groups().hosted() != 0)
+            return str_cat(line.groups().hosted(), " replicas of tables are still on it");
+    }
+    return "";
+}
+
+Json::Value nodes_of(const pb::ClusterStatus& status) {
+    Json::Value nodes = status_json(status)["nodes"];
+    const pb::NodeStatus* informed = best_informed(status);
+    for (Json::Value& line : nodes) {
+        const std::string id = line["id"].asString();
+        if (informed == nullptr || !members_of(informed->raft().configuration()).contains(id)) {
+            line["state"] = "outside";
+        } else if (!is_leaving(*informed, id)) {
+            line["state"] = "active";
+        } else {
+            line["waits_for"] = what_keeps(status, id);
+            line["state"] = line["waits_for"] == "" ? "drained" : "draining";
+        }
+    }
+    return nodes;
+}
+
+// With a leader, who knows the node as a member.
+Task<pb::ClusterStatus> look_at(s3::Router& router, std::string node) {
+    const pb::ClusterStatus status = co_await router.status(false);
+    const pb::NodeStatus* leader = best_informed(status);
+    if (leader == nullptr || leader->id() != status.leader_id())
+        s3::fail(s3::kUnavailable, "the cluster has no leader");
+    if (!members_of(leader->raft().configuration()).contains(node)) s3::fail(kNotFound, "there is no such member");
+    co_return status;
+}
+
+Task<> change(s3::Router& router, Change::Kind kind, std::string node) {
+    Message request;
+    Change* step = request->mutable_change_membership()->add_changes();
+    step->set_kind(kind);
+    step->set_node_id(node);
+    const Message reply = co_await router.ask_node("", pb::ACTOR_STATUS, 0, std::move(request));
+    const pb::Status& status = s3::status_of(reply);
+    if (status.code() == pb::STATUS_OK) co_return;
+    const bool passes = reply->has_request_failed() || status.code() == pb::STATUS_EBUSY ||
+                        status.code() == pb::STATUS_NOT_LEADER || status.code() == pb::STATUS_UNAVAILABLE ||
+                        status.code() == pb::STATUS_DEADLINE_EXCEEDED;
+    s3::fail(passes ? s3::kUnavailable : kConflict, status.message());
+}
+
+// A node that is down tells of no replicas: the first group knows.
+Task<> remove(s3::Router& router, std::string node) {
+    const std::vector<pb::Group> groups = co_await router.groups("");
+    for (const pb::Group& group : groups) {
+        if (group.gone_at_us() == 0 && std::ranges::count(group.replicas(), node, &pb::GroupReplica::node) > 0) {
+            s3::fail(s3::kUnavailable, str_cat("group ", group.id(), " has yet to let it go"));
+        }
+    }
+    co_await change(router, Change::REMOVE, node);
+}
+
+// It ends, too, when anybody takes the draining back.
+Task<> remove_when_drained(s3::Router& router, std::string node) {
+    while (true) {
+        co_await router.world().sleep(kLookEveryUs);
+        try {
+            const pb::ClusterStatus status = co_await look_at(router, node);
+            if (!is_leaving(*best_informed(status), node)) co_return;
+            if (!what_keeps(status, node).empty()) continue;
+            co_await remove(router, node);
+            co_return;
+        } catch (const s3::Error& error) {
+            if (error.code == kNotFound) co_return;
+        }
+    }
+}
+
+}  // namespace
+
+Answer get_health(Call& call) {
+    const pb::ClusterStatus status = co_await call.router.status(false);
+    const std::string lost = co_await call.router.lost_partner();
+    const Verdict serves = cluster_serves(status);
+    const Verdict intact = copies_are_intact(status);
+    Json::Value json;
+    Json::Value& reasons = json["reasons"] = Json::arrayValue;
+    if (!serves.yes || !intact.yes) reasons.append(serves.yes ? intact.why : serves.why);
+    for (const Json::Value& node : nodes_of(status)) {
+        if (!node["up"].asBool() && node["state"] != "outside") reasons.append(node["id"].asString() + " is down");
+    }
+    for (const std::string& warning : warnings(status)) reasons.append(warning);
+    json["status"] = !lost.empty()     ? "read-only"
+                     : !serves.yes     ? "unavailable"
+                     : reasons.empty() ? "healthy"
+                                       : "degraded";
+    if (json["status"] == "unavailable") call.code = s3::kUnavailable.http;
+    co_return json;
+}
+
+Answer get_status(Call& call) {
+    const pb::ClusterStatus status = co_await call.router.status(false);
+    co_return status_json(status);
+}
+
+Answer get_nodes(Call& call) {
+    const pb::ClusterStatus status = co_await call.router.status(false);
+    co_return nodes_of(status);
+}
+
+Answer get_node(Call& call) {
+    const Json::Value nodes = co_await get_nodes(call);
+    for (const Json::Value& line : nodes) {
+        if (line["id"] == call.name) co_return line;
+    }
+    s3::fail(kNotFound, "there is no such node");
+}
+
+Answer get_groups(Call& call) {
+    const std::vector<pb::Group> tables = co_await call.router.groups("");
+    const pb::ClusterStatus status = co_await call.router.status(false);
+    co_return groups_json(status, tables);
+}
+
+Answer drain(Call& call) {
+    const pb::ClusterStatus status = co_await look_at(call.router, call.name);
+    const pb::RaftConfiguration& members = best_informed(status)->raft().configuration();
+    if (!is_leaving(*best_informed(status), call.name)) {
+        if (std::ssize(members_of(members)) <= members.leaving_size() + 1)
+            s3::fail(kConflict, "no other node takes chunks");
+        co_await change(call.router, Change::LEAVE, call.name);
+    }
+    call.code = kAccepted;
+    co_return co_await get_node(call);
+}
+
+Answer undrain(Call& call) {
+    call.api.removals.erase(call.name);
+    const pb::ClusterStatus status = co_await look_at(call.router, call.name);
+    if (is_leaving(*best_informed(status), call.name)) co_await change(call.router, Change::STAY, call.name);
+    co_return co_await get_node(call);
+}
+
+Answer decommission(Call& call) {
+    const Json::Value node = co_await drain(call);
+    call.api.removals.erase(call.name);
+    call.api.removals.emplace(call.name, remove_when_drained(call.router, call.name));
+    co_return node;
+}
+
+Answer remove_node(Call& call) {
+    const pb::ClusterStatus status = co_await look_at(call.router, call.name);
+    if (const std::string why = what_keeps(status, call.name); !why.empty()) {
+        s3::fail(kConflict, str_cat(why, ": POST ", call.request.path, "/decommission drains it, and removes it then"));
+    }
+    co_await remove(call.router, call.name);
+    co_return Json::objectValue;
+}
+
+}  // namespace sandstore::api

@@ -1,0 +1,121 @@
+#include "services/objects/anti_entropy.h"
+
+#include "runtime/metrics.h"
+#include "runtime/text.h"
+
+namespace sandstore::s3 {
+namespace {
+
+constexpr uint64_t kEveryUs = 3'600'000'000;
+constexpr int kPiecesMax = 512;  // Of two replicas in one comparison.
+
+class Pair {
+ public:
+    Pair(Router& router, const pb::Group& group, std::string node, std::string other_node)
+        : router_(router), who_{group.name(), group.id(), "", std::move(node), std::move(other_node)} {}
+
+    Task<> compare(pb::KeyRange all, Comparison* found) {
+        std::vector<pb::KeyRange> open(1, all);
+        for (int piece = 0; piece < kPiecesMax && !open.empty(); ++piece) {
+            const pb::KeyRange keys = std::move(open.back());
+            open.pop_back();
+            const Digests first = co_await digests(keys);
+            const pb::RowsDigest& larger = first.one.rows() < first.other.rows() ? first.other : first.one;
+            if (first.one.hash() == first.other.hash()) {
+                found->rows += larger.rows();
+            } else if (larger.rows() > 1) {
+                open.emplace_back(keys).set_from(larger.middle());
+                open.emplace_back(keys).set_to(larger.middle());
+            } else {
+                // Each read is linearizable, and no version comes twice: a row that one replica has in both of its
+                // answers was there when the other one gave one of its own.
+                const Digests again = co_await digests(keys);
+                if (again.one.hash() == first.one.hash() && again.other.hash() == first.other.hash()) {
+                    found->differences.emplace_back(who_).row = larger.middle();
+                    co_return;
+                }
+                if (again.one.hash() != again.other.hash()) ++found->undecided;
+            }
+        }
+        found->undecided += open.size();
+    }
+
+ private:
+    struct Digests {
+        pb::RowsDigest one;
+        pb::RowsDigest other;
+    };
+
+    Task<Digests> digests(const pb::KeyRange& keys) {
+        Digests both;
+        both.one = co_await digest(who_.node, keys);
+        both.other = co_await digest(who_.other_node, keys);
+        co_return both;
+    }
+
+    Task<pb::RowsDigest> digest(const std::string& node, const pb::KeyRange& keys) {
+        Message question;
+        question->mutable_query()->set_any_node(true);
+        *question->mutable_query()->mutable_digest_rows() = keys;
+        const Message reply = co_await router_.ask_node(node, pb::ACTOR_FILES, who_.group, std::move(question));
+        if (status_of(reply).code() != pb::STATUS_OK) {
+            fail(kUnavailable, str_cat("The copy on ", node, " cannot be compared: ", status_of(reply).message()));
+        }
+        co_return reply->query_result().digest();
+    }
+
+    Router& router_;
+    const Difference who_;
+};
+
+}  // namespace
+
+// In a ring: of three, the one that is wrong is named twice.
+Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found) {
+    std::vector<std::string> nodes;
+    for (const pb::GroupReplica& replica : group.replicas()) {
+        if (replica.phase() == pb::GroupReplica::STAYS) nodes.push_back(replica.node());
+    }
+    if (nodes.size() > 2) nodes.push_back(nodes.front());
+    for (size_t i = 1; i < nodes.size(); ++i) {
+        Pair pair(router, group, nodes[i - 1], nodes[i]);
+        co_await pair.compare(keys, found);
+    }
+    ++found->groups;
+}
+
+Task<> AntiEntropy::compare(bool all_groups) {
+    Dispatcher& dispatcher = router_.world().dispatcher;
+    Comparison found;
+    const std::vector<pb::Group> groups = co_await router_.groups("");
+    for (const pb::Group& group : groups) {
+        if (group.gone_at_us() != 0 || !(all_groups || group.replicas(0).node() == dispatcher.node_id())) continue;
+        try {
+            co_await compare_replicas(router_, group, group.range(), &found);
+        } catch (const Error&) {
+            ++found.undecided;
+        }
+    }
+    for (const Difference& one : found.differences) {
+        dispatcher.logger().write(
+            LogLevel::kError, router_.wall_us(), "tables", "Replicas differ",
+            {{"table", one.table}, {"group", one.group}, {"one", one.node}, {"other", one.other_node}});
+    }
+    dispatcher.metrics()
+        .gauge("sandstore_replicas_differing", "Pairs of replicas with different rows, as last compared here.")
+        .set(static_cast<double>(found.differences.size()));
+    found.ended_us = router_.wall_us();
+    last_ = std::move(found);
+}
+
+Task<> AntiEntropy::keep_comparing() {
+    while (true) {
+        co_await router_.world().sleep(kEveryUs);
+        try {
+            co_await compare(false);
+        } catch (const Error&) {  // The first group has no majority, and others say so.
+        }
+    }
+}
+
+}  // namespace sandstore::s3

@@ -1,0 +1,45 @@
+// Whether the replicas of a range have the same rows. Raft promises it; this looks, for the day when a program or a
+// machine breaks the promise. The tree of a table's rows has the sum of their hashes in each node: so one question to
+// each replica compares any keys, and a difference is found by halving. Writes go on meanwhile.
+#pragma once
+
+#include "services/objects/router.h"
+
+namespace sandstore::s3 {
+
+struct Difference {
+    std::string table;
+    uint32_t group = 0;
+    std::string row;
+    std::string node;
+    std::string other_node;
+};
+
+struct Comparison {
+    uint64_t groups = 0;
+    uint64_t rows = 0;                    // That are the same, of each two replicas that were compared.
+    uint64_t undecided = 0;               // Pieces that kept changing or have moved, and replicas that did not answer.
+    std::vector<Difference> differences;  // One for each two replicas that have any.
+    uint64_t ended_us = 0;                // By the wall clock.
+};
+
+// Adds to `found`. `keys` are within the group's range. Throws when a replica does not answer.
+Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found);
+
+// Once an hour each node compares the groups whose first replica it has.
+class AntiEntropy {
+ public:
+    explicit AntiEntropy(Router& router) : router_(router), rounds_(keep_comparing()) {}
+
+    Task<> compare(bool all_groups);
+    const Comparison& last() const { return last_; }
+
+ private:
+    Task<> keep_comparing();
+
+    Router& router_;
+    Comparison last_;
+    Task<> rounds_;
+};
+
+}  // namespace sandstore::s3

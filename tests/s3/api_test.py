@@ -1,0 +1,248 @@
+"""The cluster API, each answer of which is held against /openapi.json, and the page's object browser."""
+import json
+import os
+import re
+import urllib.request
+
+from s3_kit import KEY, MIB, S3, SECRET, start_with_s3, wait_until
+
+import harness
+from access_kit import AccessTest
+from browser import Browser
+
+TYPES = {"object": [dict], "array": [list], "string": [str], "boolean": [bool], "integer": [int],
+         "number": [int, float], "null": [type(None)]}
+
+
+class OpenApi:
+    def __init__(self, text):
+        self.document = json.loads(text)
+        self.unseen = {(method, path) for path, item in self.document["paths"].items() for method in item
+                       if method != "parameters"}
+
+    def resolved(self, part):
+        if "$ref" not in part:
+            return part
+        kind, name = part["$ref"].split("/")[2:]
+        return self.document["components"][kind][name]
+
+    def problems(self, value, schema):
+        schema = self.resolved(schema)
+        if "oneOf" in schema:
+            return min((self.problems(value, one) for one in schema["oneOf"]), key=len)
+        if "enum" in schema:
+            return [] if value in schema["enum"] else [f"{value!r} is none of {schema}"]
+        if not any(type(value) in kinds for name, kinds in TYPES.items() if name in schema["type"]):
+            return [f"{value!r} is no {schema['type']}"]
+        if isinstance(value, list):
+            return [problem for item in value for problem in self.problems(item, schema["items"])]
+        found = [f"{name} is missing" for name in schema.get("required", []) if name not in value]
+        for name, member in value.items() if isinstance(value, dict) else ():
+            rule = schema.get("properties", {}).get(name, schema.get("additionalProperties"))
+            found += [f"{name} is not described"] if rule is False else self.problems(member, rule) if rule else []
+        return found
+
+    def check(self, method, path, status, value):
+        [pattern] = [each for each in self.document["paths"] if re.fullmatch(re.sub(r"{\w+}", "[^/]+", each), path)]
+        answers = self.document["paths"][pattern][method.lower()]["responses"]
+        answer = self.resolved(answers.get(str(status), answers["default"]))
+        problems = self.problems(value, answer["content"]["application/json"]["schema"])
+        assert not problems, f"{method} {path}: {status}: {problems}"
+        if status < 300:
+            self.unseen.discard((method.lower(), pattern))
+
+
+class WithApi(AccessTest):
+    def begin(self, identities=True, **options):
+        self.prepare(**options)
+        for node in self.nodes.nodes if identities else ():
+            node.flags.update({"cluster-key-file": self.key_file, "audit-file": f"{node.data_dir}.audit"})
+        self.node = start_with_s3(self.nodes).nodes[0]
+        self.api = OpenApi(self.node.get("/openapi.json")[1])
+        self.s3 = S3(self.node.s3_port)
+        self.s3.put("photos")
+
+    def call(self, line, wanted=200, body=None, who=None, **headers):
+        """As clients are to: again when it is answered 503."""
+        method, path = line.split()
+
+        def answered():
+            status, text, _ = self.web(self.node, method, path, self.root if who is None else who, body, **headers)
+            self.api.check(method, path, status, json.loads(text))
+            return (status != 503 or wanted == 503) and (status, json.loads(text))
+        status, value = wait_until(line, answered)
+        self.assertEqual(status, wanted, value)
+        return value
+
+
+class Api(WithApi):
+    def test_every_call_does_what_the_document_says(self):
+        self.begin(size=4, copies=2)
+        for number in range(8):
+            self.s3.put(f"photos/{number}", bytes([number]) * MIB)
+        self.look_around()
+        self.begin_and_end_jobs()
+        self.keep_records()
+        self.take_nodes_out()
+        self.assertTrue(all(self.s3.get(f"photos/{number}").body == bytes([number]) * MIB for number in range(8)))
+        self.assertEqual(self.api.unseen, set())
+        with open(f"{harness.SOURCE_DIR}/services/api/cluster_api.cc") as file:
+            for method, path in re.findall(r'\{"([A-Z]+)", "(/\S+)",', file.read()):
+                self.api.check(method, path, 400, {"error": ""})
+
+    def look_around(self):
+        wait_until("all is well", lambda: self.call("GET /cluster/health")["status"] == "healthy")
+        wait_until("chunks count", lambda: self.call("GET /cluster/metrics/storage")["total"]["chunks"] >= 16)
+        self.assertEqual(self.call("GET /cluster/metrics")["nodes"], len(self.call("GET /cluster/nodes")))
+        self.assertEqual(self.call("GET /cluster/metrics/nodes/node-2")["id"], "node-2")
+        self.assertEqual([group["kind"] for group in self.call("GET /cluster/groups")], ["files", "table", "table"])
+        self.assertEqual(self.call("GET /cluster/buckets")[0]["name"], "photos")
+        self.assertEqual(self.call("GET /cluster/buckets/photos")["bytes"], 8 * MIB)
+        wait_until("both ranges are compared", lambda: self.call("POST /cluster/compare")["groups"] == 2)
+        self.assertEqual(self.call("GET /cluster/metrics/replication")["ranges"]["differences"], [])
+        url = self.call("POST /cluster/presign", body={"bucket": "photos", "key": "0"})["url"]
+        self.assertTrue(urllib.request.urlopen(url).read() == bytes(MIB))
+        for body in ([], {}, {"bucket": 1}, *({"bucket": "photos", name: -1} for name in ("expires_s", "query", "x"))):
+            self.call("POST /cluster/presign", 400, body)
+        for line in ("GET /cluster/nodes/x", "POST /cluster/nodes/x/drain", "GET /cluster/buckets/x",
+                     "DELETE /cluster/jobs/x"):
+            self.call(line, 404)
+
+    def begin_and_end_jobs(self):
+        self.call("POST /cluster/rebalance", 400, {"dry_run": True})
+        self.call("POST /cluster/rebalance", 202)
+        self.call("POST /cluster/rebalance/cancel")
+        self.assertFalse(self.call("GET /cluster/rebalance/status")["active"])
+        job = self.call("POST /cluster/maintenance/enable")["job"]
+        self.assertEqual(self.call("GET /cluster/jobs"), [job])
+        self.call(f"DELETE /cluster/jobs/{job['id']}")
+        self.assertFalse(self.call("GET /cluster/maintenance/status")["active"])
+        self.call("POST /cluster/maintenance/disable")
+
+    def keep_records(self):
+        policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}
+        self.call("POST /access/users/ada", 201, {"role": "reader"})
+        self.call("GET /access/whoami")
+        for path, body in (("users/bob", {"uid": 7}), ("groups/staff", {"gid": 7}), ("keys", {"user": "ada"}),
+                           ("policies/all", {"document": policy}), ("limits/api:kv", {"requests": 5})):
+            kind, name = path.split("/")[0], self.call(f"POST /access/{path}", 201, body)["name"]
+            self.assertIn(self.call(f"GET /access/{kind}/{name}"), self.call(f"GET /access/{kind}"))
+            for method in ("PUT", "PATCH", "DELETE"):
+                self.call(f"{method} /access/{kind}/{name}", body=body)
+
+    def take_nodes_out(self):
+        leader = self.nodes.node(wait_until("one leads", lambda: self.call("GET /cluster/status")["leader"]))
+        self.node, other, _ = (node for node in self.nodes.nodes if node is not leader)
+        self.s3, path = S3(self.node.s3_port), f"/cluster/nodes/{other.node_id}"
+        self.call(f"DELETE {path}", 409)
+        self.call(f"POST {path}/drain", 202)
+        self.assertEqual(self.call(f"DELETE {path}/drain")["state"], "active")
+        self.call(f"POST {path}/drain", 202)
+        wait_until("it is empty", lambda: self.call(f"GET {path}")["state"] == "drained")
+        self.call(f"DELETE {path}")
+        self.call(f"POST /cluster/nodes/{leader.node_id}/decommission", 202)
+        wait_until("two are left", lambda: len(self.call("GET /cluster/status")["configuration"]["voters"]) == 2)
+        other.kill()
+        leader.kill()
+
+    def test_rights_limits_and_the_audit_log_apply(self):
+        self.begin(size=1)
+        reader, operator = self.user("ada", "--role=reader"), self.user("bob", "--role=operator")
+        for method, pattern in sorted(self.api.unseen):
+            line = f"{method.upper()} {re.sub('{.*}', 'node-1', pattern)}"
+            self.call(line, 401, who={})
+            if method != "get" and "presign" not in pattern:
+                self.call(line, 403, who=reader)
+        self.call("POST /cluster/nodes/node-1/decommission", 403, who=operator)
+        self.call("POST /cluster/nodes/node-1/drain", 409, who=operator)
+        self.call("POST /cluster/maintenance/enable", who=operator)
+        self.await_audit(user="bob", subject="/cluster/maintenance/enable", result="OK")
+        self.await_audit(user="bob", subject="/cluster/nodes/node-1/drain", result="EINVAL")
+        self.assertEqual(harness.http_get(self.call("POST /cluster/presign", 200, {"bucket": "photos"},
+                                                    reader)["url"])[0], 403)
+        self.ok(self.root, "limit", "add", "api:cluster", "--requests=1")
+        wait_until("she is slowed down", lambda: self.web(self.node, "GET", "/cluster/jobs", reader)[0] == 429)
+
+    def test_in_maintenance_a_node_that_is_away_gets_no_successor(self):
+        self.begin(identities=False, size=4, **{"repair-delay": "1s"})
+        for number in range(12):
+            self.s3.put(f"photos/{number}", bytes(100_000), x_sandstore_consistency="all")
+        self.call("POST /cluster/maintenance/enable", 403, Origin="http://elsewhere.test")
+        self.call("POST /cluster/maintenance/enable")
+
+        def replicas():
+            return [each["node"] for group in self.call("GET /cluster/groups")[1:] for each in group["replicas"]]
+
+        def copies():
+            return self.call("GET /cluster/status").get("copies", {"rounds": 0, "nodes": []})
+
+        def places():
+            return sum(line["places"] for line in copies()["nodes"] if line["id"] == away)
+        away = max(("node-2", "node-3", "node-4"), key=replicas().count)
+        self.nodes.node(away).kill()
+        before = copies()["rounds"]
+        wait_until("the delay is over", lambda: copies()["rounds"] > before + 2)
+        self.assertTrue(away in replicas() and wait_until("it has its chunks", places))
+        self.assertIn("maintenance is on", str(self.call("GET /cluster/health")))
+        self.call("POST /cluster/maintenance/disable")
+        wait_until("it has successors", lambda: away not in replicas() and places() == 0)
+
+
+class Page(WithApi):
+    def click(self, text):
+        wait_until(f"there is a button {text}", lambda: self.browser.run("""
+            const found = [...document.querySelectorAll("button")].find(
+                (one) => one.innerText === arguments[0] && one.offsetParent);
+            found?.click();
+            return Boolean(found);""", text))
+
+    def await_text(self, text):
+        wait_until(f"the page says {text}", lambda: text in self.browser.text("#buckets"))
+
+    def fill(self, **values):
+        for name, value in values.items():
+            self.browser.run("byId(arguments[0]).value = arguments[1]", name.replace("_", "-"), value)
+
+    def open(self, identities):
+        self.begin(identities, size=1)
+        self.s3.put("photos/2026/<b>ü +.txt", b"hello")
+        self.browser = Browser()
+        self.addCleanup(self.browser.close)
+        self.browser.open(f"http://127.0.0.1:{self.node.http_port}/")
+
+    def test_after_login_it_browses_uploads_downloads_and_shares(self):
+        self.open(identities=True)
+        self.fill(access_key=KEY, secret_key=SECRET)
+        self.click("Log in")
+        self.await_text("1 object, 5 B")
+        wait_until("groups are shown", lambda: "s3.photos." in self.browser.text("#groups"))
+        self.click("photos")
+        self.click("2026/")
+        self.await_text("<b>ü +.txt")
+        self.browser.run("""const chosen = new DataTransfer(), input = document.getElementById("files");
+                            chosen.items.add(new File(["x".repeat(3 << 20)], "1 ü.txt", { type: "text/plain" }));
+                            input.files = chosen.files;
+                            input.dispatchEvent(new Event("change"));""")
+        wait_until("it is listed", lambda: len(self.browser.texts("#entries li")) == 2)
+        self.browser.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=self.nodes.folder)
+        self.click("Download")
+        wait_until("it is saved", lambda: os.path.getsize(f"{self.nodes.folder}/1 ü.txt") == 3 * MIB)
+        self.click("Link")
+        self.await_text("For an hour")
+        self.assertTrue(harness.http_get(self.browser.run("return byId('shared').value"), 30) == (200, b"x" * 3 * MIB))
+        if folder := os.environ.get("SANDSTORE_SCREENSHOTS"):
+            self.browser.screenshot(f"{folder}/buckets.png")
+
+    def test_without_identities_it_asks_for_the_key_of_s3(self):
+        self.open(identities=False)
+        self.click("photos")
+        for secret, shown in (("wrong", "Not let in"), (SECRET, "2026/")):
+            self.fill(s3_key=KEY, s3_secret=secret)
+            self.click("Open")
+            self.await_text(shown)
+        self.s3.put("photos/open", x_amz_acl="public-read")
+        self.assertEqual(S3(self.s3.port, key=None).ask("GET", "photos/open", {"x-sandstore-page": 1}).status, 403)
+
+
+if __name__ == "__main__":
+    harness.main()

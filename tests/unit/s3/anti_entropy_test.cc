@@ -1,0 +1,82 @@
+// Replicas that really differ, which no cluster of the other tests has.
+#include "services/objects/anti_entropy.h"
+
+#include <gtest/gtest.h>
+
+#include "actors/table/row_table.h"
+#include "runtime/event_runtime.h"
+#include "runtime/logging.h"
+#include "runtime/metrics.h"
+#include "runtime/text.h"
+
+namespace sandstore::s3 {
+namespace {
+
+// It stands in for the network, and all behind it.
+class Replicas : public ::testing::Test, public Port {
+ protected:
+    Replicas() {
+        runtime.dispatcher().add_port({pb::PORT_TRANSPORT}, this);
+        for (int i = 0; i < 10'000; ++i) rows["a"].put_unwatched(str_cat("key-", i), "value", 1);
+        rows["b"] = rows["c"] = rows["a"];
+    }
+
+    void handle(Message question) override {
+        before_each(++questions);
+        Message reply;
+        EXPECT_TRUE(rows[question->to_node()]
+                        .digest(question->query().digest_rows(), reply->mutable_query_result()->mutable_digest())
+                        .ok());
+        reply->set_from_node(question->to_node());
+        reply->set_from_actor(pb::ACTOR_FILES);
+        reply->set_to_actor(pb::ACTOR_EXTERNAL);
+        reply->set_reply_to(question->request_id());
+        runtime.dispatcher().deliver(std::move(reply));
+    }
+
+    std::string compare() {
+        const std::map<std::string, std::string> nodes;
+        Router router({runtime.dispatcher(), nodes, nullptr, nullptr, nullptr});
+        pb::Group group;
+        for (const auto& replica : rows) group.add_replicas()->set_node(replica.first);
+        Comparison found;
+        Task<> work = compare_replicas(router, group, {}, &found);
+        runtime.run_until([&work] { return work.is_done(); }, UINT64_MAX);
+        work.take();
+        std::string text;
+        for (const Difference& one : found.differences) str_append(&text, one.node, one.other_node, " ", one.row, "; ");
+        return text;
+    }
+
+    Logger logger;
+    MetricsRegistry metrics;
+    EventRuntime runtime{{.node_id = "asks"}, logger, metrics};
+    std::map<std::string, RowTable> rows;
+    uint64_t questions = 0;
+    std::function<void(uint64_t)> before_each = [](uint64_t) {};
+};
+
+TEST_F(Replicas, a_row_that_is_wrong_missing_or_too_many_is_found_by_halving) {
+    EXPECT_EQ(compare(), "");
+    EXPECT_EQ(questions, 6u);
+    rows["b"].put_unwatched("key-777", "other", 1);
+    EXPECT_EQ(compare(), "ab key-777; bc key-777; ");
+    EXPECT_LT(questions, 140u);
+    (rows["b"] = rows["a"]).remove_unwatched("key-0", 1);
+    EXPECT_EQ(compare(), "ab key-0; bc key-0; ");
+    (rows["b"] = rows["a"]).put_unwatched("last", "", 1);
+    EXPECT_EQ(compare(), "ab last; bc last; ");
+}
+
+TEST_F(Replicas, a_row_that_comes_and_goes_is_no_difference_and_hides_none) {
+    before_each = [this](uint64_t number) {
+        for (auto& [node, table] : rows)
+            number % 2 == 0 ? table.put_unwatched("key-5", "", number) : table.remove_unwatched("key-5", number);
+    };
+    EXPECT_EQ(compare(), "");
+    rows["c"].remove_unwatched("key-50", questions);
+    EXPECT_EQ(compare(), "bc key-50; ca key-50; ");
+}
+
+}  // namespace
+}  // namespace sandstore::s3
