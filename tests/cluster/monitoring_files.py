@@ -22,7 +22,7 @@ def documented():
     """{name: (type, labels)} of the tables in docs/metrics.md."""
     rows = {}
     for line in (ROOT / "docs" / "metrics.md").read_text().splitlines():
-        match = re.match(r"\| `([a-z_]+)` \| (\w+) \| ([^|]*)\|", line)
+        match = re.match(r"\| `([a-z0-9_]+)` \| (\w+) \| ([^|]*)\|", line)
         if match:
             assert match[1] not in rows, f"docs/metrics.md has {match[1]} twice"
             rows[match[1]] = (match[2], set(re.findall(r"`(\w+)`", match[3])))
@@ -43,7 +43,7 @@ def names_in_code():
     names = set()
     for folder in ("runtime", "net", "actors", "services", "apps"):
         for path in [*(ROOT / folder).rglob("*.cc"), *(ROOT / folder).rglob("*.h")]:
-            names.update(re.findall(r'"((?:sandstore|process)_[a-z_]+)"', path.read_text()))
+            names.update(re.findall(r'"((?:sandstore|process)_[a-z0-9_]+)"', path.read_text()))
     return names
 
 

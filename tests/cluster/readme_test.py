@@ -167,7 +167,7 @@ class Docs(ClusterTest):
     def problems_with_sandstore(self, arguments):
         words = []
         for argument in arguments:
-            if argument.startswith("-") or not re.fullmatch(r"[a-z-]+", argument) or len(words) == 2:
+            if argument.startswith("-") or not re.fullmatch(r"[a-z][a-z0-9-]*", argument) or len(words) == 2:
                 break
             words.append(argument)
         text = self.help_of(words) or self.help_of(words[:1])
@@ -184,7 +184,7 @@ class Docs(ClusterTest):
             words = part.split()
             if words[:1] == ["sandstore"]:
                 found += self.problems_with_sandstore([word.strip("'\"") for word in words[1:]])
-            elif words[:1] == ["make"] and len(words) > 1 and re.fullmatch(r"[a-z-]+", words[1]):
+            elif words[:1] == ["make"] and len(words) > 1 and re.fullmatch(r"[a-z][a-z0-9-]*", words[1]):
                 with open(f"{SOURCE_DIR}/Makefile") as makefile:
                     if not re.search(rf"^([\w -]* )?{words[1]}\b[^=]*:", makefile.read(), re.MULTILINE):
                         found.append(f"no such target: make {words[1]}")

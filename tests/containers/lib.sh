@@ -77,13 +77,13 @@ use_cluster() {
     read -ra compose <<<"$2"
     tool=$2
     nodes=()
-    read -ra ports <<<"$(free_ports 11)"
+    read -ra ports <<<"$(free_ports 17)"
     for number in 1 2 3 4 5; do
         export "NODE_${number}_PORT=${ports[number - 1]}" "NODE_${number}_HTTP_PORT=${ports[number + 4]}"
-        export "NODE_${number}_S3_PORT=0" # Any that is free.
+        export "NODE_${number}_S3_PORT=${ports[number + 10]}"
         ((number > $3)) || nodes+=("node-$number")
     done
-    export ETCD_PORT=${ports[10]} DEPLOY="${*:4}" COMPOSE=$2
+    export ETCD_PORT=${ports[10]} S3_PORT=${ports[16]} DEPLOY="${*:4}" COMPOSE=$2
     read -ra compose <<<"$(scripts/compose command)"
     projects+=("$COMPOSE_PROJECT_NAME")
 }

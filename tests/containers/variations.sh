@@ -100,7 +100,6 @@ check_secure() {
 
 check_two_nodes() {
     local key=demo:everybody-knows-this
-    export S3_PORT=0
     use_cluster two "$new_tool" 2 s3-two-nodes
     quietly "make s3-up" make s3-up
     await 60 "make s3-health" make s3-health
@@ -114,6 +113,5 @@ check_two_nodes() {
     grep -q "node-1 is lost" "$log" || { cat "$log" >&2; fail "a writer is not told why"; }
     quietly "make s3-down" make s3-down
     ok "two nodes behind nginx: one alone serves reads, and says why it takes no writes"
-    unset S3_PORT
     down
 }

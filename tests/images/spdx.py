@@ -4,7 +4,7 @@ import re
 
 IDENTIFIER = r"SPDXRef-[A-Za-z0-9.-]+"
 KINDS = {"DESCRIBES", "CONTAINS", "STATIC_LINK"}
-LICENSES = {"MIT", "Apache-2.0", "BSD-3-Clause", "curl", "Zlib", "LGPL-2.1-or-later", "LGPL-2.1-only",
+LICENSES = {"MIT", "BSL-1.0", "Apache-2.0", "BSD-3-Clause", "curl", "Zlib", "LGPL-2.1-or-later", "LGPL-2.1-only",
             "GPL-3.0-or-later WITH GCC-exception-3.1", "GPL-2.0-only WITH Linux-syscall-note"}
 
 
