@@ -288,6 +288,10 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         add_test(NAME cluster_${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/cluster/${name}_test.py)
         set_tests_properties(cluster_${name} PROPERTIES LABELS cluster RUN_SERIAL ON TIMEOUT 600
                              ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+        # These wait more than they work, and share nothing: two at a time.
+        if(name MATCHES "^(access|backup|coding|copies|differential|disks|files|kv|recover.*|scaling|transfer)$")
+            set_tests_properties(cluster_${name} PROPERTIES RUN_SERIAL OFF)
+        endif()
     endforeach()
 endif()
 

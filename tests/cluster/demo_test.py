@@ -15,13 +15,8 @@ def three_ports_from():
     """The first of three free ports in a row."""
     while True:
         first = free_port()
-        try:
-            for port in (first + 1, first + 2):
-                with socket.socket() as probe:
-                    probe.bind(("127.0.0.1", port))
+        if harness.claim_port(first + 1) and harness.claim_port(first + 2):
             return first
-        except OSError:
-            pass
 
 
 def children_of(pid):

@@ -2,6 +2,7 @@
 `wait_until` asks again and again until it has happened, and fails with a sentence when the deadline is over."""
 import contextlib
 import ctypes
+import fcntl
 import http.client
 import json
 import os
@@ -27,7 +28,7 @@ LOAD = os.path.join(BINARY_DIR, "tests", "cluster_load")
 PATIENCE_S = float(os.environ.get("SANDSTORE_TEST_PATIENCE_S", "30"))
 
 # A program with a sanitizer keeps what it has freed for a while, and borders around all it has: it is larger.
-SANITIZED = os.path.basename(BINARY_DIR) in ("asan", "tsan")
+SANITIZED = os.path.basename(BINARY_DIR) in ("asan", "tsan", "fuzz")
 
 
 def clean_environment(**extra):
@@ -64,18 +65,25 @@ def port_is_free(port):
 
 
 _given = set()
+_claims = os.open(f"{tempfile.gettempdir()}/.sandstore-ports-{os.getuid()}", os.O_RDWR | os.O_CREAT, 0o600)
+
+
+def claim_port(port):
+    """Until this process ends: a test beside it must not take the port of a node that is down, or yet to start."""
+    try:
+        fcntl.lockf(_claims, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
+    except OSError:
+        return False
+    is_new = port not in _given
+    _given.add(port)
+    return is_new and port_is_free(port)
 
 
 def free_port():
     """Outside of the range from which the kernel takes the ports of outgoing connections."""
     while True:
-        port = random.randrange(15000, 31000)
-        if port in _given:
-            continue
-        if not port_is_free(port):
-            continue
-        _given.add(port)
-        return port
+        if claim_port(port := random.randrange(15000, 31000)):
+            return port
 
 
 def die_with_parent():
