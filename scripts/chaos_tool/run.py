@@ -124,8 +124,8 @@ class Run:
                           monotonic_s=round(self.journal.began, 6))  # Of time 0: the history has such times.
 
     def _last_words(self):
-        lines = []
-        for name, path in self.cluster.log_paths().items():
+        lines = [f"the load ended with {self.load.returncode}"] if self.load and self.load.poll() is not None else []
+        for name, path in {**self.cluster.log_paths(), "load": os.path.join(self.folder, "load.log")}.items():
             if os.path.exists(path):
                 with open(path, errors="replace") as file:
                     lines += [f"{name}: {line}" for line in file.read().splitlines()[-1:]]

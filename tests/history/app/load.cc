@@ -131,6 +131,7 @@ int run(const std::string& path, const LoadSettings& settings) {
     HistoryWriter history(path, 1);
     std::atomic<bool> stop = false;
     std::vector<std::unique_ptr<Rounds>> rounds;
+    rounds.reserve(settings.groups);  // Threads read it while it grows.
     std::vector<std::thread> threads;
     uint64_t number = 0;
     for (uint64_t group = 1; group <= settings.groups; group++) {

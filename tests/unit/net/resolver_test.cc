@@ -148,6 +148,8 @@ TEST(Resolver, a_peer_that_came_back_under_its_name_with_a_new_address_is_found)
     b->start("node-b", "cluster-a", "elsewhere");
     ASSERT_TRUE(loop.until([&] { return !a.up("node-b"); }));
     ASSERT_TRUE(loop.until([&] { return a.up("node-b"); }));
+    // The second link too: libevent never frees a lookup that is under way when its loop ends.
+    ASSERT_TRUE(loop.until([&] { return b->transport->inbound_connections() >= 2; }));
 }
 
 }  // namespace
