@@ -1,5 +1,6 @@
-// Encryption of what a node keeps on its disks, as the disk port sees it (disk_files.h): actors know nothing of it, and
-// no key is ever in a message. The cipher itself comes from a program that has one (apps/encryption/).
+// Encryption of what a node keeps on its disks, as the disk port sees it (disk_files.h): no key is ever in a message.
+// Chunks, which are written once, are sealed block by block (sealed_blocks.h); all other files as a whole, sector by
+// sector, of which actors know nothing (sealed_file.h). The cipher comes from a program that has one (apps/security/).
 #pragma once
 
 #include <cstddef>
@@ -7,6 +8,8 @@
 #include <memory>
 #include <string>
 #include <string_view>
+
+#include "runtime/sealed_blocks.h"
 
 namespace sandstore {
 
@@ -21,12 +24,13 @@ class FileCipher {
 };
 
 // Of all files in a directory. Safe to use from several threads.
-class DiskCipher {
+class DiskCipher : public BlockKeys {
  public:
     static constexpr std::string_view kMagic = "SANDSTORE SEALED";  // Begins such a file. Others are plain.
     static constexpr size_t kHeaderBytes = 4096;                    // Then come the file's own bytes.
 
-    virtual ~DiskCipher() = default;
+    // Whether a new file of this name is encrypted as a whole. Not so those that have sealed blocks.
+    virtual bool covers(std::string_view path) const = 0;
     // Of a new file, and the kHeaderBytes that are to stand in front of it. Null: it shall be plain.
     virtual std::shared_ptr<const FileCipher> create(std::string* header) = 0;
     // Null: the header is damaged, or none of our keys is right.
@@ -39,7 +43,7 @@ class DiskCipher {
 constexpr const char* kDiskKeysName = "keys.json";
 
 // This program's own for such a directory, from its flags; null when it has none. Throws std::runtime_error with a
-// sentence when the key is missing or wrong. apps/encryption/ defines it; programs without modules get the one in
+// sentence when the key is missing or wrong. apps/security/ defines it; programs without modules get the one in
 // default_disk_cipher.cc, which is null.
 std::shared_ptr<DiskCipher> program_disk_cipher(const std::string& directory);
 

@@ -110,8 +110,7 @@ bool DiskFiles::execute_from_memory(const pb::DiskRequest& request, pb::DiskRepl
         bytes += operation.read().length();
     }
     if (bytes == 0 || bytes > kSmallReadBytesMax || (faults_ != nullptr && faults_->disk_delay_us > 0)) return false;
-    const std::shared_ptr<char[]> buffer = std::make_shared_for_overwrite<char[]>(bytes);
-    char* at = buffer.get();
+    Payload all;
     for (const pb::DiskOperation& operation : request.operations()) {
         const pb::DiskOperation::Read& read = operation.read();
         std::shared_ptr<OpenFile> file;
@@ -122,22 +121,11 @@ bool DiskFiles::execute_from_memory(const pb::DiskRequest& request, pb::DiskRepl
             recent_.splice(recent_.begin(), recent_, found->second);
             file = found->second->second;
         }
-        if (file->sealed) {
-            Payload bytes;
-            if (file->sealed->read(read.offset(), read.length(), true, &bytes) != 0) return false;
-            bytes.copy_to(0, {at, read.length()});
-            at += read.length();
-            reply->add_read_lengths(read.length());
-            continue;
-        }
-        iovec part{at, read.length()};
         // All of it, or a thread that may wait finds out why.
-        const ssize_t done = preadv2(file->file.number(), &part, 1, static_cast<off_t>(read.offset()), RWF_NOWAIT);
-        if (done != static_cast<ssize_t>(read.length())) return false;
-        at += done;
+        if (read_from(*file, read, true, &all) != 0) return false;
         reply->add_read_lengths(read.length());
     }
-    out->append(Payload::view_of(buffer, std::string_view(buffer.get(), bytes)));
+    out->append(std::move(all));
     return true;
 }
 
@@ -193,15 +181,25 @@ DiskFiles::Result DiskFiles::carry_out(const pb::DiskOperation& operation, Paylo
 
 DiskFiles::Result DiskFiles::write(const pb::DiskOperation::Write& operation, PayloadSource* source) {
     if (operation.offset() > kFileBytesMax || operation.length() > kFileBytesMax) return {EFBIG};
+    uint64_t bytes = 0;
+    if (const int error = stored_length(operation.sealed(), operation.length(), cipher_.get(), &bytes)) return {error};
     std::shared_ptr<OpenFile> file;
     if (const int error = open_file(operation.file(), true, &file)) return {error};
     if (full()) {  // What lies inside of the file has its room already.
         uint64_t length = 0;
         if (const int error = length_of(*file, &length)) return {error};
-        if (operation.offset() + operation.length() > length) return {ENOSPC};
+        if (operation.offset() + bytes > length) return {ENOSPC};
     }
-    if (file->sealed) return {source->write_to(*file->sealed, operation.offset(), operation.length())};
-    return {source->write_to(file->file.number(), operation.offset(), operation.length())};
+    const auto write_from = [&](PayloadSource* from) -> Result {
+        if (file->sealed) return {from->write_to(*file->sealed, operation.offset(), bytes)};
+        return {from->write_to(file->file.number(), operation.offset(), bytes)};
+    };
+    if (operation.sealed().empty()) return write_from(source);
+    const Payload plain = source->take(operation.length());
+    if (plain.size() < operation.length()) return {EINVAL};
+    const Payload stored(seal_blocks(operation.sealed(), plain, *cipher_));
+    PayloadSource sealed(stored);
+    return write_from(&sealed);
 }
 
 DiskFiles::Result DiskFiles::sync(const std::string& path) {
@@ -221,59 +219,73 @@ DiskFiles::Result DiskFiles::read(const pb::DiskOperation::Read& operation, pb::
     if (operation.length() > kReadBytesMax || operation.offset() > kFileBytesMax) return {EINVAL};
     std::shared_ptr<OpenFile> file;
     if (const int error = open_file(operation.file(), false, &file)) return {error};
-    if (operation.from_disk()) {
-        Place place;
-        if (const int error = find_place(operation.file(), &place)) return {error};
-        const size_t before = out->size();
-        const int error = file->sealed
-                              ? read_sealed_from_disk(*file, place, operation, out)
-                              : read_from_disk(place.directory.number(), place.name.c_str(), file->file.number(),
-                                               operation.offset(), operation.length(), out);
-        if (error == 0) reply->add_read_lengths(out->size() - before);
-        return {error};
-    }
-    uint64_t size = 0;
-    if (const int error = length_of(*file, &size)) return {error};
-    const uint64_t wanted = std::min(operation.length(), size - std::min(size, operation.offset()));
-    if (file->sealed) {
-        const size_t before = out->size();
-        const int error = file->sealed->read(operation.offset(), wanted, false, out);
-        if (error == 0) reply->add_read_lengths(out->size() - before);
-        return {error};
-    }
-    const std::shared_ptr<char[]> buffer = std::make_shared_for_overwrite<char[]>(wanted);
-    uint64_t done = 0;
-    while (done < wanted) {
-        const ssize_t part = uninterrupted([&] {
-            return pread(file->file.number(), buffer.get() + done, wanted - done,
-                         static_cast<off_t>(operation.offset() + done));
-        });
-        if (part < 0) return {errno};
-        if (part == 0) break;  // It was made shorter meanwhile.
-        done += static_cast<uint64_t>(part);
-    }
-    out->append(Payload::view_of(buffer, std::string_view(buffer.get(), done)));
-    reply->add_read_lengths(done);
-    return {};
+    const size_t before = out->size();
+    const int error = read_from(*file, operation, false, out);
+    if (error == 0) reply->add_read_lengths(out->size() - before);
+    return {error};
 }
 
-// Past what the system has in memory. What is read there are whole sectors.
-int DiskFiles::read_sealed_from_disk(const OpenFile& file, const Place& place, const pb::DiskOperation::Read& operation,
-                                     Payload* out) {
-    constexpr uint64_t kSector = SealedFile::kSectorBytes;
+// With `at_once` EAGAIN, unless all of it is in the system's memory.
+int DiskFiles::read_from(const OpenFile& file, const pb::DiskOperation::Read& operation, bool at_once, Payload* out) {
+    const uint64_t offset = operation.offset();
     uint64_t length = 0;
-    if (const int error = file.sealed->length(&length)) return error;
-    if (operation.offset() >= length) return 0;
-    const uint64_t visible = std::min(operation.length(), length - operation.offset());
-    const uint64_t begin = operation.offset() / kSector * kSector;
-    const uint64_t end = (operation.offset() + visible + kSector - 1) / kSector * kSector;
-    Payload sealed;
-    const int error = read_from_disk(place.directory.number(), place.name.c_str(), file.file.number(),
-                                     DiskCipher::kHeaderBytes + begin, end - begin, &sealed);
-    if (error != 0) return error;
-    std::string bytes = sealed.to_string();
+    if (const int error = stored_length(operation.sealed(), operation.length(), cipher_.get(), &length)) return error;
+    const auto give = [&](const std::shared_ptr<char[]>& buffer, uint64_t bytes) {
+        if (!operation.sealed().empty())
+            return open_blocks(operation.sealed(), buffer, {buffer.get(), bytes}, *cipher_, out);
+        out->append(Payload::view_of(buffer, {buffer.get(), bytes}));
+        return 0;
+    };
+    if (operation.from_disk() || file.sealed) {
+        Payload stored;
+        const int error = operation.from_disk() ? read_past_memory(file, operation.file(), offset, length, &stored)
+                                                : file.sealed->read(offset, length, at_once, &stored);
+        if (error == 0 && operation.sealed().empty()) out->append(stored);
+        if (error != 0 || operation.sealed().empty()) return error;
+        const std::shared_ptr<char[]> buffer = std::make_shared_for_overwrite<char[]>(stored.size());
+        stored.copy_to(0, {buffer.get(), stored.size()});
+        return give(buffer, stored.size());
+    }
+    if (!at_once) {
+        uint64_t size = 0;
+        if (const int error = length_of(file, &size)) return error;
+        length = std::min(length, size - std::min(size, offset));
+    }
+    const std::shared_ptr<char[]> buffer = std::make_shared_for_overwrite<char[]>(length);
+    uint64_t done = 0;
+    while (done < length) {
+        iovec rest{buffer.get() + done, length - done};
+        const ssize_t part = uninterrupted([&] {
+            return preadv2(file.file.number(), &rest, 1, static_cast<off_t>(offset + done), at_once ? RWF_NOWAIT : 0);
+        });
+        if (part < 0) return errno;
+        done += static_cast<uint64_t>(part);
+        if (at_once && done < length) return EAGAIN;
+        if (part == 0) break;  // It was made shorter meanwhile.
+    }
+    return give(buffer, done);
+}
+
+int DiskFiles::read_past_memory(const OpenFile& file, const std::string& path, uint64_t offset, uint64_t length,
+                                Payload* out) {
+    Place place;
+    if (const int error = find_place(path, &place)) return error;
+    const auto read = [&](uint64_t from, uint64_t bytes, Payload* to) {
+        return read_from_disk(place.directory.number(), place.name.c_str(), file.file.number(), from, bytes, to);
+    };
+    if (!file.sealed) return read(offset, length, out);
+    constexpr uint64_t kSector = SealedFile::kSectorBytes;
+    uint64_t size = 0;
+    if (const int error = file.sealed->length(&size)) return error;
+    if (offset >= size) return 0;
+    const uint64_t visible = std::min(length, size - offset);
+    const uint64_t begin = offset / kSector * kSector;
+    const uint64_t end = (offset + visible + kSector - 1) / kSector * kSector;
+    Payload sectors;
+    if (const int error = read(DiskCipher::kHeaderBytes + begin, end - begin, &sectors)) return error;
+    std::string bytes = sectors.to_string();
     file.sealed->decrypt(begin, bytes);
-    out->append(Payload(std::move(bytes)).slice(operation.offset() - begin, visible));
+    out->append(Payload(std::move(bytes)).slice(offset - begin, visible));
     return 0;
 }
 
@@ -403,6 +415,7 @@ uint64_t DiskFiles::length_in(int directory, const char* name, int64_t size_on_d
 }
 
 DiskFiles::Result DiskFiles::list(const std::string& path, pb::DiskReply* reply) {
+    if (cipher_) reply->set_seals(true);
     FileDescriptor directory;
     const int missing = open_directory(path, &directory);
     if (missing == ENOENT) return {};
@@ -518,7 +531,8 @@ int DiskFiles::open_file(const std::string& path, bool create, std::shared_ptr<O
     if (!S_ISREG(status.st_mode)) return EINVAL;
     const auto opened = std::make_shared<OpenFile>(std::move(descriptor));
     if (cipher_) {
-        if (const int error = SealedFile::recognize(opened->file.number(), *cipher_, locks_, &opened->sealed))
+        if (const int error =
+                SealedFile::recognize(opened->file.number(), cipher_->covers(path), *cipher_, locks_, &opened->sealed))
             return error;
     }
     *file = opened;

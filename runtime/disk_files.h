@@ -93,9 +93,9 @@ class DiskFiles {
 
     static int length_of(const OpenFile& file, uint64_t* length);
     uint64_t length_in(int directory, const char* name, int64_t size_on_disk) const;
+    int read_from(const OpenFile& file, const pb::DiskOperation::Read& operation, bool at_once, Payload* out);
+    int read_past_memory(const OpenFile& file, const std::string& path, uint64_t offset, uint64_t length, Payload* out);
     int write_new(int number, PayloadSource* source, uint64_t length);
-    int read_sealed_from_disk(const OpenFile& file, const Place& place, const pb::DiskOperation::Read& operation,
-                              Payload* out);
     int open_directory(std::string_view path, FileDescriptor* directory) const;
     int find_place(std::string_view path, Place* place) const;
     int open_file(const std::string& path, bool create, std::shared_ptr<OpenFile>* file);

@@ -41,19 +41,23 @@ class PayloadSource {
         return 0;
     }
 
-    // The same into an encrypted file.
+    // The next `length` bytes, or as many as there are.
+    Payload take(uint64_t length) {
+        Payload bytes;
+        while (bytes.size() < length && left_ > 0) {
+            const std::string_view part = pieces_[piece_].bytes.substr(skip_, length - bytes.size());
+            bytes.append(Payload::view_of(pieces_[piece_].owner, part));
+            left_ -= part.size();
+            advance(part.size());
+        }
+        return bytes;
+    }
+
+    // Writes them into an encrypted file.
     int write_to(SealedFile& file, uint64_t offset, uint64_t length) {
         if (length > left_) return EINVAL;
-        left_ -= length;
-        std::string buffer;
         while (length > 0) {
-            buffer.resize(std::min<uint64_t>(length, kSealedBytes));
-            for (size_t filled = 0; filled < buffer.size();) {
-                const std::string_view part = pieces_[piece_].bytes.substr(skip_, buffer.size() - filled);
-                std::memcpy(buffer.data() + filled, part.data(), part.size());
-                filled += part.size();
-                advance(part.size());
-            }
+            std::string buffer = take(std::min(length, kSealedBytes)).to_string();
             if (const int error = file.write(offset, buffer)) return error;
             offset += buffer.size();
             length -= buffer.size();

@@ -70,7 +70,8 @@ int SealedFile::create(int file, DiskCipher& cipher, FileLocks& locks, std::uniq
     return write_all(file, header.data(), header.size(), 0);
 }
 
-int SealedFile::recognize(int file, DiskCipher& cipher, FileLocks& locks, std::unique_ptr<SealedFile>* sealed) {
+int SealedFile::recognize(int file, bool claim, DiskCipher& cipher, FileLocks& locks,
+                          std::unique_ptr<SealedFile>* sealed) {
     const std::lock_guard lock(lock_of(file, locks));
     std::string header(kHeader, '\0');
     const ssize_t size = uninterrupted([&] { return pread(file, header.data(), kHeader, 0); });
@@ -82,6 +83,7 @@ int SealedFile::recognize(int file, DiskCipher& cipher, FileLocks& locks, std::u
         *sealed = std::make_unique<SealedFile>(file, std::move(known), locks);
         return 0;
     }
+    if (!claim) return 0;
     // New, or a crash came before its header was there. Anything else is a plain file.
     struct stat status {};
     if (fstat(file, &status) != 0) return errno;

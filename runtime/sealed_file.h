@@ -27,8 +27,10 @@ class SealedFile {
  public:
     static constexpr uint64_t kSectorBytes = FileCipher::kSectorBytes;
 
-    // Looks whether the open file is one; a file without a byte becomes one. Null without an error: it is plain.
-    static int recognize(int file, DiskCipher& cipher, FileLocks& locks, std::unique_ptr<SealedFile>* sealed);
+    // Looks whether the open file is one; with `claim` a file without a byte becomes one. Null without an error: it
+    // is plain.
+    static int recognize(int file, bool claim, DiskCipher& cipher, FileLocks& locks,
+                         std::unique_ptr<SealedFile>* sealed);
     // Makes an empty file one. Not synced: for files that nobody sees before they are whole.
     static int create(int file, DiskCipher& cipher, FileLocks& locks, std::unique_ptr<SealedFile>* sealed);
     // How long a file's own bytes are, whichever it is. Needs no key.

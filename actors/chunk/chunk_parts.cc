@@ -77,8 +77,12 @@ void ChunkParts::take(ChunkKey key, uint64_t chunk_length, uint64_t offset, Payl
     chunk.data.append(std::move(data));
     find_room(&chunk, context);
     if (!chunk.room) return done({}, context);
-    data = std::exchange(chunk.data, Payload());
-    offset = chunk.received - data.size();
+    const bool waits = chunk.room->place.encrypted && chunk.received < chunk.length;
+    const uint64_t rest = waits ? chunk.received % kChunkBlockBytes : 0;
+    if (chunk.data.size() == rest) return done({}, context);
+    offset = chunk.received - chunk.data.size();
+    data = chunk.data.slice(0, chunk.data.size() - rest);
+    chunk.data = Payload(chunk.data.slice(data.size(), rest).to_string());  // Lets go of the part that it came in.
     write(key, chunk, offset, std::move(data), std::move(done), context);
 }
 
@@ -98,7 +102,7 @@ void ChunkParts::write(ChunkKey key, Arriving& chunk, uint64_t offset, Payload d
     bytes_held_ += bytes;
     ++chunk.writing;
     disks_.write_in_room(
-        *chunk.room, offset, std::move(data),
+        *chunk.room, key, offset, std::move(data),
         [this, key, bytes, done = std::move(done)](DiskOutcome& outcome, Context& now) {
             const pb::Status status = outcome.status(str_cat("store a part of chunk ", to_string(key)));
             on_written(key, bytes, status, now);

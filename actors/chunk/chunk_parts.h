@@ -46,10 +46,10 @@ class ChunkParts {
         std::vector<uint32_t> block_crc32c;  // Of what was received: the last one may go on.
         std::optional<DiskSet::Room> room;
         uint32_t disk = 0;
-        Payload data;                        // Without room.
-        size_t writing = 0;                  // Parts on their way to the disk.
-        pb::Status problem;                  // Of one of them.
-        bool dropped = false;                // Gone when nothing is being written any more.
+        Payload data;          // Without room; or the beginning of a block that is sealed when it is whole.
+        size_t writing = 0;    // Parts on their way to the disk.
+        pb::Status problem;    // Of one of them.
+        bool dropped = false;  // Gone when nothing is being written any more.
         std::function<void(Context&)> then;  // When nothing is, the chunk is to be finished.
         uint64_t touched_at_us = 0;
     };

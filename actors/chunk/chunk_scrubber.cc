@@ -201,9 +201,12 @@ void ChunkScrubber::read_several(Context& context) {
     std::string file;
     uint64_t begin = 0;
     uint64_t end = 0;
+    std::vector<uint64_t> positions;  // In what is read: seals are not part of it.
+    uint64_t length = 0;
+    SealedParts sealed;
     for (const Entry* next = next_chunk(); next != nullptr && entries.size() < kPieceChunks; next = next_chunk()) {
         const VolumeStore::Place place = volumes_.place_of(*next);
-        const uint64_t next_end = place.head_at + place.head_bytes + next->length;
+        const uint64_t next_end = place.offset_of(place.head_bytes + next->length);
         const bool joins = !entries.empty() && place.file == file && place.head_at >= end &&
                            place.head_at - end <= kGapBytes && next_end - begin <= kPieceBytes;
         if (!entries.empty() && !joins) break;
@@ -214,8 +217,11 @@ void ChunkScrubber::read_several(Context& context) {
         }
         if (entries.empty()) {
             file = place.file;
-            begin = place.head_at;
+            begin = end = place.head_at;
         }
+        positions.push_back(length + place.head_at - end);
+        place.mark(0, place.head_bytes + next->length, positions.back(), &sealed);
+        length = positions.back() + place.head_bytes + next->length;
         end = next_end;
         entries.push_back(*next);
         drop_next();
@@ -226,17 +232,18 @@ void ChunkScrubber::read_several(Context& context) {
         return look_for_places(context);
     }
     DiskCall call;
-    call.read(file, begin, end - begin, true);
+    call.read(file, begin, length, true);
+    *call.request.mutable_operations(0)->mutable_read()->mutable_sealed() = std::move(sealed);
     disk_.ask(
         std::move(call),
-        [this, begin, entries = std::move(entries)](DiskOutcome& outcome, Context& now) {
-            on_several_read(entries, begin, outcome, now);
+        [this, positions = std::move(positions), entries = std::move(entries)](DiskOutcome& outcome, Context& now) {
+            on_several_read(entries, positions, outcome, now);
         },
         context);
 }
 
-void ChunkScrubber::on_several_read(const std::vector<Entry>& entries, uint64_t begin, DiskOutcome& outcome,
-                                    Context& context) {
+void ChunkScrubber::on_several_read(const std::vector<Entry>& entries, const std::vector<uint64_t>& positions,
+                                    DiskOutcome& outcome, Context& context) {
     if (!outcome.answered || is_passing_disk_error(outcome.error())) {
         for (const Entry& entry : entries) {
             places_.push_back(position_of(entry));
@@ -244,9 +251,9 @@ void ChunkScrubber::on_several_read(const std::vector<Entry>& entries, uint64_t 
         }
         return pause(kLaterUs, context);
     }
-    for (const Entry& entry : entries) {
-        const VolumeStore::Place place = volumes_.place_of(entry);
-        const Payload record = outcome.payload.slice(place.head_at - begin, place.head_bytes + entry.length);
+    for (size_t i = 0; i < entries.size(); i++) {
+        const Entry& entry = entries[i];
+        const Payload record = outcome.payload.slice(positions[i], volumes_.place_of(entry).head_bytes + entry.length);
         // What has been moved or removed meanwhile may be anything.
         if (is_there(entry) && (!outcome.ok() || !problem_of(entry, record).empty())) doubtful_.push_back(entry);
         count(entry);
@@ -270,9 +277,9 @@ void ChunkScrubber::read_single(Context& context) {
     if (!is_there(entry)) return end_single("", context);
     const VolumeStore::Place place = volumes_.place_of(entry);
     const uint64_t head_bytes = single.done_bytes == 0 ? place.head_bytes : 0;
-    const uint64_t begin = place.head_at + (head_bytes > 0 ? 0 : place.head_bytes + single.done_bytes);
+    const uint64_t from = head_bytes > 0 ? 0 : place.head_bytes + single.done_bytes;
     DiskCall call;
-    call.read(place.file, begin, head_bytes + std::min(kPieceBytes, entry.length - single.done_bytes), true);
+    place.read(from, head_bytes + std::min(kPieceBytes, entry.length - single.done_bytes), true, &call);
     disk_.ask(
         std::move(call),
         [this, head_bytes](DiskOutcome& outcome, Context& now) { on_single_read(head_bytes, outcome, now); }, context);

@@ -108,7 +108,8 @@ class ChunkScrubber {
     void end_pass(Context& context);
 
     void read_several(Context& context);
-    void on_several_read(const std::vector<Entry>& entries, uint64_t begin, DiskOutcome& outcome, Context& context);
+    void on_several_read(const std::vector<Entry>& entries, const std::vector<uint64_t>& positions,
+                         DiskOutcome& outcome, Context& context);
     void read_single(Context& context);
     void on_single_read(uint64_t head_bytes, DiskOutcome& outcome, Context& context);
     std::string problem_of(const Entry& entry, const Payload& record) const;  // Empty: it is intact.

@@ -112,6 +112,8 @@ void ChunkService::make_metrics(Context& context) {
     metrics_.volumes = &registry.gauge("sandstore_volumes", "Volume files that chunks stand in.");
     metrics_.garbage =
         &registry.gauge("sandstore_volume_garbage_bytes", "Bytes of deleted chunks in volumes, not given back yet.");
+    metrics_.unencrypted = &registry.gauge("sandstore_volume_unencrypted_bytes",
+                                           "Bytes in volumes that are yet to be encrypted chunk by chunk.");
     metrics_.index_memory = &registry.gauge("sandstore_chunk_index_bytes", "Memory of the index of the chunks here.");
     metrics_.moved_bytes =
         &registry.gauge("sandstore_vacuum_moved_bytes", "Bytes that vacuum has moved out of volumes since the start.");

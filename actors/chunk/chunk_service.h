@@ -157,6 +157,7 @@ class ChunkService final : public Actor {
         Gauge* store_reserve = nullptr;
         Gauge* volumes = nullptr;
         Gauge* garbage = nullptr;
+        Gauge* unencrypted = nullptr;
         Gauge* index_memory = nullptr;
         Gauge* moved_bytes = nullptr;
         Counter* puts_ok = nullptr;

@@ -65,9 +65,9 @@ void ChunkService::read_range(ReadWork work, const Entry& entry, Context& contex
                                  table->begin() + static_cast<ptrdiff_t>(end_block));
         work.table_crc32c = table_checksum(*table);
     } else {
-        call.read(place.file, place.head_at, place.head_bytes, from_disk);
+        place.read(0, place.head_bytes, from_disk, &call);
     }
-    call.read(place.file, place.head_at + place.head_bytes + begin, end - begin, from_disk);
+    place.read(place.head_bytes + begin, end - begin, from_disk, &call);
     work.read_bytes = end - begin;
     get_bytes_ += work.read_bytes;
     disks_.ask(

@@ -195,7 +195,7 @@ void ChunkService::compare(ChunkKey key, bool again, Context& context) {
     const Entry entry = *disks_.find(key);
     const VolumeStore::Place place = disks_.place_of(entry);
     DiskCall call;
-    call.read(place.file, place.head_at, place.head_bytes);
+    place.read(0, place.head_bytes, false, &call);
     disks_.ask(
         entry, std::move(call),
         [this, key, again, entry](DiskOutcome& outcome, Context& now) {

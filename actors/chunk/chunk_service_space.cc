@@ -18,6 +18,7 @@ void ChunkService::tell_stats(Context& context) {
     metrics_.store_objects->set(static_cast<double>(disks_.intact()));
     metrics_.volumes->set(static_cast<double>(disks_.volumes()));
     metrics_.garbage->set(static_cast<double>(disks_.garbage_bytes()));
+    metrics_.unencrypted->set(static_cast<double>(disks_.unencrypted_bytes()));
     metrics_.index_memory->set(static_cast<double>(disks_.memory_bytes()));
     metrics_.moved_bytes->set(static_cast<double>(disks_.moved_bytes()));
     stats.set_node_id(node_id_);

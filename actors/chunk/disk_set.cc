@@ -225,10 +225,11 @@ std::optional<DiskSet::Room> DiskSet::make_room(uint32_t number, uint64_t chunk_
     return Room{number, *place};
 }
 
-void DiskSet::write_in_room(const Room& room, uint64_t offset, Payload data, ChunkDisk::Done done, Context& context) {
+void DiskSet::write_in_room(const Room& room, ChunkKey key, uint64_t offset, Payload data, ChunkDisk::Done done,
+                            Context& context) {
     Disk& disk = *disks_[room.disk];
     disk.volumes.write_in_room(
-        room.place, offset, std::move(data),
+        room.place, key, offset, std::move(data),
         [&disk, done = std::move(done)](DiskOutcome& outcome, Context& now) {
             if (!outcome.ok()) disk.space.end_store(0, false, outcome.error(), now);
             done(outcome, now);
@@ -368,6 +369,10 @@ size_t DiskSet::volumes() const {
 
 uint64_t DiskSet::garbage_bytes() const {
     return sum(disks_, [](const Disk& disk) { return disk.state == State::kOut ? 0 : disk.volumes.garbage_bytes(); });
+}
+
+uint64_t DiskSet::unencrypted_bytes() const {
+    return sum(disks_, [](const Disk& disk) { return disk.volumes.unencrypted_bytes(); });
 }
 
 uint64_t DiskSet::moved_bytes() const {

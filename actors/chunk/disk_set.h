@@ -73,7 +73,8 @@ class DiskSet {
         VolumeStore::Room place;
     };
     std::optional<Room> make_room(uint32_t disk, uint64_t chunk_length, Context& context);
-    void write_in_room(const Room& room, uint64_t offset, Payload data, ChunkDisk::Done done, Context& context);
+    void write_in_room(const Room& room, ChunkKey key, uint64_t offset, Payload data, ChunkDisk::Done done,
+                       Context& context);
     void put_in_room(const Room& room, ChunkHead head, VolumeStore::Removed stored, Context& context);
     void leave_room(const Room& room, Context& context);
     void remove(const std::vector<ChunkKey>& keys, VolumeStore::Removed removed, Context& context);
@@ -100,6 +101,7 @@ class DiskSet {
     // --- Figures
     size_t volumes() const;
     uint64_t garbage_bytes() const;
+    uint64_t unencrypted_bytes() const;
     uint64_t moved_bytes() const;
     void ask_space(Context& context);
     void describe(pb::ChunkStats* stats) const;

@@ -5,6 +5,7 @@
 
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
+#include "runtime/sealed_blocks.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -15,8 +16,6 @@ constexpr std::string_view kVolumeMagic = "SANDVOLM";
 constexpr std::string_view kIndexMagic = "SANDVIDX";
 constexpr std::string_view kRecordMagic = "CREC";
 constexpr std::string_view kBatchMagic = "VIXB";
-constexpr std::string_view kVolumeSuffix = ".volume";
-constexpr std::string_view kIndexSuffix = ".index";
 
 // Of both file headers.
 constexpr size_t kVersionAt = 8;
@@ -67,7 +66,7 @@ std::string encode_file_header(std::string_view magic, const VolumeHeader& heade
     SANDSTORE_CHECK(header.number > 0 && header.number <= kVolumeNumberMax, "number=", header.number);
     std::string encoded(bytes, '\0');
     encoded.replace(0, magic.size(), magic);
-    put_number(&encoded[kVersionAt], kVolumeFormatVersion);
+    put_number(&encoded[kVersionAt], header.encrypted ? kEncryptedVolumeVersion : kPlainVolumeVersion);
     put_number(&encoded[kNumberAt], header.number);
     put_number(&encoded[kSaltAt], header.salt);
     put_number(&encoded[kFileCrcAt], crc32c(std::string_view(encoded).substr(0, kFileCrcAt)));
@@ -81,12 +80,33 @@ DecodedVolumeHeader decode_file_header(std::string_view magic, std::string_view 
         return {HeadProblem::kDamaged, "the checksum of its header is wrong", {}};
     }
     const auto version = get_number<uint32_t>(&bytes[kVersionAt]);
-    if (version != kVolumeFormatVersion) {
+    if (version != kPlainVolumeVersion && version != kEncryptedVolumeVersion) {
         return {HeadProblem::kUnknownVersion, str_cat("its format has version ", version), {}};
     }
-    const VolumeHeader header{get_number<uint32_t>(&bytes[kNumberAt]), get_number<uint32_t>(&bytes[kSaltAt])};
+    const VolumeHeader header{get_number<uint32_t>(&bytes[kNumberAt]), get_number<uint32_t>(&bytes[kSaltAt]),
+                              version == kEncryptedVolumeVersion};
     if (header.number != number) return {HeadProblem::kDamaged, str_cat("it is that of number ", header.number), {}};
     return {HeadProblem::kNone, {}, header};
+}
+
+// Without what fills it up.
+uint64_t stored_record_bytes(uint64_t chunk_length, bool encrypted) {
+    const uint64_t head = record_head_bytes(chunk_length);
+    return encrypted ? kChunkRecordHeaderBytes + sealed_bytes(head) + sealed_bytes(chunk_length) : head + chunk_length;
+}
+
+std::string encode_record_header(const ChunkHead& head, uint32_t salt, uint64_t offset, uint32_t table_crc32c) {
+    std::string bytes(kChunkRecordHeaderBytes, '\0');
+    bytes.replace(0, kRecordMagic.size(), kRecordMagic);
+    put_number(&bytes[kRecordSaltAt], salt);
+    put_number(&bytes[kRecordLengthAt], static_cast<uint32_t>(head.length));
+    put_number(&bytes[kRecordOffsetAt], offset);
+    put_number(&bytes[kRecordTermAt], head.key.term);
+    put_number(&bytes[kRecordNumberAt], head.key.number);
+    put_number(&bytes[kRecordTimeAt], head.allocated_at_us);
+    put_number(&bytes[kRecordTableCrcAt], table_crc32c);
+    put_number(&bytes[kRecordCrcAt], crc32c(std::string_view(bytes).substr(kRecordLengthAt)));
+    return bytes;
 }
 
 std::string numbered_file(uint32_t number, std::string_view suffix) {
@@ -120,34 +140,24 @@ uint64_t record_head_bytes(uint64_t chunk_length) {
     return kChunkRecordHeaderBytes + 4 * block_count(chunk_length);
 }
 
-uint64_t record_padding(uint64_t chunk_length) {
-    const uint64_t bytes = record_head_bytes(chunk_length) + chunk_length;
-    return (kRecordAlignment - bytes % kRecordAlignment) % kRecordAlignment;
+uint64_t record_padding(uint64_t chunk_length, bool encrypted) {
+    return (kRecordAlignment - stored_record_bytes(chunk_length, encrypted) % kRecordAlignment) % kRecordAlignment;
 }
 
-uint64_t record_bytes(uint64_t chunk_length) {
-    return record_head_bytes(chunk_length) + chunk_length + record_padding(chunk_length);
+uint64_t record_bytes(uint64_t chunk_length, bool encrypted) {
+    return stored_record_bytes(chunk_length, encrypted) + record_padding(chunk_length, encrypted);
 }
 
-std::string encode_record_head(const ChunkHead& head, uint32_t salt, uint64_t offset) {
+std::string encode_record_head(const ChunkHead& head, const VolumeHeader& volume, uint64_t offset) {
     SANDSTORE_CHECK(is_valid(head.key) && head.length > 0 && head.length <= kChunkBytesLimit &&
                         head.block_crc32c.size() == block_count(head.length) && offset % kRecordAlignment == 0,
                     "chunk=", to_string(head.key), " length=", head.length, " offset=", offset);
-    std::string bytes(record_head_bytes(head.length), '\0');
-    bytes.replace(0, kRecordMagic.size(), kRecordMagic);
-    put_number(&bytes[kRecordSaltAt], salt);
-    put_number(&bytes[kRecordLengthAt], static_cast<uint32_t>(head.length));
-    put_number(&bytes[kRecordOffsetAt], offset);
-    put_number(&bytes[kRecordTermAt], head.key.term);
-    put_number(&bytes[kRecordNumberAt], head.key.number);
-    put_number(&bytes[kRecordTimeAt], head.allocated_at_us);
-    put_number(&bytes[kRecordTableCrcAt], table_checksum(head.block_crc32c));
-    const std::string_view covered = std::string_view(bytes).substr(0, kChunkRecordHeaderBytes).substr(kRecordLengthAt);
-    put_number(&bytes[kRecordCrcAt], crc32c(covered));
+    std::string bytes = encode_record_header(head, volume.salt, offset, table_checksum(head.block_crc32c));
+    bytes.resize(record_head_bytes(head.length));
     for (size_t i = 0; i < head.block_crc32c.size(); i++) {
         put_number(&bytes[kChunkRecordHeaderBytes + 4 * i], head.block_crc32c[i]);
     }
-    return bytes;
+    return volume.encrypted ? encode_record_header(head, volume.salt, offset, 0) + bytes : bytes;
 }
 
 bool may_be_record(const char* bytes, uint32_t salt) {
@@ -186,6 +196,24 @@ DecodedHead decode_record_head(std::string_view bytes, uint32_t salt, uint64_t o
         return damaged("the table of its checksums is damaged");
     }
     return decoded;
+}
+
+bool is_whole_record(std::string_view bytes, const VolumeHeader& volume, uint64_t offset,
+                     const ChunkRecordHeader& header) {
+    const uint64_t head_bytes = record_head_bytes(header.length);
+    if (bytes.size() < stored_record_bytes(header.length, volume.encrypted)) return false;
+    if (volume.encrypted) {
+        bytes.remove_prefix(kChunkRecordHeaderBytes);
+        return are_intact_blocks(bytes.substr(0, sealed_bytes(head_bytes))) &&
+               are_intact_blocks(bytes.substr(sealed_bytes(head_bytes), sealed_bytes(header.length)));
+    }
+    const DecodedHead decoded = decode_record_head(bytes, volume.salt, offset, header.key, header.length);
+    if (decoded.problem != HeadProblem::kNone) return false;
+    const std::string_view data = bytes.substr(head_bytes, header.length);
+    for (size_t i = 0; i < decoded.head.block_crc32c.size(); i++) {
+        if (crc32c(data.substr(i * kChunkBlockBytes, kChunkBlockBytes)) != decoded.head.block_crc32c[i]) return false;
+    }
+    return true;
 }
 
 // --- The index of a volume
@@ -273,7 +301,7 @@ std::string volume_file(uint32_t number) {
 }
 
 std::string volume_index_file(uint32_t number) {
-    return numbered_file(number, kIndexSuffix);
+    return numbered_file(number, kVolumeIndexSuffix);
 }
 
 std::optional<VolumeFileName> parse_volume_file_name(std::string_view name) {
@@ -284,8 +312,8 @@ std::optional<VolumeFileName> parse_volume_file_name(std::string_view name) {
     if (error != std::errc() || end != name.data() + kDigits) return std::nullopt;
     if (parsed.number == 0 || parsed.number > kVolumeNumberMax) return std::nullopt;
     const std::string_view suffix = name.substr(kDigits);
-    if (suffix != kVolumeSuffix && suffix != kIndexSuffix) return std::nullopt;
-    parsed.is_index = suffix == kIndexSuffix;
+    if (suffix != kVolumeSuffix && suffix != kVolumeIndexSuffix) return std::nullopt;
+    parsed.is_index = suffix == kVolumeIndexSuffix;
     // One file has one name: no capital letters.
     const std::string canonical = parsed.is_index ? volume_index_file(parsed.number) : volume_file(parsed.number);
     if (canonical.substr(kChunkDirectory.size() + 1) != name) return std::nullopt;

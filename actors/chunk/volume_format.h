@@ -6,6 +6,9 @@
 // what else may be in the file (zeros, a write that was torn, a volume inside of a chunk) is never taken for one, and
 // behind a damaged record the next one is found again.
 //
+// In an encrypted volume a record is its header in the clear, without the checksum of the table, which would tell of
+// the content; then header and table as one sealed block (runtime/sealed_blocks.h), and the data as sealed blocks.
+//
 // chunks/<8 hex digits>.index: what is in the volume, in batches: chunks that were stored, that are damaged, that are
 // gone. All but what is gone could be read from the volume too: a batch that is missing costs time, and chunks that
 // were deleted come back and are deleted again. Each batch says which part of the volume it and those before it cover.
@@ -23,7 +26,10 @@
 namespace sandstore {
 
 inline constexpr std::string_view kChunkDirectory = "chunks";
-inline constexpr uint32_t kVolumeFormatVersion = 1;
+inline constexpr uint32_t kPlainVolumeVersion = 1;
+inline constexpr uint32_t kEncryptedVolumeVersion = 2;
+inline constexpr std::string_view kVolumeSuffix = ".volume";
+inline constexpr std::string_view kVolumeIndexSuffix = ".index";
 inline constexpr uint64_t kVolumeHeaderBytes = 4096;
 inline constexpr uint64_t kRecordAlignment = 8;
 inline constexpr uint64_t kChunkRecordHeaderBytes = 56;
@@ -36,6 +42,8 @@ inline constexpr uint32_t kVolumeNumberMax = (uint32_t{1} << 24) - 1;
 struct VolumeHeader {
     uint32_t number = 0;  // 1 .. kVolumeNumberMax
     uint32_t salt = 0;    // Random.
+    bool encrypted = false;
+    bool operator==(const VolumeHeader&) const = default;
 };
 
 std::string encode_volume_header(const VolumeHeader& header);  // kVolumeHeaderBytes long.
@@ -55,11 +63,16 @@ struct ChunkRecordHeader {
     uint32_t table_crc32c = 0;  // Of the table of block checksums behind the header.
 };
 
-uint64_t record_head_bytes(uint64_t chunk_length);  // Header and table: where the data begins.
-uint64_t record_bytes(uint64_t chunk_length);       // All of it, with what fills it up.
-// A record but for its data and the record_padding(length) zeros behind that.
-std::string encode_record_head(const ChunkHead& head, uint32_t salt, uint64_t offset);
-uint64_t record_padding(uint64_t chunk_length);
+uint64_t record_head_bytes(uint64_t chunk_length);                     // Header and table.
+uint64_t record_bytes(uint64_t chunk_length, bool encrypted = false);  // All of it, with what fills it up.
+// A record but for its data and the record_padding() zeros behind that. That of an encrypted volume has one more header
+// in front, and all behind that is yet to be sealed.
+std::string encode_record_head(const ChunkHead& head, const VolumeHeader& volume, uint64_t offset);
+uint64_t record_padding(uint64_t chunk_length, bool encrypted = false);
+// Whether the bytes that begin with this header, as they are stored, are all of its record and match their checksums.
+// Needs no key.
+bool is_whole_record(std::string_view bytes, const VolumeHeader& volume, uint64_t offset,
+                     const ChunkRecordHeader& header);
 // Nothing unless `bytes` begins with a whole header of a record that belongs there. Says nothing about what follows.
 std::optional<ChunkRecordHeader> decode_record_header(std::string_view bytes, uint32_t salt, uint64_t offset);
 // Quick test of the first 8 bytes that come into question: decode_record_header would need to look further.

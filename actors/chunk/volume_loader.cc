@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "runtime/crc32c.h"
 #include "runtime/disk_error.h"
 #include "runtime/text.h"
 
@@ -69,7 +68,7 @@ void VolumeLoader::judge_headers(Context& context) {
     result_.index_usable = index.problem == HeadProblem::kNone;
     if (volume.problem == HeadProblem::kNone) {
         result_.header = volume.header;
-        result_.index_usable = result_.index_usable && index.header.salt == volume.header.salt;
+        result_.index_usable = result_.index_usable && index.header == volume.header;
     } else if (result_.index_usable) {
         result_.header = index.header;
     } else {
@@ -124,7 +123,7 @@ void VolumeLoader::take_batch(const IndexBatch& batch) {
     if (batch.covered_from > covered) gaps_.emplace_back(covered, batch.covered_from);
     covered = std::max(covered, batch.covered_to);
     for (const VolumeIndexEntry& entry : batch.entries) {
-        result_.end = std::max(result_.end, entry.offset + record_bytes(entry.record.length));
+        result_.end = std::max(result_.end, entry.offset + record_bytes(entry.record.length, result_.header.encrypted));
         const auto in_gap = [&](const auto& gap) { return entry.offset >= gap.first && entry.offset < gap.second; };
         const bool uncovered = entry.offset >= covered || std::ranges::any_of(gaps_, in_gap);
         if (entry.kind == VolumeIndexEntry::Kind::kGone && uncovered) gone_.insert(entry.offset);
@@ -164,12 +163,12 @@ void VolumeLoader::scan_on(Context& context) {
                 false, context);
         }
         const std::optional<ChunkRecordHeader> header = decode_record_header(bytes, result_.header.salt, at_);
-        const uint64_t needed = header ? record_bytes(header->length) : 0;
+        const uint64_t needed = header ? record_bytes(header->length, result_.header.encrypted) : 0;
         if (header && at_ + needed <= files_.volume_bytes && at_ != unreadable_record_) {
             if (bytes.size() < needed) {
                 return read_for_scan(at_ < careful_to_ ? needed : std::max(needed, kScanPieceBytes), true, context);
             }
-            if (is_whole(*header, bytes.substr(0, record_head_bytes(header->length) + header->length))) {
+            if (is_whole_record(bytes, result_.header, at_, *header)) {
                 VolumeIndexEntry entry{VolumeIndexEntry::Kind::kStored, at_, *header};
                 result_.records++;
                 if (!gone_.contains(at_)) sink_(entry, true);
@@ -220,16 +219,6 @@ void VolumeLoader::on_scanned(uint64_t bytes, bool record, DiskOutcome& outcome,
     at_ = (at_ / kSectorBytes + 1) * kSectorBytes;
     if (++unreadable_sectors_ == kUnreadableSectorsMax) at_ = files_.volume_bytes;  // It is not worth the time.
     scan_on(context);
-}
-
-bool VolumeLoader::is_whole(const ChunkRecordHeader& header, std::string_view record) const {
-    const DecodedHead decoded = decode_record_head(record, result_.header.salt, at_, header.key, header.length);
-    if (decoded.problem != HeadProblem::kNone) return false;
-    const std::string_view data = record.substr(record_head_bytes(header.length));
-    for (size_t i = 0; i < decoded.head.block_crc32c.size(); i++) {
-        if (crc32c(data.substr(i * kChunkBlockBytes, kChunkBlockBytes)) != decoded.head.block_crc32c[i]) return false;
-    }
-    return true;
 }
 
 // The owner may load the next volume at once.

@@ -48,6 +48,7 @@ class VolumeLoader {
     explicit VolumeLoader(ChunkDisk& disk) : disk_(disk) {}
 
     void load(const Files& files, Sink sink, Done done, Context& context);
+    const VolumeHeader& header() const { return result_.header; }  // From the first entry on.
 
  private:
     void read_header(bool of_index, bool again, Context& context);
@@ -60,7 +61,6 @@ class VolumeLoader {
     void scan_on(Context& context);
     void read_for_scan(uint64_t bytes, bool record, Context& context);
     void on_scanned(uint64_t bytes, bool record, DiskOutcome& outcome, Context& context);
-    bool is_whole(const ChunkRecordHeader& header, std::string_view record) const;
     void end_load(Context& context);
 
     ChunkDisk& disk_;

@@ -23,6 +23,7 @@ void VolumeStore::on_listed(DiskOutcome& outcome, Context& context) {
         // Going on would mean to tell others that chunks are missing which may be there.
         return disk_.take_out_or_stop(outcome.status("list the volumes").message(), context);
     }
+    encrypts_ = outcome.reply.seals();
     std::map<uint32_t, VolumeLoader::Files> found;
     std::set<uint32_t> volumes;
     for (const pb::DiskFile& file : outcome.reply.files()) {
@@ -70,6 +71,7 @@ void VolumeStore::load_next(Context& context) {
 
 void VolumeStore::take_entry(uint32_t number, const VolumeIndexEntry& entry, bool scanned) {
     Volume& volume = volumes_.at(number);
+    volume.encrypted = loader_.header().encrypted;
     if (scanned) volume.pending.push_back(entry);
     ChunkIndex::Entry stored;
     stored.key = entry.record.key;
@@ -84,9 +86,9 @@ void VolumeStore::take_entry(uint32_t number, const VolumeIndexEntry& entry, boo
     if (entry.kind == VolumeIndexEntry::Kind::kGone) {
         if (!same_place || there->length != stored.length) return;
         volume.live--;
-        volume.live_bytes -= record_bytes(there->length);
-        if (record_bytes(there->length) >= kPunchBytes) {
-            volume.holes.emplace_back(entry.offset, entry.offset + record_bytes(there->length));
+        volume.live_bytes -= volume.bytes_of(there->length);
+        if (volume.bytes_of(there->length) >= kPunchBytes) {
+            volume.holes.emplace_back(entry.offset, entry.offset + volume.bytes_of(there->length));
         }
         index_.erase(stored.key);
         return;
@@ -95,7 +97,7 @@ void VolumeStore::take_entry(uint32_t number, const VolumeIndexEntry& entry, boo
     if (!same_place) {
         if (superseded_.erase({stored.key, stored.place()}) == 0) {
             volume.live++;
-            volume.live_bytes += record_bytes(stored.length);
+            volume.live_bytes += volume.bytes_of(stored.length);
         }
         if (there != nullptr) superseded_[{there->key, there->place()}] = *there;
     }
@@ -108,6 +110,10 @@ void VolumeStore::on_loaded(const VolumeLoader::Files& files, const VolumeLoader
                                          ". The data directory was written by a newer Sandstore: start that one"));
     }
     if (!result.problem.empty()) return on_unreadable(files.number, result, context);
+    if (result.header.encrypted && !encrypts_) {
+        return context.fail_stop(str_cat(volume_file(files.number), " is encrypted, and its key is missing: put ",
+                                         "keys.json back, and say with --encryption-key-file where the key is"));
+    }
     // What was found may be in the memory of the system alone, and others are to be dropped for it.
     DiskCall call;
     if (result.records > 0) call.sync(volume_file(files.number));
@@ -148,6 +154,7 @@ void VolumeStore::settle_loaded(const VolumeLoader::Files& files, const VolumeLo
     last_number_ = std::max(last_number_, files.number);
     Volume& volume = volumes_.at(files.number);
     volume.salt = result.header.salt;
+    volume.encrypted = result.header.encrypted;
     volume.end = result.end;
     volume.zeroed_to = files.volume_bytes;
     volume.index_begun = result.index_usable;
@@ -168,7 +175,8 @@ void VolumeStore::end_open(Context& context) {
     if (!volumes_.empty()) {
         Volume& last = volumes_.rbegin()->second;
         const bool has_lost_index = !last.index_begun && last.index_room_to > 0;
-        if (!last.unreadable && !has_lost_index && last.end < options_.volume_bytes && last.zeroed_to >= last.end) {
+        const bool is_usable = !last.unreadable && !has_lost_index && !is_to_be_encrypted(last);
+        if (is_usable && last.end < options_.volume_bytes && last.zeroed_to >= last.end) {
             last.sealed = false;
             open_volume_ = last.number;
         }

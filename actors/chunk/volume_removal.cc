@@ -150,7 +150,7 @@ void VolumeStore::write_index(uint32_t number, bool sync, std::function<void(con
     const std::string file = volume_index_file(number);
     DiskCall call;
     if (volume.index_end < kVolumeIndexHeaderBytes) volume.index_end = kVolumeIndexHeaderBytes;
-    if (!volume.index_begun) call.write(file, 0, Payload(encode_volume_index_header({number, volume.salt})));
+    if (!volume.index_begun) call.write(file, 0, Payload(encode_volume_index_header(volume)));
     std::vector<VolumeIndexEntry> entries = std::exchange(volume.pending, {});
     std::string bytes;
     for (size_t begin = 0; begin == 0 || begin < entries.size(); begin += kIndexBatchEntriesMax) {
@@ -212,7 +212,7 @@ void VolumeStore::end_index_write(uint32_t number, uint64_t covers_to, uint64_t 
     volume.index_end += length;
     volume.covered_to = std::max(volume.covered_to, covers_to);
     for (const VolumeIndexEntry& entry : entries) {
-        const uint64_t bytes = record_bytes(entry.record.length);
+        const uint64_t bytes = volume.bytes_of(entry.record.length);
         if (entry.kind != VolumeIndexEntry::Kind::kGone || bytes < kPunchBytes) continue;
         volume.holes.emplace_back(entry.offset, entry.offset + bytes);
         volume.holes_bytes += bytes;
@@ -289,7 +289,11 @@ void VolumeStore::drop_when_empty(uint32_t number, Context& context) {
             const pb::Status status = outcome.status(str_cat("remove ", volume_file(number)));
             const auto waiting = std::exchange(dropped.waiting, {});
             if (is_ok(status)) {
+                const bool was_to_be_encrypted = is_to_be_encrypted(dropped);
                 volumes_.erase(number);
+                if (was_to_be_encrypted) {
+                    now.info("A volume was encrypted", {{"disk", disk_.number()}, {"bytes_left", unencrypted_bytes()}});
+                }
             } else {
                 disk_.warn(status.message(), now);
                 dropped.dropping = false;

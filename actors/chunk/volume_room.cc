@@ -15,13 +15,13 @@ namespace sandstore {
 // Not behind a group that makes room there itself, nor where the volume's header is not durable yet.
 std::optional<VolumeStore::Room> VolumeStore::make_room(uint64_t chunk_length, Context& context) {
     if (writing_apart_ || !open_) return std::nullopt;
-    Volume& volume = volume_for(record_bytes(chunk_length), context);
+    Volume& volume = volume_for(chunk_length, context);
     if (!volume.begun) {
         begin_volume(volume, context);
         return std::nullopt;
     }
-    const Room room{volume.number, volume.end, chunk_length};
-    volume.end += record_bytes(chunk_length);
+    const Room room{volume.number, volume.end, chunk_length, volume.encrypted};
+    volume.end += volume.bytes_of(chunk_length);
     volume.in_flight.insert(room.begin);
     written_meanwhile_ = true;
     return room;
@@ -34,7 +34,7 @@ void VolumeStore::begin_volume(Volume& volume, Context& context) {
     DiskCall call;
     call.make_directory(kChunkDirectory);
     call.zero(volume_index_file(number), 0, kIndexRoomBytes);
-    call.write(file, 0, Payload(encode_volume_header({number, volume.salt})));
+    call.write(file, 0, Payload(encode_volume_header(volume)));
     call.sync(file);
     writing_apart_ = true;
     writes_in_flight_++;
@@ -58,12 +58,13 @@ void VolumeStore::begin_volume(Volume& volume, Context& context) {
         context);
 }
 
-void VolumeStore::write_in_room(const Room& room, uint64_t offset, Payload data, ChunkDisk::Done done,
+void VolumeStore::write_in_room(const Room& room, ChunkKey key, uint64_t offset, Payload data, ChunkDisk::Done done,
                                 Context& context) {
     SANDSTORE_CHECK(offset + data.size() <= room.chunk_length, "offset=", offset, " bytes=", data.size());
     written_meanwhile_ = true;
     DiskCall call;
-    call.write(volume_file(room.volume), room.begin + record_head_bytes(room.chunk_length) + offset, std::move(data));
+    const Place place = Place::in(volumes_.at(room.volume), room.begin, key, room.chunk_length);
+    place.write(place.head_bytes + offset, std::move(data), &call);
     disk_.ask(
         std::move(call),
         [this, number = room.volume, done = std::move(done)](DiskOutcome& outcome, Context& now) {
@@ -97,7 +98,7 @@ void VolumeStore::give_up_room(const Room& room) {
     volume.in_flight.erase(room.begin);
     volume.vacuum_in_vain = false;
     garbage_came_ = true;
-    const uint64_t bytes = record_bytes(room.chunk_length);
+    const uint64_t bytes = volume.bytes_of(room.chunk_length);
     if (bytes < kPunchBytes) return;
     volume.holes.emplace_back(room.begin, room.begin + bytes);
     volume.holes_bytes += bytes;
@@ -115,10 +116,10 @@ void VolumeStore::write_rooms(Context& context) {
         const Put& put = puts.emplace_back(std::move(queue_.front()));
         queue_.pop_front();
         const uint64_t begin = put.room->begin;
-        call.write(file, begin, Payload(encode_record_head(put.head, volume.salt, begin)));
-        if (const uint64_t padding = record_padding(put.head.length); padding > 0) {
-            call.write(file, begin + record_head_bytes(put.head.length) + put.head.length,
-                       Payload(std::string(padding, '\0')));
+        call.write(file, begin, {});
+        add_record(volume, begin, put, &call);
+        if (const uint64_t padding = record_padding(put.head.length, volume.encrypted); padding > 0) {
+            call.write(file, begin + volume.bytes_of(put.head.length) - padding, Payload(std::string(padding, '\0')));
         }
     }
     call.sync(file);

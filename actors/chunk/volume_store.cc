@@ -24,6 +24,14 @@ uint64_t VolumeStore::garbage_bytes() const {
     return bytes;
 }
 
+uint64_t VolumeStore::unencrypted_bytes() const {
+    uint64_t bytes = 0;
+    for (const auto& [number, volume] : volumes_) {
+        if (is_to_be_encrypted(volume)) bytes += kVolumeHeaderBytes + volume.live_bytes + garbage_of(volume);
+    }
+    return bytes;
+}
+
 // --- Where a chunk is
 
 VolumeStore::Place VolumeStore::place_of(const ChunkIndex::Entry& entry) const {
@@ -31,7 +39,9 @@ VolumeStore::Place VolumeStore::place_of(const ChunkIndex::Entry& entry) const {
         const bool set_aside = set_aside_.contains(entry.key);
         return {set_aside ? damaged_chunk_path(entry.key) : chunk_path(entry.key), 0, head_bytes(entry.length)};
     }
-    return {volume_file(entry.volume), entry.offset(), record_head_bytes(entry.length)};
+    const auto volume = volumes_.find(entry.volume);  // A read may end after it has gone.
+    const VolumeHeader header = volume == volumes_.end() ? VolumeHeader{entry.volume} : VolumeHeader(volume->second);
+    return Place::in(header, entry.offset(), entry.key, entry.length);
 }
 
 // Up to there all that was written is durable, or will never count.
@@ -44,6 +54,12 @@ DecodedHead VolumeStore::decode_head_of(std::string_view bytes, const ChunkIndex
     if (entry.volume == ChunkIndex::kOwnFile) return decode_head(bytes, entry.key, entry.length);
     const auto volume = volumes_.find(entry.volume);
     if (volume == volumes_.end()) return {HeadProblem::kDamaged, "its volume is gone", {}};
+    if (volume->second.encrypted) {
+        if (!decode_record_header(bytes, volume->second.salt, entry.offset())) {
+            return {HeadProblem::kDamaged, "the first header of its record is damaged", {}};
+        }
+        bytes.remove_prefix(kChunkRecordHeaderBytes);
+    }
     return decode_record_head(bytes, volume->second.salt, entry.offset(), entry.key, entry.length);
 }
 
@@ -72,12 +88,12 @@ void VolumeStore::start_writes(Context& context) {
 // Of the same volume, one behind the other.
 VolumeStore::Group VolumeStore::next_group(Context& context) {
     Group group;
-    Volume& volume = volume_for(record_bytes(queue_.front().head.length), context);
+    Volume& volume = volume_for(queue_.front().head.length, context);
     group.volume = volume.number;
     group.begin = group.end = volume.end;
     while (!queue_.empty() && group.puts.size() < kGroupChunksMax) {
         const Put& next = queue_.front();
-        const uint64_t end = group.end + record_bytes(next.head.length);
+        const uint64_t end = group.end + volume.bytes_of(next.head.length);
         const bool fits = end - group.begin <= kGroupBytesMax && end <= options_.volume_bytes && !next.alone;
         if (!group.puts.empty() && (!fits || next.room)) break;
         const bool alone = next.alone;
@@ -98,11 +114,12 @@ VolumeStore::Group VolumeStore::next_group(Context& context) {
     return group;
 }
 
-VolumeStore::Volume& VolumeStore::volume_for(uint64_t bytes, Context& context) {
+VolumeStore::Volume& VolumeStore::volume_for(uint64_t chunk_length, Context& context) {
     const auto open = volumes_.find(open_volume_);
     if (open != volumes_.end()) {
         const uint64_t end = open->second.end;
-        if (end == kVolumeHeaderBytes || end + bytes <= options_.volume_bytes) return open->second;
+        if (end == kVolumeHeaderBytes || end + open->second.bytes_of(chunk_length) <= options_.volume_bytes)
+            return open->second;
         seal(open->second, context);
     }
     do {
@@ -112,6 +129,7 @@ VolumeStore::Volume& VolumeStore::volume_for(uint64_t bytes, Context& context) {
     Volume& volume = volumes_[open_volume_];
     volume.number = open_volume_;
     volume.salt = static_cast<uint32_t>(context.random());
+    volume.encrypted = encrypts_;
     return volume;
 }
 
@@ -127,6 +145,18 @@ void VolumeStore::seal(Volume& volume, Context& context) {
     write_index(number, true, done, context);
 }
 
+// To the write that the call ends with. Of a chunk that came in parts, only what stands in front of its data.
+void VolumeStore::add_record(const Volume& volume, uint64_t offset, const Put& put, DiskCall* call) {
+    pb::DiskOperation::Write& write = *call->request.mutable_operations()->rbegin()->mutable_write();
+    const Place place = Place::in(volume, offset, put.head.key, put.head.length);
+    Payload bytes(encode_record_head(put.head, volume, offset));
+    bytes.append(put.data);
+    place.mark(0, bytes.size(), write.length(), write.mutable_sealed());
+    if (!put.room) bytes.append(Payload(std::string(record_padding(put.head.length, volume.encrypted), '\0')));
+    write.set_length(write.length() + bytes.size());
+    call->payload.append(std::move(bytes));
+}
+
 // A new volume's header goes with each group until one of them is durable.
 void VolumeStore::write_group(Group group, Context& context) {
     const Volume& volume = volumes_.at(group.volume);
@@ -137,19 +167,16 @@ void VolumeStore::write_group(Group group, Context& context) {
         call.make_directory(kChunkDirectory);
         // That chunks are gone can be written when the disk is full.
         if (!group.puts.front().alone) call.zero(volume_index_file(group.volume), 0, kIndexRoomBytes);
-        call.write(file, 0, Payload(encode_volume_header({volume.number, volume.salt})));
+        call.write(file, 0, Payload(encode_volume_header(volume)));
     }
-    Payload bytes;
-    for (const Put& put : group.puts) {
-        bytes.append(Payload(encode_record_head(put.head, volume.salt, group.begin + bytes.size())));
-        bytes.append(put.data);
-        if (const uint64_t padding = record_padding(put.head.length); padding > 0) {
-            bytes.append(Payload(std::string(padding, '\0')));
-        }
-    }
-    SANDSTORE_CHECK(bytes.size() == group.end - group.begin, "bytes=", bytes.size(), " begin=", group.begin);
     group.write_at = static_cast<uint32_t>(call.request.operations_size());
-    call.write(file, group.begin, std::move(bytes));
+    call.write(file, group.begin, {});
+    uint64_t offset = group.begin;
+    for (const Put& put : group.puts) {
+        add_record(volume, offset, put, &call);
+        offset += volume.bytes_of(put.head.length);
+    }
+    SANDSTORE_CHECK(offset == group.end, "offset=", offset, " end=", group.end);
     group.apart = (group.apart || group.zeroed_to > group.end) && !planted("room-made-over-others");
     writing_apart_ = writing_apart_ || group.apart;
     if (group.zeroed_to > group.end) call.zero(file, group.end, group.zeroed_to - group.end);
@@ -178,7 +205,7 @@ void VolumeStore::end_group(Group& group, DiskOutcome& outcome, Context& context
         uint64_t offset = group.begin;
         for (Put& put : group.puts) {
             take_stored(volume, offset, put, context);
-            offset += record_bytes(put.head.length);
+            offset += volume.bytes_of(put.head.length);
         }
         write_index_when_behind(volume, context);
         for (Put& put : group.puts) put.stored({}, 0, context);
@@ -246,7 +273,7 @@ void VolumeStore::take_stored(Volume& volume, uint64_t offset, Put& put, Context
     }
     volume.pending.push_back(written);
     volume.live++;
-    volume.live_bytes += record_bytes(put.head.length);
+    volume.live_bytes += volume.bytes_of(put.head.length);
     if (there != nullptr) drop_place(*there, context);
     ChunkIndex::Entry entry;
     entry.key = put.head.key;
@@ -264,10 +291,10 @@ void VolumeStore::drop_place(const ChunkIndex::Entry& entry, Context& context) {
     const auto found = volumes_.find(entry.volume);
     if (found == volumes_.end()) return;
     Volume& volume = found->second;
-    SANDSTORE_CHECK(volume.live > 0 && volume.live_bytes >= record_bytes(entry.length), "volume=", entry.volume,
+    SANDSTORE_CHECK(volume.live > 0 && volume.live_bytes >= volume.bytes_of(entry.length), "volume=", entry.volume,
                     " live=", volume.live, " bytes=", volume.live_bytes);
     volume.live--;
-    volume.live_bytes -= record_bytes(entry.length);
+    volume.live_bytes -= volume.bytes_of(entry.length);
     volume.vacuum_in_vain = false;
     garbage_came_ = true;
     if (volume.live == 0) emptied_.insert(volume.number);

@@ -8,6 +8,7 @@
 // left of them is appended like anything new, and when all of it is durable there, the old one goes. A kill at any step
 // leaves each chunk at one place at least; of two, the newer one counts.
 // Files of single chunks, from before there were volumes, are read where they are, and moved into volumes like that.
+// Where the disk has a key, new volumes are encrypted, and those that are not are rewritten like that, too.
 #pragma once
 
 #include <cstdint>
@@ -21,6 +22,7 @@
 
 #include "actors/chunk/chunk_disk.h"
 #include "actors/chunk/chunk_index.h"
+#include "actors/chunk/record_place.h"
 #include "actors/chunk/volume_format.h"
 #include "actors/chunk/volume_loader.h"
 
@@ -85,32 +87,31 @@ class VolumeStore {
         uint32_t volume = 0;
         uint64_t begin = 0;
         uint64_t chunk_length = 0;
+        bool encrypted = false;  // Then only whole blocks are written there.
     };
     // Nothing: no volume has any just now; soon one will.
     std::optional<Room> make_room(uint64_t chunk_length, Context& context);
     // Not synced, so it does not count before put_in_room() has ended well.
-    void write_in_room(const Room& room, uint64_t offset, Payload data, ChunkDisk::Done done, Context& context);
+    void write_in_room(const Room& room, ChunkKey key, uint64_t offset, Payload data, ChunkDisk::Done done,
+                       Context& context);
     void put_in_room(const Room& room, ChunkHead head, Stored stored, Context& context);
     void leave_room(const Room& room, Context& context);
 
     // --- Where a chunk is
-    struct Place {
-        std::string file;
-        uint64_t head_at = 0;
-        uint64_t head_bytes = 0;  // The data follows.
-    };
+    using Place = RecordPlace;
     Place place_of(const ChunkIndex::Entry& entry) const;
     DecodedHead decode_head_of(std::string_view bytes, const ChunkIndex::Entry& entry) const;
 
     size_t volumes() const { return volumes_.size(); }
     uint64_t garbage_bytes() const;
+    uint64_t unencrypted_bytes() const;  // That are yet to be: of volumes that are not, with their garbage.
     uint64_t moved_bytes() const { return moved_bytes_; }  // By vacuum.
     bool idle() const { return queue_.empty() && writes_in_flight_ == 0; }
 
  private:
-    struct Volume {
-        uint32_t number = 0;
-        uint32_t salt = 0;
+    struct Volume : VolumeHeader {
+        uint64_t bytes_of(uint64_t chunk_length) const { return record_bytes(chunk_length, encrypted); }
+
         bool begun = false;                 // Its header is durable.
         bool sealed = false;                // Nothing is appended any more.
         uint64_t end = kVolumeHeaderBytes;  // The next record goes here.
@@ -173,11 +174,12 @@ class VolumeStore {
     // --- volume_store.cc
     void start_writes(Context& context);
     Group next_group(Context& context);
-    Volume& volume_for(uint64_t bytes, Context& context);
+    Volume& volume_for(uint64_t chunk_length, Context& context);
     void write_group(Group group, Context& context);
     void end_group(Group& group, DiskOutcome& outcome, Context& context);
     void fail_group(Group& group, DiskOutcome& outcome, Context& context);
     void take_stored(Volume& volume, uint64_t offset, Put& put, Context& context);
+    static void add_record(const Volume& volume, uint64_t offset, const Put& put, DiskCall* call);
     void drop_place(const ChunkIndex::Entry& entry, Context& context);
     void seal(Volume& volume, Context& context);
     void write_index_when_behind(const Volume& volume, Context& context);
@@ -203,6 +205,7 @@ class VolumeStore {
 
     // --- volume_vacuum.cc
     void consider_vacuum(Context& context);
+    bool is_to_be_encrypted(const Volume& volume) const { return encrypts_ && !volume.encrypted; }
     void begin_vacuum(uint32_t number, Context& context);
     void vacuum_on(Context& context);
     void on_vacuum_read(const std::vector<ChunkIndex::Entry>& entries, DiskOutcome& outcome, Context& context);
@@ -226,6 +229,7 @@ class VolumeStore {
     uint32_t last_number_ = 0;
     std::set<uint32_t> taken_;  // Numbers of files that were found, whatever is in them.
     bool can_punch_ = true;
+    bool encrypts_ = false;
     std::deque<ChunkKey> own_files_;     // To be moved,
     bool own_files_later_ = false;       // but not now.
     bool own_files_turn_ = true;         // Volumes have theirs in between.

@@ -1,4 +1,4 @@
-// VolumeStore: rewriting volumes with much garbage, and moving what has a file of its own into volumes.
+// VolumeStore: rewriting volumes with much garbage or without encryption, and moving single files into volumes.
 #include <algorithm>
 #include <utility>
 
@@ -14,7 +14,7 @@ namespace sandstore {
 // The one with the largest share of garbage.
 void VolumeStore::consider_vacuum(Context& context) {
     for (const uint32_t number : std::exchange(emptied_, {})) drop_when_empty(number, context);
-    if (vacuum_ || options_.vacuum_percent == 0 || !open_) return;
+    if (vacuum_ || (options_.vacuum_percent == 0 && !encrypts_) || !open_) return;
     if (!own_files_.empty() && !own_files_later_ && std::exchange(own_files_turn_, false)) {
         return begin_vacuum(ChunkIndex::kOwnFile, context);
     }
@@ -24,19 +24,22 @@ void VolumeStore::consider_vacuum(Context& context) {
         return;
     }
     const auto too_much = [this](const Volume& volume) {
-        return garbage_of(volume) * 100 > (volume.end - kVolumeHeaderBytes) * options_.vacuum_percent;
+        return options_.vacuum_percent > 0 &&
+               garbage_of(volume) * 100 > (volume.end - kVolumeHeaderBytes) * options_.vacuum_percent;
     };
     const auto open = volumes_.find(open_volume_);
     if (open != volumes_.end() && open->second.in_flight.empty() && too_much(open->second) &&
         open->second.end >= std::min(kSealedAtBytes, options_.volume_bytes / 4)) {
         return seal(open->second, context);  // And comes here again.
     }
+    // To encrypt one gains no room: where one has found none, the next would not either.
+    const bool is_short = std::ranges::any_of(volumes_, [](const auto& entry) { return entry.second.vacuum_later; });
     uint32_t chosen = 0;
-    double most = 0;
+    double most = -1;
     for (const auto& [number, volume] : volumes_) {
         if (!volume.sealed || volume.dropping || volume.kept || volume.live == 0) continue;
         if (volume.vacuum_in_vain || volume.vacuum_later) continue;
-        if (!volume.in_flight.empty() || !too_much(volume)) continue;
+        if (!volume.in_flight.empty() || !(too_much(volume) || (is_to_be_encrypted(volume) && !is_short))) continue;
         const double share = static_cast<double>(garbage_of(volume)) / static_cast<double>(volume.end);
         if (share <= most) continue;
         most = share;
@@ -98,12 +101,12 @@ void VolumeStore::vacuum_on(Context& context) {
         const uint64_t bytes = place.head_bytes + entry.length;
         if (lives && !there->damaged) {
             if (!entries.empty() && vacuum.piece_bytes + bytes > kVacuumPieceBytes) break;
-            call.read(place.file, place.head_at, bytes);
+            place.read(0, bytes, false, &call);
             entries.push_back(entry);
             vacuum.piece_bytes += bytes;
         }
         vacuum.in_vain = vacuum.in_vain || (lives && there->damaged);  // Its intact blocks stay until it is repaired.
-        vacuum.piece_end = entry.offset() + record_bytes(entry.length);
+        vacuum.piece_end = entry.offset() + record_bytes(entry.length, !place.name.empty());
         vacuum.left.pop_back();
     }
     if (entries.empty()) return end_vacuum(context);
@@ -128,10 +131,11 @@ void VolumeStore::on_vacuum_read(const std::vector<ChunkIndex::Entry>& entries, 
             if (passing || i != guilty) vacuum.left.push_back(entries[i]);
         }
         if (passing) return put_off_vacuum(context);
+        // Where a chunk was that has been removed since there may be a hole, which no seal fits.
+        const ChunkIndex::Entry* there = guilty < entries.size() ? index_.find(entries[guilty].key) : nullptr;
+        if (there == nullptr || there->place() != entries[guilty].place()) return vacuum_on(context);
         vacuum.in_vain = true;
-        if (is_unreadable(outcome.error()) && guilty < entries.size()) {
-            on_damage_(entries[guilty].key, status.message(), context);
-        }
+        if (is_unreadable(outcome.error())) on_damage_(there->key, status.message(), context);
         return vacuum_on(context);
     }
     vacuum.storing = 1;

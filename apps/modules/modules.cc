@@ -38,6 +38,7 @@ constexpr Belonging kFlags[] = {
     {"tls_ca", "TLS", "on"},
     {"tls_cert", "TLS", "on"},
     {"tls_key", "TLS", "on"},
+    {"encryption", "TLS", "on"},
     {"encryption_key_file", "TLS", "on"},
     {"encryption_key_command", "TLS", "on"},
     {"encryption_former_key_file", "TLS", "on"},

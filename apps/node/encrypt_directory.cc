@@ -132,6 +132,7 @@ void encrypt_what_is_there(const fs::path& directory, DiskCipher& cipher, Logger
     uint64_t said_us = clock.monotonic_us();
     size_t encrypted = 0;
     for (size_t i = 0; i < files.size(); i++) {
+        if (!cipher.covers(files[i].string())) continue;  // The node rewrites those while it serves.
         const Source source(files[i], cipher, locks);
         const bool is_chunks = files[i].string().find(str_cat("/", kChunkDirectory, "/")) != std::string::npos;
         const bool is_done = !source.header().empty() && (is_chunks || !cipher.is_outdated(source.header()));

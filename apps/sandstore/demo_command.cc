@@ -314,6 +314,7 @@ std::vector<std::string> Demo::security_flags_of(const std::string& node) const 
             str_cat("--tls-cert=", prefix, ".crt"),
             str_cat("--tls-key=", prefix, ".key"),
             str_cat("--cluster-key-file=", certificates(), "/cluster.key"),
+            "--encryption=on",
             str_cat("--encryption-key-file=", certificates(), "/cluster.key"),
             str_cat("--audit-file=", (directory_ / node).string(), ".audit")};
 }

@@ -12,8 +12,10 @@
 #include <map>
 #include <mutex>
 
+#include "actors/chunk/volume_format.h"
 #include "actors/cluster/base64.h"
 #include "actors/cluster/strict_json.h"
+#include "apps/security/block_cipher.h"
 #include "apps/security/certificates.h"
 #include "net/openssl_objects.h"
 #include "runtime/check.h"
@@ -28,7 +30,8 @@ constexpr size_t kFileKeyBytes = 64;  // Two keys of AES-256, as XTS wants them.
 constexpr size_t kSaltBytes = 32;
 constexpr size_t kBlockBytes = 16;
 constexpr size_t kMasterBytesMin = 16;
-constexpr int kFormat = 1;
+constexpr int kFormat = 1;      // Of the header of a file.
+constexpr int kKeysFormat = 2;  // Programs that know only 1 know no sealed blocks, and would encrypt those once more.
 
 using Cipher = std::unique_ptr<EVP_CIPHER, OpensslFree<EVP_CIPHER_free>>;
 
@@ -90,7 +93,7 @@ std::string text_of(const DataKeys& keys, std::string_view master) {
     const std::string salt = random_bytes(kSaltBytes);
     const std::string sealing = stretch_key(master, salt);
     Json::Value file;
-    file["format"] = kFormat;
+    file["format"] = kKeysFormat;
     file["salt"] = base64_encode(salt);
     file["newest"] = keys.newest;
     for (const auto& [id, key] : keys.all) {
@@ -165,7 +168,7 @@ std::optional<Json::Value> read_keys(const std::string& path, std::string* error
     std::ifstream stream(path, std::ios::binary);
     const std::string text{std::istreambuf_iterator<char>(stream), {}};
     std::optional<Json::Value> file = parse_json(text, error);
-    if (file && file->isObject() && (*file)["format"] == kFormat) return file;
+    if (file && file->isObject() && ((*file)["format"] == 1 || (*file)["format"] == kKeysFormat)) return file;
     *error = str_cat(path, " is damaged, or of another version", error->empty() ? "" : ": ", *error);
     return std::nullopt;
 }
@@ -211,6 +214,20 @@ class KeyedCipher final : public DiskKeys {
         const std::lock_guard lock(mutex_);
         const std::optional<Header> header = parse_header(text);
         return header && header->key_id != keys_.newest;
+    }
+
+    bool covers(std::string_view path) const override {
+        return !path.ends_with(kVolumeSuffix) && !path.ends_with(kVolumeIndexSuffix);
+    }
+
+    std::unique_ptr<BlockCipher> cipher_for(std::string_view name) override {
+        const auto data_key = [this](uint32_t id) {
+            const std::lock_guard lock(mutex_);
+            const auto found = keys_.all.find(id);
+            return found == keys_.all.end() ? "" : found->second;
+        };
+        const std::lock_guard lock(mutex_);
+        return make_block_cipher(name, keys_.newest, data_key);
     }
 
  private:
@@ -261,6 +278,8 @@ std::shared_ptr<DiskKeys> open_disk_keys(const std::string& directory, const Mas
         const std::optional<Json::Value> file = read_keys(path, error);
         if (!file) return nullptr;
         if (std::optional<DataKeys> known = open_with(*file, master.current)) {
+            // A full disk is no reason not to start: then at the next one.
+            if ((*file)["format"] != kKeysFormat) replace_file(path, text_of(*known, master.current), 0600);
             return std::make_shared<KeyedCipher>(directory, master.current, std::move(*known));
         }
         std::optional<DataKeys> known = open_with(*file, master.former);

@@ -1,6 +1,7 @@
-// The keys of an encrypted directory (runtime/disk_cipher.h). Each file has a key of its own, made from a data key and
-// a salt in the file's header; the data keys stand in keys.json beside the files, sealed with the master key, which is
-// never on that disk. AES-256: XTS for the files, as for whole disks, and GCM for the keys.
+// The keys of an encrypted directory (runtime/disk_cipher.h). Each chunk has a key of its own (block_cipher.h), and so
+// has each other file, made from a data key and a salt in its header; the data keys stand in keys.json beside the
+// files, sealed with the master key, which is never on that disk. AES-256: GCM for chunks and keys, and XTS, as for
+// whole disks, for what is written over in place.
 #pragma once
 
 #include <memory>

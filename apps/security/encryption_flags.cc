@@ -10,9 +10,11 @@
 #include "apps/backup/backup_cipher.h"
 #include "apps/security/disk_keys.h"
 #include "apps/security/key_flags.h"
+#include "runtime/flags.h"
 #include "runtime/text.h"
 #include "services/access/crypto.h"
 
+DEFINE_string(encryption, "auto", "on: nothing is done without a key; off: nor with one; auto: on when a key is given");
 DEFINE_string(encryption_key_file, "",
               "encrypts disks, or backups, under the key in this file: at least 16 bytes, not on the same "
               "disk");
@@ -25,7 +27,15 @@ namespace {
 
 constexpr size_t kMasterBytesMin = 16;
 
+const FlagRule kEncryptionRule("encryption", one_of({"auto", "on", "off"}));
+
 std::optional<std::string> master_key() {
+    const bool is_given = !FLAGS_encryption_key_file.empty() || !FLAGS_encryption_key_command.empty();
+    if (FLAGS_encryption == "on" && !is_given) {
+        throw std::runtime_error("--encryption=on needs a key: give --encryption-key-file or --encryption-key-command");
+    }
+    if (FLAGS_encryption == "off" && is_given)
+        throw std::runtime_error("--encryption=off, yet a key is given: leave one of them out");
     if (!FLAGS_encryption_key_file.empty()) return key_in_file(FLAGS_encryption_key_file);
     if (!FLAGS_encryption_key_command.empty()) return key_from_command(FLAGS_encryption_key_command);
     return std::nullopt;
@@ -111,7 +121,7 @@ std::unique_ptr<BackupCipher> program_backup_cipher(std::string* sealed_key) {
 }
 
 std::vector<std::string_view> encryption_flags() {
-    return {"encryption_key_file", "encryption_key_command", "encryption_former_key_file"};
+    return {"encryption", "encryption_key_file", "encryption_key_command", "encryption_former_key_file"};
 }
 
 }  // namespace sandstore

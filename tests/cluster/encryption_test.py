@@ -4,6 +4,7 @@ import pathlib
 import signal
 
 import harness
+import volumes
 from harness import ClusterTest, wait_until
 from load import Load
 
@@ -75,6 +76,25 @@ class Encryption(ClusterTest):
         self.check(cluster)
         cluster.await_equal_state()
 
+    def test_rot_is_found_without_the_key_and_mended_by_the_node(self):
+        cluster = self.encrypted_cluster(**{"scrub-rate": "1GiB"}).start()
+        cluster.await_leader()
+        cluster.put("/large", SECRET * 50_000)
+        node = cluster.nodes[0]
+        [chunk] = wait_until("it has its copy", lambda: volumes.chunks(node.data_dir)).values()
+        scrub = lambda: harness.run([harness.SANDSTORE, "scrub", node.data_dir])
+        wait_until("the copy is whole", lambda: scrub().stdout == b"Chunks: 1, with 1.7 MiB. Damaged: 0.\n")
+        self.assertEqual(node.terminate()[0], 0)
+        with open(chunk.path, "r+b") as file:
+            file.seek(chunk.data + 100_000)
+            file.write(b"some bytes rot")
+        found = scrub()
+        self.assertEqual(found.returncode, 1)
+        self.assertIn(f"at {chunk.offset} is damaged", found.stdout.decode())
+        node.start()
+        wait_until("its own scrub has had it mended", lambda: scrub().returncode == 0)
+        self.assertEqual(harness.run([harness.SANDSTORE, "scrub", cluster.folder]).returncode, 3)
+
     def test_a_lost_or_wrong_key_is_refused_and_a_new_one_taken(self):
         cluster = self.encrypted_cluster(size=1).start()
         cluster.await_leader()
@@ -85,6 +105,10 @@ class Encryption(ClusterTest):
         other = self.write_key(cluster, "second", "another key of enough length")
 
         del node.flags["encryption-key-file"]
+        node.flags["encryption"] = "on"
+        node.start()
+        self.assertRefused(node, "--encryption=on needs a key")
+        del node.flags["encryption"]
         node.start()
         self.assertRefused(node, "is encrypted, and its key is missing: --encryption-key-file says where it is")
         node.flags["encryption-key-file"] = other
@@ -157,6 +181,9 @@ class Encryption(ClusterTest):
         self.assertEqual(load.failures(), [])
         self.assertEqual(load.problems(), [])
         cluster.await_equal_state()
+        wait_until("the volumes of before are rewritten", lambda: all(
+            b"\nsandstore_volume_unencrypted_bytes 0\n" in node.get("/metrics")[1] and "bytes_left=0" in node.log()
+            for node in cluster.nodes))
         # What was there before and what came later; old segments of the log are written over.
         self.check(cluster)
         cluster.put("/later", SECRET * 20)

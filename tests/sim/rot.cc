@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/chunk/volume_format.h"
+#include "actors/chunk/record_place.h"
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
@@ -38,10 +38,12 @@ std::optional<Place> place_of(const SimDisk& disk, ChunkKey key) {
         const std::optional<VolumeFileName> volume = parse_volume_file_name(name);
         if (!volume || volume->is_index) continue;
         const std::string bytes = disk.contents(file);
-        const uint32_t salt = decode_volume_header(bytes, volume->number).header.salt;
+        const VolumeHeader first = decode_volume_header(bytes, volume->number).header;
         for (uint64_t at = kVolumeHeaderBytes; at < bytes.size(); at += kRecordAlignment) {
-            const auto header = decode_record_header(std::string_view(bytes).substr(at), salt, at);
-            if (header && header->key == key) found = {file, at + record_head_bytes(header->length), header->length};
+            const auto header = decode_record_header(std::string_view(bytes).substr(at), first.salt, at);
+            if (!header || header->key != key) continue;
+            const RecordPlace place = RecordPlace::in(first, at, key, header->length);
+            found = {file, place.offset_of(place.head_bytes), header->length};
         }
     }
     return found;

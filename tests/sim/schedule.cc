@@ -207,11 +207,12 @@ const std::map<std::string, int64_t>& default_settings() {
         {"chunk_bytes_max", 64 * 1024},
         {"volume_bytes", 1024 * 1024},
         {"vacuum_percent", 30},
-        {"chunk_disks", 0},  // Of each node, for chunks; 0: they stand on the disk of its log.
-        {"scrub", 0},        // Not 0: all chunks are verified all the time, and at the end bits flip on a disk.
-        {"placement", 0},    // As in PlacementStrategy.
-        {"zones", 0},        // Over which nodes are spread; 0: nobody says where they are.
-        {"acknowledge", 0},  // 1: some writes wait for all copies; 2: and some for one only.
+        {"encrypts_from", 0},  // Nodes have keys from this start of any of them on; 0: never.
+        {"chunk_disks", 0},    // Of each node, for chunks; 0: they stand on the disk of its log.
+        {"scrub", 0},          // Not 0: all chunks are verified all the time, and at the end bits flip on a disk.
+        {"placement", 0},      // As in PlacementStrategy.
+        {"zones", 0},          // Over which nodes are spread; 0: nobody says where they are.
+        {"acknowledge", 0},    // 1: some writes wait for all copies; 2: and some for one only.
         {"mover_interval_ms", 2000},
         {"code_after_ms", 500},
         {"moves", 0},  // Not 0: chunks are moved, and in the end each must have its copies where they belong.

@@ -144,6 +144,10 @@ void SimCluster::start_all() {
 
 void SimCluster::start(const std::string& id) {
     if (is_running(id)) return;
+    if (options_.encrypts_from != 0 && ++starts_ >= options_.encrypts_from) {
+        disks_.at(id)->give_key();
+        for (const auto& disk : chunk_disks_[id]) disk->give_key();
+    }
     Dispatcher& dispatcher = runtime_.add_node(id, logger_of(id), options_.mailbox_messages);
     ports_[id] = std::make_unique<Ports>(runtime_, dispatcher, *disks_.at(id), etcd_);
     dispatcher.add_port({pb::PORT_LOG_DISK, 0}, &ports_[id]->log_disk);

@@ -52,7 +52,8 @@ struct SimOptions {
     uint64_t client_chunk_bytes = 64 * 1024;
     uint64_t volume_bytes = 1024 * 1024;
     uint32_t vacuum_percent = 30;
-    uint32_t chunk_disks = 0;  // Of each node; 0: chunks stand on the disk of its log.
+    uint32_t chunk_disks = 0;    // Of each node; 0: chunks stand on the disk of its log.
+    uint64_t encrypts_from = 0;  // Nodes have keys from this start of any of them on. 0: never.
     uint64_t scrub_bytes_per_s = 0;
     pb::PlacementStrategy placement = pb::PLACEMENT_LOAD;
     uint64_t zones = 0;  // Over which nodes are spread; 0: all are in the same.
@@ -149,6 +150,7 @@ class SimCluster {
 
     const SimOptions options_;
     std::map<std::string, std::unique_ptr<Logger>> loggers_;
+    uint64_t starts_ = 0;
     std::map<std::string, std::unique_ptr<SimDisk>> disks_;
     std::map<std::string, std::vector<std::unique_ptr<SimDisk>>> chunk_disks_;
     std::vector<std::string> ids_;

@@ -4,6 +4,7 @@
 #include <cerrno>
 
 #include "runtime/planted.h"
+#include "tests/sim/toy_blocks.h"
 
 namespace sandstore {
 
@@ -136,6 +137,7 @@ int SimDisk::carry_out(const pb::DiskOperation& operation, bool interrupted, con
             return 0;
         case pb::DiskOperation::kList:
             list(file, reply);
+            reply->set_seals(has_key_);
             return 0;
         case pb::DiskOperation::kSpace:
             reply->set_total_bytes(capacity_bytes_);
@@ -154,6 +156,11 @@ int SimDisk::carry_out(const pb::DiskOperation& operation, bool interrupted, con
 // --- Operations
 
 int SimDisk::write(const pb::DiskOperation::Write& operation, std::string bytes) {
+    ToyBlockKeys keys;
+    uint64_t length = 0;
+    if (const int error = stored_length(operation.sealed(), bytes.size(), has_key_ ? &keys : nullptr, &length))
+        return error;
+    if (length > bytes.size()) bytes = seal_blocks(operation.sealed(), Payload(std::move(bytes)), keys);
     auto known = names_.find(operation.file());
     const uint64_t size = known == names_.end() ? 0 : known->second->live.size();
     const uint64_t end = operation.offset() + bytes.size();
@@ -204,9 +211,13 @@ int SimDisk::read(const pb::DiskOperation::Read& operation, pb::DiskReply* reply
     if (known == names_.end()) return ENOENT;
     const std::string& live = known->second->live;
     const uint64_t offset = std::min<uint64_t>(operation.offset(), live.size());
-    std::string bytes = live.substr(offset, operation.length());
-    reply->add_read_lengths(bytes.size());
-    out->append(Payload(std::move(bytes)));
+    ToyBlockKeys keys;
+    uint64_t length = 0;
+    if (const int error = stored_length(operation.sealed(), operation.length(), has_key_ ? &keys : nullptr, &length))
+        return error;
+    const size_t before = out->size();
+    if (const int error = keys.open(operation.sealed(), live.substr(offset, length), out)) return error;
+    reply->add_read_lengths(out->size() - before);
     return 0;
 }
 

@@ -33,6 +33,8 @@ class SimDisk {
 
     pb::DiskReply execute(const pb::DiskRequest& request, const Payload& in, Payload* out);
 
+    void give_key() { has_key_ = true; }  // From now on its port seals blocks.
+
     // --- Power ------------------------------------------------------------------------------------------------------
     // Only what was synced is sure to be there afterwards.
     void crash();
@@ -159,6 +161,7 @@ class SimDisk {
     uint64_t shortage_one_in_ = 0;
     int broken_ = 0;
     bool doubtful_ = false;
+    bool has_key_ = false;
 };
 
 }  // namespace sandstore

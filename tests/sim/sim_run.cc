@@ -68,6 +68,7 @@ SimOptions options_of(const Schedule& schedule) {
     }
     options.client_chunk_bytes = setting("chunk_bytes_max");
     options.volume_bytes = setting("volume_bytes");
+    options.encrypts_from = setting("encrypts_from");
     options.chunk_disks = static_cast<uint32_t>(setting("chunk_disks"));
     options.vacuum_percent = static_cast<uint32_t>(setting("vacuum_percent"));
     if (setting("scrub") != 0) options.scrub_bytes_per_s = kScrubBytesPerS;

@@ -54,6 +54,7 @@ class Draw {
         draw_kept_directories();
         draw_counting();
         draw_hosts();
+        if (one_in(4)) set("encrypts_from", one_in(2) ? 1 : between(2, nodes_ + 4));
         std::stable_sort(schedule_.events.begin(), schedule_.events.end(),
                          [](const SimEvent& a, const SimEvent& b) { return a.at_us < b.at_us; });
         return std::move(schedule_);

@@ -96,6 +96,12 @@ void add_volumes(const Corpus& corpus) {
     node.ask(message_of(std::move(request)), pb::ACTOR_REPAIRER);
     node.ask(message_of(pb::Drain()), pb::ACTOR_BOOTSTRAP);
     add("stopped");
+    node.disk() = {};
+    node.disk().has_key = true;
+    node.start();
+    for (uint64_t number = 1; number <= 2; number++) node.store({1, number}, std::string(number * 100, 'd'));
+    node.ask(message_of(pb::Drain()), pb::ACTOR_BOOTSTRAP);
+    add("encrypted");
 }
 
 std::string content_of(const ReplicatedState& state) {

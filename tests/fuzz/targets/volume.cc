@@ -12,6 +12,7 @@ namespace sandstore {
 namespace {
 
 constexpr size_t kHeaderPartBytes = 64;  // The rest of a volume's header is zeros, and left out of an input.
+constexpr size_t kVersionAt = 8;
 
 std::string volume_of(std::string_view bytes) {
     std::string volume(bytes.substr(0, kHeaderPartBytes));
@@ -35,6 +36,7 @@ std::map<ChunkKey, std::string> chunks_of(ChunkNode& node) {
 void try_disk(const std::string& volume, const std::string& index) {
     constexpr ChunkKey kNew{UINT64_MAX, 1};
     ChunkNode node;
+    node.disk().has_key = volume[kVersionAt] == kEncryptedVolumeVersion || index.size() % 4 == 1;
     node.disk().put_file(volume_file(1), volume);
     if (!index.empty()) node.disk().put_file(volume_index_file(1), index);
     node.start();

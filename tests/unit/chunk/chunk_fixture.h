@@ -93,7 +93,9 @@ class ChunkServiceTest : public testing::Test {
             for (size_t at = kVolumeHeaderBytes; at < bytes.size(); at += kRecordAlignment) {
                 const auto header = decode_record_header(bytes.substr(at), volume.header.salt, at);
                 if (!header || header->key != key) continue;
-                found = {file, at, record_head_bytes(header->length), record_bytes(header->length)};
+                const RecordPlace place = RecordPlace::in(volume.header, at, key, header->length);
+                found = {file, at, place.offset_of(place.head_bytes) - at,
+                         record_bytes(header->length, volume.header.encrypted)};
             }
         }
         EXPECT_NE(found.bytes, 0u) << "no record of chunk " << to_string(key);

@@ -59,6 +59,17 @@ class ChunkPartsTest : public ChunkServiceTest {
     const std::string data_ = sample_bytes(kLength);
 };
 
+TEST_F(ChunkPartsTest, are_sealed_in_whole_blocks_wherever_they_end) {
+    disk.has_key = true;
+    start();
+    take_parts(kKey, data_);
+    EXPECT_EQ(end(kKey, data_), pb::STATUS_OK);
+    EXPECT_EQ(disk.bytes_of(record_of(kKey).file).find(data_.substr(kPart, 16)), std::string::npos);
+    disk.cut_power(MemoryDisk::Unsynced::kLost);
+    start();
+    expect_stored(kKey, data_);
+}
+
 TEST_F(ChunkPartsTest, are_written_as_they_come_and_synced_once) {
     take_parts(kKey, data_);
     EXPECT_EQ(disk.requests, 3u);

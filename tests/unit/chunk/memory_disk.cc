@@ -4,6 +4,7 @@
 #include <cerrno>
 
 #include "runtime/check.h"
+#include "tests/sim/toy_blocks.h"
 
 namespace sandstore {
 
@@ -77,18 +78,42 @@ std::optional<int> MemoryDisk::fault_of(const pb::DiskOperation& operation) {
     return fault_.error;
 }
 
+int MemoryDisk::read_file(const pb::DiskOperation::Read& operation, pb::DiskReply* reply, Payload* out) {
+    const std::string& file = operation.file();
+    ToyBlockKeys keys;
+    const std::string& bytes = names_.at(file)->bytes;
+    const size_t offset = std::min<size_t>(operation.offset(), bytes.size());
+    uint64_t length = 0;
+    if (const int error = stored_length(operation.sealed(), operation.length(), &keys, &length)) return error;
+    std::string part = bytes.substr(offset, length);
+    reads++;
+    bytes_read += part.size();
+    if (operation.from_disk()) {
+        bytes_read_from_disk += part.size();
+        for (const size_t at : rotten_[file]) {
+            if (at >= offset && at - offset < part.size()) part[at - offset] = static_cast<char>(part[at - offset] ^ 1);
+        }
+    }
+    const size_t before = out->size();
+    if (const int error = keys.open(operation.sealed(), std::move(part), out)) return error;
+    reply->add_read_lengths(out->size() - before);
+    return 0;
+}
+
 int MemoryDisk::apply(const pb::DiskOperation& operation, const Payload& payload, uint64_t* payload_at,
                       pb::DiskReply* reply, Payload* read) {
     using Operation = pb::DiskOperation;
     const std::string file = file_of(operation);
     const auto found = names_.find(file);
+    ToyBlockKeys keys;
     switch (operation.operation_case()) {
         case Operation::kWrite: {
             auto& content = names_[file];
             if (!content) content = std::make_shared<Content>();
-            const std::string bytes = payload.slice(*payload_at, operation.write().length()).to_string();
-            SANDSTORE_CHECK(bytes.size() == operation.write().length(), "the payload is too short");
-            *payload_at += bytes.size();
+            const Payload plain = payload.slice(*payload_at, operation.write().length());
+            SANDSTORE_CHECK(plain.size() == operation.write().length(), "the payload is too short");
+            *payload_at += plain.size();
+            const std::string bytes = seal_blocks(operation.write().sealed(), plain, keys);
             const size_t end = operation.write().offset() + bytes.size();
             if (content->bytes.size() < end) content->bytes.resize(end);
             content->bytes.replace(operation.write().offset(), bytes.size(), bytes);
@@ -100,24 +125,8 @@ int MemoryDisk::apply(const pb::DiskOperation& operation, const Payload& payload
             found->second->durable = found->second->bytes;
             durable_names_[file] = found->second;
             return 0;
-        case Operation::kRead: {
-            if (found == names_.end()) return ENOENT;
-            const std::string& bytes = found->second->bytes;
-            const size_t offset = std::min<size_t>(operation.read().offset(), bytes.size());
-            std::string part = bytes.substr(offset, operation.read().length());
-            reads++;
-            bytes_read += part.size();
-            if (operation.read().from_disk()) {
-                bytes_read_from_disk += part.size();
-                for (const size_t at : rotten_[file]) {
-                    if (at >= offset && at - offset < part.size())
-                        part[at - offset] = static_cast<char>(part[at - offset] ^ 1);
-                }
-            }
-            reply->add_read_lengths(part.size());
-            read->append(Payload(std::move(part)));
-            return 0;
-        }
+        case Operation::kRead:
+            return found == names_.end() ? ENOENT : read_file(operation.read(), reply, read);
         case Operation::kReplace: {
             auto content = std::make_shared<Content>();
             content->bytes = payload.slice(*payload_at, operation.replace().length()).to_string();
@@ -139,6 +148,7 @@ int MemoryDisk::apply(const pb::DiskOperation& operation, const Payload& payload
         case Operation::kMakeDirectory:
             return 0;
         case Operation::kList:
+            reply->set_seals(has_key);
             for (const auto& [name, content] : names_) {
                 const std::string directory = file.empty() ? "" : file + "/";
                 if (!name.starts_with(directory) || name.find('/', directory.size()) != std::string::npos) continue;

@@ -45,7 +45,8 @@ class MemoryDisk {
     bool durable(const std::string& file) const;
     size_t files_with(std::string_view part) const;
 
-    int broken = 0;  // Everything fails with this error.
+    bool has_key = false;  // Its port seals blocks.
+    int broken = 0;        // Everything fails with this error.
     uint64_t bytes_read = 0;
     uint64_t reads = 0;
     uint64_t bytes_read_from_disk = 0;  // Of those, with from_disk.
@@ -63,6 +64,7 @@ class MemoryDisk {
     };
     int apply(const pb::DiskOperation& operation, const Payload& payload, uint64_t* payload_at, pb::DiskReply* reply,
               Payload* read);
+    int read_file(const pb::DiskOperation::Read& operation, pb::DiskReply* reply, Payload* out);
     std::optional<int> fault_of(const pb::DiskOperation& operation);
 
     std::map<std::string, std::shared_ptr<Content>> names_;

@@ -19,7 +19,7 @@ ChunkHead head_of(ChunkKey key, const std::string& data) {
 
 TEST(VolumeFormat, a_record_is_found_only_where_it_belongs) {
     const std::string data = sample_bytes(150'000);
-    const std::string bytes = encode_record_head(head_of({7, 9}, data), 0x5a17, 8192);
+    const std::string bytes = encode_record_head(head_of({7, 9}, data), {1, 0x5a17}, 8192);
     ASSERT_EQ(bytes.size(), record_head_bytes(data.size()));
     EXPECT_EQ(record_bytes(data.size()) % kRecordAlignment, 0u);
     EXPECT_EQ(record_bytes(data.size()), bytes.size() + data.size() + record_padding(data.size()));
@@ -39,7 +39,7 @@ TEST(VolumeFormat, a_record_is_found_only_where_it_belongs) {
 
 TEST(VolumeFormat, any_flipped_bit_of_a_head_is_noticed) {
     const std::string data = sample_bytes(150'000);
-    const std::string good = encode_record_head(head_of({7, 9}, data), 0x5a17, 8192);
+    const std::string good = encode_record_head(head_of({7, 9}, data), {1, 0x5a17}, 8192);
     for (size_t at = 0; at < good.size(); at++) {
         std::string bad = good;
         bad[at] = static_cast<char>(bad[at] ^ 4);

@@ -186,7 +186,7 @@ TEST_F(VolumeTest, a_chunk_that_is_found_twice_and_told_of_thrice_stays) {
     head.block_crc32c = block_checksums(Payload(data));
     const size_t second = record.offset + record.bytes;
     volume.replace(second, record.bytes,
-                   encode_record_head(head, salt, second) + data + std::string(record_padding(data.size()), '\0'));
+                   encode_record_head(head, {1, salt}, second) + data + std::string(record_padding(data.size()), '\0'));
     disk.put_file(volume_file(1), volume);
     VolumeIndexEntry entry;
     entry.offset = second;
@@ -304,14 +304,14 @@ TEST_F(VolumeTest, a_damaged_header_is_made_up_for_by_the_indexs) {
 TEST_F(VolumeTest, a_newer_format_is_refused_and_left_alone) {
     store_some(1, 1, 10);
     std::string bytes = disk.bytes_of(volume_file(1));
-    bytes[8] = 2;
+    bytes[8] = 3;
     const uint32_t crc = crc32c(Payload(bytes.substr(0, 60)));
     for (int i = 0; i < 4; i++) bytes[static_cast<size_t>(60 + i)] = static_cast<char>(crc >> (8 * i));
     disk.put_file(volume_file(1), bytes);
     boot();
     run_disk();
     ASSERT_TRUE(kit->stopped());
-    EXPECT_NE(kit->stopped()->find("version 2"), std::string::npos) << *kit->stopped();
+    EXPECT_NE(kit->stopped()->find("version 3"), std::string::npos) << *kit->stopped();
     EXPECT_EQ(disk.bytes_of(volume_file(1)), bytes);
 }
 
@@ -540,7 +540,10 @@ class CuttableNode {
     std::unique_ptr<StepKit> kit;
 };
 
-TEST(VacuumCut, at_any_operation_keeps_what_is_there_and_what_is_gone) {
+class VacuumCut : public testing::TestWithParam<bool> {};  // Whether the disk gets a key.
+INSTANTIATE_TEST_SUITE_P(Keys, VacuumCut, testing::Bool());
+
+TEST_P(VacuumCut, at_any_operation_keeps_what_is_there_and_what_is_gone) {
     constexpr uint64_t kChunks = 30;
     bool finished = false;
     for (uint64_t operations = 0; !finished; operations++) {
@@ -559,6 +562,7 @@ TEST(VacuumCut, at_any_operation_keeps_what_is_there_and_what_is_gone) {
         node.kit->request(message_of(remove), {pb::ACTOR_REPAIRER});
         node.run();
         node.disk.crash();
+        if (GetParam()) node.disk.give_key();
         node.disk.power_off_after(operations);
         node.boot(30);  // Rewrites at once.
         finished = !node.disk.powered_off();

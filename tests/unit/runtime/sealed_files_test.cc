@@ -10,6 +10,7 @@
 #include "runtime/disk_files.h"
 #include "runtime/random.h"
 #include "runtime/text.h"
+#include "tests/sim/toy_blocks.h"
 
 namespace sandstore {
 namespace {
@@ -27,6 +28,8 @@ class TestCipher final : public DiskCipher {
         return header.back() == static_cast<char>(key_) ? std::make_shared<File>(key_) : nullptr;
     }
     bool is_outdated(std::string_view header) const override { return header.back() != static_cast<char>(key_); }
+    bool covers(std::string_view path) const override { return path != "blocks"; }
+    std::unique_ptr<BlockCipher> cipher_for(std::string_view name) override { return ToyBlockKeys().cipher_for(name); }
 
  private:
     struct File final : FileCipher {
@@ -161,6 +164,7 @@ TEST_F(SealedFiles, answer_as_plain_ones_do) {
         pb::DiskReply expected = plain.execute(request, Payload(bytes), &from_plain);
         reply.clear_elapsed_us();
         expected.clear_elapsed_us();
+        reply.clear_seals();
         ASSERT_EQ(reply.ShortDebugString(), expected.ShortDebugString()) << round << ": " << request.ShortDebugString();
         ASSERT_EQ(from_sealed, from_plain) << round << ": " << request.ShortDebugString();
     }

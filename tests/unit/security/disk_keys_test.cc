@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "runtime/crc32c.h"
 #include "runtime/disk_files.h"
 
 namespace sandstore {
@@ -52,9 +53,77 @@ class DiskKeys : public testing::Test {
         return {std::istreambuf_iterator<char>(file), {}};
     }
 
+    // Two blocks and a bit, between three bytes and two that stay plain. A read gives them, or "errno N".
+    std::string blocks(const std::shared_ptr<DiskCipher>& cipher, bool write, const std::string& name = "one",
+                       uint32_t first = 1, bool from_disk = false) {
+        pb::DiskRequest request;
+        const auto fill = [&](auto* operation) {
+            operation->set_file("1.volume");
+            operation->set_length(text_.size());
+            pb::SealedBlocks& part = *operation->add_sealed();
+            part.set_at(3);
+            part.set_length(text_.size() - 5);
+            part.set_name(name);
+            part.set_first_block(first);
+        };
+        write ? fill(request.add_operations()->mutable_write()) : fill(request.add_operations()->mutable_read());
+        if (from_disk) request.mutable_operations(0)->mutable_read()->set_from_disk(true);
+        Payload out;
+        const int error =
+            DiskFiles(directory_, nullptr, cipher).execute(request, Payload(write ? text_ : ""), &out).error();
+        return error == 0 ? out.to_string() : "errno " + std::to_string(error);
+    }
+
+    const std::string text_ = "abc" + std::string(2 * kSealedBlockBytes + 100, 's') + "yz";
+    const std::string refused_ = "errno " + std::to_string(EBADMSG);
     std::string directory_;
     std::string error_;
 };
+
+TEST_F(DiskKeys, blocks_open_under_their_own_name_and_number_alone) {
+    const auto cipher = open(kFirst);
+    ASSERT_EQ(blocks(cipher, true), "");
+    const std::string stored = on_disk("1.volume");
+    EXPECT_EQ(stored.size(), text_.size() + 3 * kBlockTrailerBytes);
+    EXPECT_TRUE(stored.starts_with("abc") && stored.ends_with("yz"));
+    EXPECT_EQ(stored.find("ssssssss"), std::string::npos);
+    EXPECT_TRUE(are_intact_blocks(stored.substr(3, stored.size() - 5)));
+    EXPECT_EQ(blocks(open(kFirst), false), text_);
+    EXPECT_EQ(blocks(cipher, false, "one", 1, true), text_);
+    EXPECT_EQ(blocks(cipher, false, "two"), refused_);
+    EXPECT_EQ(blocks(cipher, false, "one", 2), refused_);
+    ASSERT_EQ(blocks(cipher, true), "");
+    EXPECT_NE(on_disk("1.volume").substr(3, 16), stored.substr(3, 16)) << "no nonce comes twice";
+    std::filesystem::resize_file(directory_ + "/1.volume", stored.size() - 10);
+    EXPECT_EQ(blocks(cipher, false), text_.substr(0, 3 + 2 * kSealedBlockBytes));
+}
+
+TEST_F(DiskKeys, a_block_that_was_changed_is_refused_though_its_checksum_was_made_to_fit) {
+    const auto cipher = open(kFirst);
+    ASSERT_EQ(blocks(cipher, true), "");
+    const std::string good = on_disk("1.volume");
+    for (const size_t at : {size_t{0}, kSealedBlockBytes, kSealedBlockBytes + 4, kSealedBlockBytes + 31}) {
+        std::string stored = good;
+        stored[3 + at] ^= 1;
+        const uint32_t crc = crc32c(std::string_view(stored).substr(3, kSealedBlockBytes + kBlockSealBytes));
+        stored.replace(3 + kSealedBlockBytes + kBlockSealBytes, 4, reinterpret_cast<const char*>(&crc), 4);
+        ASSERT_TRUE(are_intact_blocks(stored.substr(3, stored.size() - 5)));
+        std::ofstream(directory_ + "/1.volume", std::ios::binary) << stored;
+        EXPECT_EQ(blocks(cipher, false), refused_) << at;
+    }
+}
+
+TEST_F(DiskKeys, a_new_key_counts_from_the_next_block_on_and_the_old_ones_stay_readable) {
+    const auto keys = open_disk_keys(directory_, kFirst, &error_);
+    const auto data_key = [&] { return on_disk("1.volume").substr(3 + kSealedBlockBytes, 4); };
+    ASSERT_EQ(blocks(keys, true), "");
+    const std::string before = data_key();
+    ASSERT_EQ(keys->change_master(kSecond.current), "");
+    EXPECT_EQ(blocks(open(kSecond), false), text_);
+    ASSERT_EQ(blocks(keys, true), "");
+    EXPECT_NE(data_key(), before);
+    EXPECT_EQ(blocks(open(kSecond), false), text_);
+}
 
 TEST_F(DiskKeys, what_one_process_wrote_the_next_one_reads) {
     ASSERT_EQ(put(open(kFirst), "file", "some bytes"), 0) << error_;
