@@ -88,7 +88,7 @@ SnapshotChecker::Verdict SnapshotChecker::parse_header() {
 
 SnapshotChecker::Verdict SnapshotChecker::begin_section_or_trailer() {
     const uint64_t trailer_at = file_bytes_ - kSnapshotTrailerBytes;
-    if (position_ == trailer_at) {
+    if (position_ == trailer_at && section_count_ > 0) {
         expect(Phase::kTrailer, kSnapshotTrailerBytes);
     } else if (position_ + kSectionHeaderBytes > trailer_at) {
         return fail(Verdict::kDamaged, str_cat("there is no section at offset ", position_));

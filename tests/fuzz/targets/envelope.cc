@@ -27,7 +27,9 @@ void check_policy(const pb::Envelope& envelope) {
     const bool from_client = refuse_from_client(envelope).empty();
     const bool from_peer = refuse_from_peer(envelope).empty();
     const bool from_server = refuse_from_server(envelope).empty();
-    SANDSTORE_CHECK(!from_client || from_peer, "a client may send what a node may not: ", body_name(envelope));
+    // That one is for the gate of the node that a client speaks to, and goes no further.
+    SANDSTORE_CHECK(!from_client || from_peer || envelope.has_access_call(),
+                    "a client may send what a node may not: ", body_name(envelope));
     SANDSTORE_CHECK(!from_server || from_peer, "a server may send what a node may not: ", body_name(envelope));
     SANDSTORE_CHECK(!from_client || envelope.reply_to() == 0, "a client answers: ", body_name(envelope));
     const bool to_port = envelope.to_actor() >= pb::PORT_TRANSPORT || envelope.to_actor() <= pb::ACTOR_NONE;
