@@ -17,6 +17,10 @@ RowKind rows_for(List::Kind kind) {
     return kind == List::LOOSE ? RowKind::kLoose : RowKind::kCurrent;
 }
 
+bool parse(std::string_view value, google::protobuf::MessageLite* message) {
+    return message->ParseFromArray(value.data(), static_cast<int>(value.size()));
+}
+
 class Listing {
  public:
     Listing(const RowTable& rows, const List& list, pb::ObjectsRead* result)
@@ -25,7 +29,7 @@ class Listing {
     // Gives how many rows it has looked at.
     size_t run(const std::string& from) {
         const std::string end = behind_prefix(list_.prefix());
-        const auto is_before = [](const std::string& row, const std::string& bound) {
+        const auto is_before = [](std::string_view row, const std::string& bound) {
             return bound.empty() || row < bound;
         };
         seek(std::max(first_row(from), row_of(list_.prefix())));
@@ -34,7 +38,7 @@ class Listing {
             const bool is_full = static_cast<uint32_t>(result_->entries_size()) >= list_.limit();
             if (is_full || steps >= kRowsLookedAtMax || read_bytes_ > kBytesLookedAtMax ||
                 answer_bytes_ > kAnswerBytesMax) {
-                result_->set_next(at_.key());
+                result_->set_next(std::string(at_.key().view()));
                 return steps;
             }
             step();
@@ -63,7 +67,7 @@ class Listing {
     }
 
     void step() {
-        const std::string& row = at_.key();
+        const std::string_view row = at_.key();
         const RowKind kind = kind_of(row);
         if (kind == RowKind::kCurrent) {
             if (list_.kind() != List::CURRENT && list_.kind() != List::VERSIONS) return at_.next();
@@ -71,10 +75,10 @@ class Listing {
             const bool is_earlier = static_cast<uint8_t>(kind) < static_cast<uint8_t>(wanted_);
             return seek(is_earlier ? row_of(home_of(row), wanted_) : behind_home(home_of(row)));
         }
-        const std::string& value = at_.value().value;
+        const std::string_view value = at_.value().unpack().value;
         read_bytes_ += value.size();
         pb::LooseBlob loose;
-        const bool is_read = kind == RowKind::kLoose ? loose.ParseFromString(value) : object_.ParseFromString(value);
+        const bool is_read = kind == RowKind::kLoose ? parse(value, &loose) : parse(value, &object_);
         if (!is_read || (object_.marker() && list_.kind() == List::CURRENT)) return at_.next();
         pb::ObjectEntry* entry = result_->add_entries();
         entry->set_key(object_key_of(row));
@@ -88,7 +92,7 @@ class Listing {
         }
         entry->set_latest(kind == RowKind::kCurrent);
         if (kind == RowKind::kLoose) {
-            entry->set_blob(row.substr(row_of(home_of(row), kind).size()));
+            entry->set_blob(std::string(row.substr(row_of(home_of(row), kind).size())));
             *entry->mutable_loose() = loose;
         } else {
             summarize(entry->mutable_object());
@@ -147,9 +151,9 @@ Outcome KeyRows::check_place() const {
 }
 
 std::optional<KeyRows::Found> KeyRows::at(std::string row) const {
-    const RowTable::Row* stored = rows_.rows().find(row);
+    const PackedRow* stored = rows_.rows().find(row);
     Found found{std::move(row), {}};
-    if (stored == nullptr || !found.object.ParseFromString(stored->value)) return std::nullopt;
+    if (stored == nullptr || !parse(stored->unpack().value, &found.object)) return std::nullopt;
     return found;
 }
 
@@ -165,21 +169,22 @@ std::optional<KeyRows::Found> KeyRows::find(uint64_t version) const {
 std::optional<KeyRows::Found> KeyRows::newest_noncurrent() const {
     const std::string versions = row_of(home_, RowKind::kVersion);
     const auto first = rows_.rows().lower_bound(versions);
-    return first.valid() && first.key().starts_with(versions) ? at(first.key()) : std::nullopt;
+    return first.valid() && first.key().view().starts_with(versions) ? at(std::string(first.key().view()))
+                                                                     : std::nullopt;
 }
 
 void KeyRows::read_parts(uint32_t after, uint32_t limit, pb::ObjectVersion* upload) const {
     const std::string parts = row_of(home_, RowKind::kPart, upload->sequence());
     auto row = rows_.rows().upper_bound(part_row(home_, upload->sequence(), after));
-    for (; limit > 0 && row.valid() && row.key().starts_with(parts); row.next(), --limit) {
-        if (!upload->add_parts()->ParseFromString(row.value().value)) upload->mutable_parts()->RemoveLast();
+    for (; limit > 0 && row.valid() && row.key().view().starts_with(parts); row.next(), --limit) {
+        if (!parse(row.value().unpack().value, upload->add_parts())) upload->mutable_parts()->RemoveLast();
     }
 }
 
 std::optional<pb::LooseBlob> KeyRows::loose(std::string_view blob) const {
-    const RowTable::Row* stored = rows_.rows().find(row_of(home_, RowKind::kLoose, blob));
+    const PackedRow* stored = rows_.rows().find(row_of(home_, RowKind::kLoose, blob));
     pb::LooseBlob found;
-    return stored != nullptr && found.ParseFromString(stored->value) ? std::optional(found) : std::nullopt;
+    return stored != nullptr && parse(stored->unpack().value, &found) ? std::optional(found) : std::nullopt;
 }
 
 Outcome read_objects(const pb::ReadObjects& query, const RowTable& rows, pb::ObjectsRead* result, uint64_t* looked_at) {

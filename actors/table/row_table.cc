@@ -72,14 +72,15 @@ Outcome RowTable::check_place(const pb::ChangeRows& request) const {
 }
 
 bool RowTable::holds(const pb::ChangeRows::Condition& condition, pb::RowsChanged* result) const {
-    const Row* row = rows_.find(condition.key());
+    const PackedRow* found = rows_.find(condition.key());
+    const RowView row = found == nullptr ? RowView() : found->unpack();
     const bool is_version = condition.what_case() == pb::ChangeRows::Condition::kVersion;
-    const bool same = is_version ? condition.version() == (row == nullptr ? 0 : row->version)
-                                 : row != nullptr && row->value == condition.value();
+    const bool same =
+        is_version ? condition.version() == row.version : found != nullptr && row.value == condition.value();
     if (same || planted("row-condition-ignored")) return true;
     result->set_refused(true);
     result->set_version(version_);
-    if (row != nullptr) fill(condition.key(), *row, false, result->mutable_found());
+    if (found != nullptr) fill(condition.key(), row, false, result->mutable_found());
     return false;
 }
 
@@ -137,35 +138,33 @@ Outcome RowTable::change(const pb::ChangeRows& request, uint64_t version, pb::Ro
     return {};
 }
 
-uint64_t RowTable::store(const std::string& key, std::string value, uint64_t lease, uint64_t version) {
+uint64_t RowTable::store(const std::string& key, std::string_view value, uint64_t lease, uint64_t version) {
     ++rows_touched_;
-    const Row* before = rows_.find(key);
-    const uint64_t created = before == nullptr ? version : before->created;
-    Row row{std::move(value), version, created, lease, 0};
-    row.hash = hash_of(key, row);
-    row_bytes_ += row.value.size() + (before == nullptr ? key.size() : 0);
-    if (before != nullptr) row_bytes_ -= std::min<uint64_t>(row_bytes_, before->value.size());
-    const uint64_t lease_before = before == nullptr ? 0 : before->lease;
-    if (before == nullptr) {
-        rows_.insert(key, std::move(row));
+    const PackedRow* found = rows_.find(key);
+    const RowView before = found == nullptr ? RowView{{}, 0, version, 0} : found->unpack();
+    const RowView row{value, version, before.created, lease};
+    PackedRow packed(row, hash_of(key, row));
+    row_bytes_ += value.size() + (found == nullptr ? key.size() : 0);
+    row_bytes_ -= std::min<uint64_t>(row_bytes_, before.value.size());
+    if (found == nullptr) {
+        rows_.insert(SharedBytes(key), std::move(packed));
     } else {
-        rows_.replace(key, std::move(row));
+        rows_.replace(key, std::move(packed));
     }
-    if (lease_before != lease) {
-        unhang(key, lease_before);
+    if (before.lease != lease) {
+        unhang(key, before.lease);
         hang(key, lease);
     }
-    return created;
+    return row.created;
 }
 
 uint64_t RowTable::erase(const std::string& key) {
     ++rows_touched_;
-    const Row* row = rows_.find(key);
-    const uint64_t created = row->created;
-    row_bytes_ -= std::min<uint64_t>(row_bytes_, key.size() + row->value.size());
-    unhang(key, row->lease);
+    const RowView row = rows_.find(key)->unpack();
+    row_bytes_ -= std::min<uint64_t>(row_bytes_, key.size() + row.value.size());
+    unhang(key, row.lease);
     rows_.erase(key);
-    return created;
+    return row.created;
 }
 
 void RowTable::put(const pb::TableRow& wanted, uint64_t version) {
@@ -177,9 +176,9 @@ void RowTable::remove(const std::string& key, uint64_t version) {
     remember({key, "", erase(key), 0, true}, version);
 }
 
-void RowTable::put_unwatched(const std::string& key, std::string value, uint64_t index) {
+void RowTable::put_unwatched(const std::string& key, std::string_view value, uint64_t index) {
     forget_all(version_at(index));
-    store(key, std::move(value), 0, version_);
+    store(key, value, 0, version_);
 }
 
 void RowTable::remove_unwatched(const std::string& key, uint64_t index) {
@@ -197,7 +196,7 @@ void RowTable::forget_all(uint64_t version) {
 uint64_t RowTable::remove_range(const pb::KeyRange& range, uint64_t version) {
     std::vector<std::string> keys;
     for (auto row = rows_.lower_bound(range.from()); row.valid() && is_within(range, row.key()); row.next()) {
-        keys.push_back(row.key());
+        keys.emplace_back(row.key().view());
     }
     for (const std::string& key : keys) remove(key, version);
     return keys.size();
@@ -336,16 +335,16 @@ Outcome RowTable::watch(const pb::WatchRows& query, uint64_t applied_version, pb
         bytes += change.key.size() + change.value.size();
         pb::RowChanges::Change* added = answer->add_changes();
         added->set_removed(change.removed);
-        fill(change.key, {change.value, version, change.created, change.lease, 0}, false, added->mutable_row());
+        fill(change.key, {change.value, version, change.created, change.lease}, false, added->mutable_row());
     }
     return {};
 }
 
 // --- Reading ---------------------------------------------------------------------------------------------------------
 
-void RowTable::fill(const std::string& key, const Row& row, bool keys_only, pb::TableRow* out) const {
-    out->set_key(key);
-    if (!keys_only) out->set_value(row.value);
+void RowTable::fill(std::string_view key, const RowView& row, bool keys_only, pb::TableRow* out) const {
+    out->set_key(key.data(), key.size());
+    if (!keys_only) out->set_value(row.value.data(), row.value.size());
     out->set_version(row.version);
     out->set_created(row.created);
     out->set_lease_id(row.lease);
@@ -364,8 +363,9 @@ Outcome RowTable::read(const pb::ReadRows& query, pb::QueryResult* result) const
             read->set_more(true);
             return {};
         }
-        fill(at.key(), at.value(), query.keys_only(), read->add_rows());
-        bytes += at.key().size() + (query.keys_only() ? 0 : at.value().value.size());
+        pb::TableRow* row = read->add_rows();
+        fill(at.key(), at.value().unpack(), query.keys_only(), row);
+        bytes += row->key().size() + row->value().size();
     }
     return {};
 }
@@ -374,15 +374,16 @@ Outcome RowTable::read(const pb::ReadRows& query, pb::QueryResult* result) const
 
 Outcome RowTable::digest(const pb::KeyRange& range, pb::RowsDigest* answer) const {
     if (!has(range)) return {pb::STATUS_ESTALE, kMoved};
-    const auto first = rows_.totals_before(range.from());
-    const auto last = rows_.totals_before(std::max(range.from(), range.to()));
+    const auto first = rows_.totals_before(SharedBytes(range.from()));
+    const auto last = rows_.totals_before(SharedBytes(std::max(range.from(), range.to())));
     answer->set_rows((range.to().empty() ? rows_.size() : last.entries) - first.entries);
     answer->set_hash((range.to().empty() ? rows_.weight() : last.weight) - first.weight);
-    if (answer->rows() != 0) answer->set_middle(rows_.nth(first.entries + answer->rows() / 2).key());
+    if (answer->rows() != 0)
+        answer->set_middle(std::string(rows_.nth(first.entries + answer->rows() / 2).key().view()));
     return {};
 }
 
-uint64_t RowTable::hash_of(const std::string& key, const Row& row) {
+uint64_t RowTable::hash_of(std::string_view key, const RowView& row) {
     return StateHasher(StateHasher::Kind::kRow)
         .add(key)
         .add(row.value)
@@ -417,7 +418,7 @@ uint64_t RowTable::hash() const {
 
 uint64_t RowTable::walk_hash() const {
     uint64_t sum = hash_of_range() + hash_of_merging();
-    for (auto at = rows_.begin(); at.valid(); at.next()) sum += hash_of(at.key(), at.value());
+    for (auto at = rows_.begin(); at.valid(); at.next()) sum += hash_of(at.key(), at.value().unpack());
     for (auto at = changes_.begin(); at.valid(); at.next()) sum += hash_of(at.key(), at.value());
     for (auto at = leases_.begin(); at.valid(); at.next()) sum += hash_of(at.key(), at.value());
     return sum;
@@ -438,14 +439,12 @@ bool RowTable::restore_lease(uint64_t id, uint64_t ends_us) {
     return true;
 }
 
-bool RowTable::restore_row(std::string key, Row row) {
+bool RowTable::restore_row(const std::string& key, const RowView& row) {
     const bool is_ours = key >= from_ && (to_.empty() || key < to_ || merging_.takes_from != 0);
     if (!is_ours || (row.lease != 0 && leases_.find(row.lease) == nullptr)) return false;
-    const uint64_t lease = row.lease;
-    row.hash = hash_of(key, row);
     row_bytes_ += key.size() + row.value.size();
-    if (!rows_.insert(key, std::move(row))) return false;
-    hang(key, lease);
+    if (!rows_.insert(SharedBytes(key), PackedRow(row, hash_of(key, row)))) return false;
+    hang(key, row.lease);
     return true;
 }
 

@@ -19,6 +19,7 @@
 
 #include "actors/state/cow_map.h"
 #include "actors/state/outcome.h"
+#include "actors/table/packed_row.h"
 #include "messages/fs.pb.h"
 
 namespace sandstore {
@@ -39,15 +40,9 @@ class RowTable {
     static constexpr size_t kRowsPerAnswerDefault = 1000;
     static constexpr std::string_view kMoved = "The keys belong to another group by now: ask the first group for it";
 
-    struct Row {
-        std::string value;
-        uint64_t version = 0;
-        uint64_t created = 0;
-        uint64_t lease = 0;
-        uint64_t hash = 0;  // Of all this, and the key.
-    };
-    struct RowHash {  // As the weight of a row: that of a map is the sum, also of a part of one.
-        uint64_t operator()(const Row& row) const { return row.hash; }
+    struct
+        RowHash {  // Of all that it has, and its key. As its weight: that of a map is the sum, also of a part of one.
+        uint64_t operator()(const PackedRow& row) const { return row.hash(); }
     };
     struct Change {  // One row of one version.
         std::string key;
@@ -78,7 +73,7 @@ class RowTable {
         uint64_t epoch = 0;  // Of a bucket: the lowest that may write. Both halves keep it; of two the higher stays.
     };
     struct Nothing {};
-    using Rows = CowMap<std::string, Row, std::less<>, RowHash>;
+    using Rows = CowMap<SharedBytes, PackedRow, std::less<std::string_view>, RowHash>;
     using Changes = CowMap<ChangeKey, Change, std::less<>, ChangeBytes>;
     using Leases = CowMap<uint64_t, Lease>;
     using Groups = CowMap<uint32_t, Nothing>;
@@ -92,7 +87,7 @@ class RowTable {
     uint64_t lease_due_us() const { return ends_.empty() || is_closed() ? 0 : ends_.begin().key().at_us; }
 
     // For rules that check keys and values themselves (actors/objects/). Nothing is remembered: who watches reads anew.
-    void put_unwatched(const std::string& key, std::string value, uint64_t index);
+    void put_unwatched(const std::string& key, std::string_view value, uint64_t index);
     void remove_unwatched(const std::string& key, uint64_t index);  // If it is there.
     void raise_epoch(uint64_t epoch) { merging_.epoch = std::max(merging_.epoch, epoch); }
 
@@ -142,7 +137,7 @@ class RowTable {
     void restore_merging(Merging merging) { merging_ = std::move(merging); }
     bool restore_taken(uint32_t group) { return taken_.insert(group, {}); }
     bool restore_lease(uint64_t id, uint64_t ends_us);
-    bool restore_row(std::string key, Row row);
+    bool restore_row(const std::string& key, const RowView& row);
     bool restore_change(const ChangeKey& at, Change change);
 
     bool discard(size_t* nodes) {
@@ -171,7 +166,7 @@ class RowTable {
     Outcome check_leases(const pb::ChangeRows& request) const;
     void put(const pb::TableRow& wanted, uint64_t version);
     void remove(const std::string& key, uint64_t version);
-    uint64_t store(const std::string& key, std::string value, uint64_t lease,
+    uint64_t store(const std::string& key, std::string_view value, uint64_t lease,
                    uint64_t version);  // Both give `created`.
     uint64_t erase(const std::string& key);
     void forget_all(uint64_t version);
@@ -185,9 +180,9 @@ class RowTable {
     void end_lease(uint64_t id, uint64_t version);
     void remember(Change change, uint64_t version);
     void forget_oldest();
-    void fill(const std::string& key, const Row& row, bool keys_only, pb::TableRow* out) const;
+    void fill(std::string_view key, const RowView& row, bool keys_only, pb::TableRow* out) const;
 
-    static uint64_t hash_of(const std::string& key, const Row& row);
+    static uint64_t hash_of(std::string_view key, const RowView& row);
     static uint64_t hash_of(const ChangeKey& at, const Change& change);
     static uint64_t hash_of(uint64_t id, const Lease& lease);
     uint64_t hash_of_range() const;

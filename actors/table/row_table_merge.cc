@@ -45,11 +45,12 @@ void RowTable::fill_piece(std::string_view after, size_t rows_max, pb::TakeRows*
     uint64_t last_lease = 0;
     auto row = rows_.upper_bound(after);
     for (; row.valid(); row.next()) {
-        bytes += row.key().size() + row.value().value.size();
+        const RowView fields = row.value().unpack();
+        bytes += row.key().view().size() + fields.value.size();
         const bool is_full = bytes > kPieceBytesMax || static_cast<size_t>(piece->rows_size()) >= rows_max;
         if (is_full && !piece->rows().empty()) break;
-        fill(row.key(), row.value(), false, piece->add_rows());
-        const uint64_t lease = row.value().lease;
+        fill(row.key(), fields, false, piece->add_rows());
+        const uint64_t lease = fields.lease;
         if (lease == 0 || lease == last_lease) continue;
         last_lease = lease;
         pb::MovedLease* moved = piece->add_leases();
@@ -102,7 +103,7 @@ void RowTable::take_row(const pb::TableRow& row) {
     const bool has_ended = row.lease_id() != 0 && leases_.find(row.lease_id()) == nullptr;
     const bool is_new =
         row.key() > merging_.up_to &&
-        (has_ended || restore_row(row.key(), {row.value(), row.version(), row.created(), row.lease_id(), 0}));
+        (has_ended || restore_row(row.key(), {row.value(), row.version(), row.created(), row.lease_id()}));
     SANDSTORE_CHECK(is_new, "a row of group ", merging_.takes_from, " came twice");
     merging_.up_to = row.key();
 }

@@ -91,7 +91,7 @@ void TableStateWriter::write_row() {
         next_ = TableRecord::kChange;
         return;
     }
-    const RowTable::Row& row = row_.value();
+    const RowView row = row_.value().unpack();
     out_.kind(TableRecord::kRow);
     out_.text(row_.key());
     out_.text(row.value);
@@ -216,7 +216,7 @@ StateRestorer::Problem TableStateRestorer::read_lease(StateDecoder& in) {
 
 StateRestorer::Problem TableStateRestorer::read_row(StateDecoder& in) {
     std::string key(in.text(RowTable::kKeyBytesMax));
-    RowTable::Row row;
+    RowView row;
     row.value = in.text(RowTable::kValueBytesMax);
     row.version = in.number();
     row.created = in.number();
@@ -227,7 +227,7 @@ StateRestorer::Problem TableStateRestorer::read_row(StateDecoder& in) {
     const bool arrives =
         state_.rows_.merging().takes_from != 0 && !state_.rows_.to().empty() && key >= state_.rows_.to();
     if (!fits || (row.version > state_.rows_.version() && !arrives)) return "A row's versions are wrong";
-    if (!state_.rows_.restore_row(std::move(key), std::move(row))) {
+    if (!state_.rows_.restore_row(key, row)) {
         return "A row is there twice, or without its lease, or of another range";
     }
     return {};

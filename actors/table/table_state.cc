@@ -142,7 +142,8 @@ void TableState::fill_shape(pb::GroupShape* shape) const {
     }
     const bool is_large =
         (rows_max_ != 0 && rows_.rows().size() > rows_max_) || (bytes_max_ != 0 && rows_.row_bytes() > bytes_max_);
-    if (is_large && rows_.rows().size() > 1) shape->set_middle(rows_.rows().nth(rows_.rows().size() / 2).key());
+    if (is_large && rows_.rows().size() > 1)
+        shape->set_middle(std::string(rows_.rows().nth(rows_.rows().size() / 2).key().view()));
 }
 
 // --- Merging ---------------------------------------------------------------------------------------------------------
