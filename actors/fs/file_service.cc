@@ -335,7 +335,7 @@ void FileService::on_mutation(Message message, Context& context) {
                         (message->from_actor() == pb::ACTOR_GROUPS || message->from_actor() == pb::ACTOR_BALANCER);
     if (mutation.has_change_identities()) {
         if (!is_from_gate(message)) outcome = {pb::STATUS_INVALID_ARGUMENT, "Only nodes change identities"};
-    } else if (is_of_the_cluster(mutation) && !is_own) {
+    } else if (is_of_the_cluster(mutation) && !is_own && !(mutation.has_change_group() && is_from_gate(message))) {
         outcome = {pb::STATUS_INVALID_ARGUMENT, "The cluster itself moves and codes chunks"};
     }
     if (outcome.ok() && mutation.has_end_job() && mutation.session_id() == 0) {

@@ -15,6 +15,9 @@ namespace sandstore {
 
 using Change = pb::ChangeMembership::Change;
 
+// A node that is given a group again before it has heard that it lost it goes on with the replica that it had.
+constexpr uint64_t kShedUs = 5'000'000;
+
 void Balancer::receive(Message message, Context& context) {
     const bool is_answer = message->reply_to() != 0 && message->reply_to() == request_;
     if (is_answer) request_ = 0;
@@ -313,6 +316,7 @@ void Balancer::bring_to(const pb::Group& group, const pb::RaftStatus& status, Co
         settled.set_id(group.id());
         settled.set_epoch(group.epoch());
         for (const std::string& node : wanted) settled.add_replicas()->set_node(node);
+        if (is_shedding(group, known_nodes(context))) put_off_us_[group.id()] = context.now_us() + kShedUs;
         return change(std::move(settled), context);
     }
     ask(Step::kMembership, raft_of(asked_last_, group.id()), message_of(all_there ? std::move(vote) : std::move(learn)),

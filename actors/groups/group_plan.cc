@@ -143,6 +143,13 @@ bool is_moving(const pb::Group& group) {
            std::ranges::any_of(group.replicas(), [](const auto& replica) { return replica.phase() != Phase::STAYS; });
 }
 
+bool is_shedding(const pb::Group& group, const GroupNodes& nodes) {
+    const auto is_well = [&](const pb::GroupReplica& replica) {
+        return replica.phase() != Phase::COMES && is_home(nodes, replica.node()) && nodes.at(replica.node()).is_up;
+    };
+    return !group.begins() && is_moving(group) && std::ranges::all_of(group.replicas(), is_well);
+}
+
 std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, const GroupNodes& nodes) {
     const Loads loads = loads_of(groups, nodes);
     std::set<uint32_t> splitting;  // Or merging. Both stay where they are.
@@ -153,7 +160,7 @@ std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, c
     bool all_settled = true;
     for (const pb::Group& group : groups) {
         all_settled = all_settled && !is_moving(group) && group.joins() == 0;
-        if (splitting.contains(group.id())) continue;
+        if (splitting.contains(group.id()) || is_shedding(group, nodes)) continue;
         if (std::optional<GroupMove> move = mend(group, nodes, loads)) return move;
     }
     return all_settled ? even_out(groups, nodes, loads) : std::nullopt;

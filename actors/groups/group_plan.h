@@ -27,6 +27,10 @@ inline constexpr size_t kGroupReplicas = 3;
 // Its replicas are on their way to other nodes, or it has yet to begin.
 bool is_moving(const pb::Group& group);
 
+// One of its replicas goes for no fault of its node: it differs from the others (services/objects/anti_entropy.h). It
+// must be gone before another one comes, which may be on the same node.
+bool is_shedding(const pb::Group& group, const GroupNodes& nodes);
+
 // Under which founding a group goes on that was recovered (Group.recovered_at).
 std::string founding_of_recovered(const pb::Group& group);
 

@@ -103,6 +103,11 @@ class Step {
     bool is_still_due(const Request::Delete& wanted, const Found& found) const {
         if (planted("lifecycle-trusts-its-list")) return true;
         const bool is_hidden = found.row != home_ || (found.object.marker() && !key_.newest_noncurrent());
+        const auto is_same = [](const pb::NamedValue& one, const pb::NamedValue& other) {
+            return one.name() == other.name() && one.value() == other.value();
+        };
+        if (wanted.has_if_tags() && !std::ranges::equal(wanted.if_tags().tags(), found.object.tags(), is_same))
+            return false;
         return found.object.sequence() == wanted.if_sequence() && when_.time_us >= wanted.not_before_us() &&
                (is_hidden || !wanted.if_hidden());
     }

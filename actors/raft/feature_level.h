@@ -15,6 +15,7 @@
 //       6   Members without the log. Groups that go on with one replica when they lost their majority, or are merged.
 //       7   Identities, and mutations that name their caller, whose rights decide.
 //       8   Buckets: tables whose rows are objects.
+//       9   Lifecycle deletes an object only while it has the tags that made it due.
 //
 // A new kind of record, a new operation, or a field that changes what an operation does: a line here, the constant one
 // higher, and no such entry proposed before the log's configuration is of that level.

@@ -20,6 +20,7 @@ Json::Value json_of(const s3::Comparison& found) {
     json["groups"] = found.groups;
     json["rows"] = found.rows;
     json["undecided"] = found.undecided;
+    json["given_up"] = found.given_up;
     json["differences"] = Json::arrayValue;
     for (const s3::Difference& one : found.differences) {
         Json::Value& line = json["differences"].append(Json::objectValue);

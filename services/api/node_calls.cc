@@ -89,6 +89,7 @@ Task<> remove(s3::Router& router, std::string node) {
 
 // It ends, too, when anybody takes the draining back.
 Task<> remove_when_drained(s3::Router& router, std::string node) {
+    std::string said;
     while (true) {
         co_await router.world().sleep(kLookEveryUs);
         try {
@@ -99,6 +100,9 @@ Task<> remove_when_drained(s3::Router& router, std::string node) {
             co_return;
         } catch (const s3::Error& error) {
             if (error.code == kNotFound) co_return;
+            if (std::exchange(said, error.what()) == error.what()) continue;
+            router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "api",
+                                                     "A decommission waits", {{"of", node}, {"reason", said}});
         }
     }
 }

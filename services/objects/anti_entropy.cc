@@ -7,6 +7,7 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr uint64_t kEveryUs = 3'600'000'000;
+constexpr uint64_t kAgainUs = 60'000'000;
 constexpr int kPiecesMax = 512;  // Of two replicas in one comparison.
 
 class Pair {
@@ -68,13 +69,44 @@ class Pair {
     const Difference who_;
 };
 
+// Empty unless the third pair was found the same, in all that was compared.
+std::string outvoted(const pb::Group& group, const Comparison& found) {
+    const auto stays = [](const pb::GroupReplica& replica) { return replica.phase() == pb::GroupReplica::STAYS; };
+    const bool is_settled =
+        group.replicas_size() == 3 && std::ranges::all_of(group.replicas(), stays) && !group.begins();
+    if (!is_settled || found.differences.size() != 2 || found.undecided != 0) return "";
+    const Difference& first = found.differences[0];
+    const Difference& second = found.differences[1];
+    return first.other_node == second.node ? second.node : first.node;
+}
+
+Task<> give_up(Router& router, pb::Group group, std::string node) {
+    Message request;
+    pb::ChangeGroup& change = *request->mutable_mutation()->mutable_change_group();
+    change.set_id(group.id());
+    change.set_epoch(group.epoch());
+    *change.mutable_replicas() = group.replicas();
+    std::ranges::find(*change.mutable_replicas(), node, &pb::GroupReplica::node)->set_phase(pb::GroupReplica::GOES);
+    Message reply = co_await router.ask_node("", pb::ACTOR_FILES, 0, request.clone());
+    if (status_of(reply).code() == pb::STATUS_NOT_LEADER) {
+        reply = co_await router.ask_node(status_of(reply).leader_id(), pb::ACTOR_FILES, 0, std::move(request));
+    }
+    if (status_of(reply).code() != pb::STATUS_OK) {
+        fail(kUnavailable,
+             str_cat("The copy on ", node, " differs, and cannot be given up now: ", status_of(reply).message()));
+    }
+    router.world().dispatcher.logger().write(LogLevel::kError, router.wall_us(), "tables",
+                                             "A replica differs from both others, and is made anew: check that machine",
+                                             {{"table", group.name()}, {"group", group.id()}, {"on", node}});
+}
+
 }  // namespace
 
 // In a ring: of three, the one that is wrong is named twice.
 Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found) {
     std::vector<std::string> nodes;
     for (const pb::GroupReplica& replica : group.replicas()) {
-        if (replica.phase() == pb::GroupReplica::STAYS) nodes.push_back(replica.node());
+        if (replica.phase() != pb::GroupReplica::COMES) nodes.push_back(replica.node());
     }
     if (nodes.size() > 2) nodes.push_back(nodes.front());
     for (size_t i = 1; i < nodes.size(); ++i) {
@@ -84,6 +116,24 @@ Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comp
     ++found->groups;
 }
 
+Task<> compare_and_mend(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found) {
+    Comparison own;
+    co_await compare_replicas(router, group, keys, &own);
+    found->groups += own.groups;
+    found->rows += own.rows;
+    found->undecided += own.undecided;
+    found->differences.insert(found->differences.end(), own.differences.begin(), own.differences.end());
+    if (outvoted(group, own).empty()) co_return;
+    if (keys.from() != group.range().from() || keys.to() != group.range().to()) {  // The others may differ elsewhere.
+        own = {};
+        co_await compare_replicas(router, group, group.range(), &own);
+    }
+    const std::string node = outvoted(group, own);
+    if (node.empty()) co_return;
+    co_await give_up(router, group, node);
+    ++found->given_up;
+}
+
 Task<> AntiEntropy::compare(bool all_groups) {
     Dispatcher& dispatcher = router_.world().dispatcher;
     Comparison found;
@@ -91,7 +141,7 @@ Task<> AntiEntropy::compare(bool all_groups) {
     for (const pb::Group& group : groups) {
         if (group.gone_at_us() != 0 || !(all_groups || group.replicas(0).node() == dispatcher.node_id())) continue;
         try {
-            co_await compare_replicas(router_, group, group.range(), &found);
+            co_await compare_and_mend(router_, group, group.range(), &found);
         } catch (const Error&) {
             ++found.undecided;
         }
@@ -110,7 +160,8 @@ Task<> AntiEntropy::compare(bool all_groups) {
 
 Task<> AntiEntropy::keep_comparing() {
     while (true) {
-        co_await router_.world().sleep(kEveryUs);
+        const uint64_t pause_us = last_.differences.empty() ? kEveryUs : kAgainUs;
+        co_await router_.world().sleep(pause_us);
         try {
             co_await compare(false);
         } catch (const Error&) {  // The first group has no majority, and others say so.

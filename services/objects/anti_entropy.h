@@ -1,6 +1,7 @@
 // Whether the replicas of a range have the same rows. Raft promises it; this looks, for the day when a program or a
 // machine breaks the promise. The tree of a table's rows has the sum of their hashes in each node: so one question to
-// each replica compares any keys, and a difference is found by halving. Writes go on meanwhile.
+// each replica compares any keys, and a difference is found by halving. Writes go on meanwhile. A replica that
+// differs from two others, which agree, is given up: the Balancer makes a new one from theirs.
 #pragma once
 
 #include "services/objects/router.h"
@@ -20,13 +21,17 @@ struct Comparison {
     uint64_t rows = 0;                    // That are the same, of each two replicas that were compared.
     uint64_t undecided = 0;               // Pieces that kept changing or have moved, and replicas that did not answer.
     std::vector<Difference> differences;  // One for each two replicas that have any.
+    uint64_t given_up = 0;                // Replicas.
     uint64_t ended_us = 0;                // By the wall clock.
 };
 
 // Adds to `found`. `keys` are within the group's range. Throws when a replica does not answer.
 Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found);
 
-// Once an hour each node compares the groups whose first replica it has.
+// The same, and gives up the replica that is outvoted, if there is one and the group is not changing already.
+Task<> compare_and_mend(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found);
+
+// Once an hour, and a minute after a difference, each node compares the groups whose first replica it has.
 class AntiEntropy {
  public:
     explicit AntiEntropy(Router& router) : router_(router), rounds_(keep_comparing()) {}

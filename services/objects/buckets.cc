@@ -13,18 +13,31 @@ constexpr size_t kIdBytes = 8;
 constexpr size_t kKnownMax = 10'000;
 constexpr uint32_t kOnlyRoot = 0700;
 
-BucketPointer bucket_in(const pb::TableRow& row) {
+// Null, and why, when this node cannot read all of it: a policy may deny something.
+BucketPointer parse_bucket(const pb::TableRow& row, std::string* error) {
     auto bucket = std::make_shared<Bucket>();
     bucket->version = row.version();
-    bool is_good = bucket->settings.ParseFromString(row.value()) && bucket->settings.name() == row.key();
-    std::string error;
+    if (!bucket->settings.ParseFromString(row.value()) || bucket->settings.name() != row.key()) return nullptr;
     if (const std::string_view policy = bucket->document("policy"); !policy.empty()) {
-        bucket->policy = parse_policy(policy, PolicyKind::kResource, &error);
-        is_good = is_good && bucket->policy;  // It may deny something.
+        bucket->policy = parse_policy(policy, PolicyKind::kResource, error);
+        if (!bucket->policy) return nullptr;
     }
-    if (!is_good)
-        fail(kInternalError, str_cat("This node cannot read the settings of ", row.key(), ": update it. ", error));
     return bucket;
+}
+
+BucketPointer bucket_in(const pb::TableRow& row) {
+    std::string error;
+    if (BucketPointer bucket = parse_bucket(row, &error)) return bucket;
+    fail(kInternalError, str_cat("This node cannot read the settings of ", row.key(), ": update it. ", error));
+}
+
+// One that cannot be read is a name and no more, and hides no other one. Who opens it is told why.
+BucketPointer listed_bucket(const pb::TableRow& row) {
+    std::string error;
+    if (BucketPointer bucket = parse_bucket(row, &error)) return bucket;
+    auto named = std::make_shared<Bucket>();
+    named->settings.set_name(row.key());
+    return named;
 }
 
 BucketPointer demand_same(BucketPointer found, const Bucket& before) {
@@ -138,7 +151,7 @@ Task<std::vector<BucketPointer>> Buckets::list(Reading* reading) {
     std::vector<BucketPointer> all;
     for (std::string from = kFirstName;; from = all.back()->settings.name() + '\0') {
         const pb::RowsRead found = co_await read_rows(from, "", reading);
-        for (const pb::TableRow& row : found.rows()) all.push_back(bucket_in(row));
+        for (const pb::TableRow& row : found.rows()) all.push_back(listed_bucket(row));
         if (!found.more()) co_return all;
     }
 }

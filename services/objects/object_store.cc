@@ -191,11 +191,12 @@ Task<> ObjectStore::demand_same_rows(std::string table, pb::KeyRange rows) {
         if (group.gone_at_us() != 0 || rows.from() < group.range().from() || (!end.empty() && end <= rows.from()))
             continue;
         if (rows.to().empty() || (!end.empty() && end < rows.to())) rows.set_to(end);
-        co_await compare_replicas(router_, group, rows, &found);
+        co_await compare_and_mend(router_, group, rows, &found);
     }
     for (const Difference& one : found.differences) {
-        fail(kInternalError,
-             str_cat(one.node, " and ", one.other_node, " differ in group ", one.group, ": see docs/s3.md"));
+        fail(kUnavailable,
+             str_cat(one.node, " and ", one.other_node, " differ in group ", one.group,
+                     found.given_up > 0 ? ": the wrong copy is being made anew, try again" : ": see docs/s3.md"));
     }
 }
 

@@ -73,14 +73,18 @@ Task<Message> Router::ask_node(std::string node, pb::ActorKind actor, uint32_t g
     co_return co_await answer;
 }
 
-Task<Message> Router::ask_range(Route route, Message request) {
+Task<Message> Router::ask_range(Route route, const Message& request) {
     const std::string self(world_.dispatcher.node_id());
-    if (request->query().stale() && std::ranges::count(route.nodes, self) > 0) {
+    const bool is_here = std::ranges::count(route.nodes, self) > 0;
+    if (is_here && request->query().stale()) {
         Message reply = co_await ask_node(self, pb::ACTOR_FILES, route.group, request.clone());
         if (status_of(reply).code() == pb::STATUS_OK) co_return reply;
+    } else if (is_here && request->query().read_objects().has_get()) {
+        std::optional<Message> reply = co_await local_reads_.read(route.group, request.clone());
+        if (reply) co_return std::move(*reply);
     }
     const Awaited<Message> answer;
-    send(route, std::move(request), answer);
+    send(route, request.clone(), answer);
     co_return co_await answer;
 }
 
@@ -100,7 +104,7 @@ Task<Message> Router::ask_table(std::string table, std::string row, Message requ
         Table& known = tables_.at(table);
         const Route& route = std::prev(known.ranges.upper_bound(row))->second;
         const uint32_t group = route.group;
-        const Task<Message> answer = ask_range(route, request.clone());
+        const Task<Message> answer = ask_range(route, request);
         if (now_us() > known.asked_us + kRoutesUs) {
             known.asked_us = now_us();
             errands_.add(learn(table, stale));
@@ -174,6 +178,7 @@ Task<> Router::learn(std::string table, bool stale) {
 void Router::forget_idle() {
     if (now_us() < forgot_us_ + kRoutesUs) return;
     forgot_us_ = now_us();
+    local_reads_.forget_idle();
     std::erase_if(tables_, [this](const auto& table) { return table.second.asked_us + kIdleUs < forgot_us_; });
     std::erase_if(clients_, [this](const auto& client) {
         if (client.second.used_us + kIdleUs >= forgot_us_) return false;

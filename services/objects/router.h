@@ -15,6 +15,7 @@
 #include "runtime/dispatcher.h"
 #include "runtime/task.h"
 #include "services/objects/errors.h"
+#include "services/objects/local_reads.h"
 
 namespace sandstore::s3 {
 
@@ -42,7 +43,7 @@ inline bool is_at(const Reading* reading, pb::Consistency level) {
 
 class Router {
  public:
-    explicit Router(World world) : world_(std::move(world)) {}
+    explicit Router(World world) : world_(std::move(world)), local_reads_(world_.dispatcher) {}
 
     const World& world() const { return world_; }
     uint64_t now_us() const { return world_.dispatcher.now_us(); }
@@ -82,11 +83,12 @@ class Router {
     };
 
     Task<> learn(std::string table, bool stale);
-    Task<Message> ask_range(Route route, Message request);
+    Task<Message> ask_range(Route route, const Message& request);
     void send(const Route& route, Message request, const Awaited<Message>& reply);
     void forget_idle();
 
     const World world_;
+    LocalReads local_reads_;
     std::map<std::string, Table> tables_;
     std::map<uint32_t, Client> clients_;  // By group.
     uint64_t row_bytes_ = 0;

@@ -11,10 +11,19 @@ using List = ObjectStore::List;
 
 constexpr uint32_t kStepsAtOnce = 128;
 constexpr uint64_t kTurnMaxUs = 300'000'000;
+constexpr uint32_t kTagsLevel = 9;  // actors/raft/feature_level.h
 
 class Sweep {
  public:
     Sweep(ObjectStore& store, BucketPointer bucket) : store_(store), bucket_(std::move(bucket)) {}
+
+    // The first group's level says what all members know; that of a range's own log is not raised with it.
+    Task<> learn_level() {
+        const pb::ClusterStatus own = co_await store_.router().status(true);
+        names_tags_ = std::ranges::any_of(own.nodes(), [](const pb::NodeStatus& node) {
+            return node.raft().configuration().feature_level() >= kTagsLevel;
+        });
+    }
 
     Task<> through(List::Kind kind) {
         List list;
@@ -51,6 +60,7 @@ class Sweep {
             remove.set_version(remove.if_hidden() ? version_of(object) : kCurrentVersion);
             remove.set_if_sequence(object.sequence());
             remove.set_not_before_us(expiry.at_us);
+            if (names_tags_) *remove.mutable_if_tags()->mutable_tags() = object.tags();
         }
         const pb::ObjectChanged changed = co_await store_.change(bucket_, entry.key(), std::move(step));
         if (changed.refusal() == pb::REFUSAL_NONE) count(is_upload ? "upload" : "version");
@@ -87,6 +97,7 @@ class Sweep {
 
     ObjectStore& store_;
     BucketPointer bucket_;
+    bool names_tags_ = false;
     std::string key_;     // Of the entry before,
     uint64_t newer_ = 0;  // and its noncurrent versions so far.
 };
@@ -114,6 +125,7 @@ Task<> sweep(ObjectStore& store, BucketPointer bucket) {
     Sweep sweep(store, bucket);
     co_await sweep.through(List::LOOSE);
     if (!bucket->settings.lifecycle().empty()) {
+        co_await sweep.learn_level();
         co_await sweep.through(List::VERSIONS);
         co_await sweep.through(List::UPLOADS);
     }

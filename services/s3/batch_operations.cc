@@ -1,63 +1,15 @@
 // POST /BUCKET?batch: small objects of one range, changed all or none, or read as of one moment (docs/s3.md). For its
 // rights each of them is, in turn, what the request names.
 #include <deque>
-#include <set>
 
 #include "actors/cluster/base64.h"
 #include "actors/cluster/strict_json.h"
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/batch.h"
 
 namespace sandstore::s3 {
 namespace {
-
-constexpr const char* kHeaders[] = {"if-match", "if-none-match", "content-type"};
-
-struct Item {
-    std::string verb;
-    std::string key;
-    std::optional<std::string> data;
-    Fields headers;
-};
-
-Item item_in(const Json::Value& json) {
-    Item item;
-    for (const std::string& name : json.isObject() ? json.getMemberNames() : Json::Value::Members()) {
-        if (!json[name].isString()) fail(kInvalidArgument, "All values of a batch are strings.");
-        if (item.verb.empty() && (name == "get" || name == "put" || name == "delete")) {
-            item.verb = name;
-            check_key(item.key = json[name].asString());
-        } else if (name == "data" && json.isMember("put")) {
-            item.data = base64_decode(json[name].asString());
-        } else if (json.isMember("put") ? std::ranges::count(kHeaders, name) > 0
-                                        : json.isMember("delete") && name == "if-match") {
-            check_header_value(item.headers[name] = json[name].asString());
-        } else {
-            fail(kInvalidArgument,
-                 str_cat(url_encode(name.substr(0, 64)), " does not belong in this item of the batch."));
-        }
-    }
-    if (item.verb.empty()) fail(kInvalidArgument, "Each item of a batch has one of get, put and delete.");
-    if (item.verb == "put" && !item.data) fail(kInvalidArgument, "A put needs its data, in base64.");
-    return item;
-}
-
-std::vector<Item> items_in(const std::string& document) {
-    std::string error;
-    const std::optional<Json::Value> json = parse_json(document, &error);
-    if (!json || !json->isArray() || json->empty() || json->size() > kBatchKeysMax) {
-        fail(kInvalidArgument, "A batch is a JSON array of 1 to 100 items. " + error);
-    }
-    std::vector<Item> items;
-    std::set<std::string> keys;
-    for (const Json::Value& one : *json) {
-        const Item& item = items.emplace_back(item_in(one));
-        if (!keys.insert(item.key).second) fail(kInvalidArgument, "A batch names each key once.");
-        if ((item.verb == "get") != (items[0].verb == "get"))
-            fail(kInvalidArgument, "A batch either reads or changes.");
-    }
-    return items;
-}
 
 Json::Value result_of(const std::string& key, const pb::ObjectVersion& object, uint64_t version) {
     Json::Value json;
@@ -81,9 +33,9 @@ Task<Json::Value> read_one(Call& call, const std::string& key, const pb::ObjectE
     co_return json;
 }
 
-Task<Json::Value> read_all(Call& call, const std::vector<Item>& items) {
+Task<Json::Value> read_all(Call& call, const std::vector<BatchItem>& items) {
     std::vector<std::string> keys;
-    for (const Item& item : items) keys.push_back(item.key);
+    for (const BatchItem& item : items) keys.push_back(item.key);
     const pb::ObjectsRead found = co_await call.store.get_all(*call.bucket, keys, &call.reading);
     uint64_t bytes = 0;
     std::vector<Task<Json::Value>> reads;
@@ -105,9 +57,9 @@ Task<Json::Value> read_all(Call& call, const std::vector<Item>& items) {
     co_return results;
 }
 
-pb::ChangeObject step_of(Call& call, const Item& item) {
+pb::ChangeObject step_of(Call& call, const BatchItem& item) {
     call.request.key = item.key;
-    for (const char* name : kHeaders) call.request.headers.erase(name);
+    for (const char* name : kBatchHeaders) call.request.headers.erase(name);
     call.request.headers.insert(item.headers.begin(), item.headers.end());
     call.demand_right(item.data ? "s3:PutObject" : "s3:DeleteObject");
     pb::ChangeObject step = put_step(call, item.data ? describe_new(call) : pb::ObjectVersion());
@@ -123,15 +75,15 @@ Task<BlobWriter*> store_content(Intake& intake, std::string bytes, pb::ChangeObj
     co_return &writer;
 }
 
-Task<Json::Value> change_all(Call& call, const std::vector<Item>& items) {
+Task<Json::Value> change_all(Call& call, const std::vector<BatchItem>& items) {
     call.begin_writing();
     call.bucket = co_await call.store.buckets().renew(call.bucket);
     pb::ChangeObject all;
     auto& steps = *all.mutable_batch()->mutable_steps();
-    for (const Item& item : items) steps.Add(step_of(call, item));
+    for (const BatchItem& item : items) steps.Add(step_of(call, item));
     std::deque<Intake> intakes;
     std::vector<Task<BlobWriter*>> storing;
-    for (int i = 0; const Item& item : items) {
+    for (int i = 0; const BatchItem& item : items) {
         pb::ChangeObject* step = steps.Mutable(i++);
         call.request.key = item.key;
         if (item.data)
@@ -142,7 +94,7 @@ Task<Json::Value> change_all(Call& call, const std::vector<Item>& items) {
         BlobWriter* writer = co_await one;
         writers.push_back(writer);
     }
-    const std::string lowest = std::ranges::min_element(items, {}, &Item::key)->key;
+    const std::string lowest = std::ranges::min_element(items, {}, &BatchItem::key)->key;
     const pb::ObjectChanged changed = co_await call.store.change(call.bucket, lowest, all);
     call.request.key = steps[changed.steps_size() - 1].key();
     demand(changed.refusal());
@@ -164,7 +116,7 @@ Task<> batch(Call& call) {
         fail(kInvalidArgument, "A batch takes no key of the client's, no version and no source.");
     }
     const std::string document = co_await call.read_document(kJsonBytesMax);
-    const std::vector<Item> items = items_in(document);
+    const std::vector<BatchItem> items = batch_in(document);
     const Task<Json::Value> work = items[0].verb == "get" ? read_all(call, items) : change_all(call, items);
     const Json::Value results = co_await work;
     call.request.key.clear();

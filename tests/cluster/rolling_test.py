@@ -102,11 +102,11 @@ class Rolling(ClusterTest):
         self.assertIn(b"feature levels differ", cluster.sandstore("status").stdout)
         refused = raise_features()
         self.assertEqual(refused.returncode, 1)
-        self.assertIn(b"node-2 knows level 8, node-3 knows level 8. Update them first", refused.stderr)
+        self.assertIn(b"node-2 knows level 9, node-3 knows level 9. Update them first", refused.stderr)
         for node in cluster.nodes[1:]:
             self.replace(cluster, node, SANDSTORE_NEXT)
         self.assertIn(b"run `sandstore cluster raise-features`", cluster.sandstore("cluster", "members").stdout)
-        self.assertEqual(cluster.status()["configuration"]["feature_level"], 8)
+        self.assertEqual(cluster.status()["configuration"]["feature_level"], 9)
         raised = raise_features("--json")
         self.assertEqual(raised.returncode, 0, raised.stderr.decode())
         self.assertEqual(cluster.status()["configuration"]["feature_level"], 99)
@@ -115,7 +115,7 @@ class Rolling(ClusterTest):
         self.assertEqual(older.terminate()[0], 0)
         older.binary = SANDSTORE
         older.start()
-        self.assertRefused(older, "the log holds records of feature level 99, and this version knows level 8: update")
+        self.assertRefused(older, "the log holds records of feature level 99, and this version knows level 9: update")
         older.binary = SANDSTORE_NEXT
         older.start()
         cluster.await_caught_up()

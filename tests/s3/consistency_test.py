@@ -45,6 +45,14 @@ class Levels(S3Test):
         self.assertTrue(found.body == self.data)
         self.assertGreater(int(found.headers["x-sandstore-version-age-ms"]), 1000)
 
+    def test_a_write_by_one_is_read_everywhere_and_gets_its_other_copies(self):
+        nodes = self.start()
+        self.s3.ok("PUT", "kept", "consistency", xml(ConsistencyConfiguration={"Writes": "one"}))
+        self.s3.put("kept/b", self.data[::-1])
+        for node in nodes:
+            self.assertTrue(S3(node.s3_port).get("kept/b").body == self.data[::-1])
+        wait_until("all have both", lambda: all(len(volumes.chunks(node.data_dir)) == 2 for node in nodes))
+
     def test_all_mends_a_damaged_copy_and_needs_every_node(self):
         node = self.start()[2]
 

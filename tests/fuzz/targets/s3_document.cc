@@ -1,10 +1,11 @@
-// XML and JSON of S3: as each of a bucket's settings, as an ACL and as the policy of a form. And as a text in XML that
-// is written here, which must be read back the same.
+// XML and JSON of S3: as each of a bucket's settings, as an ACL, as a batch and as the policy of a form. And as a text
+// in XML that is written here, which must be read back the same.
 #include "actors/cluster/base64.h"
 #include "runtime/check.h"
 #include "services/objects/errors.h"
 #include "services/objects/lifecycle.h"
 #include "services/s3/protocol/attributes.h"
+#include "services/s3/protocol/batch.h"
 #include "services/s3/protocol/form.h"
 #include "services/s3/protocol/settings.h"
 #include "tests/fuzz/input.h"
@@ -30,6 +31,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     cors_headers(bucket, "ab", "GET", "");
     Lifecycle(bucket, 86'400'000'000).of_current("a", {});
     attempt([&] { acl_in(Element::parse(text, "")); });
+    attempt([&] { batch_in(text); });
     attempt([&] { check_form_policy({{"key", "a"}, {"policy", base64_encode(text)}}, 0); });
     if (text.find('\0') != std::string::npos) return 0;
     SANDSTORE_CHECK(Element::parse(XmlWriter("A").add("B", text).finish(), "A")["B"].text == text, text);

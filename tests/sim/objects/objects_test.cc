@@ -5,6 +5,8 @@
 
 #include <cstdlib>
 
+#include "actors/state/state_machine.h"
+#include "actors/table/table_state.h"
 #include "client/client_actor.h"
 #include "runtime/hex.h"
 #include "runtime/planted.h"
@@ -59,6 +61,14 @@ class ObjectsRun {
             for (Task<>& client : gateway.clients) finish(std::move(client));
         }
         finish(check_end(any_store()));
+        return problem_;
+    }
+
+    // The same, of a cluster in which one machine breaks Raft's promise.
+    std::string run_with_a_wrong_row_on(const std::string& node) {
+        cluster_.runtime().run_for(3 * kSecond);
+        finish(prepare(any_store()));
+        finish(lose_a_row(any_store(), node));
         return problem_;
     }
 
@@ -313,6 +323,35 @@ class ObjectsRun {
         }
     }
 
+    RowTable& rows_on(const std::string& node, uint32_t group) {
+        const Actor* actor = cluster_.runtime().node(node)->actor({pb::ACTOR_STATE_MACHINE, group});
+        const auto& state = dynamic_cast<const TableState&>(dynamic_cast<const StateMachine&>(*actor).state());
+        return const_cast<RowTable&>(state.rows());
+    }
+
+    Task<> lose_a_row(ObjectStore& store, std::string node) {
+        co_await store.change(bucket_, "kept", put_of(7));
+        co_await sleep(kSecond);
+        const std::vector<pb::Group> groups = co_await store.router().groups(bucket_->table());
+        rows_on(node, groups[0].id()).remove_unwatched(row_of("kept"), 1);
+        Reading all{pb::CONSISTENCY_ALL};
+        int refusals = 0;
+        for (bool is_read = false; !is_read;) {
+            try {
+                const pb::ObjectsRead found = co_await store.get(*bucket_, "kept", kCurrentVersion, false, &all);
+                expect(found.object().etag() == big_endian(uint64_t{7}), "the wrong copy was believed");
+                is_read = true;
+            } catch (const Error&) {
+                ++refusals;
+            }
+            co_await sleep(100 * kMs);
+        }
+        expect(refusals > 0, "the difference was not seen");
+        co_await sleep(15 * kSecond);
+        for (const std::string& id : cluster_.ids())
+            expect(rows_on(id, groups[0].id()).rows().find(row_of("kept")) != nullptr, "not mended on " + id);
+    }
+
     // --- In the end
 
     static ObjectStore::List list_of(ObjectStore::List::Kind kind) {
@@ -373,15 +412,20 @@ TEST(SimObjects, nothing_acknowledged_is_lost_and_nothing_else_stays) {
     EXPECT_GT(ranges, 2 * seeds);
 }
 
+TEST(SimObjects, a_replica_that_differs_is_made_anew_whether_it_leads_or_not) {
+    for (uint64_t seed = 1; seed <= 4; ++seed) {
+        for (const char* node : {"node-1", "node-2", "node-3"})
+            EXPECT_EQ(ObjectsRun(seed).run_with_a_wrong_row_on(node), "") << node << ", seed " << seed;
+    }
+}
+
 TEST(SimObjects, each_planted_fault_is_found) {
-    const std::pair<const char*, const char*> faults[] = {{"seal-ignored", "a bucket was deleted"},
-                                                          {"lifecycle-trusts-its-list", "lost: expiry"},
-                                                          {"half-a-batch-kept", "half a batch"},
-                                                          {"staleness-understated", "staler than"},
-                                                          {"object-condition-ignored", "two conditional writes"},
-                                                          {"replaced-blobs-forgotten", "a blob is never"},
-                                                          {"replaced-part-completed", "The content is gone"},
-                                                          {"released-blob-claimed", "The content is gone"}};
+    const std::pair<const char*, const char*> faults[] = {
+        {"seal-ignored", "a bucket was deleted"},        {"lifecycle-trusts-its-list", "lost: expiry"},
+        {"half-a-batch-kept", "half a batch"},           {"staleness-understated", "staler than"},
+        {"local-read-unconfirmed", "a stale read"},      {"object-condition-ignored", "two conditional writes"},
+        {"replaced-blobs-forgotten", "a blob is never"}, {"replaced-part-completed", "The content is gone"},
+        {"released-blob-claimed", "The content is gone"}};
     for (const auto& [fault, symptom] : faults) {
         planted_fault = fault;
         uint64_t seed = 1;

@@ -51,6 +51,15 @@ TEST(GroupPlan, who_leaves_or_was_away_for_long_gets_a_successor) {
     EXPECT_EQ(text(plan_group_move({group(1, {"n1", "n2", "n3"})}, some)), "n1 -n2 n3 +n4");
 }
 
+TEST(GroupPlan, a_replica_that_is_given_up_is_not_called_back_unless_the_others_need_it) {
+    pb::Group shedding = group(1, {"n1", "n2", "n3"});
+    shedding.mutable_replicas(1)->set_phase(Phase::GOES);
+    GroupNodes some = nodes(3);
+    EXPECT_EQ(text(plan_group_move({shedding}, some)), "nothing");
+    some["n3"].is_up = false;
+    EXPECT_EQ(text(plan_group_move({shedding}, some)), "n1 +n2 n3");
+}
+
 TEST(GroupPlan, without_a_successor_only_those_go_who_leave) {
     GroupNodes some = nodes(3);
     some["n2"].is_away = true;

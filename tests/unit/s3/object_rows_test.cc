@@ -43,6 +43,22 @@ class ObjectRows : public ::testing::Test {
     RandomStream dice{1, 1};
 };
 
+TEST_F(ObjectRows, lifecycle_spares_an_object_whose_tags_changed_since_it_was_listed) {
+    RowTable rows;
+    pb::ChangeObject put = put_of("a");
+    put.mutable_put()->mutable_object()->add_tags()->set_name("temporary");
+    ASSERT_EQ(take(&rows, put), pb::REFUSAL_NONE);
+    pb::ChangeObject expire = put_of("a");
+    expire.mutable_remove()->set_if_sequence(KeyRows(rows, row_of("a")).find(kCurrentVersion)->object.sequence());
+    *expire.mutable_remove()->mutable_if_tags()->mutable_tags() = put.put().object().tags();
+    RowTable untagged = rows;
+    pb::ChangeObject untag = put_of("a");
+    untag.mutable_amend()->mutable_tags();
+    ASSERT_EQ(take(&untagged, untag), pb::REFUSAL_NONE);
+    EXPECT_EQ(take(&untagged, expire), pb::REFUSAL_PRECONDITION);
+    EXPECT_EQ(take(&rows, expire), pb::REFUSAL_NONE);
+}
+
 TEST_F(ObjectRows, a_listing_is_that_of_a_sorted_set_wherever_ranges_and_pages_end) {
     for (int round = 0; round < 300; ++round) {
         pb::ReadObjects query;
