@@ -55,8 +55,10 @@ check: ## the quick checks: selection, rules of the house, configuration; compil
 	@$(CONFIGURE)
 	@echo "check: all fine"
 
-test: build ## build and run all tests that need no Docker
-	@scripts/run-tests release
+test: setup ## build and run all tests that need no Docker
+	@$(CONFIGURE)
+	@cmake --build --preset release --parallel $(JOBS) --target programs
+	@JOBS=$(JOBS) scripts/run-tests release --build
 
 test-long: build ## SEEDS=20000 simulated clusters, planted faults, a million operations against POSIX, chaos: hours
 	@build/release/tests/sim --seeds $(SEEDS) --from $$(date +%s) --jobs $(JOBS)

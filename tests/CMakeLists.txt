@@ -251,6 +251,9 @@ add_test(NAME profiles COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/profiles/prof
 set_tests_properties(profiles PROPERTIES LABELS cluster RUN_SERIAL ON TIMEOUT 300 ENVIRONMENT
                      "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
 
+# What the tests labelled `processes` run. They mostly wait, so `make test` compiles all else meanwhile.
+add_custom_target(programs DEPENDS sandstore smoke)
+
 # Clusters of real processes on loopback. Alone, because they measure times and kill things. They need what the default
 # build has, however it speaks.
 if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELECTED_TRACE} ${SELECTED_TOOLS}"
@@ -273,12 +276,13 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     add_test(NAME trace_command COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/replay/trace_command_test.py)
     set_tests_properties(trace_command PROPERTIES LABELS sim TIMEOUT 300
                          ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+    add_dependencies(programs sandstore_next cluster_load chaos_load chaos_check)
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
         set(tls_tests access cert encryption etcd_https tls)
         foreach(name api clients cluster commands consistency operations protocol)
             add_test(NAME s3_${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/s3/${name}_test.py)
-            set_tests_properties(s3_${name} PROPERTIES LABELS cluster TIMEOUT 600
+            set_tests_properties(s3_${name} PROPERTIES LABELS "cluster;processes" TIMEOUT 600
                                  ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
         endforeach()
     endif()
@@ -288,6 +292,9 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         add_test(NAME cluster_${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/cluster/${name}_test.py)
         set_tests_properties(cluster_${name} PROPERTIES LABELS cluster RUN_SERIAL ON TIMEOUT 600
                              ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+        if(NOT name STREQUAL "readme")  # It builds, too.
+            set_property(TEST cluster_${name} APPEND PROPERTY LABELS processes)
+        endif()
         # These wait more than they work, and share nothing: two at a time.
         if(name MATCHES "^(access|backup|coding|copies|differential|disks|files|kv|recover.*|scaling|transfer)$")
             set_tests_properties(cluster_${name} PROPERTIES RUN_SERIAL OFF)
