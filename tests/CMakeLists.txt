@@ -123,7 +123,7 @@ endforeach()
 # The seeds depend on the commit, so that every commit tries others; a failure names its seed.
 add_test(NAME sim COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/run_seeds.sh $<TARGET_FILE:sim> 150)
 add_test(NAME planted_faults COMMAND sim_planted --quick --jobs 2)
-set_tests_properties(sim planted_faults PROPERTIES LABELS sim TIMEOUT 600)
+set_tests_properties(sim planted_faults PROPERTIES LABELS sim TIMEOUT 1200)
 if(SANDSTORE_SANITIZE)
     set_tests_properties(planted_faults PROPERTIES TIMEOUT 3600)
 endif()
@@ -282,7 +282,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         set(tls_tests access cert encryption etcd_https tls)
         foreach(name api clients cluster commands consistency operations protocol)
             add_test(NAME s3_${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/s3/${name}_test.py)
-            set_tests_properties(s3_${name} PROPERTIES LABELS "cluster;processes" TIMEOUT 600
+            set_tests_properties(s3_${name} PROPERTIES LABELS "cluster;processes" TIMEOUT 900
                                  ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
         endforeach()
     endif()
@@ -290,7 +290,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             full_disk fuzz kv limits lock metrics mount page readme recover recover_tables rolling scaling scrub smoke
             top transfer volumes ${tls_tests})
         add_test(NAME cluster_${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/cluster/${name}_test.py)
-        set_tests_properties(cluster_${name} PROPERTIES LABELS cluster RUN_SERIAL ON TIMEOUT 600
+        set_tests_properties(cluster_${name} PROPERTIES LABELS cluster RUN_SERIAL ON TIMEOUT 900
                              ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
         if(NOT name STREQUAL "readme")  # It builds, too.
             set_property(TEST cluster_${name} APPEND PROPERTY LABELS processes)

@@ -26,6 +26,10 @@ std::vector<PlantedFault> read_planted_faults(const std::string& path) {
         std::string speed;
         words >> fault.name >> fault.seeds >> speed;
         std::getline(words >> std::ws, fault.breaks);
+        if (const size_t colon = speed.find(':'); colon != std::string::npos) {
+            std::istringstream(speed.substr(colon + 1)) >> fault.last_seed;
+            speed.resize(colon);
+        }
         fault.speed = speed == "quick"  ? PlantedFault::Speed::kQuick
                       : speed == "slow" ? PlantedFault::Speed::kSlow
                                         : PlantedFault::Speed::kUnseen;
@@ -50,6 +54,11 @@ bool find_planted_faults(const std::vector<PlantedFault>& faults, uint64_t jobs,
             continue;
         }
         planted_fault = fault.name;
+        const SimRunResult again = fault.last_seed == 0 ? SimRunResult() : run_schedule(draw_schedule(fault.last_seed));
+        if (!again.ok()) {
+            std::cout << fault.last_seed << " | " << again.signature << " |\n" << std::flush;
+            continue;
+        }
         const ManySeedsResult result = run_many_seeds(command, isatty(STDERR_FILENO) != 0);
         if (result.failed.empty()) {
             std::cout << "none of " << command.seeds << " | " << fault.breaks << " |\n" << std::flush;

@@ -13,6 +13,7 @@ struct PlantedFault {
 
     std::string name;
     uint64_t seeds = 0;           // Found within so many, from seed 1 on.
+    uint64_t last_seed = 0;       // That found it last: tried first. 0: not known.
     Speed speed = Speed::kQuick;  // kQuick: the ordinary test run looks for it.
     std::string breaks;           // What goes wrong with it; of kUnseen why that is not found.
 };
