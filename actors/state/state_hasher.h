@@ -4,8 +4,10 @@
 #pragma once
 
 #include <cstdint>
+#include <cstring>
 #include <string_view>
 
+#include "actors/log/little_endian.h"
 #include "runtime/random.h"
 
 namespace sandstore {
@@ -51,15 +53,10 @@ class StateHasher {
     StateHasher& add(std::string_view text) {
         add(text.size());
         uint64_t word = 0;
-        int filled = 0;
-        for (const char letter : text) {
-            word |= static_cast<uint64_t>(static_cast<unsigned char>(letter)) << (8 * filled);
-            if (++filled < 8) continue;
-            add(word);
-            word = 0;
-            filled = 0;
-        }
-        if (filled > 0) add(word);
+        for (; text.size() >= sizeof(word); text.remove_prefix(sizeof(word))) add(get_integer<uint64_t>(text.data()));
+        if (text.empty()) return *this;
+        std::memcpy(&word, text.data(), text.size());
+        add(word);
         return *this;
     }
     uint64_t value() const { return hash_; }
