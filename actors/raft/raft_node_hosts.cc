@@ -4,6 +4,7 @@
 // term, decide nothing by it, and ask the leader itself for what must be true now.
 #include <algorithm>
 
+#include "actors/raft/feature_check.h"
 #include "actors/raft/raft_node.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
@@ -43,6 +44,9 @@ void RaftNode::on_cluster_facts(const Message& message, Context& context) {
     const bool is_older =
         told.term() < facts_.term() || (told.term() == facts_.term() && told.index() < facts_.index());
     if (core_ == nullptr || core_->is_leader() || message->from_node().empty() || is_older) return;
+    // Its groups' own logs may be of a lower level than what is written to them.
+    const std::string problem = feature_problem(told.configuration().feature_level(), core_->options().feature_level);
+    if (!problem.empty()) return context.fail_stop(problem);
     const bool has_new_members = told.index() != facts_.index();
     facts_ = told;
     facts_from_ = message->from_node();

@@ -96,6 +96,15 @@ TEST_F(HostsTest, a_host_believes_the_leader_of_the_highest_term) {
     EXPECT_EQ(leader_announced(), "node-3");
 }
 
+TEST_F(HostsTest, a_host_stops_when_the_cluster_is_of_a_level_that_it_does_not_know) {
+    wait_as_host();
+    pb::ClusterFacts facts;
+    facts.set_term(5);
+    facts.mutable_configuration()->set_feature_level(kFeatureLevel + 1);
+    kit.deliver(message_of(std::move(facts)), peer("node-2"));
+    EXPECT_NE(kit.stopped().value_or("").find("update this node"), std::string::npos);
+}
+
 TEST_F(HostsTest, a_leader_that_falls_silent_is_none) {
     wait_as_host();
     tell("node-2", 5, 40);
