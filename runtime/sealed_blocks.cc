@@ -8,19 +8,25 @@
 namespace sandstore {
 namespace {
 
-// What ends a block whose bytes and seal these are.
-std::string checksum_of(std::string_view sealed) {
-    const uint32_t crc = crc32c(sealed);
-    return {static_cast<char>(crc), static_cast<char>(crc >> 8), static_cast<char>(crc >> 16),
-            static_cast<char>(crc >> 24)};
+// Added to the CRC32C of a block's bytes and seal.
+uint32_t mark_of(std::string_view name, uint32_t number) {
+    return crc32c(name) ^ number;
+}
+
+std::string little_endian(uint32_t word) {
+    return {static_cast<char>(word), static_cast<char>(word >> 8), static_cast<char>(word >> 16),
+            static_cast<char>(word >> 24)};
 }
 
 }  // namespace
 
-bool are_intact_blocks(std::string_view stored) {
-    while (stored.size() > kBlockTrailerBytes) {
+bool are_intact_blocks(std::string_view stored, std::string_view name, uint32_t first_block) {
+    for (uint32_t number = first_block; stored.size() > kBlockTrailerBytes; number++) {
         const std::string_view block = stored.substr(0, kSealedBlockBytes + kBlockTrailerBytes);
-        if (!block.ends_with(checksum_of(block.substr(0, block.size() - 4)))) return false;
+        const uint32_t crc = crc32c(block.substr(0, block.size() - 4));
+        // The first blocks that were ever written have no mark.
+        if (!block.ends_with(little_endian(crc ^ mark_of(name, number))) && !block.ends_with(little_endian(crc)))
+            return false;
         stored.remove_prefix(block.size());
     }
     return stored.empty();
@@ -65,7 +71,7 @@ std::string seal_blocks(const SealedParts& parts, const Payload& plain, BlockKey
             stored.append(kBlockSealBytes, '\0');
             const std::span<char> block = std::span(stored).subspan(begin);
             cipher->seal(number, block.first(block.size() - kBlockSealBytes), block.last<kBlockSealBytes>());
-            stored += checksum_of(std::string_view(stored).substr(begin));
+            stored += little_endian(crc32c(std::string_view(stored).substr(begin)) ^ mark_of(part.name(), number));
         }
     }
     take_until(plain.size());
@@ -92,7 +98,7 @@ int open_blocks(const SealedParts& parts, const std::shared_ptr<const void>& own
             }
             // The checksum too, or a look without the key would find damage that no node ever mends.
             const bool is_good =
-                are_intact_blocks({stored.data(), bytes + kBlockTrailerBytes}) &&
+                are_intact_blocks({stored.data(), bytes + kBlockTrailerBytes}, part.name(), number) &&
                 cipher->open(number, stored.first(bytes), stored.subspan(bytes).first<kBlockSealBytes>());
             if (!is_good) return EBADMSG;
             give(bytes);

@@ -1,5 +1,6 @@
 // Blocks that are encrypted one by one, as pb::SealedBlocks asks of a disk port. On the disk each is followed by its
-// seal, which only the cipher understands, and a CRC32C of both: bit rot is found without any key. Pure computation.
+// seal, which only the cipher understands, and a checksum of both and of its name and number: bit rot, and blocks that
+// are another's, are found without any key. Pure computation.
 #pragma once
 
 #include <cstdint>
@@ -38,8 +39,8 @@ class BlockKeys {
 constexpr uint64_t sealed_bytes(uint64_t length) {
     return length + (length + kSealedBlockBytes - 1) / kSealedBlockBytes * kBlockTrailerBytes;
 }
-// Whether these are whole sealed blocks with the right checksums.
-bool are_intact_blocks(std::string_view stored);
+// Whether these are whole sealed blocks of this name, from this number on, by their checksums.
+bool are_intact_blocks(std::string_view stored, std::string_view name, uint32_t first_block);
 
 // --- For ports. All give an errno.
 

@@ -41,9 +41,10 @@ endfunction()
 sandstore_test(runtime_test unit/runtime unit LINK sandstore_runtime)
 sandstore_test(net_test unit/net unit LINK sandstore_net sandstore_http_client sandstore_tls)
 # The transport's tests once more, over HTTP/1.1: linked with the other communicator, nothing else differs.
-add_executable(net_http_test unit/net/transport_test.cc unit/net/client_connection_test.cc unit/net/net_kit.cc)
-target_link_libraries(net_http_test PRIVATE sandstore_communicator_http sandstore_net sandstore_test_kit GTest::gtest
-                      GTest::gtest_main)
+# Not by its library: that brings all commands, and a linker may take any of them for a template's sake.
+add_executable(net_http_test unit/net/transport_test.cc unit/net/client_connection_test.cc unit/net/net_kit.cc
+                             ${CMAKE_SOURCE_DIR}/apps/modules/communicator_http.cc)
+target_link_libraries(net_http_test PRIVATE sandstore_net sandstore_test_kit GTest::gtest GTest::gtest_main)
 # Left out: those that speak frames through a socket of their own.
 set(frame_tests *bears_our_own_name:*may_not_answer_anything:*more_clients_than_allowed*:*does_not_read*)
 string(APPEND frame_tests :*idle_for_longest*:*find_room_when_clients*)
@@ -63,7 +64,7 @@ sandstore_test(cluster_test unit/cluster unit LINK sandstore_cluster)
 sandstore_test(access_test unit/access unit LINK sandstore_access)
 sandstore_test(groups_test unit/groups unit LINK sandstore_groups)
 sandstore_test(client_test unit/client unit LINK sandstore_client)
-sandstore_test(security_test unit/security unit LINK sandstore_tls)
+sandstore_test(security_test unit/security unit LINK sandstore_tls sandstore_chunk)
 sandstore_test(gates_test unit/gates unit LINK sandstore_gates)
 sandstore_test(s3_test unit/s3 unit LINK sandstore_s3)
 target_sources(s3_test PRIVATE unit/net/net_kit.cc)

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "runtime/check.h"
-#include "runtime/text.h"
 
 namespace sandstore {
 
@@ -13,7 +12,7 @@ RecordPlace RecordPlace::in(const VolumeHeader& volume, uint64_t offset, ChunkKe
     RecordPlace place{volume_file(volume.number), offset, record_head_bytes(chunk_length)};
     if (!volume.encrypted) return place;
     place.head_bytes += kChunkRecordHeaderBytes;
-    place.name = str_cat("chunk ", key.term, " ", key.number, " ", chunk_length);
+    place.name = sealed_name(key, chunk_length);
     return place;
 }
 

@@ -148,6 +148,10 @@ uint64_t record_bytes(uint64_t chunk_length, bool encrypted) {
     return stored_record_bytes(chunk_length, encrypted) + record_padding(chunk_length, encrypted);
 }
 
+std::string sealed_name(ChunkKey key, uint64_t chunk_length) {
+    return str_cat("chunk ", key.term, " ", key.number, " ", chunk_length);
+}
+
 std::string encode_record_head(const ChunkHead& head, const VolumeHeader& volume, uint64_t offset) {
     SANDSTORE_CHECK(is_valid(head.key) && head.length > 0 && head.length <= kChunkBytesLimit &&
                         head.block_crc32c.size() == block_count(head.length) && offset % kRecordAlignment == 0,
@@ -204,8 +208,9 @@ bool is_whole_record(std::string_view bytes, const VolumeHeader& volume, uint64_
     if (bytes.size() < stored_record_bytes(header.length, volume.encrypted)) return false;
     if (volume.encrypted) {
         bytes.remove_prefix(kChunkRecordHeaderBytes);
-        return are_intact_blocks(bytes.substr(0, sealed_bytes(head_bytes))) &&
-               are_intact_blocks(bytes.substr(sealed_bytes(head_bytes), sealed_bytes(header.length)));
+        const std::string name = sealed_name(header.key, header.length);
+        return are_intact_blocks(bytes.substr(0, sealed_bytes(head_bytes)), name, 0) &&
+               are_intact_blocks(bytes.substr(sealed_bytes(head_bytes), sealed_bytes(header.length)), name, 1);
     }
     const DecodedHead decoded = decode_record_head(bytes, volume.salt, offset, header.key, header.length);
     if (decoded.problem != HeadProblem::kNone) return false;

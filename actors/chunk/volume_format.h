@@ -46,7 +46,8 @@ struct VolumeHeader {
     bool operator==(const VolumeHeader&) const = default;
 };
 
-std::string encode_volume_header(const VolumeHeader& header);  // kVolumeHeaderBytes long.
+inline constexpr std::string_view kEncryptedVolumeBegins{"SANDVOLM\2\0\0\0", 12};  // Its magic and version.
+std::string encode_volume_header(const VolumeHeader& header);                      // kVolumeHeaderBytes long.
 struct DecodedVolumeHeader {
     HeadProblem problem = HeadProblem::kNone;
     std::string why;  // A sentence, unless kNone.
@@ -65,6 +66,8 @@ struct ChunkRecordHeader {
 
 uint64_t record_head_bytes(uint64_t chunk_length);                     // Header and table.
 uint64_t record_bytes(uint64_t chunk_length, bool encrypted = false);  // All of it, with what fills it up.
+// Under which the blocks of its record are sealed (runtime/sealed_blocks.h).
+std::string sealed_name(ChunkKey key, uint64_t chunk_length);
 // A record but for its data and the record_padding() zeros behind that. That of an encrypted volume has one more header
 // in front, and all behind that is yet to be sealed.
 std::string encode_record_head(const ChunkHead& head, const VolumeHeader& volume, uint64_t offset);

@@ -30,8 +30,9 @@ constexpr size_t kFileKeyBytes = 64;  // Two keys of AES-256, as XTS wants them.
 constexpr size_t kSaltBytes = 32;
 constexpr size_t kBlockBytes = 16;
 constexpr size_t kMasterBytesMin = 16;
-constexpr int kFormat = 1;      // Of the header of a file.
-constexpr int kKeysFormat = 2;  // Programs that know only 1 know no sealed blocks, and would encrypt those once more.
+constexpr int kFormat = 1;  // Of the header of a file.
+constexpr int kKeysFormat =
+    3;  // Keeps out programs that would encrypt sealed blocks once more (1), or call them damaged.
 
 using Cipher = std::unique_ptr<EVP_CIPHER, OpensslFree<EVP_CIPHER_free>>;
 
@@ -168,7 +169,9 @@ std::optional<Json::Value> read_keys(const std::string& path, std::string* error
     std::ifstream stream(path, std::ios::binary);
     const std::string text{std::istreambuf_iterator<char>(stream), {}};
     std::optional<Json::Value> file = parse_json(text, error);
-    if (file && file->isObject() && ((*file)["format"] == 1 || (*file)["format"] == kKeysFormat)) return file;
+    for (int format = 1; file && file->isObject() && format <= kKeysFormat; format++) {
+        if ((*file)["format"] == format) return file;
+    }
     *error = str_cat(path, " is damaged, or of another version", error->empty() ? "" : ": ", *error);
     return std::nullopt;
 }
@@ -253,11 +256,9 @@ bool has_sealed_files(const std::string& directory) {
     constexpr auto kSkip = std::filesystem::directory_options::skip_permission_denied;
     for (const auto& entry : std::filesystem::recursive_directory_iterator(directory, kSkip, failed)) {
         if (!entry.is_regular_file(failed)) continue;
-        std::string magic(DiskCipher::kMagic.size(), '\0');
-        if (std::ifstream(entry.path(), std::ios::binary).read(magic.data(), std::ssize(magic)) &&
-            magic == DiskCipher::kMagic) {
-            return true;
-        }
+        std::string head(DiskCipher::kMagic.size(), '\0');
+        std::ifstream(entry.path(), std::ios::binary).read(head.data(), std::ssize(head));
+        if (head == DiskCipher::kMagic || head.starts_with(kEncryptedVolumeBegins)) return true;
     }
     return false;
 }

@@ -65,7 +65,21 @@ TEST_F(EncryptedVolumeTest, any_changed_byte_of_a_record_is_found_without_the_ke
     }
 }
 
-TEST_F(EncryptedVolumeTest, blocks_that_changed_places_are_damage_though_their_checksums_fit) {
+// As a power cut may leave it: a new head, before the blocks of a chunk that was never finished.
+TEST_F(EncryptedVolumeTest, blocks_of_another_chunk_are_found_without_the_key) {
+    const ChunkKey other{kKey.term, kKey.number + 1};
+    store(kKey, sample_bytes(300));
+    store(other, sample_bytes(300));
+    const Record record = record_of(kKey);
+    std::string bytes = disk.bytes_of(record.file);
+    const VolumeHeader volume = decode_volume_header(bytes, 1).header;
+    const auto header = decode_record_header(bytes.substr(record.offset), volume.salt, record.offset);
+    ASSERT_TRUE(header && is_whole_record(bytes.substr(record.offset), volume, record.offset, *header));
+    bytes.replace(record.data(), sealed_bytes(300), bytes.substr(record_of(other).data(), sealed_bytes(300)));
+    EXPECT_FALSE(is_whole_record(bytes.substr(record.offset), volume, record.offset, *header));
+}
+
+TEST_F(EncryptedVolumeTest, blocks_that_changed_places_are_damage) {
     store(kKey, data_);
     const Record record = record_of(kKey);
     std::string bytes = disk.bytes_of(record.file);

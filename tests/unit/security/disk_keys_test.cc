@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "actors/chunk/volume_format.h"
 #include "runtime/crc32c.h"
 #include "runtime/disk_files.h"
 
@@ -87,7 +88,7 @@ TEST_F(DiskKeys, blocks_open_under_their_own_name_and_number_alone) {
     EXPECT_EQ(stored.size(), text_.size() + 3 * kBlockTrailerBytes);
     EXPECT_TRUE(stored.starts_with("abc") && stored.ends_with("yz"));
     EXPECT_EQ(stored.find("ssssssss"), std::string::npos);
-    EXPECT_TRUE(are_intact_blocks(stored.substr(3, stored.size() - 5)));
+    EXPECT_TRUE(are_intact_blocks(stored.substr(3, stored.size() - 5), "one", 1));
     EXPECT_EQ(blocks(open(kFirst), false), text_);
     EXPECT_EQ(blocks(cipher, false, "one", 1, true), text_);
     EXPECT_EQ(blocks(cipher, false, "two"), refused_);
@@ -105,9 +106,10 @@ TEST_F(DiskKeys, a_block_that_was_changed_is_refused_though_its_checksum_was_mad
     for (const size_t at : {size_t{0}, kSealedBlockBytes, kSealedBlockBytes + 4, kSealedBlockBytes + 31}) {
         std::string stored = good;
         stored[3 + at] ^= 1;
-        const uint32_t crc = crc32c(std::string_view(stored).substr(3, kSealedBlockBytes + kBlockSealBytes));
+        const uint32_t crc =
+            crc32c(std::string_view(stored).substr(3, kSealedBlockBytes + kBlockSealBytes)) ^ crc32c("one") ^ 1;
         stored.replace(3 + kSealedBlockBytes + kBlockSealBytes, 4, reinterpret_cast<const char*>(&crc), 4);
-        ASSERT_TRUE(are_intact_blocks(stored.substr(3, stored.size() - 5)));
+        ASSERT_TRUE(are_intact_blocks(stored.substr(3, stored.size() - 5), "one", 1));
         std::ofstream(directory_ + "/1.volume", std::ios::binary) << stored;
         EXPECT_EQ(blocks(cipher, false), refused_) << at;
     }
@@ -181,6 +183,23 @@ TEST_F(DiskKeys, keys_that_were_lost_are_not_made_anew_over_encrypted_files) {
     std::filesystem::remove(directory_ + "/" + kDiskKeysName);
     EXPECT_EQ(open(kFirst), nullptr);
     EXPECT_NE(error_.find("has encrypted files, and their keys.json is missing"), std::string::npos) << error_;
+}
+
+TEST_F(DiskKeys, nor_over_encrypted_volumes_alone) {
+    std::ofstream(directory_ + "/00000001.volume") << encode_volume_header({1, 7, true});
+    EXPECT_EQ(open(kFirst), nullptr);
+    std::ofstream(directory_ + "/00000001.volume") << encode_volume_header({1, 7, false});
+    EXPECT_NE(open(kFirst), nullptr) << error_;
+}
+
+TEST_F(DiskKeys, blocks_whose_checksums_have_no_mark_are_still_read) {
+    const auto cipher = open(kFirst);
+    ASSERT_EQ(blocks(cipher, true), "");
+    std::string stored = on_disk("1.volume");
+    const uint32_t crc = crc32c(std::string_view(stored).substr(3, kSealedBlockBytes + kBlockSealBytes));
+    stored.replace(3 + kSealedBlockBytes + kBlockSealBytes, 4, reinterpret_cast<const char*>(&crc), 4);
+    std::ofstream(directory_ + "/1.volume", std::ios::binary) << stored;
+    EXPECT_EQ(blocks(cipher, false), text_);
 }
 
 TEST_F(DiskKeys, a_file_survives_damage_to_one_half_of_its_header) {
