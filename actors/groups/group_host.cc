@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
 #include <utility>
 
 #include "actors/fs/limits.h"
+#include "actors/groups/group_plan.h"
 #include "actors/log/group_logs.h"
 #include "actors/objects/object_keys.h"
 #include "runtime/check.h"
@@ -130,13 +132,17 @@ void GroupHost::on_groups_changed(const Message& message, Context& context) {
 void GroupHost::take_up(const google::protobuf::RepeatedPtrField<pb::Group>& groups, Context& context) {
     wanted_.clear();
     std::set<std::string> neighbours;
+    std::set<std::set<std::string>> voters;
     for (const pb::Group& group : groups) {
         if (own_replica(group) == nullptr) continue;
         for (const pb::GroupReplica& replica : group.replicas()) {
             if (replica.node() != settings_->node_id()) neighbours.insert(replica.node());
         }
         wanted_.emplace(group.id(), group);
+        if (group.gone_at_us() == 0) std::ranges::move(voters_of(group), std::inserter(voters, voters.end()));
     }
+    voters_.Clear();
+    for (const auto& nodes : voters) voters_.Add()->mutable_nodes()->Add(nodes.begin(), nodes.end());
     pulse_.set_neighbours(neighbours, context.now_us());
     note_families(groups);
     end_former_lives(groups, context);

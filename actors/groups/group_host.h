@@ -168,7 +168,8 @@ class GroupHost final : public Actor {
     GroupPulse pulse_;
     TimerId beat_ = 0;
     uint64_t spread_at_us_ = 0;
-    std::string told_;  // To the StatusService.
+    google::protobuf::RepeatedPtrField<pb::GroupsHere::Voters> voters_;  // Of the groups that are wanted.
+    std::string told_;                                                   // To the StatusService.
 
     RequestId request_ = 0;  // Under way.
     Step step_ = Step::kLook;

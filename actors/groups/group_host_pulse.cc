@@ -82,6 +82,7 @@ void GroupHost::tell_what_is_here(Context& context) {
     pb::GroupsHere here;
     here.set_hosted(static_cast<uint32_t>(running_.size()));
     for (const uint32_t group : led_) here.add_led(group);
+    *here.mutable_voters() = voters_;
     if (std::string now = here.SerializeAsString(); now != told_) {
         told_ = std::move(now);
         context.send(pb::ACTOR_STATUS, message_of(std::move(here)));

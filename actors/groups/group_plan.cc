@@ -143,6 +143,15 @@ bool is_moving(const pb::Group& group) {
            std::ranges::any_of(group.replicas(), [](const auto& replica) { return replica.phase() != Phase::STAYS; });
 }
 
+std::vector<std::set<std::string>> voters_of(const pb::Group& group) {
+    std::vector<std::set<std::string>> both(2);
+    for (const pb::GroupReplica& replica : group.replicas()) {
+        if (replica.phase() != Phase::COMES) both.front().insert(replica.node());
+        if (replica.phase() != Phase::GOES) both.back().insert(replica.node());
+    }
+    return both;
+}
+
 bool is_shedding(const pb::Group& group, const GroupNodes& nodes) {
     const auto is_well = [&](const pb::GroupReplica& replica) {
         return replica.phase() != Phase::COMES && is_home(nodes, replica.node()) && nodes.at(replica.node()).is_up;

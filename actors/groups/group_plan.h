@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -26,6 +27,9 @@ inline constexpr size_t kGroupReplicas = 3;
 
 // Its replicas are on their way to other nodes, or it has yet to begin.
 bool is_moving(const pb::Group& group);
+
+// Before its move, and after it. The same twice, of one that stays.
+std::vector<std::set<std::string>> voters_of(const pb::Group& group);
 
 // One of its replicas goes for no fault of its node: it differs from the others (services/objects/anti_entropy.h). It
 // must be gone before another one comes, which may be on the same node.

@@ -147,6 +147,23 @@ std::string quorum_problem(const pb::ClusterStatus& status, const pb::NodeStatus
     return problem.empty() ? no_room_for_copies(status, leader, leaving) : problem;
 }
 
+// Which of its tables' groups would have no majority without this node; empty when all would.
+std::string groups_problem(const pb::ClusterStatus& status, const pb::NodeStatus& leaving) {
+    const auto goes_on = [&](const std::string& id) {
+        const pb::NodeStatus* node = find(status, id);
+        return id != leaving.id() && node != nullptr && node->up() && node->has_raft() && !node->raft().disk_full() &&
+               !node->raft().disk_slow();
+    };
+    for (const pb::GroupsHere::Voters& voters : leaving.groups().voters()) {
+        if (std::ranges::count(voters.nodes(), leaving.id()) == 0) continue;
+        if (2 * std::ranges::count_if(voters.nodes(), goes_on) > voters.nodes_size()) continue;
+        std::string names;
+        for (const std::string& id : voters.nodes()) str_append(&names, names.empty() ? "" : ", ", id);
+        return str_cat("without ", leaving.id(), ", rows or objects that are on ", names, " would have no majority");
+    }
+    return "";
+}
+
 }  // namespace
 
 Verdict may_be_stopped(const pb::ClusterStatus& status, std::string_view node_id) {
@@ -156,6 +173,7 @@ Verdict may_be_stopped(const pb::ClusterStatus& status, std::string_view node_id
     const pb::NodeStatus* leader = leader_of(status);
     if (leader == nullptr) return {false, "the cluster has no leader: another node less cannot help"};
     if (std::string problem = quorum_problem(status, *leader, node_id); !problem.empty()) return {false, problem};
+    if (std::string problem = groups_problem(status, *node); !problem.empty()) return {false, problem};
     if (std::string problem = last_copies(status, *leader, *node); !problem.empty()) return {false, problem};
     if (leader == node) {
         return {true,

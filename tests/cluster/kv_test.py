@@ -78,6 +78,17 @@ class Tables(ClusterTest):
     def replicas(self, cluster):
         return self.kv(cluster, "tables").split()[-1].split(",")
 
+    def test_a_node_that_a_table_needs_may_not_be_stopped(self):
+        cluster = self.tables(size=5)
+        self.kv(cluster, "put", "colour", "green")
+        lost, needed, _ = map(cluster.node, self.replicas(cluster))
+        spare = next(node for node in cluster.nodes if node.node_id not in self.replicas(cluster))
+        lost.kill()
+        wait_until("the table is the reason", lambda: b"rows or objects" in needed.get("/health?maintenance")[1])
+        wait_until("a node without it may go", lambda: spare.get("/health?maintenance")[0] == 200)
+        lost.start()
+        wait_until("it may be stopped again", lambda: needed.get("/health?maintenance")[0] == 200)
+
     def test_replicas_move_off_a_node_that_is_removed(self):
         cluster = self.tables(size=4)
         for i in range(50):

@@ -150,6 +150,21 @@ TEST(Maintenance, the_leader_knows_best_how_far_a_voter_is) {
     EXPECT_EQ(lag_of(status, status.nodes(2)), std::nullopt);
 }
 
+TEST(Maintenance, a_node_stays_while_a_group_of_a_table_needs_it) {
+    pb::ClusterStatus status = cluster_of(5);
+    auto& voters = *status.mutable_nodes(1)->mutable_groups()->add_voters()->mutable_nodes();
+    for (const char* id : {"node-2", "node-4", "node-5"}) voters.Add(id);
+    EXPECT_TRUE(may_be_stopped(status, "node-2").yes);
+    take_down(status, 5);
+    EXPECT_EQ(may_be_stopped(status, "node-2").why,
+              "without node-2, rows or objects that are on node-2, node-4, node-5 would have no majority");
+    EXPECT_TRUE(may_be_stopped(status, "node-3").yes);
+    voters.RemoveLast();
+    EXPECT_FALSE(may_be_stopped(status, "node-2").yes) << "two need each other";
+    voters[0] = "node-5";
+    EXPECT_TRUE(may_be_stopped(status, "node-2").yes) << "it has no vote there";
+}
+
 TEST(Maintenance, without_a_leader_nothing_may_be_stopped_and_nothing_serves) {
     pb::ClusterStatus status = cluster_of(3);
     status.clear_leader_id();
