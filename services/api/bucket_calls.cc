@@ -1,14 +1,13 @@
 // Which buckets there are and how large, and URLs for all the rest: the page uses S3 like any other client.
 #include "runtime/text.h"
 #include "services/api/calls.h"
-#include "services/s3/protocol/words.h"
+#include "services/s3/protocol/url_wish.h"
 
 namespace sandstore::api {
 namespace {
 
 constexpr uint64_t kCountingUs = 3'000'000;
 constexpr uint32_t kCountedAtOnce = 2000;
-constexpr uint64_t kExpiresS = 3600;
 
 Json::Value json_of(const pb::Bucket& bucket) {
     Json::Value json;
@@ -29,11 +28,6 @@ s3::Credential credential_of(const Call& call) {
         return {options.root->id, options.root->secret, options.region};
     }
     s3::fail({401, "Unauthorized"}, "this needs an access key of S3: Authorization: Bearer KEY:SECRET");
-}
-
-std::string text_of(const Json::Value& value) {
-    if (!value.isString()) s3::fail(s3::kInvalidArgument, "method, bucket, key and the values of query are strings");
-    return value.asString();
 }
 
 }  // namespace
@@ -74,30 +68,9 @@ Answer presign(Call& call) {
     const std::string origin = call.api.s3_origin(call.request);
     if (origin.empty()) s3::fail(kConflict, "this node serves no S3: see --s3-listen");
     const s3::Credential who = credential_of(call);
-    std::string error;
-    Json::Value wanted = parse_json(call.request.body, &error).value_or(Json::Value());
-    if (!wanted.isObject()) s3::fail(s3::kInvalidArgument, "expected a JSON object. " + error);
-    const auto take = [&wanted](const char* name, Json::Value value) {
-        wanted.removeMember(name, &value);
-        return value;
-    };
-    s3::Request request;
-    request.method = text_of(take("method", "GET"));
-    request.bucket = text_of(take("bucket", ""));
-    request.path = str_cat("/", request.bucket, "/", s3::url_encode(text_of(take("key", "")), true));
-    request.headers["host"] = origin.substr(origin.find("//") + 2);
-    const Json::Value expires = take("expires_s", kExpiresS);
-    const Json::Value query = take("query", Json::objectValue);
-    if (!wanted.empty() || !s3::is_bucket_name(request.bucket) || !query.isObject() || !expires.isUInt() ||
-        expires.asUInt() == 0 || expires.asUInt() > s3::kExpiresMaxS) {
-        s3::fail(s3::kInvalidArgument, "it takes a bucket, and maybe key, method, query and expires_s (1 to 604800)");
-    }
-    if (request.method != "GET" && request.method != "HEAD" && request.method != "PUT" && request.method != "DELETE") {
-        s3::fail(s3::kInvalidArgument, "the method is GET, HEAD, PUT or DELETE");
-    }
-    for (const std::string& name : query.getMemberNames()) request.query[name] = text_of(query[name]);
+    const s3::UrlWish wish = s3::url_wish_in(call.request.body, origin.substr(origin.find("//") + 2));
     Json::Value json;
-    json["url"] = origin + s3::presign(request, expires.asUInt(), who, call.router.wall_us());
+    json["url"] = origin + s3::presign(wish.request, wish.expires_s, who, call.router.wall_us());
     co_return json;
 }
 

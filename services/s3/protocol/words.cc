@@ -13,6 +13,8 @@
 namespace sandstore::s3 {
 namespace {
 
+constexpr size_t kUsualItems = 8;
+
 std::optional<uint64_t> parse_time(std::string_view text, const char* layout) {
     const std::string ended(text);
     tm parts{};
@@ -66,6 +68,7 @@ std::string_view take_until(std::string_view* rest, std::string_view separator) 
 
 std::vector<std::string_view> list_in(std::string_view text, std::string_view separator) {
     std::vector<std::string_view> items;
+    if (!text.empty()) items.reserve(kUsualItems);
     while (!text.empty()) {
         if (const std::string_view item = trimmed(take_until(&text, separator)); !item.empty()) items.push_back(item);
     }

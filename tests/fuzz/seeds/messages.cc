@@ -124,8 +124,7 @@ std::string commands_of_a_user() {
     const char* const kRequests[] = {
         "keep_files {}",
         "make_directory { at { path: 'a/b' } mode: 01777 parents: true }",
-        "commit_extents { at { path: 'a/f' } create: true mode: 06755 extents { length: 1 data: 'x' } then { gid: 1 } "
-        "}",
+        "commit_extents { at {path: 'a/f'} create: true mode: 06755 extents { length: 1 data: 'x' } then { gid: 1 } }",
         "make_node { at { path: 'a/l' } type: FILE_TYPE_SYMBOLIC_LINK target: '../a/f' }",
         "link_file { from { inode: 4 } to { path: 'a/b/f' } }",
         "snapshot_directory { at { path: 'a' } name: 's' }",
