@@ -68,9 +68,14 @@ test-long: build ## SEEDS=20000 simulated clusters, planted faults, a million op
 	@scripts/chaos --duration 600s
 	@scripts/chaos --duration 600s --load=s3
 
-test-clients: build ## S3 with today's boto3, aws-cli and JavaScript SDKs too; needs python3-venv and npm
-	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli
+test-clients: build ## S3 with boto3, aws-cli, JavaScript SDKs, Spark, Terraform; needs python3-venv, npm, maven
+	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0
 	@npm install --silent --prefix build/clients @aws-sdk/client-s3 minio
+	@# The versions that this Spark and its Hadoop were built with.
+	@rm -rf build/clients/jars; for jar in org.apache.spark:spark-hadoop-cloud_2.13:4.3.0 \
+	    org.apache.hadoop:hadoop-aws:3.5.0 software.amazon.awssdk:bundle:2.35.4 \
+	    software.amazon.s3.analyticsaccelerator:analyticsaccelerator-s3:1.3.1; do \
+	    mvn -B -q dependency:copy -Dartifact=$$jar -DoutputDirectory=build/clients/jars || exit; done
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/clients_test.py
 
 test-containers: ## the tests that need Docker: the image, and docker-compose.yaml

@@ -1,4 +1,5 @@
 """Clients that people have, unchanged. Debian's run in `make test`; `make test-clients` brings the others."""
+import json
 import os
 import random
 import shutil
@@ -40,10 +41,31 @@ const minio = new Client({endPoint: "127.0.0.1", port: +env.PORT, useSSL: false,
   await s3.deleteBucket({Bucket: env.B});
 })();
 """
+TERRAFORM = """
+terraform {
+  backend "s3" {
+    key                         = "state"
+    use_lockfile                = true
+    use_path_style              = true
+    skip_credentials_validation = true
+    skip_requesting_account_id  = true
+  }
+}
+variable "word" { default = "first" }
+resource "terraform_data" "it" { input = var.word }
+"""
+SPARK = """
+import os, pyspark.sql
+spark, path = pyspark.sql.SparkSession.builder.getOrCreate(), f"s3a://{os.environ['B']}/table"
+for rows, parts in (30, 3), (20, 2):
+    table = spark.range(rows).selectExpr("id", f"concat('a b+', id % {parts}) as part")
+    table.write.mode("overwrite").partitionBy("part").parquet(path)
+    assert sorted(spark.read.parquet(path).collect()) == table.collect()
+"""
 
 
 class InShell(OnOneCluster):
-    def script(self, program, text):
+    def script(self, program, text, **more):
         """Runs it in a folder that has in/. `program`: of Debian's; None: one that was fetched."""
         if not (shutil.which(program) or "SANDSTORE_TEST_NEEDS_TOOLS" in os.environ if program else FETCHED):
             self.skipTest(f"needs {program or 'make test-clients'}")
@@ -57,7 +79,7 @@ class InShell(OnOneCluster):
                 NODE_PATH=f"{FETCHED}/node_modules", SANDSTORE_SERVERS=self.nodes.servers(),
                 HOME=folder, LANG="C.UTF-8", B=self.bucket, PORT=str(self.s3.port), BOTO3=BOTO3, JAVASCRIPT=JAVASCRIPT,
                 AWS_ENDPOINT_URL=f"http://127.0.0.1:{self.s3.port}", AWS_REGION="us-east-1", AWS_ACCESS_KEY_ID=KEY,
-                AWS_SECRET_ACCESS_KEY=SECRET)
+                AWS_SECRET_ACCESS_KEY=SECRET, **more)
             done = harness.run(["bash", "-exc", text], cwd=folder, env=environment, timeout=6 * harness.PATIENCE_S)
             self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode()[-3000:])
 
@@ -100,6 +122,45 @@ class Clients(InShell):
 
     def test_aws_sdk_and_minio_for_javascript_read_what_the_other_wrote(self):
         self.script(None, 'node -e "$JAVASCRIPT"; cmp back in/deep/er/long')
+
+    def test_terraform_keeps_and_locks_the_state_of_workspaces(self):
+        if FETCHED and not shutil.which("terraform"):
+            self.skipTest("needs terraform on PATH: make test-clients does not fetch it")
+        self.script(None, """
+            export CHECKPOINT_DISABLE=1 TF_CLI_ARGS=-no-color; echo "$TERRAFORM" >main.tf
+            terraform init -backend-config=bucket=$B; terraform apply -auto-approve
+            terraform workspace new other; terraform apply -auto-approve -var word=second
+            terraform workspace list | grep '[*] other'; terraform state pull | grep second
+            terraform workspace select default; terraform state pull | grep first
+            mkfifo never; terraform apply -var word=third <>never >asked 2>&1 &  # It holds the lock while it asks.
+            holder=$!; trap 'kill -9 $holder' EXIT
+            until grep -q 'Enter a value' asked; do kill -0 $holder; sleep 0.2; done
+            if terraform apply -auto-approve 2>refused; then exit 1; fi
+            grep PreconditionFailed refused; kill -9 $holder; trap - EXIT
+            terraform force-unlock -force $(awk '$1 == "ID:" { print $2 }' refused); terraform destroy -auto-approve
+            TF_WORKSPACE=other terraform destroy -auto-approve; terraform workspace delete other""",
+                    TERRAFORM=TERRAFORM)
+        self.assertEqual(self.other.keys(self.bucket), ["state"])
+        self.assertEqual(json.loads(self.other.get(f"{self.bucket}/state").body)["resources"], [])
+
+    def spark(self, options):
+        """Returns _SUCCESS, in which a committer of s3a's own gives its name."""
+        self.script(None, f"""
+            echo "$SPARK" >job.py
+            SPARK_LOCAL_IP=127.0.0.1 spark-submit --master 'local[1]' --driver-class-path '{FETCHED}/jars/*' \\
+                -c spark.ui.enabled=false -c spark.log.level=WARN -c spark.hadoop.fs.s3a.endpoint=$AWS_ENDPOINT_URL \\
+                -c spark.hadoop.fs.s3a.path.style.access=true {options} job.py""", SPARK=SPARK)
+        # The connection of self.s3 may have been idle for too long.
+        self.assertEqual([key.split("/")[1] for key in self.other.keys(self.bucket) if not key.endswith("/")],
+                         ["_SUCCESS", "part=a b+0", "part=a b+1"])
+        self.assertEqual(self.other.get(self.bucket, "uploads").all("Upload"), [])
+        return self.other.get(f"{self.bucket}/table/_SUCCESS").body
+
+    def test_spark_writes_and_overwrites_parquet_by_renaming(self):
+        self.assertEqual(self.spark("-c spark.hadoop.fs.s3a.committer.name=file"), b"")
+
+    def test_spark_does_so_with_the_magic_committer(self):
+        self.assertEqual(json.loads(self.spark("-c spark.hadoop.fs.s3a.committer.name=magic"))["committer"], "magic")
 
 
 if __name__ == "__main__":
