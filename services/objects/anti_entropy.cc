@@ -1,5 +1,6 @@
 #include "services/objects/anti_entropy.h"
 
+#include "actors/objects/object_keys.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
 
@@ -9,6 +10,16 @@ namespace {
 constexpr uint64_t kEveryUs = 3'600'000'000;
 constexpr uint64_t kAgainUs = 60'000'000;
 constexpr int kPiecesMax = 512;  // Of two replicas in one comparison.
+
+// Linearizable, and answered by that node's own replica.
+Task<pb::QueryResult> ask_replica(Router& router, std::string node, uint32_t group, Message question) {
+    question->mutable_query()->set_any_node(true);
+    Message reply = co_await router.ask_node(node, pb::ACTOR_FILES, group, std::move(question));
+    if (status_of(reply).code() != pb::STATUS_OK) {
+        fail(kUnavailable, str_cat("The copy on ", node, " cannot be compared: ", status_of(reply).message()));
+    }
+    co_return std::move(*reply->mutable_query_result());
+}
 
 class Pair {
  public:
@@ -56,13 +67,9 @@ class Pair {
 
     Task<pb::RowsDigest> digest(const std::string& node, const pb::KeyRange& keys) {
         Message question;
-        question->mutable_query()->set_any_node(true);
         *question->mutable_query()->mutable_digest_rows() = keys;
-        const Message reply = co_await router_.ask_node(node, pb::ACTOR_FILES, who_.group, std::move(question));
-        if (status_of(reply).code() != pb::STATUS_OK) {
-            fail(kUnavailable, str_cat("The copy on ", node, " cannot be compared: ", status_of(reply).message()));
-        }
-        co_return reply->query_result().digest();
+        const pb::QueryResult result = co_await ask_replica(router_, node, who_.group, std::move(question));
+        co_return result.digest();
     }
 
     Router& router_;
@@ -80,7 +87,57 @@ std::string outvoted(const pb::Group& group, const Comparison& found) {
     return first.other_node == second.node ? second.node : first.node;
 }
 
+// The first page of `rest`, which is left with the keys behind it.
+Task<pb::RowsRead> next_rows(Router& router, std::string node, uint32_t group, pb::KeyRange* rest) {
+    Message question;
+    *question->mutable_query()->mutable_read_rows()->mutable_range() = *rest;
+    pb::QueryResult result = co_await ask_replica(router, std::move(node), group, std::move(question));
+    if (!result.rows().rows().empty()) rest->set_from(result.rows().rows().rbegin()->key() + '\0');
+    co_return std::move(*result.mutable_rows());
+}
+
+Task<> put_aside(Router& router, uint32_t group, const pb::TableRow& row, bool is_first) {
+    Message table;
+    table->mutable_mutation()->mutable_make_table()->set_name(outvoted_table(group));
+    if (is_first) co_await router.ask_root(std::move(table), pb::STATUS_EEXIST);
+    Message request;
+    pb::TableRow& put = *request->mutable_mutation()->mutable_change_rows()->add_changes()->mutable_put();
+    put.set_key(row.key());
+    put.set_value(row.value());
+    co_await router.ask_table(outvoted_table(group), row.key(), std::move(request));
+}
+
+// Each row of `node` that `other` has not, nor a later version of it; also those that are removed meanwhile. How many.
+Task<uint64_t> put_own_rows_aside(Router& router, const pb::Group& group, std::string node, std::string other) {
+    uint64_t count = 0;
+    pb::KeyRange rest = group.range();
+    for (bool has_more = true; has_more;) {
+        pb::KeyRange page = rest;
+        const pb::RowsRead own = co_await next_rows(router, node, group.id(), &rest);
+        has_more = own.more();
+        page.set_to(rest.from());
+        std::map<std::string_view, const pb::TableRow*> alone;
+        for (const pb::TableRow& row : own.rows()) alone[row.key()] = &row;
+        for (bool goes_on = !alone.empty(); goes_on;) {
+            const pb::RowsRead others = co_await next_rows(router, other, group.id(), &page);
+            goes_on = others.more();
+            for (const pb::TableRow& row : others.rows()) {
+                const auto ours = alone.find(row.key());
+                if (ours == alone.end()) continue;
+                if (row.version() > ours->second->version() || row.value() == ours->second->value()) alone.erase(ours);
+            }
+        }
+        for (const auto& entry : alone) {
+            const bool is_first = count++ == 0;
+            co_await put_aside(router, group.id(), *entry.second, is_first);
+        }
+    }
+    co_return count;
+}
+
 Task<> give_up(Router& router, pb::Group group, std::string node) {
+    const std::string other = group.replicas(group.replicas(0).node() == node ? 1 : 0).node();
+    const uint64_t aside = co_await put_own_rows_aside(router, group, node, other);
     Message request;
     pb::ChangeGroup& change = *request->mutable_mutation()->mutable_change_group();
     change.set_id(group.id());
@@ -95,12 +152,17 @@ Task<> give_up(Router& router, pb::Group group, std::string node) {
         fail(kUnavailable,
              str_cat("The copy on ", node, " differs, and cannot be given up now: ", status_of(reply).message()));
     }
-    router.world().dispatcher.logger().write(LogLevel::kError, router.wall_us(), "tables",
-                                             "A replica differs from both others, and is made anew: check that machine",
-                                             {{"table", group.name()}, {"group", group.id()}, {"on", node}});
+    const std::string kept = aside == 0 ? "none" : str_cat(aside, " in table ", outvoted_table(group.id()));
+    router.world().dispatcher.logger().write(
+        LogLevel::kError, router.wall_us(), "tables", "A replica differs from both others, and is made anew",
+        {{"table", group.name()}, {"group", group.id()}, {"on", node}, {"rows_put_aside", kept}});
 }
 
 }  // namespace
+
+std::string outvoted_table(uint32_t group) {
+    return str_cat(kObjectTables, "outvoted-", group);
+}
 
 // In a ring: of three, the one that is wrong is named twice.
 Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found) {

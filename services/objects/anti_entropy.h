@@ -1,7 +1,8 @@
 // Whether the replicas of a range have the same rows. Raft promises it; this looks, for the day when a program or a
 // machine breaks the promise. The tree of a table's rows has the sum of their hashes in each node: so one question to
 // each replica compares any keys, and a difference is found by halving. Writes go on meanwhile. A replica that
-// differs from two others, which agree, is given up: the Balancer makes a new one from theirs.
+// differs from two others, which agree, is given up: the Balancer makes a new one from theirs. The two may be
+// wrong all the same, when one was made from the other: so rows that only the third has are first put aside.
 #pragma once
 
 #include "services/objects/router.h"
@@ -27,6 +28,9 @@ struct Comparison {
 
 // Adds to `found`. `keys` are within the group's range. Throws when a replica does not answer.
 Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found);
+
+// The table that they are put in. By its name it is for administrators alone, whoever could read them before.
+std::string outvoted_table(uint32_t group);
 
 // The same, and gives up the replica that is outvoted, if there is one and the group is not changing already.
 Task<> compare_and_mend(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found);

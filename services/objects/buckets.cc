@@ -122,15 +122,23 @@ Task<BucketPointer> Buckets::read(std::string name, Reading* reading) {
     Known& known = known_[name];
     if (!known.bucket || known.bucket->version != found.rows(0).version()) known.bucket = bucket_in(found.rows(0));
     known.asked_us = asked_us;
+    known.is_read_ahead = false;
     co_return known.bucket;
+}
+
+Task<> Buckets::read_ahead(std::string name) {
+    co_await read(std::move(name));
 }
 
 // That there is none is never believed: so a new one need not wait.
 Task<BucketPointer> Buckets::find(std::string name, Reading* reading) {
     if (const auto found = known_.find(name); found != known_.end()) {
-        const Known& known = found->second;
-        if (known.bucket && !known.bucket->settings.deleted() && router_.now_us() < known.asked_us + kFreshUs)
-            co_return known.bucket;
+        Known& known = found->second;
+        const uint64_t age_us = router_.now_us() - known.asked_us;
+        if (BucketPointer bucket = known.bucket; bucket && !bucket->settings.deleted() && age_us < kFreshUs) {
+            if (age_us >= kFreshUs / 2 && !std::exchange(known.is_read_ahead, true)) errands_.add(read_ahead(name));
+            co_return bucket;
+        }
     }
     const BucketPointer bucket = co_await read(name, reading);
     if (!bucket || bucket->settings.deleted()) fail_without_bucket();

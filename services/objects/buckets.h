@@ -2,7 +2,8 @@
 // directory for their blobs.
 //
 // A gateway believes what it has read for kFreshUs, and a change is acknowledged when more than that has passed: so it
-// holds at the next request on every node, as with identities (services/access/directory_cache.h).
+// holds at the next request on every node, as with identities (services/access/directory_cache.h). A bucket in use is
+// read again when half of that time is over, so that its requests need not all stop and ask.
 #pragma once
 
 #include <memory>
@@ -52,9 +53,11 @@ class Buckets {
     struct Known {
         BucketPointer bucket;
         uint64_t asked_us = 0;
+        bool is_read_ahead = false;  // Since then.
     };
 
     Task<BucketPointer> read(std::string name, Reading* reading = nullptr);  // Null: there is no row.
+    Task<> read_ahead(std::string name);
     Task<pb::RowsRead> read_rows(std::string from, std::string to, Reading* reading = nullptr);
     Task<bool> swap_row(std::string key, uint64_t version, std::string value);  // No value: it is removed.
     Task<> make_places(const Bucket& bucket);
@@ -62,6 +65,7 @@ class Buckets {
 
     Router& router_;
     std::map<std::string, Known> known_;
+    Errands errands_;
 };
 
 }  // namespace sandstore::s3

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdlib>
+#include <tuple>
 
 #include "actors/state/state_machine.h"
 #include "actors/table/table_state.h"
@@ -64,13 +65,23 @@ class ObjectsRun {
         return problem_;
     }
 
-    // The same, of a cluster in which one machine breaks Raft's promise.
-    std::string run_with_a_wrong_row_on(const std::string& node) {
+    // The same, of one story on a quiet cluster that has the bucket "main".
+    std::string run_story(const std::function<Task<>(ObjectStore&)>& story) {
         cluster_.runtime().run_for(3 * kSecond);
         finish(prepare(any_store()));
-        finish(lose_a_row(any_store(), node));
+        finish(story(any_store()));
         return problem_;
     }
+
+    // One machine breaks Raft's promise.
+    std::string run_with_a_wrong_row_on(const std::string& node) {
+        return run_story([&](ObjectStore& store) { return lose_a_row(store, node); });
+    }
+    std::string run_with_a_row_left_on(const std::string& node) {
+        return run_story([&](ObjectStore& store) { return lose_a_row_twice(store, node); });
+    }
+    std::string run_with_an_unreadable_bucket() { return run_story(std::bind_front(&ObjectsRun::spoil_bucket, this)); }
+    std::string run_with_a_busy_bucket() { return run_story(std::bind_front(&ObjectsRun::keep_finding, this)); }
 
     size_t increments() const { return won_.size(); }
     int ranges() const { return ranges_; }
@@ -352,6 +363,55 @@ class ObjectsRun {
             expect(rows_on(id, groups[0].id()).rows().find(row_of("kept")) != nullptr, "not mended on " + id);
     }
 
+    // As when one replica has lost it, and another was made from that one.
+    Task<> lose_a_row_twice(ObjectStore& store, std::string right_node) {
+        co_await store.change(bucket_, "common", put_of(6));
+        co_await store.change(bucket_, "kept", put_of(7));
+        co_await sleep(kSecond);
+        const std::vector<pb::Group> groups = co_await store.router().groups(bucket_->table());
+        const uint32_t group = groups[0].id();
+        const std::string value(rows_on(right_node, group).rows().find(row_of("kept"))->unpack().value);
+        for (const std::string& id : cluster_.ids()) {
+            if (id != right_node) rows_on(id, group).remove_unwatched(row_of("kept"), 1);
+        }
+        Comparison found;
+        co_await compare_and_mend(store.router(), groups[0], groups[0].range(), &found);
+        expect(found.given_up == 1, "it was not outvoted");
+        Message all;
+        all->mutable_query()->mutable_read_rows();
+        const Message reply = co_await store.router().ask_table(outvoted_table(group), "", std::move(all));
+        const auto& rows = reply->query_result().rows().rows();
+        expect(rows.size() == 1 && rows[0].key() == row_of("kept") && rows[0].value() == value, "it is gone for good");
+    }
+
+    Task<> spoil_bucket(ObjectStore& store) {
+        Bucket absent;
+        absent.settings.set_name("later");
+        (*absent.settings.mutable_documents())["policy"] = "what only a later release reads";
+        co_await store.buckets().replace(absent, absent.settings);
+        const std::vector<BucketPointer> all = co_await store.buckets().list();
+        expect(all.size() == 2 && all[0]->settings.name() == "later", "not both are listed");
+        try {
+            co_await store.buckets().find("later");
+            expect(false, "it is used without its policy");
+        } catch (const Error& error) {
+            expect(error.code == kInternalError, error.what());
+        }
+    }
+
+    Task<> keep_finding(ObjectStore& store) {
+        for (uint64_t passed_us = 0; passed_us < 10 * Buckets::kFreshUs; passed_us += 10 * kMs) {
+            expect(store.buckets().find("main").is_done(), "a request had to wait");
+            co_await sleep(10 * kMs);
+        }
+        cluster_.network().partition({gateways_.begin()->first});
+        for (uint64_t passed_us = 0; passed_us < Buckets::kFreshUs; passed_us += 10 * kMs) {
+            std::ignore = store.buckets().find("main");
+            co_await sleep(10 * kMs);
+        }
+        expect(!store.buckets().find("main").is_done(), "it is believed for too long");
+    }
+
     // --- In the end
 
     static ObjectStore::List list_of(ObjectStore::List::Kind kind) {
@@ -417,6 +477,18 @@ TEST(SimObjects, a_replica_that_differs_is_made_anew_whether_it_leads_or_not) {
         for (const char* node : {"node-1", "node-2", "node-3"})
             EXPECT_EQ(ObjectsRun(seed).run_with_a_wrong_row_on(node), "") << node << ", seed " << seed;
     }
+}
+
+TEST(SimObjects, rows_that_only_the_outvoted_replica_has_are_put_aside) {
+    for (const char* node : {"node-1", "node-2", "node-3"}) EXPECT_EQ(ObjectsRun(1).run_with_a_row_left_on(node), "");
+}
+
+TEST(SimObjects, a_bucket_that_cannot_be_read_is_listed_and_not_used) {
+    EXPECT_EQ(ObjectsRun(1).run_with_an_unreadable_bucket(), "");
+}
+
+TEST(SimObjects, a_bucket_in_use_is_known_without_waiting_as_long_as_a_majority_is_reached) {
+    EXPECT_EQ(ObjectsRun(1).run_with_a_busy_bucket(), "");
 }
 
 TEST(SimObjects, each_planted_fault_is_found) {
