@@ -31,8 +31,8 @@ constexpr size_t kSaltBytes = 32;
 constexpr size_t kBlockBytes = 16;
 constexpr size_t kMasterBytesMin = 16;
 constexpr int kFormat = 1;  // Of the header of a file.
-constexpr int kKeysFormat =
-    3;  // Keeps out programs that would encrypt sealed blocks once more (1), or call them damaged.
+// Keeps out programs that would encrypt sealed blocks once more (1), or call them damaged (2).
+constexpr int kKeysFormat = 3;
 
 using Cipher = std::unique_ptr<EVP_CIPHER, OpensslFree<EVP_CIPHER_free>>;
 
