@@ -105,10 +105,10 @@ if(TARGET sandstore_runtime)
         runtime/version.cc PROPERTIES COMPILE_DEFINITIONS
         "SANDSTORE_VERSION=\"${PROJECT_VERSION}\";SANDSTORE_COMMIT=\"${SANDSTORE_COMMIT}\"")
 endif()
-set(kernel_door net/kernel_door.cc net/kernel_calls.cc net/kernel_answers.cc)
-set(tls net/tls.cc net/tls_channel.cc)
-set(http_door net/http_door.cc net/request_parser.cc)
-sandstore_layer(net net EXCEPT net/http_client.cc ${kernel_door} ${tls} ${http_door}
+set(kernel_door net/fuse/kernel_door.cc net/fuse/kernel_calls.cc net/fuse/kernel_answers.cc)
+set(tls net/tls/tls.cc net/tls/tls_channel.cc)
+set(http_door net/http_stream/http_door.cc net/http_stream/request_parser.cc)
+sandstore_layer(net net EXCEPT net/curl/http_client.cc ${kernel_door} ${tls} ${http_door}
                 LINK sandstore_runtime PkgConfig::LIBEVENT)
 sandstore_layer(status services/status LINK sandstore_net jsoncpp_lib)
 if(TARGET PkgConfig::FUSE3)
@@ -116,15 +116,15 @@ if(TARGET PkgConfig::FUSE3)
     target_link_libraries(sandstore_kernel_door PUBLIC sandstore_net PkgConfig::FUSE3)
 endif()
 if(TARGET PkgConfig::LIBCURL)
-    add_library(sandstore_http_client STATIC net/http_client.cc)
+    add_library(sandstore_http_client STATIC net/curl/http_client.cc)
     target_link_libraries(sandstore_http_client PUBLIC sandstore_net PkgConfig::LIBCURL)
 endif()
 if(TARGET PkgConfig::OPENSSL)  # Nothing else may ask OpenSSL for anything: TLS=off is to be without it.
-    set(SANDSTORE_CLIENT_SECURITY ${CMAKE_SOURCE_DIR}/apps/security/security_flags.cc
-                                  ${CMAKE_SOURCE_DIR}/apps/security/key_flags.cc)
-    set(keys services/access/crypto.cc services/access/cluster_key.cc)  # Clients need them, too.
-    sandstore_layer(tls apps/security EXCEPT apps/security/cert_command.cc apps/security/security_flags.cc
-                    apps/security/key_flags.cc apps/security/encryption_flags.cc
+    set(SANDSTORE_CLIENT_SECURITY ${CMAKE_SOURCE_DIR}/apps/modules/security_flags.cc
+                                  ${CMAKE_SOURCE_DIR}/apps/modules/key_flags.cc)
+    set(keys services/crypto/crypto.cc services/crypto/cluster_key.cc)  # Clients need them, too.
+    sandstore_layer(tls apps/security EXCEPT apps/access/cert_command.cc apps/modules/security_flags.cc
+                    apps/modules/key_flags.cc apps/modules/encryption_flags.cc
                     LINK sandstore_net sandstore_json PkgConfig::OPENSSL)
     target_sources(sandstore_tls PRIVATE ${tls} ${keys})
     sandstore_layer(gates services/access EXCEPT ${keys}
@@ -145,7 +145,7 @@ if(TARGET sandstore_status)
                        COMMENT "The status page")
     target_sources(sandstore_status PRIVATE ${page_source})
 endif()
-set(json_files actors/cluster/base64.cc actors/cluster/strict_json.cc)  # For layers that know nothing of clusters, too.
+set(json_files runtime/json/base64.cc runtime/json/strict_json.cc)  # For layers that know nothing of clusters, too.
 add_library(sandstore_json STATIC ${json_files})
 target_link_libraries(sandstore_json PUBLIC sandstore_runtime jsoncpp_lib)
 sandstore_layer(table actors/table actors/objects LINK sandstore_state)
@@ -187,14 +187,14 @@ sandstore_layer(apps_common apps/common apps/terminal apps/operator apps/node ap
                 EXCEPT apps/smoke/main.cc
                 LINK sandstore_client sandstore_status sandstore_raft sandstore_log sandstore_fs sandstore_chunk
                      sandstore_stripe sandstore_cluster sandstore_groups sandstore_objects)
-target_sources(sandstore_apps_common PRIVATE apps/modules/modules.cc)
+target_sources(sandstore_apps_common PRIVATE apps/common/modules.cc)
 if(TARGET sandstore_kernel_door)
     sandstore_layer(mounting apps/mount LINK sandstore_apps_common sandstore_mount sandstore_kernel_door)
 endif()
 sandstore_layer(commands apps/sandstore EXCEPT apps/sandstore/main.cc LINK sandstore_apps_common sandstore_access)
 if(TARGET sandstore_tls)
     sandstore_layer(security_commands apps/access apps/s3 LINK sandstore_commands sandstore_api)
-    target_sources(sandstore_security_commands PRIVATE apps/security/cert_command.cc)
+    target_sources(sandstore_security_commands PRIVATE apps/access/cert_command.cc)
 endif()
 
 foreach(choice ${SANDSTORE_VALUES})
@@ -213,7 +213,7 @@ foreach(choice ${SANDSTORE_VALUES})
         target_link_libraries(sandstore_${module} PUBLIC sandstore_mounting)
     endif()
     if(module STREQUAL "tls_on")
-        target_sources(sandstore_${module} PRIVATE ${SANDSTORE_CLIENT_SECURITY} apps/security/encryption_flags.cc)
+        target_sources(sandstore_${module} PRIVATE ${SANDSTORE_CLIENT_SECURITY} apps/modules/encryption_flags.cc)
         target_link_libraries(sandstore_${module} PUBLIC sandstore_security_commands)
     endif()
     if(module STREQUAL "discovery_etcd")

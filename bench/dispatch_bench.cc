@@ -6,12 +6,12 @@
 
 #include "bench/allocation_counter.h"
 #include "runtime/dispatcher.h"
-#include "runtime/flight_recorder.h"
 #include "runtime/logging.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
-#include "runtime/trace_writer.h"
+#include "runtime/trace/flight_recorder.h"
+#include "runtime/trace/trace_writer.h"
 
 namespace sandstore {
 namespace {

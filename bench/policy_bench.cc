@@ -1,8 +1,8 @@
 // What it costs to decide whether a request is allowed, and to read a policy.
 #include <benchmark/benchmark.h>
 
-#include "actors/access/decision.h"
 #include "runtime/text.h"
+#include "services/policy/decision.h"
 
 namespace sandstore {
 namespace {

@@ -13,11 +13,11 @@
 #include "actors/log/log_store.h"
 #include "actors/log/record.h"
 #include "actors/log/segment_format.h"
+#include "runtime/disk/thread_disk.h"
 #include "runtime/event_runtime.h"
 #include "runtime/logging.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
-#include "runtime/thread_disk.h"
 
 namespace sandstore {
 namespace {

@@ -9,10 +9,10 @@
 
 #include <cstdio>
 
-#include "actors/access/request_context.h"
-#include "actors/cluster/base64.h"
 #include "runtime/check.h"
 #include "runtime/event_runtime.h"
+#include "runtime/json/base64.h"
+#include "services/policy/request_context.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/signature.h"
 #include "services/s3/protocol/words.h"

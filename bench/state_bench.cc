@@ -7,9 +7,9 @@
 
 #include <algorithm>
 
-#include "actors/fs/file_state.h"
-#include "actors/fs/file_state_restorer.h"
-#include "actors/fs/file_state_writer.h"
+#include "actors/root/file_state.h"
+#include "actors/root/file_state_restorer.h"
+#include "actors/root/file_state_writer.h"
 #include "runtime/check.h"
 #include "runtime/random.h"
 

@@ -12,11 +12,11 @@
 #include "actors/chunk/chunk_index.h"
 #include "actors/chunk/chunk_service.h"
 #include "actors/chunk/volume_format.h"
+#include "runtime/disk/thread_disk.h"
 #include "runtime/event_runtime.h"
 #include "runtime/logging.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
-#include "runtime/thread_disk.h"
 
 namespace sandstore {
 namespace {

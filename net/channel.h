@@ -1,4 +1,4 @@
-// The bytes of one connected socket: as they are, or inside TLS (net/tls.h).
+// The bytes of one connected socket: as they are, or inside TLS (net/tls/tls.h).
 //
 // A program has at most one Security, made from its flags; it makes the channels. Without one, connections are plain.
 #pragma once

@@ -6,7 +6,7 @@
 
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
-#include "runtime/envelope_encoder.h"
+#include "runtime/trace/envelope_encoder.h"
 
 namespace sandstore {
 namespace {

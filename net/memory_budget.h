@@ -15,7 +15,7 @@
 #include <optional>
 
 #include "net/event_handle.h"
-#include "runtime/disk_files.h"
+#include "runtime/disk/disk_files.h"
 #include "runtime/metrics.h"
 
 namespace sandstore {

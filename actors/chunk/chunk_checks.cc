@@ -4,7 +4,7 @@
 #include <cerrno>
 #include <system_error>
 
-#include "runtime/disk_error.h"
+#include "runtime/disk/disk_error.h"
 #include "runtime/text.h"
 
 namespace sandstore {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "actors/chunk/chunk_checks.h"
-#include "runtime/disk_error.h"
+#include "runtime/disk/disk_error.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"

@@ -14,7 +14,7 @@
 
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
-#include "runtime/disk_call.h"
+#include "runtime/disk/disk_call.h"
 
 namespace sandstore {
 

@@ -4,7 +4,7 @@
 #include "actors/chunk/chunk_service.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
-#include "runtime/disk_error.h"
+#include "runtime/disk/disk_error.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "runtime/planted.h"

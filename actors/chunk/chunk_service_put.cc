@@ -3,7 +3,7 @@
 
 #include "actors/chunk/chunk_service.h"
 #include "runtime/check.h"
-#include "runtime/disk_error.h"
+#include "runtime/disk/disk_error.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"

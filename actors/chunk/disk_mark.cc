@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 

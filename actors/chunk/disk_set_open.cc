@@ -5,7 +5,7 @@
 #include "actors/chunk/chunk_checks.h"
 #include "actors/chunk/disk_set.h"
 #include "actors/cluster/identity.h"
-#include "runtime/disk_error.h"
+#include "runtime/disk/disk_error.h"
 #include "runtime/text.h"
 
 namespace sandstore {

@@ -6,7 +6,7 @@
 
 #include "actors/chunk/chunk_checks.h"
 #include "actors/log/disk_reserve.h"
-#include "runtime/disk_error.h"
+#include "runtime/disk/disk_error.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 

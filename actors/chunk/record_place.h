@@ -7,8 +7,8 @@
 #include <string>
 
 #include "actors/chunk/volume_format.h"
-#include "runtime/disk_call.h"
-#include "runtime/sealed_blocks.h"
+#include "runtime/disk/disk_call.h"
+#include "runtime/disk/sealed_blocks.h"
 
 namespace sandstore {
 

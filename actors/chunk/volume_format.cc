@@ -5,7 +5,7 @@
 
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
-#include "runtime/sealed_blocks.h"
+#include "runtime/disk/sealed_blocks.h"
 #include "runtime/text.h"
 
 namespace sandstore {

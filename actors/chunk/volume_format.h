@@ -7,7 +7,7 @@
 // behind a damaged record the next one is found again.
 //
 // In an encrypted volume a record is its header in the clear, without the checksum of the table, which would tell of
-// the content; then header and table as one sealed block (runtime/sealed_blocks.h), and the data as sealed blocks.
+// the content; then header and table as one sealed block (runtime/disk/sealed_blocks.h), and the data as sealed blocks.
 //
 // chunks/<8 hex digits>.index: what is in the volume, in batches: chunks that were stored, that are damaged, that are
 // gone. All but what is gone could be read from the volume too: a batch that is missing costs time, and chunks that
@@ -66,7 +66,7 @@ struct ChunkRecordHeader {
 
 uint64_t record_head_bytes(uint64_t chunk_length);                     // Header and table.
 uint64_t record_bytes(uint64_t chunk_length, bool encrypted = false);  // All of it, with what fills it up.
-// Under which the blocks of its record are sealed (runtime/sealed_blocks.h).
+// Under which the blocks of its record are sealed (runtime/disk/sealed_blocks.h).
 std::string sealed_name(ChunkKey key, uint64_t chunk_length);
 // A record but for its data and the record_padding() zeros behind that. That of an encrypted volume has one more header
 // in front, and all behind that is yet to be sealed.

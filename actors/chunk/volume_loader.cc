@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "runtime/disk_error.h"
+#include "runtime/disk/disk_error.h"
 #include "runtime/text.h"
 
 namespace sandstore {

@@ -6,7 +6,7 @@
 
 #include "actors/chunk/chunk_checks.h"
 #include "runtime/check.h"
-#include "runtime/disk_error.h"
+#include "runtime/disk/disk_error.h"
 #include "runtime/metrics.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"

@@ -5,7 +5,7 @@
 
 #include "actors/cluster/bootstrap.h"
 #include "actors/cluster/identity.h"
-#include "runtime/disk_error.h"
+#include "runtime/disk/disk_error.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"

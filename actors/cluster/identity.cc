@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "actors/cluster/member_record.h"
-#include "actors/cluster/strict_json.h"
 #include "actors/raft/storage_starts.h"
 #include "runtime/crc32c.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 
 namespace sandstore {

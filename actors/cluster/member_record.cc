@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/names.h"
 #include "runtime/random.h"
 #include "runtime/text.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "actors/cluster/member_record.h"
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/strict_json.h"
 
 namespace sandstore {
 

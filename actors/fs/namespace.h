@@ -1,7 +1,7 @@
 // The POSIX namespace: directories, files, their attributes and where their bytes are. A plain object without I/O,
 // clock or randomness: the same operations in the same order give the same state, to the byte, on every replica.
 //
-// Operations are checked (actors/fs/validate.h) before they come here. Each either takes effect whole or leaves
+// Operations are checked (actors/root/validate.h) before they come here. Each either takes effect whole or leaves
 // everything as it was. A file's chunks are released in small portions after it is gone: reclaim(). Copying a namespace
 // costs nothing (cow_map.h).
 #pragma once

@@ -27,8 +27,8 @@
 #include <string_view>
 #include <vector>
 
-#include "actors/groups/group_plan.h"
 #include "actors/groups/merge_plan.h"
+#include "actors/placement/group_plan.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 

@@ -8,7 +8,7 @@
 
 #include "actors/groups/balancer.h"
 #include "actors/raft/feature_level.h"
-#include "actors/state/group_table.h"
+#include "actors/root/group_table.h"
 #include "messages/fs.pb.h"
 #include "runtime/message_of.h"
 

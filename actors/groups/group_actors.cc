@@ -3,9 +3,9 @@
 #include <utility>
 #include <vector>
 
-#include "actors/fs/file_service.h"
+#include "actors/frontend/file_service.h"
 #include "actors/log/snapshot_store.h"
-#include "actors/table/table_state.h"
+#include "actors/range/table_state.h"
 #include "messages/envelope.pb.h"
 
 namespace sandstore {

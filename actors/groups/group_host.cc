@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "actors/fs/limits.h"
-#include "actors/groups/group_plan.h"
 #include "actors/log/group_logs.h"
 #include "actors/objects/object_keys.h"
+#include "actors/placement/group_plan.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"

@@ -39,7 +39,7 @@
 #include "actors/groups/group_pulse.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
-#include "runtime/disk_call.h"
+#include "runtime/disk/disk_call.h"
 
 namespace sandstore {
 

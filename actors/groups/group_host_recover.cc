@@ -15,7 +15,7 @@
 #include <algorithm>
 
 #include "actors/groups/group_host.h"
-#include "actors/groups/group_plan.h"
+#include "actors/placement/group_plan.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 

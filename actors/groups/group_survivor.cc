@@ -3,7 +3,7 @@
 #include <set>
 #include <tuple>
 
-#include "actors/groups/group_plan.h"
+#include "actors/placement/group_plan.h"
 #include "runtime/message.h"
 #include "runtime/text.h"
 

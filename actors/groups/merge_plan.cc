@@ -5,7 +5,7 @@
 #include <tuple>
 #include <vector>
 
-#include "actors/groups/group_plan.h"
+#include "actors/placement/group_plan.h"
 
 namespace sandstore {
 

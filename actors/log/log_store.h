@@ -37,7 +37,7 @@
 #include "actors/log/write_group.h"
 #include "messages/runtime.pb.h"
 #include "runtime/actor.h"
-#include "runtime/disk_call.h"
+#include "runtime/disk/disk_call.h"
 
 namespace sandstore {
 

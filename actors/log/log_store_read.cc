@@ -4,7 +4,7 @@
 #include "actors/log/log_store.h"
 #include "actors/log/log_store_parts.h"
 #include "runtime/check.h"
-#include "runtime/disk_error.h"
+#include "runtime/disk/disk_error.h"
 #include "runtime/message_of.h"
 
 namespace sandstore {

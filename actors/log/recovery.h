@@ -26,7 +26,7 @@
 #include "actors/log/log_index.h"
 #include "actors/log/segment_format.h"
 #include "actors/log/spare_maker.h"
-#include "runtime/disk_call.h"
+#include "runtime/disk/disk_call.h"
 
 namespace sandstore {
 

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "actors/log/snapshot_checker.h"
-#include "runtime/disk_call.h"
+#include "runtime/disk/disk_call.h"
 
 namespace sandstore {
 

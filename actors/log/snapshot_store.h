@@ -32,7 +32,7 @@
 #include "actors/log/snapshot_recovery.h"
 #include "messages/runtime.pb.h"
 #include "runtime/actor.h"
-#include "runtime/disk_call.h"
+#include "runtime/disk/disk_call.h"
 #include "runtime/ring_queue.h"
 
 namespace sandstore {

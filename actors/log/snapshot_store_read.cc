@@ -5,7 +5,7 @@
 #include "actors/log/snapshot_store.h"
 #include "actors/log/snapshot_store_parts.h"
 #include "runtime/crc32c.h"
-#include "runtime/disk_error.h"
+#include "runtime/disk/disk_error.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "runtime/disk_call.h"
+#include "runtime/disk/disk_call.h"
 
 namespace sandstore {
 

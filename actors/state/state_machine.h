@@ -1,5 +1,5 @@
 // StateMachine: a replicated state, as the log makes it. Which kind of state is up to whoever makes the actor
-// (actors/fs/file_state_machine.h).
+// (actors/root/file_state_machine.h).
 //
 // In:  StartStateMachine (once, before all else), Apply (from RaftNode: committed entries, in order and without gaps),
 //      Query and StateHashRequest (requests; held until minimum_index is applied).

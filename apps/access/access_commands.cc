@@ -8,12 +8,12 @@
 #include <cstdio>
 #include <stdexcept>
 
-#include "actors/cluster/strict_json.h"
 #include "apps/common/client_flags.h"
+#include "apps/common/policy_document.h"
+#include "apps/common/subcommands.h"
 #include "apps/operator/access_call.h"
-#include "apps/sandstore/policy_document.h"
-#include "apps/sandstore/subcommands.h"
 #include "apps/terminal/table.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "services/access/records.h"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 
 namespace sandstore {
 

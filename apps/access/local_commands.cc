@@ -5,11 +5,11 @@
 #include <filesystem>
 
 #include "apps/access/access_commands.h"
-#include "apps/sandstore/subcommands.h"
-#include "apps/security/certificates.h"
-#include "apps/security/key_flags.h"
+#include "apps/common/key_flags.h"
+#include "apps/common/subcommands.h"
 #include "runtime/text.h"
 #include "services/access/audit_chain.h"
+#include "services/crypto/certificates.h"
 
 DEFINE_bool(show_root, false, "show root's access key although the file was there already");
 DEFINE_uint64(reaches, 0,

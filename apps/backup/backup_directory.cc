@@ -15,8 +15,8 @@
 #include <stdexcept>
 #include <unordered_set>
 
-#include "apps/backup/files.h"
 #include "apps/backup/manifest.h"
+#include "apps/common/files.h"
 #include "runtime/crc32c.h"
 #include "runtime/text.h"
 

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "apps/backup/backup_cipher.h"
+#include "apps/common/backup_cipher.h"
 #include "messages/backup.pb.h"
 #include "runtime/payload.h"
 

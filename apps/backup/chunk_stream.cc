@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "apps/backup/files.h"
+#include "apps/common/files.h"
 #include "client/calls.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"

@@ -7,7 +7,7 @@
 
 #include <map>
 
-#include "actors/fs/file_state.h"
+#include "actors/root/file_state.h"
 #include "apps/backup/table_export.h"
 
 namespace sandstore {

@@ -8,7 +8,7 @@
 #include <limits>
 #include <utility>
 
-#include "apps/backup/files.h"
+#include "apps/common/files.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/text.h"

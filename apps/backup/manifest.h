@@ -11,7 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "apps/backup/backup_cipher.h"
+#include "apps/common/backup_cipher.h"
 #include "messages/backup.pb.h"
 
 namespace sandstore {

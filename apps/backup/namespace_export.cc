@@ -2,8 +2,8 @@
 
 #include <optional>
 
-#include "actors/fs/file_state_restorer.h"
 #include "actors/fs/limits.h"
+#include "actors/root/file_state_restorer.h"
 #include "actors/state/state_hasher.h"
 #include "client/calls.h"
 #include "runtime/event_runtime.h"

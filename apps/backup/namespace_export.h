@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/fs/file_state.h"
+#include "actors/root/file_state.h"
 #include "client/client.h"
 #include "messages/backup.pb.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/range/table_snapshot.h"
 #include "actors/state/state_format.h"
-#include "actors/table/table_snapshot.h"
 #include "apps/backup/namespace_export.h"
 #include "client/calls.h"
 #include "runtime/message_of.h"
@@ -81,7 +81,7 @@ ClientStatus TableExport::read_range(const pb::Group& group, const Sink& sink,
     return {};
 }
 
-// The records of a table's state up to its last row (actors/table/table_snapshot.h); what follows is in no backup.
+// The records of a table's state up to its last row (actors/range/table_snapshot.h); what follows is in no backup.
 ClientStatus TableExport::read_piece(std::string_view piece, const Sink& sink) {
     StateDecoder in(piece);
     while (!has_all_ && !in.at_end()) {

@@ -1,6 +1,6 @@
 #include "apps/backup/tree_writer.h"
 
-#include "apps/backup/files.h"
+#include "apps/common/files.h"
 #include "client/calls.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"

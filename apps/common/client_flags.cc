@@ -5,7 +5,7 @@
 #include <cstdio>
 
 #include "actors/fs/limits.h"
-#include "apps/security/security_flags.h"
+#include "apps/common/security_flags.h"
 #include "apps/terminal/units.h"
 #include "runtime/one_line.h"
 

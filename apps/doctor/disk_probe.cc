@@ -10,7 +10,7 @@
 #include <cerrno>
 #include <vector>
 
-#include "apps/backup/files.h"
+#include "apps/common/files.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
 

@@ -9,7 +9,7 @@
 #include <charconv>
 #include <fstream>
 
-#include "apps/backup/files.h"
+#include "apps/common/files.h"
 #include "runtime/event_runtime.h"
 
 namespace sandstore {

@@ -8,9 +8,9 @@
 #include <map>
 #include <sstream>
 
-#include "runtime/direct_read.h"
-#include "runtime/disk_error.h"
-#include "runtime/disk_files.h"
+#include "runtime/disk/direct_read.h"
+#include "runtime/disk/disk_error.h"
+#include "runtime/disk/disk_files.h"
 #include "runtime/text.h"
 
 namespace sandstore {

@@ -7,12 +7,12 @@
 #include <stdexcept>
 
 #include "actors/chunk/disk_set.h"
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 #include "apps/node/encrypt_directory.h"
-#include "runtime/absent_disk.h"
+#include "runtime/disk/absent_disk.h"
+#include "runtime/disk/thread_disk.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
-#include "runtime/thread_disk.h"
 
 DEFINE_string(chunk_dirs, "",
               "directories for file data, one for each disk, comma separated; without them it stands in --data-dir");

@@ -2,9 +2,9 @@
 // still have their copies, and the Repairer brings this node's back. Log and snapshots are on disk as ever.
 #include <gflags/gflags.h>
 
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
+#include "runtime/disk/memory_port.h"
 #include "runtime/event_runtime.h"
-#include "runtime/memory_port.h"
 
 DEFINE_string(chunk_memory, "1GiB", "memory for this node's copies of file data; what does not fit is refused");
 

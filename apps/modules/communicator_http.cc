@@ -1,6 +1,6 @@
 // COMMUNICATOR=http: the frames of tcp inside HTTP/1.1 bodies.
-#include "apps/modules/modules.h"
-#include "net/http_wire.h"
+#include "apps/common/modules.h"
+#include "net/http/http_wire.h"
 
 namespace sandstore {
 

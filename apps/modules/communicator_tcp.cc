@@ -1,5 +1,5 @@
 // COMMUNICATOR=tcp: framed protobuf messages over TCP.
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 #include "net/wire.h"
 
 namespace sandstore {

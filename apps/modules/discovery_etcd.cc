@@ -4,11 +4,11 @@
 #include <fstream>
 #include <iterator>
 
-#include "actors/cluster/etcd_poller.h"
+#include "actors/etcd/etcd_poller.h"
+#include "apps/cluster/cluster_tools.h"
 #include "apps/common/common_flags.h"
-#include "apps/modules/modules.h"
-#include "apps/sandstore/cluster_tools.h"
-#include "net/http_client.h"
+#include "apps/common/modules.h"
+#include "net/curl/http_client.h"
 #include "runtime/event_runtime.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"

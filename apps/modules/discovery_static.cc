@@ -1,5 +1,5 @@
 // DISCOVERY=static: the members are those of --peers.
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 
 namespace sandstore {
 

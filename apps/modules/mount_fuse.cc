@@ -1,7 +1,7 @@
 // MOUNT=fuse: the cluster's files as a directory, through the kernel's FUSE.
 #include "actors/mount/mount_actor.h"
-#include "apps/modules/modules.h"
-#include "apps/sandstore/commands.h"
+#include "apps/common/commands.h"
+#include "apps/common/modules.h"
 
 namespace sandstore {
 

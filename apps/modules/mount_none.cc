@@ -1,5 +1,5 @@
 // MOUNT=none: no mounts, and no libfuse in the binary.
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 
 namespace sandstore {
 

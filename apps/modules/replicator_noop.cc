@@ -3,7 +3,7 @@
 
 #include "actors/groups/group_actors.h"
 #include "actors/raft/noop_replicator.h"
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 #include "runtime/event_runtime.h"
 
 DEFINE_string(replicator, "noop", "a single node without replication: this build has nothing else");

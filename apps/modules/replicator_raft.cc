@@ -5,8 +5,8 @@
 #include "actors/placement/placement_strategy.h"
 #include "actors/raft/noop_replicator.h"
 #include "actors/raft/raft_node.h"
-#include "apps/modules/modules.h"
-#include "apps/sandstore/cluster_tools.h"
+#include "apps/cluster/cluster_tools.h"
+#include "apps/common/modules.h"
 #include "runtime/event_runtime.h"
 
 DEFINE_string(replicator, "raft", "Raft, or for a single node without replication noop");

@@ -1,5 +1,5 @@
 // TLS=off: no certificates, and no OpenSSL in the binary.
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 
 namespace sandstore {
 

@@ -4,18 +4,18 @@
 #include <sstream>
 
 #include "apps/access/access_commands.h"
-#include "apps/access/node_gates.h"
 #include "apps/common/add_bucket_view.h"
-#include "apps/modules/modules.h"
-#include "apps/s3/node_s3.h"
+#include "apps/common/commands.h"
+#include "apps/common/encryption_flags.h"
+#include "apps/common/key_flags.h"
+#include "apps/common/modules.h"
+#include "apps/common/security_flags.h"
+#include "apps/gateways/node_gates.h"
+#include "apps/gateways/node_s3.h"
 #include "apps/s3/s3_commands.h"
-#include "apps/sandstore/commands.h"
-#include "apps/security/certificate_facts.h"
-#include "apps/security/cluster_certificates.h"
-#include "apps/security/encryption_flags.h"
-#include "apps/security/key_flags.h"
-#include "apps/security/security_flags.h"
 #include "runtime/text.h"
+#include "services/crypto/certificate_facts.h"
+#include "services/crypto/cluster_certificates.h"
 
 namespace sandstore {
 

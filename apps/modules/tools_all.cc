@@ -1,6 +1,6 @@
 // TOOLS=all: what helps to watch, measure, try and keep a cluster.
-#include "apps/modules/modules.h"
-#include "apps/sandstore/commands.h"
+#include "apps/common/commands.h"
+#include "apps/common/modules.h"
 
 namespace sandstore {
 

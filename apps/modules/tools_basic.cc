@@ -1,5 +1,5 @@
 // TOOLS=basic: nothing that does not run or use a cluster.
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 
 namespace sandstore {
 

@@ -1,5 +1,5 @@
 // TRACE=off: nothing is recorded.
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 
 namespace sandstore {
 

@@ -2,13 +2,13 @@
 // file; `sandstore trace` reads both.
 #include <gflags/gflags.h>
 
-#include "apps/modules/modules.h"
-#include "apps/sandstore/commands.h"
+#include "apps/common/commands.h"
+#include "apps/common/modules.h"
 #include "runtime/dispatcher.h"
-#include "runtime/flight_recorder.h"
 #include "runtime/text.h"
-#include "runtime/trace_file.h"
-#include "runtime/trace_writer.h"
+#include "runtime/trace/flight_recorder.h"
+#include "runtime/trace/trace_file.h"
+#include "runtime/trace/trace_writer.h"
 
 DEFINE_string(trace_file, "", "record every message of this node's actors in this file");
 DEFINE_bool(trace_content, false, "record file data too, not only its length and checksum");

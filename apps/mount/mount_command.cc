@@ -12,9 +12,9 @@
 #include <optional>
 
 #include "apps/common/client_flags.h"
+#include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
 #include "apps/mount/mounted.h"
-#include "apps/sandstore/commands.h"
 #include "apps/terminal/units.h"
 #include "runtime/text.h"
 

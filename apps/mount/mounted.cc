@@ -11,7 +11,7 @@
 #include "apps/common/add_bucket_view.h"
 #include "client/client_actor.h"
 #include "net/event_handle.h"
-#include "net/kernel_door.h"
+#include "net/fuse/kernel_door.h"
 #include "net/transport.h"
 #include "runtime/event_runtime.h"
 #include "runtime/library_log.h"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 #include "runtime/logging.h"
 
 namespace sandstore {

@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 
 namespace sandstore {

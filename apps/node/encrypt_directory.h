@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "runtime/disk_cipher.h"
+#include "runtime/disk/disk_cipher.h"
 
 namespace sandstore {
 

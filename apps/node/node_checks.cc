@@ -8,7 +8,7 @@
 #include "actors/fs/limits.h"
 #include "actors/log/record.h"
 #include "actors/log/segment_format.h"
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 #include "net/frame.h"
 #include "runtime/text.h"
 

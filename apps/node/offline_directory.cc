@@ -11,8 +11,8 @@
 #include "actors/raft/raft_core.h"
 #include "messages/log.pb.h"
 #include "messages/snapshot.pb.h"
+#include "runtime/disk/thread_disk.h"
 #include "runtime/text.h"
-#include "runtime/thread_disk.h"
 
 namespace sandstore {
 

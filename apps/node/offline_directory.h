@@ -8,7 +8,7 @@
 #include <string>
 
 #include "messages/cluster.pb.h"
-#include "runtime/disk_files.h"
+#include "runtime/disk/disk_files.h"
 
 namespace sandstore {
 

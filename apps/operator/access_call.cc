@@ -4,8 +4,8 @@
 
 #include <stdexcept>
 
-#include "actors/cluster/strict_json.h"
 #include "apps/operator/node_calls.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"

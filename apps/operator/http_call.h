@@ -1,4 +1,4 @@
-// One HTTP request, waited for: for command line tools. Nodes use net/http_client.h.
+// One HTTP request, waited for: for command line tools. Nodes use net/curl/http_client.h.
 #pragma once
 
 #include <cstdint>

@@ -11,10 +11,10 @@
 #include <chrono>
 #include <thread>
 
-#include "actors/access/request_context.h"
-#include "actors/cluster/base64.h"
-#include "net/http_words.h"
+#include "net/http/http_words.h"
+#include "runtime/json/base64.h"
 #include "services/objects/errors.h"
+#include "services/policy/request_context.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
 

@@ -8,8 +8,8 @@
 #include <fstream>
 #include <sstream>
 
-#include "apps/sandstore/subcommands.h"
-#include "apps/security/key_flags.h"
+#include "apps/common/key_flags.h"
+#include "apps/common/subcommands.h"
 #include "apps/terminal/units.h"
 #include "runtime/one_line.h"
 #include "services/s3/protocol/words.h"

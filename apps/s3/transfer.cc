@@ -11,7 +11,7 @@
 #include <thread>
 
 #include "actors/objects/object_keys.h"
-#include "apps/sandstore/local_target.h"
+#include "apps/common/local_target.h"
 #include "runtime/hex.h"
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/checksums.h"

@@ -5,9 +5,9 @@
 #include <cstdio>
 
 #include "apps/common/client_flags.h"
-#include "apps/sandstore/commands.h"
-#include "apps/sandstore/fs_tools.h"
-#include "apps/sandstore/subcommands.h"
+#include "apps/common/commands.h"
+#include "apps/common/subcommands.h"
+#include "apps/fs/fs_tools.h"
 #include "apps/terminal/units.h"
 #include "client/table.h"
 #include "runtime/text.h"

@@ -4,8 +4,8 @@
 #include <string_view>
 #include <vector>
 
-#include "apps/modules/modules.h"
-#include "apps/sandstore/commands.h"
+#include "apps/common/commands.h"
+#include "apps/common/modules.h"
 #include "apps/smoke/smoke_command.h"
 #include "apps/terminal/standard_streams.h"
 #include "runtime/flags.h"

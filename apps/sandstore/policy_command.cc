@@ -5,14 +5,14 @@
 #include <cstdio>
 #include <fstream>
 
-#include "actors/access/decision.h"
-#include "actors/cluster/strict_json.h"
 #include "apps/common/client_flags.h"
-#include "apps/sandstore/commands.h"
-#include "apps/sandstore/policy_document.h"
-#include "apps/sandstore/subcommands.h"
+#include "apps/common/commands.h"
+#include "apps/common/policy_document.h"
+#include "apps/common/subcommands.h"
 #include "runtime/flags.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "services/policy/decision.h"
 
 DEFINE_string(policy_action, "", "an action like s3:GetObject: whether the document allows it");
 DEFINE_string(policy_resource, "*", "what the action is for, like arn:aws:s3:::photos/a.jpg");

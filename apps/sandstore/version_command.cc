@@ -5,7 +5,7 @@
 #include <cstdio>
 
 #include "apps/common/client_flags.h"
-#include "apps/sandstore/commands.h"
+#include "apps/common/commands.h"
 #include "runtime/flags.h"
 #include "runtime/version.h"
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "actors/cluster/strict_json.h"
-#include "actors/state/identity_table.h"
+#include "actors/root/identity_table.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/access/records.h"
 

@@ -11,9 +11,9 @@
 
 #include <string>
 
-#include "services/access/cluster_key.h"
 #include "services/access/directory.h"
 #include "services/access/needs.h"
+#include "services/crypto/cluster_key.h"
 
 namespace sandstore {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "services/access/crypto.h"
+#include "services/crypto/crypto.h"
 
 namespace sandstore {
 

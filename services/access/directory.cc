@@ -1,11 +1,11 @@
 #include "services/access/directory.h"
 
-#include "actors/access/roles.h"
-#include "actors/cluster/strict_json.h"
 #include "actors/fs/permissions.h"
 #include "runtime/check.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/access/records.h"
+#include "services/policy/roles.h"
 
 namespace sandstore {
 namespace {

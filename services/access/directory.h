@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "actors/access/policy.h"
 #include "messages/access.pb.h"
+#include "services/policy/policy.h"
 
 namespace sandstore {
 

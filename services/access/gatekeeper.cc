@@ -1,8 +1,8 @@
 #include "services/access/gatekeeper.h"
 
-#include "actors/access/decision.h"
 #include "runtime/text.h"
 #include "services/access/records.h"
+#include "services/policy/decision.h"
 
 namespace sandstore {
 namespace {

@@ -4,13 +4,13 @@
 
 #include <algorithm>
 
-#include "actors/access/policy.h"
-#include "actors/access/roles.h"
-#include "actors/cluster/strict_json.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/path.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "services/policy/policy.h"
+#include "services/policy/roles.h"
 
 namespace sandstore {
 namespace {

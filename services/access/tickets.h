@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "messages/envelope.pb.h"
-#include "services/access/crypto.h"
+#include "services/crypto/crypto.h"
 
 namespace sandstore {
 

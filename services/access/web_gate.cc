@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 
 namespace sandstore {

@@ -1,7 +1,7 @@
 // What answers the paths of the cluster API. Each throws s3::Error, of which the code and the sentence are told.
 #pragma once
 
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/strict_json.h"
 #include "services/api/cluster_api.h"
 
 namespace sandstore::api {

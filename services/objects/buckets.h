@@ -9,9 +9,9 @@
 #include <memory>
 #include <optional>
 
-#include "actors/access/policy.h"
 #include "messages/buckets.pb.h"
 #include "services/objects/router.h"
+#include "services/policy/policy.h"
 
 namespace sandstore::s3 {
 

@@ -2,8 +2,8 @@
 // rights each of them is, in turn, what the request names.
 #include <deque>
 
-#include "actors/cluster/base64.h"
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/base64.h"
+#include "runtime/json/strict_json.h"
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/batch.h"

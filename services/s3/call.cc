@@ -1,6 +1,6 @@
 #include "services/s3/call.h"
 
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/strict_json.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {

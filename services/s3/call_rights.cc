@@ -1,7 +1,7 @@
 // Who may do what: a Deny of any policy wins, then an Allow of the user's policies or the bucket's, then a canned ACL.
 // To have made a bucket gives no right to it, as within one account of AWS.
-#include "actors/access/decision.h"
 #include "services/access/records.h"
+#include "services/policy/decision.h"
 #include "services/s3/call.h"
 #include "services/s3/protocol/settings.h"
 

@@ -1,7 +1,7 @@
 #include "services/s3/content.h"
 
-#include "actors/cluster/base64.h"
-#include "net/http_words.h"
+#include "net/http/http_words.h"
+#include "runtime/json/base64.h"
 #include "services/objects/lifecycle.h"
 #include "services/s3/protocol/settings.h"
 

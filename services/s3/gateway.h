@@ -6,7 +6,7 @@
 // and all that an actor hears may be recorded.
 #pragma once
 
-#include "net/http_door.h"
+#include "net/http_stream/http_door.h"
 #include "services/access/gatekeeper.h"
 #include "services/objects/object_store.h"
 #include "services/s3/protocol/signature.h"

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "net/http_head.h"
+#include "net/http/http_head.h"
 #include "services/status/http_answers.h"
 
 namespace sandstore {

@@ -8,8 +8,8 @@
 #include <cstdlib>
 #include <map>
 
-#include "net/http_session.h"
-#include "net/http_words.h"
+#include "net/http/http_session.h"
+#include "net/http/http_words.h"
 #include "net/listener.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"

@@ -5,16 +5,16 @@
 #include <filesystem>
 #include <optional>
 
-#include "actors/cluster/etcd_poller.h"
 #include "actors/cluster/member_record.h"
-#include "actors/cluster/member_writer.h"
+#include "actors/etcd/etcd_poller.h"
+#include "actors/etcd/member_writer.h"
 #include "apps/operator/http_call.h"
-#include "net/http_client.h"
+#include "net/curl/http_client.h"
+#include "runtime/disk/thread_disk.h"
 #include "runtime/event_runtime.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
-#include "runtime/thread_disk.h"
 #include "tests/etcd/etcd_process.h"
 
 namespace sandstore {

@@ -14,8 +14,8 @@
 #include <thread>
 #include <vector>
 
-#include "actors/cluster/base64.h"
 #include "apps/operator/http_call.h"
+#include "runtime/json/base64.h"
 #include "runtime/text.h"
 
 namespace sandstore {

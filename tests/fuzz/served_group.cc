@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "actors/fs/file_service.h"
+#include "actors/frontend/file_service.h"
 #include "actors/log/record.h"
 #include "actors/raft/feature_level.h"
 #include "actors/state/state_machine.h"

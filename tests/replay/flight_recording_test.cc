@@ -1,5 +1,5 @@
 // What a node leaves behind when it dies, and that its actors run again from it.
-#include "runtime/flight_recorder.h"
+#include "runtime/trace/flight_recorder.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>
@@ -7,15 +7,15 @@
 #include <filesystem>
 
 #include "actors/cluster/bootstrap.h"
-#include "actors/cluster/etcd_poller.h"
+#include "actors/etcd/etcd_poller.h"
 #include "actors/log/log_store.h"
 #include "actors/raft/raft_node.h"
 #include "messages/trace.pb.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
-#include "runtime/replay.h"
 #include "runtime/text.h"
-#include "runtime/trace_reader.h"
+#include "runtime/trace/replay.h"
+#include "runtime/trace/trace_reader.h"
 #include "tests/sim/sim_cluster.h"
 
 namespace sandstore {

@@ -1,6 +1,6 @@
 // Actors, run again from recorded inboxes. SANDSTORE_RECORD_TRACES=DIRECTORY records the golden traces anew; say in the
 // commit why they had to change.
-#include "runtime/replay.h"
+#include "runtime/trace/replay.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>
@@ -10,15 +10,15 @@
 #include <functional>
 
 #include "actors/cluster/bootstrap.h"
-#include "actors/cluster/etcd_poller.h"
-#include "actors/fs/file_state_machine.h"
+#include "actors/etcd/etcd_poller.h"
 #include "actors/log/log_store.h"
 #include "actors/log/snapshot_store.h"
 #include "actors/raft/noop_replicator.h"
 #include "actors/raft/raft_node.h"
+#include "actors/root/file_state_machine.h"
 #include "messages/trace.pb.h"
 #include "runtime/text.h"
-#include "runtime/trace_reader.h"
+#include "runtime/trace/trace_reader.h"
 #include "tests/replay/scenarios.h"
 
 namespace sandstore {

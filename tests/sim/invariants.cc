@@ -4,9 +4,9 @@
 #include <cstring>
 #include <functional>
 
-#include "actors/fs/file_state_machine.h"
 #include "actors/log/record.h"
 #include "actors/raft/raft_node.h"
+#include "actors/root/file_state_machine.h"
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "messages/chunk.pb.h"
-#include "runtime/sim_runtime.h"
-#include "runtime/trace_writer.h"
+#include "runtime/sim/sim_runtime.h"
+#include "runtime/trace/trace_writer.h"
 #include "tests/sim/conduct.h"
 #include "tests/sim/disk_conduct.h"
 #include "tests/sim/invariants.h"

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "runtime/sim_runtime.h"
+#include "runtime/sim/sim_runtime.h"
 
 namespace sandstore {
 

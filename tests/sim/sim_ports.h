@@ -7,7 +7,7 @@
 #include <set>
 #include <string>
 
-#include "runtime/sim_runtime.h"
+#include "runtime/sim/sim_runtime.h"
 #include "tests/sim/sim_disk.h"
 
 namespace sandstore {

@@ -4,8 +4,8 @@
 #include <optional>
 #include <stdexcept>
 
-#include "actors/fs/file_state.h"
 #include "actors/raft/raft_node.h"
+#include "actors/root/file_state.h"
 #include "actors/state/state_machine.h"
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"

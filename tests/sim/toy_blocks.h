@@ -6,7 +6,7 @@
 #include <cstring>
 
 #include "runtime/crc32c.h"
-#include "runtime/sealed_blocks.h"
+#include "runtime/disk/sealed_blocks.h"
 
 namespace sandstore {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
-#include "actors/cluster/base64.h"
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/base64.h"
+#include "runtime/json/strict_json.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/words.h"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "messages/objects.pb.h"
-#include "net/request_parser.h"
+#include "net/http_stream/request_parser.h"
 #include "services/s3/protocol/xml.h"
 
 namespace sandstore::s3 {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <set>
 
-#include "actors/cluster/base64.h"
-#include "actors/cluster/strict_json.h"
 #include "actors/objects/object_keys.h"
+#include "runtime/json/base64.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/attributes.h"

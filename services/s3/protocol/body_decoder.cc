@@ -1,8 +1,8 @@
 #include "services/s3/protocol/body_decoder.h"
 
-#include "actors/access/request_context.h"
 #include "runtime/text.h"
 #include "services/objects/errors.h"
+#include "services/policy/request_context.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {

@@ -7,12 +7,12 @@
 #include <bit>
 #include <cstring>
 
-#include "actors/access/request_context.h"
-#include "actors/cluster/base64.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
-#include "services/access/crypto.h"
+#include "runtime/json/base64.h"
+#include "services/crypto/crypto.h"
 #include "services/objects/errors.h"
+#include "services/policy/request_context.h"
 
 namespace sandstore::s3 {
 namespace {

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "messages/objects.pb.h"
-#include "net/request_parser.h"
+#include "net/http_stream/request_parser.h"
 
 struct evp_md_ctx_st;
 

@@ -2,9 +2,9 @@
 
 #include <openssl/evp.h>
 
-#include "actors/cluster/base64.h"
 #include "runtime/check.h"
-#include "services/access/crypto.h"
+#include "runtime/json/base64.h"
+#include "services/crypto/crypto.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/checksums.h"
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "messages/objects.pb.h"
-#include "net/request_parser.h"
+#include "net/http_stream/request_parser.h"
 
 namespace sandstore::s3 {
 

@@ -2,11 +2,11 @@
 
 #include <set>
 
-#include "actors/access/request_context.h"
-#include "actors/cluster/base64.h"
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/base64.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/objects/errors.h"
+#include "services/policy/request_context.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {

@@ -2,7 +2,7 @@
 // may have. All of it throws Error.
 #pragma once
 
-#include "net/request_parser.h"
+#include "net/http_stream/request_parser.h"
 
 namespace sandstore::s3 {
 

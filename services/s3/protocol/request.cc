@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "actors/access/request_context.h"
-#include "actors/cluster/strict_json.h"
 #include "actors/objects/object_keys.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/objects/errors.h"
+#include "services/policy/request_context.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {

@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "net/request_parser.h"
+#include "net/http_stream/request_parser.h"
 
 namespace sandstore::s3 {
 

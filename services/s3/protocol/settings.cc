@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
-#include "actors/cluster/strict_json.h"
 #include "runtime/check.h"
+#include "runtime/json/strict_json.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/words.h"

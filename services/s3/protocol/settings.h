@@ -5,8 +5,8 @@
 #include <span>
 #include <string>
 
-#include "actors/access/policy.h"
 #include "messages/buckets.pb.h"
+#include "services/policy/policy.h"
 #include "services/s3/protocol/xml.h"
 
 namespace sandstore::s3 {

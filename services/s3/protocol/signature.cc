@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "actors/access/request_context.h"
-#include "actors/cluster/base64.h"
+#include "runtime/json/base64.h"
 #include "services/objects/errors.h"
+#include "services/policy/request_context.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
 #include "services/s3/protocol/xml.h"

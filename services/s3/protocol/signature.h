@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "services/access/crypto.h"
+#include "services/crypto/crypto.h"
 #include "services/s3/protocol/request.h"
 
 namespace sandstore::s3 {

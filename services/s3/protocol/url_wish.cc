@@ -1,6 +1,6 @@
 #include "services/s3/protocol/url_wish.h"
 
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/signature.h"

@@ -4,11 +4,11 @@
 #include <chrono>
 #include <ctime>
 
-#include "actors/access/condition_values.h"
 #include "actors/objects/object_keys.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
 #include "services/objects/errors.h"
+#include "services/policy/condition_values.h"
 
 namespace sandstore::s3 {
 namespace {

@@ -1,14 +1,14 @@
 #include <google/protobuf/descriptor.pb.h>
 
 #include "actors/chunk/volume_format.h"
-#include "actors/fs/file_state.h"
 #include "actors/log/group_log_entry.h"
 #include "actors/log/little_endian.h"
-#include "actors/table/table_state.h"
+#include "actors/range/table_state.h"
+#include "actors/root/file_state.h"
 #include "apps/backup/manifest.h"
 #include "apps/backup/tar_stream.h"
 #include "messages/trace.pb.h"
-#include "runtime/trace_writer.h"
+#include "runtime/trace/trace_writer.h"
 #include "tests/fuzz/chunk_node.h"
 #include "tests/fuzz/parts.h"
 #include "tests/fuzz/restored_state.h"

@@ -2,10 +2,10 @@
 #include <google/protobuf/message.h>
 #include <google/protobuf/text_format.h>
 
-#include "actors/fs/validate.h"
+#include "actors/root/validate.h"
 #include "net/frame.h"
 #include "net/handshake.h"
-#include "net/http_wire.h"
+#include "net/http/http_wire.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
 #include "tests/fuzz/parts.h"

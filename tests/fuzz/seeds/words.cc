@@ -1,6 +1,6 @@
-#include "actors/cluster/base64.h"
 #include "actors/fs/posix_acl.h"
 #include "apps/common/acl_text.h"
+#include "runtime/json/base64.h"
 #include "runtime/text.h"
 #include "tests/fuzz/seeds/corpus.h"
 

@@ -2,8 +2,8 @@
 // And the same bytes as a line of an audit log, and as what such a line tells of.
 #include <sstream>
 
-#include "actors/cluster/strict_json.h"
 #include "runtime/check.h"
+#include "runtime/json/strict_json.h"
 #include "services/access/audit_chain.h"
 #include "tests/fuzz/input.h"
 #include "tests/unit/gates/api_kit.h"

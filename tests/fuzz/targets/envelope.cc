@@ -1,12 +1,12 @@
 // What is in a frame: who may send it (net/message_policy.h), what a hello is answered (net/handshake.h), and that it
-// goes on as it came (runtime/envelope_encoder.h).
+// goes on as it came (runtime/trace/envelope_encoder.h).
 #include "messages/envelope.pb.h"
 
 #include "net/handshake.h"
 #include "net/message_policy.h"
 #include "runtime/check.h"
-#include "runtime/envelope_encoder.h"
 #include "runtime/message.h"
+#include "runtime/trace/envelope_encoder.h"
 #include "tests/fuzz/input.h"
 
 namespace sandstore {

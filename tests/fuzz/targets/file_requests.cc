@@ -1,6 +1,6 @@
 // What clients ask of files (messages/fs.proto), from the network's door to the replicated state: nothing that they
 // send may stop a node, or leave a state that is not whole.
-#include "actors/fs/file_state.h"
+#include "actors/root/file_state.h"
 #include "tests/fuzz/client_requests.h"
 #include "tests/fuzz/input.h"
 

@@ -1,5 +1,5 @@
-// A snapshot of the files (actors/fs/file_state_restorer.h), from a disk or from the leader.
-#include "actors/fs/file_state.h"
+// A snapshot of the files (actors/root/file_state_restorer.h), from a disk or from the leader.
+#include "actors/root/file_state.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/restored_state.h"
 

@@ -1,6 +1,6 @@
-// Frames over HTTP/1.1 (net/http_wire.h): requests and responses as they come, and frames cut into chunks in any way,
-// which must mean what they mean without HTTP.
-#include "net/http_wire.h"
+// Frames over HTTP/1.1 (net/http/http_wire.h): requests and responses as they come, and frames cut into chunks in any
+// way, which must mean what they mean without HTTP.
+#include "net/http/http_wire.h"
 
 #include "runtime/text.h"
 #include "tests/fuzz/input.h"

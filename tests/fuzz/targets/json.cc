@@ -1,16 +1,16 @@
-// JSON from outside (actors/cluster/strict_json.h) and what is read from it: etcd's answers, the records of members and
+// JSON from outside (runtime/json/strict_json.h) and what is read from it: etcd's answers, the records of members and
 // of the cluster, and the files that say whose a data directory is. What is understood is written so that it is
 // understood again.
 #include <functional>
 #include <optional>
 
 #include "actors/chunk/disk_mark.h"
-#include "actors/cluster/etcd_range.h"
 #include "actors/cluster/identity.h"
 #include "actors/cluster/member_record.h"
-#include "actors/cluster/strict_json.h"
 #include "actors/cluster/view_cache.h"
+#include "actors/etcd/etcd_range.h"
 #include "runtime/check.h"
+#include "runtime/json/strict_json.h"
 #include "tests/fuzz/input.h"
 
 namespace sandstore {

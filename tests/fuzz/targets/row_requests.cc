@@ -1,5 +1,5 @@
 // What clients ask of a table's rows (messages/table.proto): as file_requests.cc has it for files.
-#include "actors/table/table_state.h"
+#include "actors/range/table_state.h"
 #include "tests/fuzz/client_requests.h"
 #include "tests/fuzz/input.h"
 

@@ -1,7 +1,7 @@
 // The status of a cluster, of which each node tells its own part, as the HTTP side shows it (services/status): valid
 // JSON and a verdict, whatever is missing or contradicts itself.
-#include "actors/cluster/strict_json.h"
 #include "runtime/check.h"
+#include "runtime/json/strict_json.h"
 #include "services/status/http_answers.h"
 #include "tests/fuzz/input.h"
 

@@ -1,5 +1,5 @@
-// A snapshot of a table's rows (actors/table/table_snapshot.h), from a disk or from the leader.
-#include "actors/table/table_state.h"
+// A snapshot of a table's rows (actors/range/table_snapshot.h), from a disk or from the leader.
+#include "actors/range/table_state.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/restored_state.h"
 

@@ -1,10 +1,10 @@
-// A trace file (runtime/trace_reader.h) as `sandstore trace print` and `stats` read it: it may come from another
+// A trace file (runtime/trace/trace_reader.h) as `sandstore trace print` and `stats` read it: it may come from another
 // version, or from somebody who asks for help.
 #include <cstdio>
 #include <memory>
 
-#include "apps/sandstore/trace_printer.h"
-#include "runtime/trace_writer.h"
+#include "apps/trace/trace_printer.h"
+#include "runtime/trace/trace_writer.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/memory_file.h"
 #include "tests/fuzz/seals.h"

@@ -6,8 +6,8 @@
 #include <cstdlib>
 #include <tuple>
 
+#include "actors/range/table_state.h"
 #include "actors/state/state_machine.h"
-#include "actors/table/table_state.h"
 #include "client/client_actor.h"
 #include "runtime/hex.h"
 #include "runtime/planted.h"

@@ -6,11 +6,11 @@
 #include <memory>
 #include <set>
 
-#include "actors/fs/file_state_machine.h"
 #include "actors/log/group_logs.h"
 #include "actors/log/log_store.h"
 #include "actors/log/snapshot_store.h"
 #include "actors/raft/raft_node.h"
+#include "actors/root/file_state_machine.h"
 #include "messages/envelope.pb.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "actors/access/decision.h"
 #include "runtime/text.h"
+#include "services/policy/decision.h"
 
 namespace sandstore {
 

@@ -1,6 +1,6 @@
 // When a condition holds. What is expected follows from AWS's documentation of the condition operators, and where that
 // leaves a question open, from what AWS's policy simulator answers; not from the code.
-#include "actors/access/condition.h"
+#include "services/policy/condition.h"
 
 #include "access_kit.h"
 

@@ -1,5 +1,5 @@
 // What several policies make of a request together, as AWS documents it for one account.
-#include "actors/access/decision.h"
+#include "services/policy/decision.h"
 
 #include "access_kit.h"
 

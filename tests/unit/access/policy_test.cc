@@ -1,5 +1,5 @@
 // Documents that are not allowed, and what is said about them.
-#include "actors/access/policy.h"
+#include "services/policy/policy.h"
 
 #include "access_kit.h"
 

@@ -1,9 +1,9 @@
 // The documents that come with Sandstore.
-#include "actors/access/roles.h"
+#include "services/policy/roles.h"
 
 #include <gtest/gtest.h>
 
-#include "actors/access/decision.h"
+#include "services/policy/decision.h"
 
 namespace sandstore {
 namespace {

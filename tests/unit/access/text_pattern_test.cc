@@ -1,5 +1,5 @@
 // Wildcards, whatever stands around them, and what the worst of them cost.
-#include "actors/access/text_pattern.h"
+#include "services/policy/text_pattern.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "apps/sandstore/latency_histogram.h"
+#include "apps/bench/latency_histogram.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "apps/modules/modules.h"
+#include "apps/common/modules.h"
 
 #include <gtest/gtest.h>
 

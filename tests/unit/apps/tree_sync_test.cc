@@ -1,5 +1,5 @@
 // What a synchronisation does to the target, between two directories of this machine.
-#include "apps/sync/tree_sync.h"
+#include "apps/fs/tree_sync.h"
 
 #include <gtest/gtest.h>
 

@@ -4,8 +4,8 @@
 #include <optional>
 #include <set>
 
-#include "actors/fs/file_state.h"
 #include "actors/fs/limits.h"
+#include "actors/root/file_state.h"
 #include "runtime/crc32c.h"
 #include "runtime/random.h"
 #include "tests/unit/client/client_kit.h"

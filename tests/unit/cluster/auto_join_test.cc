@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "actors/cluster/base64.h"
-#include "actors/cluster/etcd_poller.h"
+#include "actors/etcd/etcd_poller.h"
+#include "runtime/json/base64.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "tests/kit/step_kit.h"

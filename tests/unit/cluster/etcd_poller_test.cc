@@ -1,11 +1,11 @@
 // EtcdPoller through its messages, with a scripted etcd.
-#include "actors/cluster/etcd_poller.h"
+#include "actors/etcd/etcd_poller.h"
 
 #include <gtest/gtest.h>
 
-#include "actors/cluster/base64.h"
 #include "actors/cluster/member_record.h"
 #include "actors/cluster/view_cache.h"
+#include "runtime/json/base64.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "tests/kit/step_kit.h"

@@ -1,9 +1,9 @@
 // etcd's JSON gateway as bytes: base64, the range request, its answers.
-#include "actors/cluster/etcd_range.h"
+#include "actors/etcd/etcd_range.h"
 
 #include <gtest/gtest.h>
 
-#include "actors/cluster/base64.h"
+#include "runtime/json/base64.h"
 
 namespace sandstore {
 namespace {

@@ -4,8 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "actors/cluster/identity.h"
-#include "actors/cluster/strict_json.h"
 #include "actors/cluster/view_cache.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 
 namespace sandstore {

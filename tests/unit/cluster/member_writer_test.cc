@@ -1,13 +1,13 @@
 // MemberWriter against a small etcd of its own: ranges and guarded transactions.
-#include "actors/cluster/member_writer.h"
+#include "actors/etcd/member_writer.h"
 
 #include <gtest/gtest.h>
 
 #include <map>
 
-#include "actors/cluster/base64.h"
 #include "actors/cluster/member_record.h"
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/base64.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 
 namespace sandstore {

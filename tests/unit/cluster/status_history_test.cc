@@ -1,7 +1,7 @@
 // What the StatusService remembers: a sample for each second, and events. Through its messages.
 #include <gtest/gtest.h>
 
-#include "actors/cluster/status_service.h"
+#include "actors/status/status_service.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "tests/kit/step_kit.h"

@@ -1,5 +1,5 @@
 // StatusService through its messages: gathering, merging, bounds, metrics.
-#include "actors/cluster/status_service.h"
+#include "actors/status/status_service.h"
 
 #include <gtest/gtest.h>
 

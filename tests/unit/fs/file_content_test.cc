@@ -3,7 +3,7 @@
 
 #include "actors/fs/extent_digest.h"
 #include "actors/fs/limits.h"
-#include "actors/fs/validate.h"
+#include "actors/root/validate.h"
 #include "fs_fixture.h"
 
 namespace sandstore {

@@ -1,4 +1,4 @@
-#include "actors/fs/file_operations.h"
+#include "actors/frontend/file_operations.h"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "actors/chunk/chunk_key.h"
-#include "actors/fs/file_service.h"
+#include "actors/frontend/file_service.h"
 #include "actors/fs/limits.h"
 #include "fs_fixture.h"
 #include "runtime/message_of.h"

@@ -1,5 +1,5 @@
 // Content that clients put into the log itself, at the file service.
-#include "actors/fs/validate.h"
+#include "actors/root/validate.h"
 #include "file_service_fixture.h"
 
 namespace sandstore {

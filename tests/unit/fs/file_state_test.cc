@@ -1,5 +1,5 @@
 // Commands as the log brings them: exactly once, and the same on every replica.
-#include "actors/fs/file_state.h"
+#include "actors/root/file_state.h"
 
 #include "fs_fixture.h"
 #include "random_commands.h"

@@ -1,7 +1,7 @@
 // Which groups there are, as the first group's state has it: what operators and the Balancer may change, and snapshots.
-#include "actors/fs/file_state_restorer.h"
-#include "actors/fs/file_state_writer.h"
-#include "actors/state/group_table.h"
+#include "actors/root/file_state_restorer.h"
+#include "actors/root/file_state_writer.h"
+#include "actors/root/group_table.h"
 #include "file_service_fixture.h"
 #include "random_commands.h"
 

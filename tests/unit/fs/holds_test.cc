@@ -1,8 +1,8 @@
 // Holds: chunks that files cease to use stay known, and so stay stored, until no older hold is left.
 #include "actors/fs/file_state_format.h"
-#include "actors/fs/file_state_restorer.h"
-#include "actors/fs/file_state_writer.h"
 #include "actors/fs/limits.h"
+#include "actors/root/file_state_restorer.h"
+#include "actors/root/file_state_writer.h"
 #include "replica.h"
 
 namespace sandstore {

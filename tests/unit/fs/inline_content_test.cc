@@ -1,7 +1,7 @@
 // Content that stands in the namespace itself: it behaves like content in chunks, and takes no room once nobody needs
 // it.
 #include "actors/fs/limits.h"
-#include "actors/fs/validate.h"
+#include "actors/root/validate.h"
 #include "fs_fixture.h"
 
 namespace sandstore {

@@ -1,7 +1,7 @@
 // Jobs: a part of the replicated state, at most one of a kind, told with each page of chunks.
 #include "actors/fs/file_state_format.h"
-#include "actors/fs/file_state_restorer.h"
-#include "actors/fs/file_state_writer.h"
+#include "actors/root/file_state_restorer.h"
+#include "actors/root/file_state_writer.h"
 #include "random_commands.h"
 
 namespace sandstore {

@@ -3,9 +3,9 @@
 #include <functional>
 
 #include "actors/fs/file_state_format.h"
-#include "actors/fs/file_state_restorer.h"
-#include "actors/fs/file_state_writer.h"
 #include "actors/fs/limits.h"
+#include "actors/root/file_state_restorer.h"
+#include "actors/root/file_state_writer.h"
 #include "replica.h"
 
 namespace sandstore {

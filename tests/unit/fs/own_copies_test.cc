@@ -4,8 +4,8 @@
 
 #include "actors/fs/extent_digest.h"
 #include "actors/fs/file_state_format.h"
-#include "actors/fs/file_state_restorer.h"
-#include "actors/fs/file_state_writer.h"
+#include "actors/root/file_state_restorer.h"
+#include "actors/root/file_state_writer.h"
 #include "replica.h"
 
 namespace sandstore {

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "actors/fs/file_state_machine.h"
 #include "actors/log/record.h"
+#include "actors/root/file_state_machine.h"
 #include "random_commands.h"
 #include "runtime/message_of.h"
 #include "tests/kit/step_kit.h"

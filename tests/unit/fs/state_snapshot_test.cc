@@ -1,8 +1,8 @@
 // The content of a snapshot: a state written down and built again is the same state, whatever happens to the original
 // meanwhile; and content that was tampered with is refused.
-#include "actors/fs/file_state_restorer.h"
-#include "actors/fs/file_state_writer.h"
 #include "actors/fs/limits.h"
+#include "actors/root/file_state_restorer.h"
+#include "actors/root/file_state_writer.h"
 #include "random_commands.h"
 
 namespace sandstore {

@@ -2,8 +2,8 @@
 #include <functional>
 
 #include "actors/fs/file_state_format.h"
-#include "actors/fs/file_state_restorer.h"
-#include "actors/fs/file_state_writer.h"
+#include "actors/root/file_state_restorer.h"
+#include "actors/root/file_state_writer.h"
 #include "replica.h"
 
 namespace sandstore {

@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/strict_json.h"
 #include "tests/unit/gates/api_kit.h"
 
 namespace sandstore {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "actors/state/identity_table.h"
+#include "actors/root/identity_table.h"
 #include "services/access/access_api.h"
 
 namespace sandstore {

@@ -4,7 +4,7 @@
 #include <fstream>
 #include <future>
 
-#include "actors/cluster/strict_json.h"
+#include "runtime/json/strict_json.h"
 #include "services/access/audit_log.h"
 
 namespace sandstore {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/state/group_table.h"
+#include "actors/root/group_table.h"
 #include "runtime/message_of.h"
 #include "tests/kit/step_kit.h"
 

@@ -1,5 +1,5 @@
 // Which replica moves where.
-#include "actors/groups/group_plan.h"
+#include "actors/placement/group_plan.h"
 
 #include <gtest/gtest.h>
 

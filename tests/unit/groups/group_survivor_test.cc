@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "actors/groups/balancer.h"
-#include "actors/groups/group_plan.h"
+#include "actors/placement/group_plan.h"
 #include "runtime/message_of.h"
 #include "tests/kit/step_kit.h"
 

@@ -1,4 +1,4 @@
-#include "net/http_client.h"
+#include "net/curl/http_client.h"
 
 #include <event2/buffer.h>
 #include <event2/http.h>

@@ -1,5 +1,5 @@
 // Frames over HTTP/1.1: what is sent, what is understood, and what strangers cannot do.
-#include "net/http_wire.h"
+#include "net/http/http_wire.h"
 
 #include <gtest/gtest.h>
 

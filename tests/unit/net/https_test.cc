@@ -9,11 +9,11 @@
 #include <filesystem>
 #include <thread>
 
-#include "apps/security/certificates.h"
-#include "net/http_client.h"
+#include "net/curl/http_client.h"
 #include "net/listener.h"
-#include "net/openssl_objects.h"
+#include "net/tls/openssl_objects.h"
 #include "runtime/message_of.h"
+#include "services/crypto/certificates.h"
 #include "tests/unit/net/net_kit.h"
 
 namespace sandstore {

@@ -3,9 +3,9 @@
 #include <ctime>
 #include <filesystem>
 
-#include "apps/security/revocation.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
+#include "services/crypto/revocation.h"
 
 namespace sandstore {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "apps/security/certificates.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
+#include "services/crypto/certificates.h"
 
 namespace sandstore {
 

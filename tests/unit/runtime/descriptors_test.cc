@@ -11,7 +11,7 @@
 #include <thread>
 #include <vector>
 
-#include "runtime/disk_files.h"
+#include "runtime/disk/disk_files.h"
 
 namespace sandstore {
 namespace {

@@ -1,4 +1,4 @@
-#include "runtime/direct_read.h"
+#include "runtime/disk/direct_read.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

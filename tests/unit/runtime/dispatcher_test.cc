@@ -4,10 +4,10 @@
 
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
-#include "runtime/flight_recorder.h"
 #include "runtime/lanes.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
+#include "runtime/trace/flight_recorder.h"
 
 namespace sandstore {
 namespace {

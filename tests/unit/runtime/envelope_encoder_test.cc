@@ -1,4 +1,4 @@
-#include "runtime/envelope_encoder.h"
+#include "runtime/trace/envelope_encoder.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "runtime/memory_files.h"
+#include "runtime/disk/memory_files.h"
 
 #include <gtest/gtest.h>
 #include <stdlib.h>
@@ -6,7 +6,7 @@
 #include <cerrno>
 #include <filesystem>
 
-#include "runtime/disk_files.h"
+#include "runtime/disk/disk_files.h"
 #include "runtime/random.h"
 #include "runtime/text.h"
 

@@ -7,7 +7,7 @@
 #include <fstream>
 #include <thread>
 
-#include "runtime/disk_files.h"
+#include "runtime/disk/disk_files.h"
 #include "runtime/random.h"
 #include "runtime/text.h"
 #include "tests/sim/toy_blocks.h"

@@ -1,4 +1,4 @@
-#include "runtime/thread_disk.h"
+#include "runtime/disk/thread_disk.h"
 
 #include <event2/event.h>
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@
 #include <functional>
 #include <map>
 
-#include "runtime/absent_disk.h"
+#include "runtime/disk/absent_disk.h"
 #include "runtime/fault_points.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"

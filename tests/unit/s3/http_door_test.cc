@@ -1,5 +1,5 @@
 // Who loses their connection. What is said on one, tests/s3/protocol_test.py tries.
-#include "net/http_door.h"
+#include "net/http_stream/http_door.h"
 
 #include <gtest/gtest.h>
 

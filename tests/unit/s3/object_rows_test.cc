@@ -5,7 +5,7 @@
 
 #include <set>
 
-#include "actors/table/table_snapshot.h"
+#include "actors/range/table_snapshot.h"
 #include "runtime/random.h"
 
 namespace sandstore {

@@ -1,4 +1,4 @@
-#include "apps/security/certificates.h"
+#include "services/crypto/certificates.h"
 
 #include <gtest/gtest.h>
 #include <openssl/pem.h>
@@ -8,8 +8,8 @@
 #include <filesystem>
 #include <fstream>
 
-#include "apps/security/certificate_facts.h"
-#include "net/openssl_objects.h"
+#include "net/tls/openssl_objects.h"
+#include "services/crypto/certificate_facts.h"
 
 namespace sandstore {
 namespace {

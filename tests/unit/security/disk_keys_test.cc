@@ -1,5 +1,5 @@
 // The keys of an encrypted directory: what opens it, what does not, and how they change.
-#include "apps/security/disk_keys.h"
+#include "services/crypto/disk_keys.h"
 
 #include <gtest/gtest.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 
 #include "actors/chunk/volume_format.h"
 #include "runtime/crc32c.h"
-#include "runtime/disk_files.h"
+#include "runtime/disk/disk_files.h"
 
 namespace sandstore {
 namespace {

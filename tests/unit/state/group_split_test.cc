@@ -1,7 +1,7 @@
 // GroupTable: ranges that are split, one after the other.
 #include <gtest/gtest.h>
 
-#include "actors/state/group_table.h"
+#include "actors/root/group_table.h"
 
 namespace sandstore {
 namespace {

@@ -1,5 +1,5 @@
 // Which groups there are, as ranges are split and merged.
-#include "actors/state/group_table.h"
+#include "actors/root/group_table.h"
 
 #include <gtest/gtest.h>
 

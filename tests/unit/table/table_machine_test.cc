@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "actors/table/table_state.h"
+#include "actors/range/table_state.h"
 #include "client/table.h"
 #include "runtime/message_of.h"
 #include "tests/kit/step_kit.h"

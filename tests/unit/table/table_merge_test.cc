@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "actors/range/table_state.h"
 #include "actors/state/state_restorer.h"
 #include "actors/state/state_writer.h"
-#include "actors/table/table_state.h"
 #include "client/table.h"
 
 namespace sandstore {

@@ -1,0 +1,599 @@
+#include "actors/frontend/file_service.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "actors/frontend/file_operations.h"
+#include "actors/fs/limits.h"
+#include "actors/raft/feature_level.h"
+#include "actors/root/validate.h"
+#include "actors/state/known.h"
+#include "actors/state/outcome.h"
+#include "actors/state/state_hasher.h"
+#include "actors/table/table_check.h"
+#include "runtime/check.h"
+#include "runtime/message_of.h"
+#include "runtime/planted.h"
+
+namespace sandstore {
+
+namespace {
+
+pb::Status status_of(const Outcome& outcome) {
+    pb::Status status;
+    fill_status(outcome, &status);
+    return status;
+}
+
+// What only this node's own actors may say.
+bool is_internal(pb::Envelope::BodyCase body) {
+    switch (body) {
+        case pb::Envelope::kMutation:
+        case pb::Envelope::kQuery:
+        case pb::Envelope::kAllocateChunks:
+        case pb::Envelope::kChunkAudit:
+        case pb::Envelope::kChunkStats:
+            return false;
+        default:
+            return true;
+    }
+}
+
+// The gate of any node. Clients are "~N" (messages/envelope.proto), and which actor they name is their own choice.
+bool is_from_gate(const Message& message) {
+    return message->from_actor() == pb::ACTOR_EXTERNAL && !message->from_node().starts_with('~');
+}
+
+bool is_about_chunks(pb::Envelope::BodyCase body) {
+    return body == pb::Envelope::kAllocateChunks || body == pb::Envelope::kChunkAudit;
+}
+
+// Sessions are needed for removing, holds and leases for reading: all are bounded.
+bool may_go_on_full_disk(const pb::Mutation& mutation) {
+    switch (mutation.operation_case()) {
+        case pb::Mutation::kOpenSession:
+        case pb::Mutation::kCloseSession:
+        case pb::Mutation::kRemoveFile:
+        case pb::Mutation::kRemoveDirectory:
+        case pb::Mutation::kRemoveTree:
+        case pb::Mutation::kHoldChunks:
+        case pb::Mutation::kReleaseHold:
+        case pb::Mutation::kEndLease:
+        case pb::Mutation::kAbandonChunks:
+        case pb::Mutation::kStartJob:
+        case pb::Mutation::kEndJob:
+        case pb::Mutation::kKeepFiles:
+        case pb::Mutation::kLockFile:
+        case pb::Mutation::kChangeIdentities:  // A key must be removable at any time.
+        case pb::Mutation::kMergeGroup:        // Once begun: nobody can read the rows before it is done.
+        case pb::Mutation::kCloseRows:
+        case pb::Mutation::kTakeRows:
+            return mutation.filler().empty();
+        case pb::Mutation::kChangeObject: {
+            const pb::ChangeObject& step = mutation.change_object();
+            return mutation.filler().empty() &&
+                   (step.has_remove() || step.has_abort_upload() || step.has_release() || step.has_forget());
+        }
+        case pb::Mutation::kLeaseFile:
+            return mutation.filler().empty() && !mutation.lease_file().upload();
+        case pb::Mutation::kSetAttributes:
+            return mutation.filler().empty() && mutation.set_attributes().has_size();
+        case pb::Mutation::kChangeRange:
+            return mutation.filler().empty() && mutation.change_range().change() == pb::RANGE_PUNCH;
+        case pb::Mutation::kCommitExtents:
+            return mutation.filler().empty() && mutation.commit_extents().extents().empty();
+        default:
+            return false;
+    }
+}
+
+bool brings_content(const pb::Mutation& mutation) {
+    const auto has_data = [](const pb::Extent& extent) { return !extent.data().empty(); };
+    return std::ranges::any_of(mutation.commit_extents().extents(), has_data);
+}
+
+// By what any node stores: another leader may have wanted shorter or longer ones a moment ago.
+Outcome check_chunk_lengths(const pb::Mutation& mutation) {
+    for (const pb::Extent& extent : mutation.commit_extents().extents()) {
+        if (extent.chunk_length() > kChunkBytesStored) {
+            return {pb::STATUS_EINVAL, "A chunk is larger than chunks may be"};
+        }
+    }
+    if (mutation.replace_extents().extent().chunk_length() > kChunkBytesStored) {
+        return {pb::STATUS_EINVAL, "A chunk is larger than chunks may be"};
+    }
+    return {};
+}
+
+}  // namespace
+
+void FileService::receive(Message message, Context& context) {
+    if (!message->from_node().empty() && is_internal(message->body_case())) return context.unexpected(message);
+    if (!has_files() && is_about_chunks(message->body_case())) return context.unexpected(message);
+    switch (message->body_case()) {
+        case pb::Envelope::kStartFiles:
+            return on_start_files(message->start_files(), context);
+        case pb::Envelope::kClusterView:
+            return nodes_.set_members(message->cluster_view());
+        case pb::Envelope::kConfigurationChanged:
+            return on_configuration_changed(message->configuration_changed());
+        case pb::Envelope::kRoleChanged:
+            return on_role_changed(message->role_changed(), context);
+        case pb::Envelope::kUnfinishedWork:
+            return on_unfinished_work(message->unfinished_work(), context);
+        case pb::Envelope::kTimerFired:
+            return on_timer_fired(context);
+        case pb::Envelope::kPeerUp:
+            members_changed();
+            return nodes_.set_up(message->peer_up().node_id(), true);
+        case pb::Envelope::kPeerDown:
+            members_changed();
+            return nodes_.set_up(message->peer_down().node_id(), message->peer_down().node_id() == settings_.node_id());
+        case pb::Envelope::kChunkStats:
+            // A node speaks for itself only.
+            if (!message->from_node().empty() && message->from_node() != message->chunk_stats().node_id()) {
+                return context.unexpected(message);
+            }
+            return nodes_.set_stats(message->chunk_stats());
+        case pb::Envelope::kMutation:
+            return on_mutation(std::move(message), context);
+        case pb::Envelope::kQuery:
+            return on_query(std::move(message), context);
+        case pb::Envelope::kAllocateChunks:
+            return on_allocate_chunks(std::move(message), context);
+        case pb::Envelope::kChunkAudit:
+            return on_chunk_audit(message, context);
+        case pb::Envelope::kProposeReply:
+            return on_propose_reply(std::move(message), context);
+        case pb::Envelope::kMutationResult:
+            return on_survivor_chosen(message, context);
+        case pb::Envelope::kReadIndexReply:
+            return on_read_index_reply(message, context);
+        case pb::Envelope::kQueryResult:
+            return on_query_result(std::move(message), context);
+        case pb::Envelope::kRequestFailed:
+            return on_request_failed(message, context);
+        default:
+            return context.unexpected(message);
+    }
+}
+
+// --- What this node knows --------------------------------------------------------------------------------------------
+
+void FileService::on_start_files(const pb::StartFiles& start, Context& context) {
+    SANDSTORE_CHECK(!started_, "the file service was started twice");
+    started_ = true;
+    settings_ = start;
+    nodes_.set_up(settings_.node_id(), true);
+    placement_.set_strategy(start.placement());
+    metrics_.emplace(context.metrics(), "files", file_operations());
+    in_flight_ = &context.metrics().gauge("sandstore_requests_in_flight",
+                                          "Requests that wait for Raft or the namespace.", {{"api", "files"}});
+}
+
+void FileService::on_role_changed(const pb::RoleChanged& role, Context& context) {
+    role_known_ = true;
+    role_ = role;
+    knew_leader_ = knew_leader_ || !role.leader_id().empty();
+    plan_housekeeping(context);
+    // A term has one leader, and that leader counts: no two chunks get the same id. The count goes on when the same
+    // term is announced again.
+    if (role.role() != pb::RoleChanged::LEADER || role.term() <= allocation_term_) return;
+    allocation_term_ = role.term();
+    next_number_ = 1;
+    members_changed();
+}
+
+// --- The cluster's clock, and what it brings on ----------------------------------------------------------------------
+
+// As the state machine told it, and the time since. Once there is one it goes by the time that passes on the leader,
+// and no wall clock moves it: one that is far ahead lets nothing expire early, one that is behind holds nothing back.
+uint64_t FileService::cluster_clock_us(const Context& context) const {
+    return cluster_clock_us_ == 0 ? 0 : cluster_clock_us_ + (context.now_us() - clock_heard_at_us_);
+}
+
+void FileService::note_clock(uint64_t clock_us, const Context& context) {
+    if (clock_us <= cluster_clock_us(context)) return;
+    cluster_clock_us_ = clock_us;
+    clock_heard_at_us_ = context.now_us();
+}
+
+// A process that has just begun to lead may not have applied a single command: then the state is asked, after all that
+// was committed, whether the cluster has a clock.
+bool FileService::is_clock_unknown() const {
+    return cluster_clock_us_ == 0 && caught_up_term_ != role_.term() && !planted("wall-clock-becomes-the-cluster-s");
+}
+
+void FileService::wait_for_clock(Message request, Context& context) {
+    waiting_.push_back(std::move(request));
+    if (waiting_.size() > 1) return;
+    clock_asked_term_ = role_.term();
+    Pending pending;
+    pending.origin.kind = Kind::kClock;
+    pending.query.mutable_chunks_of_node()->set_node_id(settings_.node_id());
+    pending.query.mutable_chunks_of_node()->set_limit(1);
+    pb::ReadIndex read;
+    read.set_leader_only(true);
+    ask(pb::ACTOR_RAFT, message_of(read), std::move(pending), context);
+}
+
+void FileService::on_clock(const pb::QueryResult& result, Context& context) {
+    note_clock(result.clock_us(), context);
+    caught_up_term_ = clock_asked_term_;
+    RingQueue<Message> waiting = std::move(waiting_);
+    while (!waiting.empty()) receive(waiting.take_front(), context);
+}
+
+void FileService::refuse_waiting(const pb::Status& status, Context& context) {
+    RingQueue<Message> waiting = std::move(waiting_);
+    while (!waiting.empty()) refuse(origin_of(waiting.take_front(), context), status, context);
+}
+
+FileService::Origin FileService::origin_of(const Message& request, const Context& context) {
+    if (request->has_mutation()) {
+        return {Kind::kMutation, operation_of(request->mutation()), reply_to(request), context.now_us()};
+    }
+    return {Kind::kAllocation, kAllocateOperation, reply_to(request), context.now_us()};
+}
+
+void FileService::on_unfinished_work(const pb::UnfinishedWork& work, Context& context) {
+    note_clock(work.clock_us(), context);
+    own_copies_ = work.own_copies();
+    work_due_us_ = work.due_us();
+    plan_housekeeping(context);
+}
+
+void FileService::plan_housekeeping(Context& context) {
+    context.cancel_timer(housekeeping_);
+    housekeeping_ = 0;
+    if (!is_leader() || work_due_us_ == 0 || housekeeping_proposed_) return;
+    const uint64_t clock_us = cluster_clock_us(context);
+    const uint64_t left_us = work_due_us_ - std::min(work_due_us_, clock_us);
+    housekeeping_ = context.arm_timer(std::max(left_us, kHousekeepingEveryUs), 0);
+}
+
+void FileService::on_timer_fired(Context& context) {
+    housekeeping_ = 0;
+    if (!is_leader() || housekeeping_proposed_ || !started_) return;
+    housekeeping_proposed_ = true;
+    pb::Command housekeeping;
+    housekeeping.set_housekeeping(true);
+    pb::Propose propose;
+    propose.set_on_full_disk(true);
+    Pending pending;
+    pending.origin.kind = Kind::kHousekeeping;
+    ask(pb::ACTOR_RAFT, message_of(propose, Payload(command(std::move(housekeeping), context))), std::move(pending),
+        context);
+}
+
+std::string FileService::command(pb::Command command, const Context& context) const {
+    command.set_time_us(context.wall_us());
+    command.set_clock_us(cluster_clock_us(context));
+    if (feature_level_ >= kPosixLevel) command.set_level(feature_level_);
+    return command.SerializeAsString();
+}
+
+// --- Requests --------------------------------------------------------------------------------------------------------
+
+bool FileService::admit(const Origin& origin, bool leader_only, Context& context) {
+    const ReplyTo& asker = origin.asker;
+    if (!started_) {
+        refuse(origin, pb::STATUS_UNAVAILABLE, "The node is still starting", context);
+    } else if ((leader_only || is_host()) && role_known_ && role_.role() != pb::RoleChanged::LEADER) {
+        refuse(origin, not_leader(role_.leader_id()), context);
+    } else if (asker.deadline_us != 0 && asker.deadline_us <= context.now_us()) {
+        refuse(origin, pb::STATUS_DEADLINE_EXCEEDED, "The deadline had passed before the request was looked at",
+               context);
+    } else if (pending_.size() + waiting_.size() >= settings_.requests_max()) {
+        refuse(origin, pb::STATUS_RESOURCE_EXHAUSTED, "The node has too many requests in flight: try again later",
+               context);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+void FileService::on_configuration_changed(const pb::ConfigurationChanged& change) {
+    members_changed();
+    feature_level_ = feature_level_of(change.configuration().feature_level());
+    log_is_new_ = change.index() == 1;
+    configuration_ = change.configuration();
+    takes_content_ = takes_content_ || (change.committed() && feature_level_ >= kContentLevel);
+    if (!has_files()) return;  // Who has a table, GroupHost is told.
+    nodes_.set_configuration(change.configuration());
+}
+
+Outcome FileService::check(const pb::Mutation& mutation) const {
+    return has_files() ? check_mutation(mutation) : check_table_mutation(mutation);
+}
+
+Outcome FileService::check(const pb::Query& query) const {
+    return has_files() ? check_query(query) : check_table_query(query);
+}
+
+// What the log may not hold yet (actors/raft/feature_level.h).
+Outcome FileService::check_level(const pb::Mutation& mutation) const {
+    if (std::max(feature_level_, settings_.feature_level()) >= level_needed(mutation)) return {};
+    if (log_is_new_) {
+        return {pb::STATUS_UNAVAILABLE,
+                "The cluster is new, and its leader has not heard yet what all first members know: start them all"};
+    }
+    return {pb::STATUS_INVALID_ARGUMENT,
+            "The log has a feature level without this operation: sandstore cluster raise-features"};
+}
+
+void FileService::on_mutation(Message message, Context& context) {
+    pb::Mutation& mutation = *message->mutable_mutation();
+    const Origin origin = origin_of(message, context);
+    if (!started_) return refuse(origin, pb::STATUS_UNAVAILABLE, "The node is still starting", context);
+    Outcome outcome = check(mutation);
+    if (outcome.ok()) outcome = check_known(mutation);
+    if (outcome.ok()) outcome = check_chunk_lengths(mutation);
+    // What takes the cluster's clock along comes this way (GroupHost, Balancer); the rest goes to the log at once.
+    const bool is_own = message->from_node().empty() &&
+                        (message->from_actor() == pb::ACTOR_GROUPS || message->from_actor() == pb::ACTOR_BALANCER);
+    if (mutation.has_change_identities()) {
+        if (!is_from_gate(message)) outcome = {pb::STATUS_INVALID_ARGUMENT, "Only nodes change identities"};
+    } else if (is_of_the_cluster(mutation) && !is_own && !(mutation.has_change_group() && is_from_gate(message))) {
+        outcome = {pb::STATUS_INVALID_ARGUMENT, "The cluster itself moves and codes chunks"};
+    }
+    if (outcome.ok() && mutation.has_end_job() && mutation.session_id() == 0) {
+        outcome = {pb::STATUS_INVALID_ARGUMENT, "A mutation needs a session: open one first"};
+    }
+    if (!outcome.ok()) return refuse(origin, status_of(outcome), context);
+    if (!admit(origin, true, context)) return;
+    // Clients bring content when a leader has told them so, and all leaders after that one know that level: this node
+    // does not lead, or will not for long.
+    if (feature_level_ < kContentLevel && brings_content(mutation)) {
+        return refuse(origin, not_leader(role_.leader_id()), context);
+    }
+    // Root needs no record, and must be able to work before the log knows of callers. Rows do not depend on them.
+    if (feature_level_ < kIdentitiesLevel && (mutation.caller().unchecked() || !has_files())) mutation.clear_caller();
+    mutation.clear_ticket();  // Of another node's gate, while this one has none yet.
+    outcome = check_level(mutation);
+    // A node that has yet to hear of the log knows nothing of its level.
+    if (!outcome.ok() && !is_leader()) return refuse(origin, not_leader(""), context);
+    if (outcome.ok()) outcome = check_allocated(mutation);
+    if (!outcome.ok()) return refuse(origin, status_of(outcome), context);
+    if (is_clock_unknown()) return wait_for_clock(std::move(message), context);
+    if (mutation.has_make_table()) choose_replicas(mutation.mutable_make_table());
+    if (mutation.has_recover_group() && mutation.recover_group().node().empty()) {
+        return ask_who_goes_on(std::move(message), context);
+    }
+    // Addresses change; the log keeps node ids only.
+    if (mutation.has_commit_extents()) {
+        for (pb::Extent& extent : *mutation.mutable_commit_extents()->mutable_extents()) {
+            if (extent.has_chunk()) extent.mutable_chunk()->clear_addresses();
+        }
+    }
+    if (mutation.has_replace_extents()) {
+        mutation.mutable_replace_extents()->mutable_extent()->mutable_chunk()->clear_addresses();
+    }
+    pb::Propose propose;
+    propose.set_on_full_disk(may_go_on_full_disk(mutation));
+    const bool earlier_chunks = names_earlier_chunks(mutation);
+    pb::Command made;
+    *made.mutable_mutation() = std::move(mutation);
+    std::string bytes = command(std::move(made), context);
+    if (bytes.size() > kCommandBytesMax) {
+        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "The mutation is too large: split it", context);
+    }
+    Pending pending;
+    pending.origin = origin;
+    pending.origin.earlier_chunks = earlier_chunks;
+    ask(pb::ACTOR_RAFT, message_of(propose, Payload(std::move(bytes))), std::move(pending), context);
+}
+
+// Of this leader's own term it knows which ids were given out.
+Outcome FileService::check_allocated(const pb::Mutation& mutation) const {
+    constexpr std::string_view kNever = "No such chunk was ever allocated";
+    if (!is_leader() || allocation_term_ != role_.term()) return {};
+    const auto given_out = [this](const pb::ChunkId& id) {
+        return id.term() != allocation_term_ || id.number() < next_number_;
+    };
+    for (const pb::Extent& extent : mutation.commit_extents().extents()) {
+        if (!given_out(extent.chunk().id())) return {pb::STATUS_EINVAL, kNever};
+    }
+    for (const pb::AbandonChunks::Chunk& chunk : mutation.abandon_chunks().chunks()) {
+        if (!given_out(chunk.id())) return {pb::STATUS_EINVAL, kNever};
+    }
+    if (mutation.has_replace_extents() && !given_out(mutation.replace_extents().extent().chunk().id())) {
+        return {pb::STATUS_EINVAL, kNever};
+    }
+    return {};
+}
+
+// What the Mover has not counted, and what one node alone may lose, so that it is to be counted before that node goes.
+bool FileService::names_earlier_chunks(const pb::Mutation& mutation) const {
+    const auto is_earlier = [this](const pb::Extent& extent) {
+        const bool is_single = extent.chunk().copies() == 1 && !planted("single-copies-not-counted");
+        return extent.has_chunk() && (key_of(extent.chunk().id()) < earlier_ || is_single);
+    };
+    return std::ranges::any_of(mutation.commit_extents().extents(), is_earlier) ||
+           (mutation.has_replace_extents() && is_earlier(mutation.replace_extents().extent()));
+}
+
+void FileService::on_query(Message message, Context& context) {
+    const Origin origin{Kind::kQuery, operation_of(message->query()), reply_to(message), context.now_us()};
+    if (Outcome outcome = check(message->query()); !outcome.ok()) {
+        return refuse(origin, status_of(outcome), context);
+    }
+    if (message->query().has_read_identities() && !is_from_gate(message)) {
+        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "Only nodes read identities", context);
+    }
+    if (!admit(origin, false, context)) return;
+    Pending pending;
+    pending.origin = origin;
+    pending.query = std::move(*message->mutable_query());
+    // Not for clients: rights that were taken from them would still count.
+    if (pending.query.stale() && !message->from_node().starts_with('~'))
+        return on_stale_query(std::move(pending), context);
+    pb::ReadIndex read;
+    read.set_leader_only(!pending.query.any_node());
+    ask(pb::ACTOR_RAFT, message_of(read), std::move(pending), context);
+}
+
+void FileService::on_chunk_audit(const Message& message, Context& context) {
+    const Origin origin{Kind::kAudit, kAuditOperation, reply_to(message), context.now_us()};
+    const pb::ChunkAudit& audit = message->chunk_audit();
+    if (Outcome outcome = check_audit(audit); !outcome.ok()) {
+        return refuse(origin, status_of(outcome), context);
+    }
+    if (!admit(origin, true, context)) return;
+    Pending pending;
+    pending.origin = origin;
+    pb::ChunksOfNode& chunks = *pending.query.mutable_chunks_of_node();
+    chunks.set_node_id(audit.node_id());
+    *chunks.mutable_after() = audit.after();
+    chunks.set_limit(std::min(audit.limit(), kAuditChunksMax));
+    *chunks.mutable_candidates() = audit.candidates();
+    pb::ReadIndex read;
+    read.set_leader_only(true);
+    ask(pb::ACTOR_RAFT, message_of(read), std::move(pending), context);
+}
+
+// --- Answers from Raft and the state machine -------------------------------------------------------------------------
+
+void FileService::ask(pb::ActorKind whom, Message message, Pending pending, Context& context) {
+    const uint64_t timeout_us = pending.confirms ? kStaleWaitUs : time_left_us(pending.origin.asker, context);
+    const RequestId id = context.ask({whom, context.self().instance}, std::move(message), timeout_us);
+    pending_.emplace(id, std::move(pending));
+    in_flight_->set(static_cast<double>(pending_.size()));
+}
+
+bool FileService::take_pending(const Message& answer, Pending* pending) {
+    auto found = pending_.extract(answer->reply_to());
+    if (found.empty()) return false;  // Of a request that ended already.
+    *pending = std::move(found.mapped());
+    in_flight_->set(static_cast<double>(pending_.size()));
+    return true;
+}
+
+void FileService::on_propose_reply(Message message, Context& context) {
+    Pending pending;
+    if (!take_pending(message, &pending)) return;
+    const pb::ProposeReply& outcome = message->propose_reply();
+    if (outcome.status().code() != pb::STATUS_OK) {
+        return refuse(pending.origin, status_for_client(outcome.status()), context);
+    }
+    Message reply;
+    if (!reply->mutable_mutation_result()->ParseFromString(outcome.result())) {
+        return refuse(pending.origin, pb::STATUS_INTERNAL, "The result cannot be read", context);
+    }
+    note_clock(reply->mutation_result().clock_us(), context);
+    if (takes_content_) reply->mutable_mutation_result()->set_inline_bytes_max(settings_.inline_bytes_max());
+    if (pending.origin.kind == Kind::kHousekeeping) {
+        housekeeping_proposed_ = false;
+        return plan_housekeeping(context);
+    }
+    const pb::StatusCode code = reply->mutation_result().status().code();
+    const bool is_news = pending.origin.earlier_chunks && !planted("earlier-chunks-not-counted");
+    if (is_news && code == pb::STATUS_OK) context.send(pb::ACTOR_MOVER, message_of(pb::EarlierChunks()));
+    answer(pending.origin, code, std::move(reply), context);
+}
+
+void FileService::on_read_index_reply(const Message& message, Context& context) {
+    Pending pending;
+    if (!take_pending(message, &pending)) return;
+    if (pending.confirms) return on_confirmation(message, std::move(pending), context);
+    const pb::ReadIndexReply& outcome = message->read_index_reply();
+    if (outcome.status().code() != pb::STATUS_OK) {
+        return refuse(pending.origin, status_for_client(outcome.status()), context);
+    }
+    // What others change is told as soon as there is something. Of rows the state machine knows when that is.
+    const uint64_t watched = pending.query.watch_changes().after_index();
+    pending.query.set_minimum_index(std::max(outcome.index(), watched == 0 ? 0 : watched + 1));
+    if (pending.origin.asker.deadline_us != 0 && pending.origin.asker.deadline_us <= context.now_us()) {
+        return refuse(pending.origin, pb::STATUS_DEADLINE_EXCEEDED, "The read took too long", context);
+    }
+    Message question = message_of(pending.query);
+    ask(pb::ACTOR_STATE_MACHINE, std::move(question), std::move(pending), context);
+}
+
+void FileService::on_query_result(Message message, Context& context) {
+    Pending pending;
+    if (!take_pending(message, &pending)) return;
+    if (pending.origin.kind == Kind::kClock) return on_clock(message->query_result(), context);
+    if (pending.origin.kind == Kind::kAudit) return answer_audit(message->mutable_query_result(), pending, context);
+    if (pending.origin.kind == Kind::kAllocation) {
+        return give_places(pending.origin, pending.allocation, message->query_result().copies(), context);
+    }
+    answer_query(message->mutable_query_result(), std::move(message.payload), pending, context);
+}
+
+void FileService::on_request_failed(const Message& message, Context& context) {
+    if (recoveries_.contains(message->reply_to())) return on_survivor_chosen(message, context);
+    Pending pending;
+    if (!take_pending(message, &pending)) return;
+    if (pending.confirms) return on_confirmation(message, std::move(pending), context);
+    refuse(pending.origin, status_for_client(message->request_failed().status()), context);
+}
+
+// --- Refusals --------------------------------------------------------------------------------------------------------
+
+void FileService::answer(const Origin& origin, pb::StatusCode code, Message reply, Context& context) {
+    if (metrics_) metrics_->observe(origin.operation, code, context.now_us() - origin.since_us);
+    context.reply(origin.asker, std::move(reply));
+}
+
+void FileService::refuse(const Origin& origin, pb::Status status, Context& context) {
+    const pb::StatusCode code = status.code();
+    Message reply;
+    switch (origin.kind) {
+        case Kind::kMutation:
+            *reply->mutable_mutation_result()->mutable_status() = std::move(status);
+            break;
+        case Kind::kQuery:
+            *reply->mutable_query_result()->mutable_status() = std::move(status);
+            break;
+        case Kind::kAllocation:
+            *reply->mutable_allocate_chunks_reply()->mutable_status() = std::move(status);
+            break;
+        case Kind::kAudit:
+            *reply->mutable_chunk_audit_reply()->mutable_status() = std::move(status);
+            break;
+        case Kind::kHousekeeping:  // The next timer, or the next leader, tries again.
+            housekeeping_proposed_ = false;
+            return plan_housekeeping(context);
+        case Kind::kClock:
+            return refuse_waiting(status, context);
+    }
+    answer(origin, code, std::move(reply), context);
+}
+
+void FileService::refuse(const Origin& origin, pb::StatusCode code, std::string_view why, Context& context) {
+    refuse(origin, make_status(code, why), context);
+}
+
+pb::Status FileService::not_leader(std::string_view leader_id) const {
+    pb::Status status;
+    status.set_code(pb::STATUS_NOT_LEADER);
+    // A leader that has just lost its place may still be named by itself: no hint is better than that one.
+    if (leader_id.empty() || leader_id == settings_.node_id()) {
+        status.set_message("This node is not the leader, and knows of none");
+        return status;
+    }
+    status.set_message(str_cat("This node is not the leader; ", leader_id, " is"));
+    status.set_leader_id(std::string(leader_id));
+    status.set_leader_address(std::string(nodes_.address_of(leader_id)));
+    return status;
+}
+
+pb::Status FileService::status_for_client(const pb::Status& status) const {
+    if (status.code() == pb::STATUS_OK) {
+        pb::Status broken;
+        broken.set_code(pb::STATUS_INTERNAL);
+        broken.set_message("A failure without a reason");
+        return broken;
+    }
+    if (status.code() != pb::STATUS_NOT_LEADER) return status;
+    return not_leader(status.leader_id().empty() ? role_.leader_id() : status.leader_id());
+}
+
+uint64_t FileService::time_left_us(const ReplyTo& asker, const Context& context) const {
+    if (asker.deadline_us == 0) return kDefaultTimeoutUs;
+    return std::min(asker.deadline_us - context.now_us(), kTimeoutMaxUs);
+}
+
+}  // namespace sandstore

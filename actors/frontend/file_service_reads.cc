@@ -1,0 +1,89 @@
+// FileService: reads that may be stale, and what is added to the answers of all reads.
+#include <algorithm>
+
+#include "actors/frontend/file_service.h"
+#include "runtime/message_of.h"
+#include "runtime/planted.h"
+
+namespace sandstore {
+
+void FileService::on_stale_query(Pending pending, Context& context) {
+    if (confirmed_ && context.now_us() < confirmed_->at_us + kStaleUs) return read_stale(std::move(pending), context);
+    pending.confirms = true;
+    ask(pb::ACTOR_RAFT, message_of(pb::ReadIndex()), std::move(pending), context);
+}
+
+void FileService::on_confirmation(const Message& reply, Pending pending, Context& context) {
+    pending.confirms = false;
+    const bool is_confirmed =
+        reply->has_read_index_reply() && reply->read_index_reply().status().code() == pb::STATUS_OK;
+    if (is_confirmed || planted("staleness-understated")) {
+        confirmed_ = Confirmed{pending.origin.since_us, reply->read_index_reply().index()};
+    } else if (!knew_leader_ || std::ranges::count(configuration_.voters(), settings_.node_id()) == 0) {
+        // It may have next to nothing.
+        return refuse(pending.origin, not_leader(role_.leader_id()), context);
+    }
+    if (pending.origin.asker.deadline_us != 0 && pending.origin.asker.deadline_us <= context.now_us()) {
+        return refuse(pending.origin, pb::STATUS_DEADLINE_EXCEEDED, "The read took too long", context);
+    }
+    read_stale(std::move(pending), context);
+}
+
+void FileService::read_stale(Pending pending, Context& context) {
+    // Without a leader it may never get as far as the last one has told it: then it goes by what it did reach.
+    const bool is_recent = confirmed_ && pending.origin.since_us < confirmed_->at_us + kStaleUs;
+    pending.as_of = is_recent ? confirmed_ : reached_;
+    pending.query.set_minimum_index(pending.as_of ? pending.as_of->index : 0);
+    Message question = message_of(pending.query);
+    ask(pb::ACTOR_STATE_MACHINE, std::move(question), std::move(pending), context);
+}
+
+// --- Answers
+
+void FileService::answer_query(pb::QueryResult* result, Payload payload, const Pending& pending, Context& context) {
+    for (pb::Extent& extent : *result->mutable_extents()) fill_addresses(extent.mutable_chunk());
+    for (pb::ChunkPlace& place : *result->mutable_chunks()) fill_addresses(&place);
+    if (pending.as_of && result->status().code() == pb::STATUS_OK) {
+        result->set_staleness_us(context.now_us() - pending.as_of->at_us);
+        reached_ = pending.as_of;
+    }
+    if (pending.query.has_stat_file_system()) {
+        result->set_disk_total_bytes(nodes_.disk_total_bytes());
+        result->set_disk_free_bytes(nodes_.disk_free_bytes());
+        result->set_copies(nodes_.copies_of(settings_.copies()));
+    }
+    const pb::StatusCode code = result->status().code();
+    answer(pending.origin, code, message_of(std::move(*result), std::move(payload)), context);
+}
+
+void FileService::answer_audit(pb::QueryResult* result, const Pending& pending, Context& context) {
+    note_clock(result->clock_us(), context);
+    // An idle cluster's clock stands still: chunks that were never committed would not grow old.
+    const uint64_t clock_us = cluster_clock_us(context);
+    if (clock_us > result->clock_us() + kClockLagMaxUs && housekeeping_ == 0) on_timer_fired(context);
+    pb::ChunkAuditReply reply;
+    *reply.mutable_status() = std::move(*result->mutable_status());
+    reply.set_clock_us(result->clock_us());
+    reply.set_began_us(result->began_us());
+    *reply.mutable_verdicts() = std::move(*result->mutable_verdicts());
+    for (pb::ChunkPlace& place : *result->mutable_chunks()) {
+        fill_addresses(&place);
+        *reply.add_chunks() = std::move(place);
+    }
+    // An empty answer is one too: nothing beyond `after`.
+    *reply.mutable_last() = result->has_last_chunk() ? result->last_chunk() : pending.query.chunks_of_node().after();
+    reply.set_done(reply.status().code() == pb::STATUS_OK && !result->more());
+    const pb::StatusCode code = reply.status().code();
+    answer(pending.origin, code, message_of(std::move(reply)), context);
+}
+
+void FileService::fill_addresses(pb::ChunkPlace* place) const {
+    place->clear_addresses();
+    for (const std::string& node : place->replicas()) place->add_addresses(std::string(nodes_.address_of(node)));
+    if (!place->has_stripe()) return;
+    for (pb::Stripe::Part& part : *place->mutable_stripe()->mutable_parts()) {
+        for (const std::string& node : part.nodes()) part.add_addresses(std::string(nodes_.address_of(node)));
+    }
+}
+
+}  // namespace sandstore

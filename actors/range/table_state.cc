@@ -1,0 +1,181 @@
+#include "actors/range/table_state.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/objects/object_rows.h"
+#include "actors/range/table_snapshot.h"
+#include "actors/state/state_hasher.h"
+#include "actors/table/table_check.h"
+#include "runtime/check.h"
+
+namespace sandstore {
+
+Outcome TableState::check(const pb::Mutation& mutation) const {
+    return check_table_mutation(mutation);
+}
+
+void TableState::begin_entry(uint64_t index) {
+    index_ = index;
+    touched_before_ = rows_.rows_touched();
+    changed_key_.clear();
+}
+
+void TableState::end_entry() {
+    work_ += rows_.rows_touched() - touched_before_;
+}
+
+// Only leases end so; what changes rows in the same entry comes after them.
+void TableState::pass_time() {
+    rows_.end_leases(rows_.version_at(index_), clock_us_, kLeasesEndedPerCommand);
+}
+
+Outcome TableState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (mutation.has_change_object()) {
+        const Outcome outcome = change_object(mutation.change_object(), when, &rows_, result->mutable_object());
+        if (outcome.ok()) changed_key_ = row_of(mutation.change_object().key());
+        return outcome;
+    }
+    const uint64_t version = rows_.version_at(when.index);
+    if (mutation.has_change_rows()) {
+        const pb::ChangeRows& request = mutation.change_rows();
+        Outcome outcome = rows_.change(request, version, result->mutable_rows());
+        if (!request.changes().empty() && outcome.ok() && !result->rows().refused()) {
+            const pb::ChangeRows::Change& first = request.changes(0);
+            changed_key_ = first.has_put() ? first.put().key() : first.remove().from();
+        }
+        return outcome;
+    }
+    SANDSTORE_CHECK(mutation.has_lease_rows(), "operation ", mutation.operation_case(), " was not checked");
+    uint64_t lease_id = 0;
+    const Outcome outcome = rows_.lease(mutation.lease_rows(), version, when.clock_us, &lease_id);
+    result->set_lease_id(lease_id);
+    return outcome;
+}
+
+uint64_t TableState::answer(const pb::Query& query, pb::QueryResult* result) const {
+    Outcome outcome;
+    uint64_t work = kWorkOfCommand;
+    if (query.has_read_objects()) {
+        outcome = read_objects(query.read_objects(), rows_, result->mutable_objects(), &work);
+    } else if (query.has_read_rows()) {
+        outcome = rows_.read(query.read_rows(), result);
+    } else if (query.has_digest_rows()) {
+        outcome = rows_.digest(query.digest_rows(), result->mutable_digest());
+    } else if (query.has_watch_rows()) {
+        outcome = rows_.watch(query.watch_rows(), rows_.version_at(applied_index_), result->mutable_row_changes());
+    } else {
+        outcome = {pb::STATUS_INVALID_ARGUMENT, "Not a question about rows"};
+    }
+    fill_status(outcome, result->mutable_status());
+    return work + static_cast<uint64_t>(result->rows().rows_size() + result->row_changes().changes_size());
+}
+
+bool TableState::has_news(const pb::Query& query) const {
+    const pb::WatchRows& watch = query.watch_rows();
+    const bool waits = watch.after_version() != 0 && watch.after_version() >= rows_.version_at(applied_index_);
+    return !waits || !rows_.has(watch.range());
+}
+
+std::unique_ptr<StateWriter> TableState::freeze() const {
+    return std::make_unique<TableStateWriter>(*this);
+}
+
+std::unique_ptr<StateRestorer> TableState::restorer(const pb::StartStateMachine& settings) const {
+    return std::make_unique<TableStateRestorer>(settings);
+}
+
+// --- Dividing --------------------------------------------------------------------------------------------------------
+
+void TableState::configure(const pb::StartStateMachine& settings) {
+    SessionedState::configure(settings);
+    rows_max_ = settings.range_rows_max();
+    bytes_max_ = settings.range_bytes_max();
+}
+
+bool TableState::perform_for_cluster(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (mutation.has_divide_rows()) {
+        fill_status(divide(mutation.divide_rows(), when), result->mutable_status());
+    } else if (mutation.has_close_rows()) {
+        rows_.close(mutation.close_rows().into(), when.index, when.clock_us);
+    } else if (mutation.has_take_rows()) {
+        fill_status(take(mutation.take_rows(), when, result), result->mutable_status());
+    } else {
+        return false;
+    }
+    result->set_clock_us(clock_us_);
+    return true;
+}
+
+// Whoever proposes this may do so again, and late: each of the two steps is done once.
+Outcome TableState::divide(const pb::DivideRows& request, const Occasion& when) {
+    if (request.done()) {
+        if (request.into() == given_to_ && given_ != nullptr) dropped_ = std::exchange(given_, nullptr);
+        return {};
+    }
+    const bool is_within = request.at() > rows_.from() && (rows_.to().empty() || request.at() < rows_.to());
+    // One that was divided off and merged again does not begin once more, however late this is.
+    const bool is_late = rows_.is_closed() || rows_.has_taken(request.into());
+    if (given_ != nullptr || !is_within || is_late)
+        return {pb::STATUS_ESTALE, "The group is divided already, or elsewhere"};
+    auto given = std::make_shared<TableState>(*this);
+    given->dropped_ = nullptr;
+    given->rows_ = rows_.cut(request.at());
+    // Clients begin anew with the other group: what they asked of this one, this one remembers.
+    given->sessions_ = Sessions();
+    given->sessions_.configure(session_timeout_us_, sessions_max_);
+    given_to_ = request.into();
+    given_term_ = when.term;
+    given_ = std::move(given);
+    return {};
+}
+
+void TableState::fill_shape(pb::GroupShape* shape) const {
+    shape->set_rows(rows_.rows().size());
+    shape->set_bytes(rows_.row_bytes());
+    if (rows_.is_closed() || rows_.merging().takes_from != 0) return;
+    if (given_ != nullptr) {
+        shape->set_into(given_to_);
+        shape->set_index(given_->applied_index_);
+        shape->set_term(given_term_);
+        return;
+    }
+    const bool is_large =
+        (rows_max_ != 0 && rows_.rows().size() > rows_max_) || (bytes_max_ != 0 && rows_.row_bytes() > bytes_max_);
+    if (is_large && rows_.rows().size() > 1)
+        shape->set_middle(std::string(rows_.rows().nth(rows_.rows().size() / 2).key().view()));
+}
+
+// --- Merging ---------------------------------------------------------------------------------------------------------
+
+bool TableState::fill_piece(std::string_view after, pb::TakeRows* piece) const {
+    if (!rows_.is_closed()) return false;
+    const size_t rows = rows_max_ == 0 ? kPieceRowsMax : std::min(kPieceRowsMax, 1 + rows_max_ / kPiecesOfRange);
+    rows_.fill_piece(after, rows, piece);
+    return true;
+}
+
+Outcome TableState::take(const pb::TakeRows& request, const Occasion& when, pb::MutationResult* result) {
+    auto forgotten = std::make_shared<TableState>();
+    std::string up_to;
+    const Outcome outcome = rows_.take(request, when.index, when.clock_us, &up_to, &forgotten->rows_);
+    result->mutable_rows()->mutable_found()->set_key(std::move(up_to));
+    if (!forgotten->rows_.changes().empty()) dropped_ = std::move(forgotten);
+    return outcome;
+}
+
+std::unique_ptr<StateWriter> TableState::freeze_given() const {
+    return given_ == nullptr ? nullptr : given_->freeze();
+}
+
+std::unique_ptr<ReplicatedState> TableState::take_dropped() {
+    if (dropped_ == nullptr) return nullptr;
+    return std::make_unique<TableState>(*std::exchange(dropped_, nullptr));
+}
+
+uint64_t TableState::hash_of_given() const {
+    if (given_ == nullptr) return 0;
+    return StateHasher(StateHasher::Kind::kRowRange).add(given_to_).add(given_term_).add(given_->hash()).value();
+}
+
+}  // namespace sandstore

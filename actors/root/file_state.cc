@@ -1,0 +1,279 @@
+#include "actors/root/file_state.h"
+
+#include "actors/fs/file_state_format.h"
+#include "actors/fs/limits.h"
+#include "actors/fs/permissions.h"
+#include "actors/root/file_state_restorer.h"
+#include "actors/root/file_state_writer.h"
+#include "actors/root/validate.h"
+#include "runtime/check.h"
+
+namespace sandstore {
+
+namespace {
+
+bool is_checked(const auto& request) {
+    return request.has_caller() && !request.caller().unchecked();
+}
+
+}  // namespace
+
+void FileState::go_on() {
+    const uint64_t moved_before = namespace_.extents_moved();
+    namespace_.go_on_copying();
+    work_ += namespace_.extents_moved() - moved_before;
+}
+
+// --- Each entry of the log -------------------------------------------------------------------------------------------
+
+void FileState::begin_entry(uint64_t index) {
+    SANDSTORE_CHECK(!is_unfinished(), "entry ", index - 1, " is not complete");
+    moved_before_ = namespace_.extents_moved();
+    namespace_.set_index(index);
+}
+
+void FileState::end_entry() {
+    namespace_.reclaim(kExtentsReclaimedPerCommand);
+    work_ += namespace_.extents_moved() - moved_before_;
+    namespace_.take_collected(&collected_);
+}
+
+void FileState::pass_time() {
+    namespace_.set_clock(clock_us_, chunk_commit_window_us_);
+    namespace_.begin_collecting();
+    namespace_.expire_holds(clock_us_);
+    namespace_.expire_leases(clock_us_);
+    namespace_.expire_clients(clock_us_);
+    groups_.remove_gone(applied_index_, clock_us_);
+}
+
+void FileState::keep_house() {
+    namespace_.empty_trash(kFilesForgottenPerCommand);
+    namespace_.take_removed_apart(kNamesRemovedPerHousekeeping);
+    namespace_.forget_removed_files(kNamesRemovedPerHousekeeping);
+}
+
+void FileState::end_session(uint64_t session) {
+    namespace_.end_leases_of(session);
+    namespace_.end_client(session);
+}
+
+uint64_t FileState::work_due_us() const {
+    const uint64_t files_us = namespace_.work_due_us();
+    const uint64_t groups_us = groups_.work_due_us();
+    return files_us == 0 || groups_us == 0 ? files_us + groups_us : std::min(files_us, groups_us);
+}
+
+// --- What commands do ------------------------------------------------------------------------------------------------
+
+Outcome FileState::check(const pb::Mutation& mutation) const {
+    return check_mutation(mutation);
+}
+
+bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (mutation.has_move_chunks()) {
+        namespace_.move_chunks(mutation.move_chunks(), result);
+    } else if (mutation.has_code_range()) {
+        fill_status(namespace_.code_range(mutation.code_range(), when), result->mutable_status());
+    } else if (mutation.has_change_group()) {
+        fill_status(groups_.change(mutation.change_group(), when.index, result), result->mutable_status());
+    } else if (mutation.has_split_group()) {
+        fill_status(groups_.split(mutation.split_group(), when.index, result), result->mutable_status());
+    } else if (mutation.has_merge_group()) {
+        fill_status(groups_.merge(mutation.merge_group(), when.index, when.clock_us, result), result->mutable_status());
+    } else if (mutation.has_change_identities()) {
+        fill_status(identities_.change(mutation.change_identities(), when.index), result->mutable_status());
+    } else if (mutation.has_end_job() && mutation.session_id() == 0) {
+        fill_status(namespace_.end_job(mutation.end_job()), result->mutable_status());
+    } else {
+        return false;
+    }
+    return true;
+}
+
+Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (!is_checked(mutation)) return perform_allowed(mutation, when, result);
+    Occasion as_caller = when;
+    Permissions permissions(namespace_, mutation.caller(), when.session);
+    Outcome outcome = permissions.check(mutation, &as_caller);
+    if (outcome.ok()) outcome = perform_allowed(mutation, as_caller, result);
+    if (!outcome.ok() || permissions.loses_set_id() == 0) return outcome;
+    pb::SetAttributes drop;
+    drop.mutable_at()->set_inode(permissions.loses_set_id());
+    drop.set_drop_set_id(true);
+    return namespace_.set_attributes(drop, as_caller, result);
+}
+
+Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    switch (mutation.operation_case()) {
+        case pb::Mutation::kMakeDirectory:
+            return namespace_.make_directory(mutation.make_directory(), when, result);
+        case pb::Mutation::kCreateFile:
+            return namespace_.create_file(mutation.create_file(), when, result);
+        case pb::Mutation::kRemoveFile:
+            return namespace_.remove_file(mutation.remove_file(), when, result);
+        case pb::Mutation::kRemoveDirectory:
+            return namespace_.remove_directory(mutation.remove_directory(), when, result);
+        case pb::Mutation::kRename:
+            return namespace_.rename(mutation.rename(), when, result);
+        case pb::Mutation::kSetAttributes:
+            return namespace_.set_attributes(mutation.set_attributes(), when, result);
+        case pb::Mutation::kCommitExtents:
+            return namespace_.commit_extents(mutation.commit_extents(), when, result);
+        case pb::Mutation::kReplaceExtents:
+            return namespace_.replace_extents(mutation.replace_extents(), when);
+        case pb::Mutation::kAbandonChunks:
+            return namespace_.abandon_chunks(mutation.abandon_chunks(), when);
+        case pb::Mutation::kHoldChunks:
+            return namespace_.hold_chunks(mutation.hold_chunks(), when, result);
+        case pb::Mutation::kReleaseHold:
+            return namespace_.release_hold(mutation.release_hold());
+        case pb::Mutation::kLeaseFile:
+            return namespace_.lease_file(mutation.lease_file(), when, result);
+        case pb::Mutation::kEndLease:
+            return namespace_.end_lease(mutation.end_lease());
+        case pb::Mutation::kPublishFile:
+            return namespace_.publish_file(mutation.publish_file(), when, result);
+        case pb::Mutation::kStartJob:
+            return namespace_.start_job(mutation.start_job(), when, result);
+        case pb::Mutation::kEndJob:
+            return namespace_.end_job(mutation.end_job());
+        case pb::Mutation::kMakeNode:
+            return namespace_.make_node(mutation.make_node(), when, result);
+        case pb::Mutation::kLinkFile:
+            return namespace_.link_file(mutation.link_file(), when, result);
+        case pb::Mutation::kSetExtendedAttribute:
+            return namespace_.set_extended_attribute(mutation.set_extended_attribute(), when);
+        case pb::Mutation::kChangeRange:
+            return namespace_.change_range(mutation.change_range(), when, result);
+        case pb::Mutation::kKeepFiles:
+            return namespace_.keep_files(mutation.keep_files(), when);
+        case pb::Mutation::kLockFile:
+            return namespace_.lock_file(mutation.lock_file(), when, result);
+        case pb::Mutation::kRemoveTree:
+            return namespace_.remove_tree(mutation.remove_tree(), when);
+        case pb::Mutation::kCopyTree:
+            return namespace_.copy_tree(mutation.copy_tree(), when, result);
+        case pb::Mutation::kSnapshotDirectory:
+            return namespace_.snapshot_directory(mutation.snapshot_directory(), when, result);
+        case pb::Mutation::kMakeTable:
+            return groups_.make_table(mutation.make_table(), when.index, result);
+        case pb::Mutation::kRemoveTable:
+            return groups_.remove_table(mutation.remove_table(), when.index);
+        case pb::Mutation::kRecoverGroup:
+            return groups_.recover(mutation.recover_group(), when.index, result);
+        case pb::Mutation::kOpenSession:
+        case pb::Mutation::kCloseSession:
+        case pb::Mutation::kChangeObject:
+        case pb::Mutation::kChangeRows:
+        case pb::Mutation::kLeaseRows:
+        case pb::Mutation::kMoveChunks:
+        case pb::Mutation::kCodeRange:
+        case pb::Mutation::kChangeGroup:
+        case pb::Mutation::kSplitGroup:
+        case pb::Mutation::kDivideRows:
+        case pb::Mutation::kMergeGroup:
+        case pb::Mutation::kCloseRows:
+        case pb::Mutation::kTakeRows:
+        case pb::Mutation::kChangeIdentities:
+        case pb::Mutation::OPERATION_NOT_SET:
+            break;
+    }
+    SANDSTORE_CHECK(false, "operation ", mutation.operation_case(), " was not checked");
+    return pb::STATUS_INTERNAL;
+}
+
+uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) const {
+    Outcome outcome = check_query(query);
+    if (outcome.ok() && is_checked(query)) {
+        outcome = Permissions(namespace_, query.caller(), query.session_id()).check(query);
+    }
+    if (outcome.ok()) {
+        switch (query.operation_case()) {
+            case pb::Query::kStat:
+                outcome = namespace_.stat(query.stat(), result);
+                break;
+            case pb::Query::kListDirectory:
+                outcome = namespace_.list_directory(query.list_directory(), result);
+                break;
+            case pb::Query::kReadExtents:
+                outcome = namespace_.read_extents(query.read_extents(), result);
+                break;
+            case pb::Query::kStatFileSystem:
+                outcome = namespace_.stat_file_system(query.stat_file_system(), result);
+                break;
+            case pb::Query::kChunksOfNode:
+                namespace_.chunks_of_node(query.chunks_of_node(), result);
+                break;
+            case pb::Query::kCopiesAt:
+                result->set_copies(namespace_.copies_at(query.copies_at().at()));
+                break;
+            case pb::Query::kRangesToCode:
+                namespace_.ranges_to_code(query.ranges_to_code(), result);
+                break;
+            case pb::Query::kReadLink:
+                outcome = namespace_.read_link(query.read_link(), result);
+                break;
+            case pb::Query::kGetExtendedAttribute:
+                outcome = namespace_.get_extended_attribute(query.get_extended_attribute(), result);
+                break;
+            case pb::Query::kListExtendedAttributes:
+                outcome = namespace_.list_extended_attributes(query.list_extended_attributes(), result);
+                break;
+            case pb::Query::kTestLock:
+                outcome = namespace_.test_lock(query.test_lock(), result);
+                break;
+            case pb::Query::kWatchChanges:
+                namespace_.watch_changes(query.watch_changes(), applied_index_, result);
+                break;
+            case pb::Query::kListGroups:
+                outcome = groups_.list(query.list_groups(), result);
+                break;
+            case pb::Query::kReadIdentities:
+                read_identities(query.read_identities(), result->mutable_identities());
+                break;
+            case pb::Query::kReadObjects:
+            case pb::Query::kReadRows:  // Of another group.
+            case pb::Query::kWatchRows:
+            case pb::Query::kDigestRows:
+            case pb::Query::kExportState:  // The state machine's own affair.
+            case pb::Query::OPERATION_NOT_SET:
+                outcome = {pb::STATUS_INVALID_ARGUMENT, "Not a question about the state"};
+                break;
+        }
+    }
+    fill_status(outcome, result->mutable_status());
+    return kWorkOfCommand +
+           static_cast<uint64_t>(result->entries_size() + result->extents_size() + result->chunks_size());
+}
+
+void FileState::conceal(const pb::Query& query, pb::Changes* changes) const {
+    if (is_checked(query)) Permissions(namespace_, query.caller(), query.session_id()).conceal(changes);
+}
+
+void FileState::read_identities(const pb::ReadIdentities& known, pb::Identities* identities) const {
+    identities_.fill(known.version(), identities);
+    identities->set_groups_version(groups_.epoch());
+    if (known.groups_version() == groups_.epoch()) return;
+    for (auto at = groups_.groups().begin(); at.valid(); at.next()) {
+        pb::Identities::Table& table = *identities->add_tables();
+        table.set_group(at.key());
+        table.set_name(at.value().name);
+    }
+}
+
+uint64_t FileState::format_version() const {
+    if (identities_.version() != 0) return kStateFormatVersionWithIdentities;
+    if (groups_.has_merged()) return kStateFormatVersionWithMerges;
+    return groups_.epoch() == 0 ? namespace_.format_version() : kStateFormatVersionOfLevel6;
+}
+
+std::unique_ptr<StateWriter> FileState::freeze() const {
+    return std::make_unique<FileStateWriter>(*this);
+}
+
+std::unique_ptr<StateRestorer> FileState::restorer(const pb::StartStateMachine& settings) const {
+    return std::make_unique<FileStateRestorer>(settings);
+}
+
+}  // namespace sandstore

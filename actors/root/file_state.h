@@ -1,0 +1,72 @@
+// The replicated state of the first group: the namespace, which other groups there are, the identities, and the client
+// sessions (actors/state/replicated_state.h). A command is a pb::Command, its outcome a serialized pb::MutationResult.
+//
+// A copy costs nothing and stays as it is while the original goes on (cow_map.h): that is how a snapshot is taken.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "actors/fs/namespace.h"
+#include "actors/root/group_table.h"
+#include "actors/root/identity_table.h"
+#include "actors/state/sessioned_state.h"
+#include "messages/fs.pb.h"
+
+namespace sandstore {
+
+class FileState final : public SessionedState {
+ public:
+    bool is_unfinished() const override { return namespace_.is_copying(); }
+    void go_on() override;
+    uint64_t answer(const pb::Query& query, pb::QueryResult* result) const override;
+
+    uint64_t work_due_us() const override;
+    bool has_own_copies() const override { return namespace_.has_own_copies(); }
+    bool is_watched() const override { return namespace_.open_files().has_clients(); }
+    void note_changes(bool wanted) override { namespace_.note_changes(wanted); }
+    std::vector<StateChange> take_changes() override { return namespace_.take_changes(); }
+    void conceal(const pb::Query& query, pb::Changes* changes) const override;
+    std::unique_ptr<StateWriter> freeze() const override;
+    std::unique_ptr<StateRestorer> restorer(const pb::StartStateMachine& settings) const override;
+    bool discard(size_t* nodes) override {
+        return namespace_.discard(nodes) && sessions_.discard(nodes) && groups_.discard(nodes) &&
+               identities_.discard(nodes);
+    }
+    uint64_t groups_epoch() const override { return groups_.epoch(); }
+    void fill_groups(google::protobuf::RepeatedPtrField<pb::Group>* groups) const override { groups_.fill(groups); }
+    bool is_in_maintenance() const override { return namespace_.jobs().has(pb::JOB_MAINTENANCE); }
+
+    const Namespace& files() const { return namespace_; }
+    uint64_t format_version() const;  // Of its snapshots (file_state_format.h).
+
+ private:
+    friend class FileStateWriter;  // Snapshots hold everything that is here.
+    friend class FileStateRestorer;
+
+    void begin_entry(uint64_t index) override;
+    void end_entry() override;
+    void pass_time() override;
+    void keep_house() override;
+    Outcome check(const pb::Mutation& mutation) const override;
+    bool perform_for_cluster(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
+    Outcome perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
+    Outcome perform_allowed(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
+    void read_identities(const pb::ReadIdentities& known, pb::Identities* identities) const;
+    void end_session(uint64_t session) override;
+    uint64_t tables_hash() const override { return namespace_.hash() + groups_.hash() + identities_.hash(); }
+    uint64_t walk_tables_hash() const override {
+        return namespace_.walk_hash() + groups_.walk_hash() + identities_.walk_hash();
+    }
+
+    Namespace namespace_;
+    GroupTable groups_;
+    IdentityTable identities_;
+    uint64_t moved_before_ = 0;  // The entry under way. Not part of the state.
+};
+
+}  // namespace sandstore

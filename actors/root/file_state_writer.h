@@ -1,0 +1,117 @@
+// Writes a frozen FileState down (state_writer.h).
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "actors/fs/file_state_format.h"
+#include "actors/root/file_state.h"
+#include "actors/state/session_records.h"
+#include "actors/state/state_writer.h"
+
+namespace sandstore {
+
+class FileStateWriter final : public StateWriter {
+ public:
+    explicit FileStateWriter(const FileState& state) : state_(state) {}
+
+    const FileState& state() const { return state_; }
+    std::unique_ptr<ReplicatedState> take() override { return std::make_unique<FileState>(std::move(state_)); }
+
+ private:
+    enum class Stage {
+        kHeader,
+        kReplicaLists,
+        kChunks,
+        kStripes,
+        kInline,
+        kInodes,
+        kEntries,
+        kDetached,
+        kSessions,
+        kHolds,
+        kUnusedChunks,
+        kLeases,
+        kKept,
+        kCollectedChunks,
+        kJobs,
+        kInodeCopies,
+        kChunkCopies,
+        kAttributes,
+        kClients,
+        kRemovedFiles,
+        kFileUses,
+        kLocks,
+        kWaitingLocks,
+        kGroups,
+        kIdentities,
+        kTrailer,
+        kDone
+    };
+
+    bool step() override;
+    // Each writes one record and goes on to the next one, or to the next stage.
+    void write_record();
+    void write_header();
+    void write_replica_list();
+    void write_chunk();
+    void write_stripe();
+    void write_inline_bytes();
+    void write_inode();
+    void write_entry();
+    void write_detached();
+    void write_session();
+    void write_hold();
+    void write_unused_chunk();
+    void write_lease();
+    void write_kept();
+    void write_collected_chunk();
+    void write_wish();
+    void write_chunk_copies();
+    void write_job();
+    void write_attribute();
+    void write_client();
+    void write_removed_file();
+    void write_file_use();
+    void write_lock();
+    void write_waiting_lock();
+    void write_group();
+    void write_identity();
+    void write_lock_fields(const LockTable::Lock& lock);
+    void write_trailer();
+
+    bool write_extent();  // False: there is none left to write.
+
+    FileState state_;
+    Stage stage_ = Stage::kHeader;
+    ChunkTable::ReplicaLists::Cursor list_;
+    ChunkTable::Chunks::Cursor chunk_;
+    InlineTable::Contents::Cursor inline_;
+    InodeTable::Inodes::Cursor inode_;
+    InodeTable::Entries::Cursor entry_;
+    CowMap<uint64_t, Namespace::Detached>::Cursor detached_;
+    ExtentTable::Runs::Cursor extent_;
+    uint64_t extents_left_ = 0;
+    uint64_t extent_end_ = 0;
+    SessionWriter sessions_;
+    CowMap<uint64_t, uint64_t>::Cursor hold_;
+    ChunkTable::UnusedChunks::Cursor unused_;
+    CowMap<uint64_t, Namespace::Lease>::Cursor lease_;
+    CowMap<uint64_t, Namespace::Kept>::Cursor kept_;
+    ChunkTable::CollectedChunks::Cursor collected_;
+    InodeTable::Wishes::Cursor wish_;
+    ChunkTable::Stripes::Cursor stripe_;
+    ChunkTable::OwnCopies::Cursor chunk_copies_;
+    JobTable::Jobs::Cursor job_;
+    uint64_t version_ = 0;
+    AttributeTable::Values::Cursor attribute_;
+    CowMap<uint64_t, OpenFiles::Client>::Cursor client_;
+    CowMap<uint64_t, OpenFiles::Removed>::Cursor removed_;
+    CowMap<OpenFiles::Use, OpenFiles::Nothing>::Cursor use_;
+    CowMap<LockTable::Key, LockTable::Lock>::Cursor lock_;
+    CowMap<uint64_t, LockTable::Waiting>::Cursor waiting_;
+    GroupTable::Groups::Cursor group_;
+    IdentityTable::Records::Cursor identity_;
+};
+
+}  // namespace sandstore

@@ -1,0 +1,310 @@
+#include "actors/root/group_table.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "actors/state/state_hasher.h"
+#include "runtime/planted.h"
+
+namespace sandstore {
+
+bool GroupTable::is_name(std::string_view name) {
+    return !name.empty() && name.size() <= kNameBytesMax && std::ranges::all_of(name, [](char c) {
+        const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+        return is_letter || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
+    });
+}
+
+Outcome GroupTable::make_table(const pb::MakeTable& request, uint64_t index, pb::MutationResult* result) {
+    if (!is_name(request.name())) {
+        return {pb::STATUS_EINVAL, "A table's name has 1 to 128 letters, digits, '-', '_' and '.'"};
+    }
+    std::set<std::string> nodes;
+    for (const pb::RaftStorage& replica : request.replicas()) nodes.insert(replica.id());
+    if (nodes.empty() || nodes.size() > kReplicasMax || nodes.size() != static_cast<size_t>(request.replicas_size())) {
+        return {pb::STATUS_INVALID_ARGUMENT, "A group is on 1 to 7 nodes"};
+    }
+    for (auto at = groups_.begin(); at.valid(); at.next()) {
+        if (at.value().name == request.name()) return pb::STATUS_EEXIST;
+    }
+    if (groups_.size() >= kGroupsMax) return {pb::STATUS_ENOSPC, "There are 10,000 groups already"};
+    Group group;
+    group.name = request.name();
+    group.created = group.epoch = index;
+    for (const pb::RaftStorage& founder : request.replicas()) {
+        group.founders.push_back({founder.id(), founder.storage()});
+        group.replicas.push_back({founder.id(), pb::GroupReplica::STAYS, index});
+    }
+    const uint32_t id = next_id_++;
+    fill(id, group, result->add_groups());
+    restore_group(id, std::move(group));
+    epoch_ = index;
+    return {};
+}
+
+Outcome GroupTable::remove_table(const pb::RemoveTable& request, uint64_t index) {
+    std::vector<uint32_t> gone;
+    for (auto at = groups_.begin(); at.valid(); at.next()) {
+        if (at.value().name == request.name()) gone.push_back(at.key());
+    }
+    if (gone.empty()) return pb::STATUS_ENOENT;
+    for (const uint32_t id : gone) erase(id);
+    epoch_ = index;
+    return {};
+}
+
+namespace {
+
+// Empty: these nodes can host a group.
+std::string_view problem_with(const google::protobuf::RepeatedPtrField<pb::GroupReplica>& replicas) {
+    std::set<std::string> nodes;
+    int left = 0;
+    for (const pb::GroupReplica& replica : replicas) {
+        nodes.insert(replica.node());
+        left += replica.phase() == pb::GroupReplica::GOES ? 0 : 1;
+        if (replica.node().empty() || !pb::GroupReplica::Phase_IsValid(replica.phase())) return "A replica is nowhere";
+    }
+    if (nodes.size() != static_cast<size_t>(replicas.size())) return "A node has one replica of a group at most";
+    const bool is_possible =
+        left >= 1 && left <= GroupTable::kReplicasMax && replicas.size() <= 2 * GroupTable::kReplicasMax;
+    return is_possible ? "" : "A group is on 1 to 7 nodes";
+}
+
+}  // namespace
+
+Outcome GroupTable::change(const pb::ChangeGroup& request, uint64_t index, pb::MutationResult* result) {
+    const Group* before = groups_.find(request.id());
+    if (before == nullptr) return {pb::STATUS_ENOENT, "There is no such group"};
+    if (before->epoch != request.epoch()) return {pb::STATUS_ESTALE, "Somebody has changed the group since"};
+    if (!is_free(request.id())) return {pb::STATUS_INVALID_ARGUMENT, "The group is being merged"};
+    if (const std::string_view problem = problem_with(request.replicas()); !problem.empty()) {
+        return {pb::STATUS_INVALID_ARGUMENT, std::string(problem)};
+    }
+    Group group = *before;
+    group.replicas.clear();
+    for (const pb::GroupReplica& replica : request.replicas()) {
+        const auto known = std::ranges::find(before->replicas, replica.node(), &Replica::node);
+        const uint64_t since = known == before->replicas.end() ? index : known->since;
+        group.replicas.push_back({replica.node(), replica.phase(), since});
+    }
+    group.epoch = epoch_ = index;
+    group.begins = false;  // Whoever can be changed is there.
+    fill(request.id(), group, result->add_groups());
+    replace(request.id(), std::move(group));
+    return {};
+}
+
+void GroupTable::replace(uint32_t id, Group group) {
+    erase(id);
+    restore_group(id, std::move(group));
+}
+
+void GroupTable::erase(uint32_t id) {
+    const Group& group = *groups_.find(id);
+    sum_ -= hash_of(id, group);
+    merged_ -= group.is_merged() ? 1 : 0;
+    gone_.erase(Gone{group.gone_at_us, id});
+    groups_.erase(id);
+}
+
+bool GroupTable::is_settled(const Group& group) {
+    return !group.begins && std::ranges::all_of(group.replicas, [](const Replica& replica) {
+        return replica.phase == pb::GroupReplica::STAYS;
+    });
+}
+
+// Neither on its way into another group, nor are others on their way into it, nor has one that was split off it yet to
+// take its rows out of it: another one would get them, too.
+bool GroupTable::is_free(uint32_t id) const {
+    if (groups_.find(id)->joins != 0) return false;
+    for (auto at = groups_.begin(); at.valid(); at.next()) {
+        const bool takes_rows = at.value().begins && at.value().parent == id && !planted("split-while-split");
+        if (at.value().joins == id || takes_rows) return false;
+    }
+    return true;
+}
+
+// From here on the new group has the keys, though its parent may serve them until it has heard of that.
+Outcome GroupTable::split(const pb::SplitGroup& request, uint64_t index, pb::MutationResult* result) {
+    const Group* before = groups_.find(request.id());
+    if (before == nullptr) return {pb::STATUS_ENOENT, "There is no such group"};
+    if (before->epoch != request.epoch()) return {pb::STATUS_ESTALE, "Somebody has changed the group since"};
+    const bool is_within = request.at() > before->from && (before->to.empty() || request.at() < before->to);
+    if (!is_within || !is_settled(*before) || !is_free(request.id()) || request.founders().empty() ||
+        request.founders_size() > kReplicasMax) {
+        return {pb::STATUS_INVALID_ARGUMENT, "The group cannot be split so"};
+    }
+    if (groups_.size() >= kGroupsMax) return {pb::STATUS_ENOSPC, "There are 10,000 groups already"};
+    Group lower = *before;
+    Group upper = lower;
+    lower.to = upper.from = request.at();
+    lower.epoch = upper.epoch = upper.created = epoch_ = index;
+    upper.parent = request.id();
+    upper.recovered_at = 0;  // It begins a life of its own.
+    upper.begins = true;
+    upper.feature_level = request.feature_level();
+    upper.founders.clear();
+    for (const pb::RaftStorage& founder : request.founders()) {
+        upper.founders.push_back({founder.id(), founder.storage()});
+    }
+    for (Replica& replica : upper.replicas) replica.since = index;
+    const uint32_t id = next_id_++;
+    fill(id, upper, result->add_groups());
+    fill(request.id(), lower, result->add_groups());
+    replace(request.id(), std::move(lower));
+    restore_group(id, std::move(upper));
+    return {};
+}
+
+// All other replicas are of a life that is over: their nodes remove them, also when they come back much later. Who gets
+// one from now on has a younger entry to show for it (group_host_recover.cc).
+Outcome GroupTable::recover(const pb::RecoverGroup& request, uint64_t index, pb::MutationResult* result) {
+    const Group* before = groups_.find(request.id());
+    if (before == nullptr) return {pb::STATUS_ENOENT, "There is no such group"};
+    if (before->epoch != request.epoch()) return {pb::STATUS_ESTALE, "Somebody has changed the group since"};
+    const auto survivor = std::ranges::find(before->replicas, request.node(), &Replica::node);
+    if (survivor == before->replicas.end()) return {pb::STATUS_INVALID_ARGUMENT, "That node has nothing of the group"};
+    Group group = *before;
+    group.replicas = {{survivor->node, pb::GroupReplica::STAYS, survivor->since}};
+    group.epoch = group.recovered_at = epoch_ = index;
+    fill(request.id(), group, result->add_groups());
+    replace(request.id(), std::move(group));
+    return {};
+}
+
+// --- Merging ---------------------------------------------------------------------------------------------------------
+
+// Nothing takes it back: once this is in the log, the upper group closes, and its rows go to the lower one.
+Outcome GroupTable::begin_merge(const pb::MergeGroup& request, const Group& lower, const Group& upper) const {
+    const bool are_neighbours = upper.name == lower.name && !upper.from.empty() && upper.from == lower.to;
+    const bool have_keys = lower.gone_at_us == 0 && upper.gone_at_us == 0;
+    const bool are_free = is_settled(lower) && is_settled(upper) && is_free(request.into()) && is_free(request.id());
+    // What was recovered may have lost an end of its range that it had taken over, and so may what was split off it.
+    bool are_whole = true;
+    for (auto at = groups_.begin(); at.valid() && are_whole; at.next()) {
+        are_whole = at.value().name != lower.name || at.value().recovered_at == 0;
+    }
+    if (are_neighbours && have_keys && are_free && are_whole) return {};
+    return {pb::STATUS_INVALID_ARGUMENT, "The groups cannot be merged now"};
+}
+
+Outcome GroupTable::merge(const pb::MergeGroup& request, uint64_t index, uint64_t clock_us,
+                          pb::MutationResult* result) {
+    const Group* upper_before = groups_.find(request.id());
+    const Group* lower_before = groups_.find(request.into());
+    if (upper_before == nullptr || lower_before == nullptr) return {pb::STATUS_ENOENT, "There is no such group"};
+    if (upper_before->epoch != request.epoch() || lower_before->epoch != request.into_epoch()) {
+        return {pb::STATUS_ESTALE, "Somebody has changed the groups since"};
+    }
+    Group upper = *upper_before;
+    Group lower = *lower_before;
+    if (!request.done()) {
+        if (Outcome outcome = begin_merge(request, lower, upper); !outcome.ok()) return outcome;
+        upper.joins = request.into();
+    } else {
+        if (upper.joins != request.into()) return {pb::STATUS_INVALID_ARGUMENT, "The groups are not being merged"};
+        upper.joins = 0;
+        upper.gone_at_us = clock_us + kAnswersUs;
+        lower.to = std::exchange(upper.to, upper.from);  // No key is between the two ends.
+    }
+    upper.epoch = lower.epoch = epoch_ = index;
+    fill(request.into(), lower, result->add_groups());
+    fill(request.id(), upper, result->add_groups());
+    replace(request.into(), std::move(lower));
+    replace(request.id(), std::move(upper));
+    return {};
+}
+
+void GroupTable::remove_gone(uint64_t index, uint64_t clock_us) {
+    while (!gone_.empty() && gone_.begin().key().at_us <= clock_us) {
+        erase(gone_.begin().key().id);
+        epoch_ = index;
+    }
+}
+
+Outcome GroupTable::list(const pb::ListGroups& query, pb::QueryResult* result) const {
+    for (auto at = groups_.begin(); at.valid(); at.next()) {
+        if (!query.table().empty() && at.value().name != query.table()) continue;
+        fill(at.key(), at.value(), result->add_groups());
+    }
+    if (!query.table().empty() && result->groups().empty()) return {pb::STATUS_ENOENT, "There is no such table"};
+    return {};
+}
+
+void GroupTable::fill(google::protobuf::RepeatedPtrField<pb::Group>* groups) const {
+    for (auto at = groups_.begin(); at.valid(); at.next()) fill(at.key(), at.value(), groups->Add());
+}
+
+void GroupTable::fill(uint32_t id, const Group& group, pb::Group* out) {
+    out->set_id(id);
+    out->set_kind(group.kind);
+    out->set_name(group.name);
+    out->mutable_range()->set_from(group.from);
+    out->mutable_range()->set_to(group.to);
+    for (const Founder& founder : group.founders) {
+        pb::RaftStorage* added = out->add_founders();
+        added->set_id(founder.node);
+        added->set_storage(founder.storage);
+    }
+    for (const Replica& replica : group.replicas) {
+        pb::GroupReplica* added = out->add_replicas();
+        added->set_node(replica.node);
+        added->set_phase(replica.phase);
+        added->set_since(replica.since);
+    }
+    out->set_created(group.created);
+    out->set_epoch(group.epoch);
+    out->set_parent(group.parent);
+    out->set_begins(group.begins);
+    out->set_feature_level(group.feature_level);
+    out->set_recovered_at(group.recovered_at);
+    out->set_joins(group.joins);
+    out->set_gone_at_us(group.gone_at_us);
+}
+
+// --- The hash, and snapshots -----------------------------------------------------------------------------------------
+
+uint64_t GroupTable::hash_of(uint32_t id, const Group& group) {
+    StateHasher hasher(StateHasher::Kind::kGroup);
+    hasher.add(id).add(group.kind).add(group.name).add(group.from).add(group.to).add(group.created).add(group.epoch);
+    if (group.parent != 0) hasher.add(group.parent).add(group.begins ? 1 : 0).add(group.feature_level);
+    if (group.recovered_at != 0) hasher.add(group.recovered_at);
+    if (group.is_merged()) hasher.add(group.joins).add(group.gone_at_us);
+    for (const Founder& founder : group.founders) hasher.add(founder.node).add(founder.storage);
+    for (const Replica& replica : group.replicas) hasher.add(replica.node).add(replica.phase).add(replica.since);
+    return hasher.value();
+}
+
+// Without any it adds nothing: a state is the same as before there were groups.
+uint64_t GroupTable::combine(uint64_t sum) const {
+    return epoch_ == 0 ? 0 : StateHasher(StateHasher::Kind::kGroup).add(sum).add(next_id_).add(epoch_).value();
+}
+
+uint64_t GroupTable::hash() const {
+    return combine(sum_);
+}
+
+uint64_t GroupTable::walk_hash() const {
+    uint64_t sum = 0;
+    for (auto at = groups_.begin(); at.valid(); at.next()) sum += hash_of(at.key(), at.value());
+    return combine(sum);
+}
+
+void GroupTable::restore(uint64_t epoch, uint32_t next_id) {
+    epoch_ = epoch;
+    next_id_ = next_id;
+}
+
+bool GroupTable::restore_group(uint32_t id, Group group) {
+    const uint64_t hash = hash_of(id, group);
+    const uint64_t gone_at_us = group.gone_at_us;
+    const bool is_merged = group.is_merged();
+    if (id == 0 || id >= next_id_ || !groups_.insert(id, std::move(group))) return false;
+    sum_ += hash;
+    merged_ += is_merged ? 1 : 0;
+    if (gone_at_us != 0) gone_.insert({gone_at_us, id}, {});
+    return true;
+}
+
+}  // namespace sandstore

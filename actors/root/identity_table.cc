@@ -1,0 +1,71 @@
+#include "actors/root/identity_table.h"
+
+#include <algorithm>
+
+#include "actors/state/state_hasher.h"
+
+namespace sandstore {
+
+namespace {
+
+uint64_t hash_of(std::string_view path, std::string_view json) {
+    return StateHasher(StateHasher::Kind::kIdentity).add(path).add(json).value();
+}
+
+bool is_path(std::string_view path) {
+    return !path.empty() && path.size() <= IdentityTable::kPathBytesMax &&
+           std::ranges::all_of(path, [](char c) { return c > ' ' && c <= '~'; });
+}
+
+}  // namespace
+
+Outcome IdentityTable::change(const pb::ChangeIdentities& change, uint64_t index) {
+    if (change.version() != version_) return {pb::STATUS_ESTALE, "The identities have changed meanwhile"};
+    IdentityTable changed = *this;
+    for (const pb::IdentityRecord& record : change.records()) {
+        if (!is_path(record.path()) || record.json().size() > kRecordBytesMax) {
+            return {pb::STATUS_INVALID_ARGUMENT, "A record has no proper name, or is longer than 32 KiB"};
+        }
+        changed.set(record.path(), record.json());
+    }
+    if (changed.bytes_ > kBytesMax) return {pb::STATUS_ENOSPC, "All identities together may take 2 MiB: remove some"};
+    changed.version_ = index;
+    *this = std::move(changed);
+    return {};
+}
+
+void IdentityTable::set(const std::string& path, const std::string& json) {
+    if (const std::string* before = records_.find(path)) {
+        bytes_ -= path.size() + before->size();
+        hash_ -= hash_of(path, *before);
+        records_.erase(path);
+    }
+    if (json.empty()) return;
+    bytes_ += path.size() + json.size();
+    hash_ += hash_of(path, json);
+    records_.insert(path, json);
+}
+
+void IdentityTable::fill(uint64_t known_version, pb::Identities* identities) const {
+    identities->set_version(version_);
+    if (known_version == version_) return;
+    for (auto at = records_.begin(); at.valid(); at.next()) {
+        pb::IdentityRecord& record = *identities->add_records();
+        record.set_path(at.key());
+        record.set_json(at.value());
+    }
+}
+
+uint64_t IdentityTable::walk_hash() const {
+    uint64_t sum = version_;
+    for (auto at = records_.begin(); at.valid(); at.next()) sum += hash_of(at.key(), at.value());
+    return sum;
+}
+
+bool IdentityTable::restore(const std::string& path, const std::string& json) {
+    if (!is_path(path) || json.empty() || records_.lower_bound(path).valid()) return false;
+    set(path, json);
+    return bytes_ <= kBytesMax;
+}
+
+}  // namespace sandstore

@@ -1,0 +1,444 @@
+#include "actors/root/validate.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "actors/fs/file_coding.h"
+#include "actors/fs/limits.h"
+#include "actors/fs/path.h"
+#include "actors/objects/object_keys.h"
+#include "actors/root/group_table.h"
+#include "runtime/names.h"
+
+namespace sandstore {
+
+namespace {
+
+constexpr std::string_view kRowsElsewhere = "Rows are in the group of their table";
+
+Outcome check_at(const pb::At& at) {
+    ParsedPath parsed;
+    return parse_path(at.path(), &parsed);
+}
+
+// Of one thing in a directory.
+Outcome check_name(const std::string& name) {
+    if (name.size() > kNameBytesMax) return pb::STATUS_ENAMETOOLONG;
+    const bool is_name = !name.empty() && name != "." && name != ".." && name.find('/') == std::string::npos &&
+                         name.find('\0') == std::string::npos;
+    return is_name ? Outcome() : Outcome{pb::STATUS_EINVAL, "This is no name for something in a directory"};
+}
+
+Outcome check_removal(const pb::At& at, uint64_t keep_us) {
+    if (keep_us > kTrashKeptMaxUs) return {pb::STATUS_EINVAL, "What is removed is kept for ten years at most"};
+    return check_at(at);
+}
+
+Outcome check_mode(uint32_t mode) {
+    if ((mode & ~kModeMask) != 0) return {pb::STATUS_EINVAL, "A mode has permission bits only, at most 07777"};
+    return {};
+}
+
+Outcome first_failure(const Outcome& first, const Outcome& second) {
+    return first.ok() ? second : first;
+}
+
+// Never a form of address such as "~3" or "@host:port": nodes send messages to the replicas that a commit names.
+bool is_node_id(std::string_view text) {
+    const auto fits = [](unsigned char letter) {
+        return (letter >= 'a' && letter <= 'z') || (letter >= 'A' && letter <= 'Z') ||
+               (letter >= '0' && letter <= '9') || letter == '-' || letter == '_' || letter == '.';
+    };
+    return !text.empty() && text.size() <= kNodeIdBytesMax && std::all_of(text.begin(), text.end(), fits);
+}
+
+Outcome check_replicas(const pb::ChunkId& id, const google::protobuf::RepeatedPtrField<std::string>& replicas) {
+    if (id.term() == 0 || id.number() == 0) return {pb::STATUS_EINVAL, "An extent names no chunk"};
+    if (replicas.empty() || replicas.size() > kReplicasMax) {
+        return {pb::STATUS_EINVAL, "A chunk has 1 to 16 replicas"};
+    }
+    for (int i = 0; i < replicas.size(); ++i) {
+        const std::string& node = replicas.at(i);
+        if (!is_node_id(node)) return {pb::STATUS_EINVAL, "A replica is not a node id"};
+        for (int j = 0; j < i; ++j) {
+            if (replicas.at(j) == node) return {pb::STATUS_EINVAL, "A chunk names a replica twice"};
+        }
+    }
+    return {};
+}
+
+Outcome check_copies(uint32_t copies) {
+    if (copies <= kOwnCopiesMax) return {};
+    return {pb::STATUS_EINVAL, "A file has 1 to 5 copies of its own; 0: as many as the directory above says"};
+}
+
+Outcome check_moves(const pb::MoveChunks& request) {
+    if (request.moves_size() > kMovesPerCommandMax) return {pb::STATUS_INVALID_ARGUMENT, "Too many chunks to move"};
+    for (const pb::MoveChunks::Move& move : request.moves()) {
+        if (Outcome outcome = check_replicas(move.id(), move.to()); !outcome.ok()) return outcome;
+    }
+    return {};
+}
+
+Outcome check_extent(const pb::Extent& extent) {
+    if (extent.length() == 0) return {pb::STATUS_EINVAL, "An extent is empty"};
+    if (extent.offset() > kFileBytesMax || extent.length() > kFileBytesMax - extent.offset()) return pb::STATUS_EFBIG;
+    if (!extent.data().empty()) {
+        const bool whole = extent.length() == extent.data().size() && !extent.has_chunk() &&
+                           extent.chunk_offset() == 0 && extent.chunk_length() == 0;
+        if (!whole) return {pb::STATUS_EINVAL, "An extent has its bytes with it, or names a chunk"};
+        if (extent.length() <= kInlineExtentBytesMax) return {};
+        return {pb::STATUS_EINVAL, "An extent brings at most 64 KiB with it: store them as a chunk"};
+    }
+    if (extent.chunk_offset() > extent.chunk_length() ||
+        extent.length() > extent.chunk_length() - extent.chunk_offset()) {
+        return {pb::STATUS_EINVAL, "An extent reaches beyond its chunk"};
+    }
+    if (Outcome copies = check_copies(extent.chunk().copies()); !copies.ok()) return copies;
+    return check_replicas(extent.chunk().id(), extent.chunk().replicas());
+}
+
+Outcome check_attributes(const pb::SetAttributes& set) {
+    if (Outcome at = check_at(set.at()); !at.ok()) return at;
+    if (set.has_size() && set.size() > kFileBytesMax) return pb::STATUS_EFBIG;
+    if (!is_coding(coding_of(set.coding()))) {
+        return {pb::STATUS_EINVAL, "Files are cut into 2 to 8 parts, with 1 to 4 of parity"};
+    }
+    if (set.access_time_rest_ns() > kRestNanosecondsMax || set.modify_time_rest_ns() > kRestNanosecondsMax) {
+        return {pb::STATUS_EINVAL, "A time has at most 999 nanoseconds beyond its microseconds"};
+    }
+    return first_failure(set.has_mode() ? check_mode(set.mode()) : Outcome(), check_copies(set.copies()));
+}
+
+// Of a commit: what concerns bytes does not come with others.
+Outcome check_after_content(const pb::SetAttributes& set) {
+    if (set.has_size() || set.has_copies() || set.has_coding() || set.was_read()) {
+        return {pb::STATUS_EINVAL, "A commit sets only mode, owner and times besides"};
+    }
+    return check_attributes(set);
+}
+
+Outcome check_commit(const pb::CommitExtents& commit) {
+    if (Outcome at = check_at(commit.at()); !at.ok()) return at;
+    if (commit.extents_size() > kExtentsPerCommandMax) {
+        return {pb::STATUS_EINVAL, "Too many extents in one request: at most 1024"};
+    }
+    if (commit.has_mode()) {
+        if (!commit.create()) return {pb::STATUS_EINVAL, "A commit has a mode only where it may make the file"};
+        if (Outcome mode = check_mode(commit.mode()); !mode.ok()) return mode;
+    }
+    if (Outcome then = commit.has_then() ? check_after_content(commit.then()) : Outcome(); !then.ok()) return then;
+    if (commit.append() && commit.offset() != 0) return {pb::STATUS_EINVAL, "An append has no offset"};
+    if (commit.offset() > kFileBytesMax) return pb::STATUS_EFBIG;
+    std::vector<std::pair<uint64_t, uint64_t>> ranges;
+    ranges.reserve(static_cast<size_t>(commit.extents_size()));
+    for (const pb::Extent& extent : commit.extents()) {
+        if (Outcome outcome = check_extent(extent); !outcome.ok()) return outcome;
+        if (extent.offset() + extent.length() > kFileBytesMax - commit.offset()) return pb::STATUS_EFBIG;
+        ranges.emplace_back(extent.offset(), extent.offset() + extent.length());
+    }
+    std::sort(ranges.begin(), ranges.end());
+    for (size_t i = 1; i < ranges.size(); ++i) {
+        if (ranges[i].first < ranges[i - 1].second) return {pb::STATUS_EINVAL, "Extents of one request overlap"};
+    }
+    return {};
+}
+
+// Parts with consecutive numbers, one node each.
+Outcome check_coded(const pb::CodeRange& request) {
+    const FileCoding coding{request.data(), static_cast<uint32_t>(request.parts_size()) - request.data()};
+    const bool fits = is_coded(coding) && request.length() > 0 && request.offset() <= kFileBytesMax &&
+                      request.length() <= kFileBytesMax - request.offset() && request.part_bytes() <= kFileBytesMax &&
+                      request.part_bytes() * request.data() >= request.length();
+    if (!fits) return {pb::STATUS_INVALID_ARGUMENT, "The parts do not hold the range"};
+    for (int i = 0; i < request.parts_size(); ++i) {
+        const pb::ChunkPlace& part = request.parts(i);
+        if (Outcome outcome = check_replicas(part.id(), part.replicas()); !outcome.ok()) return outcome;
+        const pb::ChunkId& first = request.parts(0).id();
+        if (part.id().term() != first.term() || part.id().number() != first.number() + static_cast<uint64_t>(i)) {
+            return {pb::STATUS_INVALID_ARGUMENT, "The parts of a stripe have consecutive numbers"};
+        }
+    }
+    return {};
+}
+
+Outcome check_abandoned(const pb::AbandonChunks& request) {
+    if (request.chunks_size() > kAbandonedPerCommandMax) {
+        return {pb::STATUS_INVALID_ARGUMENT, "Too many chunks in one request: at most 256"};
+    }
+    for (const pb::AbandonChunks::Chunk& chunk : request.chunks()) {
+        if (chunk.id().term() == 0 || chunk.id().number() == 0) {
+            return {pb::STATUS_INVALID_ARGUMENT, "A chunk to be abandoned has no id"};
+        }
+    }
+    return {};
+}
+
+// A node that is made without bytes of its own.
+Outcome check_node(const pb::MakeNode& node) {
+    if (Outcome at = check_at(node.at()); !at.ok()) return at;
+    const bool is_link = node.type() == pb::FILE_TYPE_SYMBOLIC_LINK;
+    if (!pb::FileType_IsValid(node.type()) || node.type() < pb::FILE_TYPE_SYMBOLIC_LINK) {
+        return {pb::STATUS_EINVAL, "Files and directories are made by operations of their own"};
+    }
+    const std::string& target = node.target();
+    if (is_link && target.empty()) return pb::STATUS_ENOENT;
+    if (target.size() > kLinkTargetBytesMax) return pb::STATUS_ENAMETOOLONG;
+    if ((!is_link && !target.empty()) || target.find('\0') != std::string::npos) {
+        return {pb::STATUS_EINVAL, "Only a symbolic link has a target, without NUL bytes"};
+    }
+    return check_mode(node.mode());
+}
+
+Outcome check_attribute(const pb::SetExtendedAttribute& set) {
+    if (Outcome at = check_at(set.at()); !at.ok()) return at;
+    if (set.name().empty() || set.name().size() > kNameBytesMax) {
+        return {pb::STATUS_ERANGE, "The name of an attribute has 1 to 255 bytes"};
+    }
+    if (set.name().find('\0') != std::string::npos) return {pb::STATUS_EINVAL, "A name must not contain a NUL byte"};
+    if (set.value().size() > kAttributeValueBytesMax) return pb::STATUS_E2BIG;
+    return {};
+}
+
+Outcome check_range(const pb::ChangeRange& range) {
+    if (Outcome at = check_at(range.at()); !at.ok()) return at;
+    if (range.length() == 0) return {pb::STATUS_EINVAL, "The range is empty"};
+    if (!pb::RangeChange_IsValid(range.change())) return pb::STATUS_EOPNOTSUPP;
+    if (range.offset() > kFileBytesMax || range.length() > kFileBytesMax - range.offset()) return pb::STATUS_EFBIG;
+    return {};
+}
+
+Outcome check_lock(const pb::Lock& lock) {
+    if (lock.end() != 0 && lock.end() <= lock.begin()) return {pb::STATUS_EINVAL, "The range is empty"};
+    if (!pb::LockType_IsValid(lock.type())) return {pb::STATUS_EINVAL, "There is no such lock"};
+    return {};
+}
+
+}  // namespace
+
+Outcome check_operation(const pb::Mutation& mutation) {
+    switch (mutation.operation_case()) {
+        case pb::Mutation::kOpenSession:
+        case pb::Mutation::kCloseSession:
+            return {};
+        case pb::Mutation::kMakeDirectory:
+            return first_failure(check_at(mutation.make_directory().at()),
+                                 check_mode(mutation.make_directory().mode()));
+        case pb::Mutation::kCreateFile:
+            return first_failure(check_at(mutation.create_file().at()), check_mode(mutation.create_file().mode()));
+        case pb::Mutation::kRemoveFile:
+            return check_removal(mutation.remove_file().at(), mutation.remove_file().keep_us());
+        case pb::Mutation::kRemoveDirectory:
+            return check_removal(mutation.remove_directory().at(), mutation.remove_directory().keep_us());
+        case pb::Mutation::kRename:
+            return first_failure(check_at(mutation.rename().from()), check_at(mutation.rename().to()));
+        case pb::Mutation::kSetAttributes:
+            return check_attributes(mutation.set_attributes());
+        case pb::Mutation::kCommitExtents:
+            return check_commit(mutation.commit_extents());
+        case pb::Mutation::kReplaceExtents:
+            if (!mutation.replace_extents().extent().data().empty()) {
+                return {pb::STATUS_EINVAL, "Extents are put together in a chunk"};
+            }
+            return first_failure(check_at(mutation.replace_extents().at()),
+                                 check_extent(mutation.replace_extents().extent()));
+        case pb::Mutation::kHoldChunks:
+            if (mutation.hold_chunks().lifetime_us() == 0 ||
+                mutation.hold_chunks().lifetime_us() > kHoldLifetimeMaxUs) {
+                return {pb::STATUS_INVALID_ARGUMENT, "A hold lasts at most a day"};
+            }
+            return {};
+        case pb::Mutation::kReleaseHold:
+        case pb::Mutation::kEndLease:
+            return {};
+        case pb::Mutation::kLeaseFile:
+            return check_at(mutation.lease_file().at());
+        case pb::Mutation::kPublishFile:
+            return first_failure(check_at(mutation.publish_file().at()), check_mode(mutation.publish_file().mode()));
+        case pb::Mutation::kMoveChunks:
+            return check_moves(mutation.move_chunks());
+        case pb::Mutation::kCodeRange:
+            return check_coded(mutation.code_range());
+        case pb::Mutation::kAbandonChunks:
+            return check_abandoned(mutation.abandon_chunks());
+        case pb::Mutation::kStartJob:
+            if (mutation.start_job().kind() == pb::JOB_NONE || !pb::JobKind_IsValid(mutation.start_job().kind())) {
+                return {pb::STATUS_INVALID_ARGUMENT, "A job of no kind that this version knows"};
+            }
+            return {};
+        case pb::Mutation::kEndJob:
+            return {};
+        case pb::Mutation::kMakeNode:
+            return check_node(mutation.make_node());
+        case pb::Mutation::kLinkFile:
+            return first_failure(check_at(mutation.link_file().from()), check_at(mutation.link_file().to()));
+        case pb::Mutation::kSetExtendedAttribute:
+            return check_attribute(mutation.set_extended_attribute());
+        case pb::Mutation::kChangeRange:
+            return check_range(mutation.change_range());
+        case pb::Mutation::kKeepFiles:
+            if (mutation.keep_files().opened_size() + mutation.keep_files().closed_size() > kFilesKeptPerCommandMax) {
+                return {pb::STATUS_INVALID_ARGUMENT, "Too many files in one request: at most 10000"};
+            }
+            return {};
+        case pb::Mutation::kLockFile:
+            return check_lock(mutation.lock_file().lock());
+        case pb::Mutation::kRemoveTree:
+            return check_removal(mutation.remove_tree().at(), mutation.remove_tree().keep_us());
+        case pb::Mutation::kCopyTree:
+            return first_failure(check_at(mutation.copy_tree().from()), check_at(mutation.copy_tree().to()));
+        case pb::Mutation::kSnapshotDirectory:
+            return first_failure(check_at(mutation.snapshot_directory().at()),
+                                 check_name(mutation.snapshot_directory().name()));
+        case pb::Mutation::kMakeTable:  // Judged by the state (actors/root/group_table.h).
+        case pb::Mutation::kRemoveTable:
+        case pb::Mutation::kChangeGroup:
+        case pb::Mutation::kSplitGroup:
+        case pb::Mutation::kRecoverGroup:
+        case pb::Mutation::kMergeGroup:
+        case pb::Mutation::kChangeIdentities:
+            return {};
+        case pb::Mutation::kDivideRows:
+        case pb::Mutation::kCloseRows:
+        case pb::Mutation::kTakeRows:
+        case pb::Mutation::kChangeObject:
+        case pb::Mutation::kChangeRows:
+        case pb::Mutation::kLeaseRows:
+            return {pb::STATUS_INVALID_ARGUMENT, kRowsElsewhere};
+        case pb::Mutation::OPERATION_NOT_SET:
+            break;
+    }
+    return {pb::STATUS_INVALID_ARGUMENT, "The mutation has no operation that this version knows"};
+}
+
+uint32_t level_needed(const pb::Mutation& mutation) {
+    if (mutation.has_change_object() || is_object_table(mutation.make_table().name())) return kObjectsLevel;
+    if (mutation.start_job().kind() == pb::JOB_MAINTENANCE) return kObjectsLevel;
+    if (mutation.has_caller() || mutation.has_change_identities()) return kIdentitiesLevel;
+    if (mutation.has_recover_group()) return kRecoveryLevel;
+    if (mutation.has_merge_group() || mutation.has_close_rows() || mutation.has_take_rows())
+        return GroupTable::kMergeLevel;
+    if (mutation.set_extended_attribute().name().starts_with(kOwnAttributes)) return kQuotaLevel;
+    const bool is_kept = mutation.remove_file().keep_us() != 0 || mutation.remove_directory().keep_us() != 0;
+    const bool sets_more = mutation.commit_extents().has_then();
+    if (mutation.operation_case() >= pb::Mutation::kRemoveTree || is_kept || sets_more) return kTreesLevel;
+    const pb::SetAttributes& set = mutation.set_attributes();
+    const bool of_level_4 = mutation.operation_case() >= pb::Mutation::kMakeNode || mutation.umask() != 0 ||
+                            mutation.rename().exchange() || set.access_time_now() || set.modify_time_now() ||
+                            set.was_read() || set.drop_set_id() || set.access_time_rest_ns() != 0 ||
+                            set.modify_time_rest_ns() != 0;
+    if (of_level_4) return kPosixLevel;
+    const auto is_new = [](const pb::Extent& extent) { return !extent.data().empty() || extent.chunk().copies() != 0; };
+    const bool of_level_3 = mutation.has_start_job() || mutation.has_end_job() || mutation.has_code_range() ||
+                            mutation.set_attributes().has_copies() || mutation.set_attributes().has_coding() ||
+                            is_new(mutation.replace_extents().extent()) ||
+                            std::ranges::any_of(mutation.commit_extents().extents(), is_new);
+    if (of_level_3) return 3;
+    return mutation.has_abandon_chunks() ? 2 : 1;
+}
+
+bool is_of_the_cluster(const pb::Mutation& mutation) {
+    return mutation.has_move_chunks() || mutation.has_code_range() || mutation.has_change_group() ||
+           mutation.has_split_group() || mutation.has_divide_rows() || mutation.has_merge_group() ||
+           mutation.has_close_rows() || mutation.has_take_rows() || mutation.has_change_identities();
+}
+
+static Outcome check_caller(const pb::Caller& caller) {
+    if (caller.groups_size() <= kCallerListMax && caller.exports_size() <= kCallerListMax) return {};
+    return {pb::STATUS_INVALID_ARGUMENT, "A caller has at most 64 groups and 64 exports"};
+}
+
+Outcome check_mutation(const pb::Mutation& mutation) {
+    if (Outcome outcome = check_caller(mutation.caller()); !outcome.ok()) return outcome;
+    if (mutation.has_open_session()) {
+        if (mutation.session_id() == 0) return {};
+        return {pb::STATUS_INVALID_ARGUMENT, "open_session is sent without a session"};
+    }
+    if (Outcome outcome = check_operation(mutation); !outcome.ok()) return outcome;
+    if (is_of_the_cluster(mutation)) {
+        if (mutation.session_id() == 0) return {};
+        return {pb::STATUS_INVALID_ARGUMENT, "What the cluster itself does has no session"};
+    }
+    if (mutation.session_id() == 0 && mutation.has_end_job()) return {};  // It is done: the Mover says so.
+    if (mutation.session_id() == 0) return {pb::STATUS_INVALID_ARGUMENT, "A mutation needs a session: open one first"};
+    if ((mutation.umask() & ~0777u) != 0) return {pb::STATUS_INVALID_ARGUMENT, "A umask has permission bits only"};
+    if (mutation.filler().size() > kFillerBytesMax) return {pb::STATUS_INVALID_ARGUMENT, "filler is at most 1 MiB"};
+    if (mutation.sequence() == 0) return {pb::STATUS_INVALID_ARGUMENT, "Sequence numbers start at 1"};
+    if (mutation.oldest_needed() > mutation.sequence()) {
+        return {pb::STATUS_INVALID_ARGUMENT, "oldest_needed must not be greater than sequence"};
+    }
+    return {};
+}
+
+Outcome check_query(const pb::Query& query) {
+    if (Outcome outcome = check_caller(query.caller()); !outcome.ok()) return outcome;
+    switch (query.operation_case()) {
+        case pb::Query::kStat:
+            return check_at(query.stat().at());
+        case pb::Query::kListDirectory:
+            if (query.list_directory().limit() > kDirectoryEntriesMax) {
+                return {pb::STATUS_INVALID_ARGUMENT, "limit is at most 10000"};
+            }
+            if (query.list_directory().after().size() > kNameBytesMax) return pb::STATUS_ENAMETOOLONG;
+            return check_at(query.list_directory().at());
+        case pb::Query::kReadExtents:
+            if (query.read_extents().content() != 0 && !query.read_extents().at().path().empty()) {
+                return {pb::STATUS_INVALID_ARGUMENT, "A content is read by the inode alone"};
+            }
+            return check_at(query.read_extents().at());
+        case pb::Query::kStatFileSystem:
+            return query.stat_file_system().has_at() ? check_at(query.stat_file_system().at()) : Outcome();
+        case pb::Query::kCopiesAt:
+            return check_at(query.copies_at().at());
+        case pb::Query::kChunksOfNode:
+            if (query.chunks_of_node().node_id().empty() != query.chunks_of_node().every_node()) {
+                return {pb::STATUS_INVALID_ARGUMENT, "No node is named"};
+            }
+            if (query.chunks_of_node().candidates().size() > kAuditCandidatesMax) {
+                return {pb::STATUS_INVALID_ARGUMENT, "Too many chunks are asked about at once"};
+            }
+            if (query.chunks_of_node().limit() > kAuditChunksMax) {
+                return {pb::STATUS_INVALID_ARGUMENT, "limit is at most 10000"};
+            }
+            return {};
+        case pb::Query::kRangesToCode:
+        case pb::Query::kWatchChanges:
+            return {};
+        case pb::Query::kReadLink:
+            return check_at(query.read_link().at());
+        case pb::Query::kGetExtendedAttribute:
+            if (query.get_extended_attribute().name().empty()) return {pb::STATUS_ERANGE, "No attribute is named"};
+            return check_at(query.get_extended_attribute().at());
+        case pb::Query::kListExtendedAttributes:
+            return check_at(query.list_extended_attributes().at());
+        case pb::Query::kTestLock:
+            return check_lock(query.test_lock().lock());
+        case pb::Query::kExportState:
+            if (query.any_node()) return {pb::STATUS_INVALID_ARGUMENT, "The node that leads exports the namespace"};
+            if ((query.export_state().export_id() == 0) != (query.export_state().piece() == 0)) {
+                return {pb::STATUS_INVALID_ARGUMENT, "The first piece, and only that, is asked for without an id"};
+            }
+            return {};
+        case pb::Query::kListGroups:
+        case pb::Query::kReadIdentities:
+            return {};
+        case pb::Query::kReadObjects:
+        case pb::Query::kReadRows:
+        case pb::Query::kWatchRows:
+        case pb::Query::kDigestRows:
+            return {pb::STATUS_INVALID_ARGUMENT, kRowsElsewhere};
+        case pb::Query::OPERATION_NOT_SET:
+            break;
+    }
+    return {pb::STATUS_INVALID_ARGUMENT, "The query has no operation that this version knows"};
+}
+
+Outcome check_audit(const pb::ChunkAudit& audit) {
+    if (audit.node_id().empty()) return {pb::STATUS_INVALID_ARGUMENT, "No node is named"};
+    if (audit.candidates().size() > kAuditCandidatesMax) {
+        return {pb::STATUS_INVALID_ARGUMENT, "Too many chunks are asked about at once"};
+    }
+    return {};
+}
+
+}  // namespace sandstore

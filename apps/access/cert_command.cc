@@ -1,0 +1,297 @@
+// sandstore cert: a cluster's own authority, and the certificates of its nodes and clients.
+#include <gflags/gflags.h>
+#include <json/json.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+
+#include "actors/cluster/member_record.h"
+#include "apps/common/client_flags.h"
+#include "apps/common/commands.h"
+#include "apps/common/common_flags.h"
+#include "apps/common/subcommands.h"
+#include "apps/terminal/units.h"
+#include "runtime/event_runtime.h"
+#include "runtime/one_line.h"
+#include "runtime/text.h"
+#include "services/crypto/certificate_facts.h"
+#include "services/crypto/certificates.h"
+#include "services/crypto/cluster_certificates.h"
+#include "services/crypto/revocation.h"
+
+DECLARE_string(node_id);
+DEFINE_string(cert_dir, "", "where the authority is: ca.crt and ca.key");
+DEFINE_string(cert_ca_name, "Sandstore CA", "what the authority is called");
+DEFINE_string(cert_client_name, "", "who the client is");
+DEFINE_string(cert_hosts, "", "DNS names and IP addresses at which the node is reached, comma separated");
+DEFINE_string(cert_nodes, "", "the nodes' ids, comma separated");
+DEFINE_string(cert_out, "", "PREFIX.crt and PREFIX.key are written; without it they get their name, beside ca.crt");
+DEFINE_uint32(cert_ca_days, 3650, "how long the authority is valid");
+DEFINE_uint32(cert_days, 825, "how long the certificate is valid; no longer than the authority");
+
+namespace sandstore {
+
+namespace {
+
+constexpr int64_t kDayS = 86'400;
+constexpr int64_t kWarnDays = 30;
+
+const FlagRule kDirectoryRule("cert_dir", not_empty("directory"));
+const FlagRule kAuthorityNameRule("cert_ca_name", {"1 to 64 bytes", [](std::string_view name) {
+                                                       return !name.empty() && name.size() <= 64;
+                                                   }});
+const FlagRule kClientNameRule("cert_client_name", {"letters, digits, '-', '_', '.'; at most 63", is_node_name});
+const FlagRule kNodesRule("cert_nodes", {"node ids, comma separated", [](std::string_view text) {
+                                             const std::vector<std::string> ids = split_list(std::string(text));
+                                             return std::ranges::all_of(ids, is_node_name);
+                                         }});
+const FlagRule kAuthorityDaysRule("cert_ca_days", number_between(1, 36'500, "days"));
+const FlagRule kDaysRule("cert_days", number_between(1, 36'500, "days"));
+
+int64_t now_s() {
+    return static_cast<int64_t>(SystemClock().wall_us() / 1'000'000);
+}
+
+void say(const CommandSpec& spec, const std::string& what) {
+    std::fprintf(stderr, "sandstore %s: %s\n", std::string(spec.name).c_str(), what.c_str());
+}
+
+int fail(const CommandSpec& spec, const std::string& why) {
+    say(spec, why);
+    return 1;
+}
+
+std::string authority_prefix() {
+    return str_cat(FLAGS_cert_dir, FLAGS_cert_dir.ends_with('/') ? "" : "/", "ca");
+}
+
+std::string until_text(const CertificateFacts& facts) {
+    return format_time(static_cast<uint64_t>(facts.until_s) * 1'000'000);
+}
+
+int write_and_tell(const CommandSpec& spec, const std::string& prefix, const Certificate& made) {
+    if (const std::string problem = write_certificate(prefix, made); !problem.empty()) return fail(spec, problem);
+    const std::string until = until_text(read_certificate_facts(made.certificate).front());
+    std::printf("%s.crt, and %s.key, which is secret: valid until %s\n", prefix.c_str(), prefix.c_str(), until.c_str());
+    return 0;
+}
+
+// --- ca, node, client ------------------------------------------------------------------------------------------------
+
+int cert_ca(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "cert ca",
+        .summary = "Makes the authority of a cluster: ca.crt, which everybody needs, and ca.key, which signs.",
+        .usage = "sandstore cert ca --dir=DIR [--name=NAME] [--days=N]",
+        .groups = {{"Authority", {"dir=cert_dir", "name=cert_ca_name", "days=cert_ca_days"}}},
+        .required = {"dir"},
+        .notes =
+            "Whoever has ca.key can make nodes and clients of the cluster: keep it off the nodes. An authority\n"
+            "that is there already is never replaced.\n"};
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    std::error_code failed;
+    std::filesystem::create_directories(FLAGS_cert_dir, failed);
+    if (failed) return fail(spec, str_cat("cannot make ", FLAGS_cert_dir, ": ", failed.message()));
+    std::string error;
+    const std::optional<Certificate> made = make_authority(FLAGS_cert_ca_name, {now_s(), FLAGS_cert_ca_days}, &error);
+    return made ? write_and_tell(spec, authority_prefix(), *made) : fail(spec, error);
+}
+
+// Reads the authority, has it sign, and writes what came of that.
+template <typename Make>
+int sign_and_write(const CommandSpec& spec, const std::string& name, Make make) {
+    std::string error;
+    const std::optional<Certificate> authority = read_certificate(authority_prefix(), &error);
+    if (!authority) return fail(spec, str_cat(error, " (sandstore cert ca --dir=", FLAGS_cert_dir, " makes it)"));
+    const std::optional<Certificate> made = make(*authority, Validity{now_s(), FLAGS_cert_days}, &error);
+    if (!made) return fail(spec, error);
+    const std::string beside = authority_prefix().substr(0, authority_prefix().size() - 2) + name;
+    return write_and_tell(spec, FLAGS_cert_out.empty() ? beside : FLAGS_cert_out, *made);
+}
+
+int cert_node(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "cert node",
+        .summary = "Makes the certificate with which a node shows who it is, and its key.",
+        .usage = "sandstore cert node --dir=DIR --node-id=ID [--hosts=NAME,ADDRESS,...] [flags]",
+        .groups = {{"Authority", {"dir=cert_dir"}},
+                   {"Certificate", {"node_id", "hosts=cert_hosts", "days=cert_days", "out=cert_out"}}},
+        .required = {"dir", "node_id"},
+        .notes =
+            "--hosts is what others connect to, as in the member list. localhost, 127.0.0.1 and ::1 are always in\n"
+            "it. The node needs ca.crt and these two files.\n"};
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    if (!is_node_name(FLAGS_node_id)) return usage_error(spec, "bad value \"\" for --node-id: a node has a name");
+    return sign_and_write(spec, FLAGS_node_id, [](const Certificate& authority, Validity validity, std::string* error) {
+        return make_node_certificate(authority, FLAGS_node_id, split_list(FLAGS_cert_hosts), validity, error);
+    });
+}
+
+int cert_client(int argc, char** argv) {
+    const CommandSpec spec = {.name = "cert client",
+                              .summary = "Makes the certificate with which a client shows who it is, and its key.",
+                              .usage = "sandstore cert client --dir=DIR --name=NAME [flags]",
+                              .groups = {{"Authority", {"dir=cert_dir"}},
+                                         {"Certificate", {"name=cert_client_name", "days=cert_days", "out=cert_out"}}},
+                              .required = {"dir", "name"}};
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    return sign_and_write(spec, FLAGS_cert_client_name,
+                          [](const Certificate& authority, Validity validity, std::string* error) {
+                              return make_client_certificate(authority, FLAGS_cert_client_name, validity, error);
+                          });
+}
+
+int cert_cluster(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "cert cluster",
+        .summary = "Makes all that a cluster needs: the authority, a certificate for each node, and one for a client.",
+        .usage = "sandstore cert cluster --dir=DIR --nodes=node-1,node-2,... --client=NAME",
+        .groups = {{"Certificates", {"dir=cert_dir", "nodes=cert_nodes", "client=cert_client_name"}}},
+        .required = {"dir", "nodes", "client"},
+        .notes =
+            "For clusters on one machine, and to begin with: all keys are in one directory. What is there already\n"
+            "stays, so a node can be added by naming it too.\n"};
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    const std::vector<std::string> nodes = split_list(FLAGS_cert_nodes);
+    const std::string problem = make_cluster_certificates(FLAGS_cert_dir, nodes, FLAGS_cert_client_name);
+    if (!problem.empty()) return fail(spec, problem);
+    std::printf("%s has ca.crt, and a certificate and a key for each of %s and %s\n", FLAGS_cert_dir.c_str(),
+                FLAGS_cert_nodes.c_str(), FLAGS_cert_client_name.c_str());
+    return 0;
+}
+
+int cert_revoke(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "cert revoke",
+        .summary = "Takes certificates back: what was lost or stolen is no longer believed.",
+        .usage = "sandstore cert revoke --dir=DIR FILE...",
+        .groups = {{"Authority", {"dir=cert_dir"}}},
+        .required = {"dir"},
+        .positionals_min = 1,
+        .positionals_max = 1000,
+        .positionals_name = "FILE",
+        .notes =
+            "The list becomes part of ca.crt: give all nodes and clients the new one. They take it within seconds,\n"
+            "without a restart; connections that exist stay.\n"};
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    std::string error;
+    std::optional<Certificate> authority = read_certificate(authority_prefix(), &error);
+    if (!authority) return fail(spec, error);
+    for (const std::string& path : parsed.positionals) {
+        std::ifstream stream(path, std::ios::binary);
+        const std::string revoked{std::istreambuf_iterator<char>(stream), {}};
+        const std::string changed = with_revoked(authority->certificate, authority->key, revoked, now_s(), &error);
+        if (changed.empty()) return fail(spec, str_cat(path, ": ", error));
+        authority->certificate = changed;
+    }
+    const std::string path = authority_prefix() + ".crt";
+    if (error = replace_file(path, authority->certificate, 0644); !error.empty()) return fail(spec, error);
+    std::printf("%s has the list now: give it to all nodes and clients\n", path.c_str());
+    return 0;
+}
+
+// --- show ------------------------------------------------------------------------------------------------------------
+
+std::string_view kind_of(const CertificateFacts& facts) {
+    if (facts.is_authority) return "authority";
+    if (facts.organization == kNodeOrganization) return "node";
+    return facts.organization == kClientOrganization ? "client" : "other";
+}
+
+// Empty: nothing to worry about.
+std::string warning_of(const CertificateFacts& facts, int64_t now) {
+    if (now >= facts.until_s) return "has expired";
+    if (now < facts.from_s) return "is not valid yet: look at this machine's clock";
+    const int64_t days = (facts.until_s - now) / kDayS;
+    return days < kWarnDays ? str_cat("ends in ", days, days == 1 ? " day" : " days", ": make a new one") : "";
+}
+
+void print_text(const std::string& file, const CertificateFacts& facts) {
+    std::string hosts;
+    for (const std::string& host : facts.hosts) str_append(&hosts, hosts.empty() ? "" : ", ", host);
+    const std::string from = format_time(static_cast<uint64_t>(facts.from_s) * 1'000'000);
+    std::printf("%s\n  %-11s  %s\n  signed by    %s\n  valid        from %s until %s\n", file.c_str(),
+                std::string(kind_of(facts)).c_str(), one_line(facts.name).c_str(), one_line(facts.issuer).c_str(),
+                from.c_str(), until_text(facts).c_str());
+    if (!hosts.empty()) std::printf("  names        %s\n", one_line(hosts).c_str());
+    std::printf("  SHA-256      %s\n", facts.fingerprint.c_str());
+}
+
+Json::Value as_json(const std::string& file, const CertificateFacts& facts, int64_t now) {
+    Json::Value value;
+    value["file"] = file;
+    value["kind"] = std::string(kind_of(facts));
+    value["name"] = facts.name;
+    value["signed_by"] = facts.issuer;
+    value["from_s"] = Json::Int64(facts.from_s);
+    value["until_s"] = Json::Int64(facts.until_s);
+    value["names"] = Json::arrayValue;
+    for (const std::string& host : facts.hosts) value["names"].append(host);
+    value["sha256"] = facts.fingerprint;
+    value["warning"] = warning_of(facts, now);
+    return value;
+}
+
+int cert_show(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "cert show",
+        .summary = "Shows whose certificates these are, who signed them, and how long they are valid.",
+        .usage = "sandstore cert show FILE... [--json]",
+        .groups = {{"Output", {"json"}}},
+        .positionals_min = 1,
+        .positionals_max = 1000,
+        .positionals_name = "FILE",
+        .notes =
+            "A certificate that ends within 30 days is a warning on stderr. Whether to believe it depends on who\n"
+            "signed it, which is not checked here.\n"};
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    int status = 0;
+    Json::Value all(Json::arrayValue);
+    for (const std::string& file : parsed.positionals) {
+        std::ifstream stream(file, std::ios::binary);
+        const std::string text{std::istreambuf_iterator<char>(stream), {}};
+        const std::vector<CertificateFacts> found = read_certificate_facts(text);
+        if (found.empty()) {
+            status =
+                fail(spec, str_cat(file, ": ", stream.is_open() ? "there is no certificate in it" : strerror(errno)));
+        }
+        for (const CertificateFacts& facts : found) {
+            if (FLAGS_json) all.append(as_json(file, facts, now_s()));
+            if (!FLAGS_json) print_text(file, facts);
+            const std::string warning = warning_of(facts, now_s());
+            if (!warning.empty()) say(spec, str_cat("warning: ", file, " (", one_line(facts.name), ") ", warning));
+        }
+    }
+    if (FLAGS_json) std::puts(Json::writeString(Json::StreamWriterBuilder(), all).c_str());
+    return status;
+}
+
+constexpr Command kCommands[] = {
+    {"ca", cert_ca, "make the authority that signs the others", "ca --dir=DIR"},
+    {"node", cert_node, "make a node's certificate", "node --dir=DIR --node-id=ID [--hosts=NAME,ADDRESS,...]"},
+    {"client", cert_client, "make a client's certificate", "client --dir=DIR --name=NAME"},
+    {"cluster", cert_cluster, "all at once, for a cluster on one machine",
+     "cluster --dir=DIR --nodes=ID,... --client=NAME"},
+    {"revoke", cert_revoke, "take certificates back that were lost or stolen", "revoke --dir=DIR FILE..."},
+    {"show", cert_show, "whose they are, who signed them, and until when they are valid", "show FILE..."},
+};
+
+}  // namespace
+
+int cert_command(int argc, char** argv) {
+    constexpr CommandFamily kFamily = {"cert", "a cluster's own authority, and the certificates that it signs.",
+                                       "[flags]", "`sandstore cert COMMAND --help` tells more."};
+    return run_subcommand(kFamily, kCommands, argc, argv);
+}
+
+}  // namespace sandstore

@@ -1,0 +1,133 @@
+#include "apps/backup/backup_tables.h"
+
+#include <cstring>
+
+#include "actors/state/state_hasher.h"
+#include "apps/backup/table_export.h"
+#include "apps/common/files.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+namespace {
+
+// Nobody gave out its id: like content that stands in the namespace it is named after its bytes. So rows that have not
+// changed since the last backup are there already.
+pb::BackupChunk chunk_of(const std::string& piece) {
+    pb::BackupChunk chunk;
+    chunk.mutable_id()->set_number(StateHasher(StateHasher::Kind::kRow).add(piece).value());
+    chunk.set_allocated_at_us(StateHasher(StateHasher::Kind::kRowRange).add(piece).value());
+    chunk.set_length(piece.size());
+    return chunk;
+}
+
+ClientStatus go_on() {
+    return interrupted() ? ClientStatus(pb::STATUS_EINTR, "interrupted") : ClientStatus();
+}
+
+// The pieces of one table, in the directory and in the lists.
+class TableSaver {
+ public:
+    TableSaver(BackupDirectory& directory, std::vector<pb::BackupChunk>* chunks, std::vector<size_t>* added)
+        : directory_(directory), chunks_(chunks), added_(added) {}
+
+    ClientStatus add(const std::string& piece, uint64_t rows) {
+        pb::BackupChunk chunk = chunk_of(piece);
+        if (!directory_.check_chunk(&chunk, directory_.was_unfinished()).empty()) {
+            if (const int error = directory_.write_chunk(&chunk, Payload::copy_of(piece)); error != 0) {
+                return ClientStatus(pb::STATUS_EIO, str_cat(directory_.path(), ": ", strerror(error)));
+            }
+            added_->push_back(chunks_->size());
+        }
+        pb::BackupExtent* extent = entry_.add_extents();
+        extent->set_offset(bytes_);
+        extent->set_length(piece.size());
+        extent->set_chunk(chunks_->size());
+        bytes_ += piece.size();
+        rows_.push_back(rows);
+        chunks_->push_back(std::move(chunk));
+        return {};
+    }
+    // The files may stay: whoever collects garbage finds them.
+    void take_back(size_t pieces) {
+        for (; pieces > 0; --pieces) {
+            bytes_ -= chunks_->back().length();
+            chunks_->pop_back();
+            entry_.mutable_extents()->RemoveLast();
+            rows_.pop_back();
+            if (!added_->empty() && added_->back() == chunks_->size()) added_->pop_back();
+        }
+    }
+    size_t pieces() const { return rows_.size(); }
+    pb::BackupEntry entry(const std::string& name) {
+        uint64_t rows = 0;
+        for (const uint64_t each : rows_) rows += each;
+        entry_.set_name(name);
+        entry_.set_size(rows);
+        return std::move(entry_);
+    }
+
+ private:
+    BackupDirectory& directory_;
+    std::vector<pb::BackupChunk>* chunks_;
+    std::vector<size_t>* added_;
+    pb::BackupEntry entry_;
+    std::vector<uint64_t> rows_;  // Of each piece.
+    uint64_t bytes_ = 0;
+};
+
+}  // namespace
+
+ClientStatus save_tables(BackupDirectory& directory, Client& client, const ClusterTables& source,
+                         std::vector<pb::BackupChunk>* chunks, std::vector<size_t>* added,
+                         std::vector<pb::BackupEntry>* tables) {
+    for (const std::string& name : source.names()) {
+        TableSaver saver(directory, chunks, added);
+        const auto add = [&](const std::string& piece, uint64_t rows) { return saver.add(piece, rows); };
+        const auto take_back = [&](size_t pieces) {
+            saver.take_back(pieces);
+            return true;
+        };
+        const ClientStatus status = source.give(client, name, add, take_back, go_on);
+        if (status.code == pb::STATUS_ENOENT) {  // Somebody has dropped it.
+            saver.take_back(saver.pieces());
+            continue;
+        }
+        if (!status.ok()) return ClientStatus(status.code, str_cat("table ", name, ": ", status.text()));
+        tables->push_back(saver.entry(name));
+    }
+    return {};
+}
+
+std::vector<std::string> names_of(const std::vector<pb::BackupEntry>& tables) {
+    std::vector<std::string> names;
+    for (const pb::BackupEntry& table : tables) names.push_back(table.name());
+    return names;
+}
+
+uint64_t rows_of(const std::vector<pb::BackupEntry>& tables) {
+    uint64_t rows = 0;
+    for (const pb::BackupEntry& table : tables) rows += table.size();
+    return rows;
+}
+
+ClientStatus restore_tables(const BackupDirectory& directory, const ManifestReader& manifest,
+                            const std::vector<pb::BackupChunk>& chunks, TableRestore* target) {
+    std::string piece;
+    std::string problem;
+    for (const pb::BackupEntry& table : manifest.tables()) {
+        ClientStatus status = target->begin(table.name());
+        for (const pb::BackupExtent& extent : table.extents()) {
+            const pb::BackupChunk& chunk = chunks[extent.chunk()];
+            if (status.ok()) status = go_on();
+            if (status.ok() && !directory.read_chunk(chunk, &piece, &problem)) {
+                status = ClientStatus(pb::STATUS_CORRUPTED, str_cat(directory.chunk_path(chunk), ": ", problem));
+            }
+            if (status.ok()) status = target->add(piece);
+        }
+        if (!status.ok()) return ClientStatus(status.code, str_cat("table ", table.name(), ": ", status.text()));
+    }
+    return {};
+}
+
+}  // namespace sandstore

@@ -1,0 +1,61 @@
+// sandstore repair: whether all chunks have their copies, and what is done about those that lack some.
+#include <gflags/gflags.h>
+
+#include <cstdio>
+
+#include "apps/common/client_flags.h"
+#include "apps/common/commands.h"
+#include "apps/common/subcommands.h"
+#include "apps/operator/node_calls.h"
+#include "apps/terminal/repair_view.h"
+#include "services/status/maintenance.h"
+#include "services/status/status_json.h"
+
+namespace sandstore {
+
+namespace {
+
+int repair_status(int argc, char** argv) {
+    static const CommandSpec kSpec = {
+        .name = "repair status",
+        .summary =
+            "Shows whether all chunks have their copies, what is copied or moved now, and how long it will take.",
+        .usage = "sandstore repair status [flags]",
+        .groups = {cluster_flags(), {"Output", {"json"}}},
+        .notes =
+            "Exit status: 0 all chunks have their copies, 1 some lack copies or no node answers, 2 bad command line.",
+    };
+    const ParsedCommandLine parsed = parse_flags(argc, argv, kSpec);
+    if (parsed.exit_code) return finish(parsed);
+    std::string error;
+    const std::optional<pb::ClusterStatus> status =
+        NodeCalls(servers_from_flags()).cluster_status(false, client_options_from_flags().timeout_us, &error);
+    if (!status) {
+        std::fprintf(stderr, "sandstore repair status: %s\n", why_no_status(error).c_str());
+        return 1;
+    }
+    const Verdict intact = copies_are_intact(*status);
+    if (FLAGS_json) {
+        std::fputs(repair_json_text(*status).c_str(), stdout);
+    } else {
+        std::printf("%s\n", intact.why.c_str());
+        for (const std::string& line : repair_lines(*status)) std::printf("%s\n", line.c_str());
+    }
+    return intact.yes ? 0 : 1;
+}
+
+constexpr Command kCommands[] = {
+    {"status", repair_status, "whether all chunks have their copies, and what is being done", "status"},
+};
+
+}  // namespace
+
+int repair_command(int argc, char** argv) {
+    constexpr CommandFamily kFamily = {"repair", "copies of chunks.", "[flags]",
+                                       "They talk to any node: --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and "
+                                       "--timeout. `sandstore repair COMMAND\n"
+                                       "--help` tells more."};
+    return run_subcommand(kFamily, kCommands, argc, argv);
+}
+
+}  // namespace sandstore

@@ -1,0 +1,24 @@
+// --access-key, --secret-key and --cluster-key-file, after parse_flags(): program_credentials() (net/gate.h) comes from
+// them. What cannot be read or makes no sense throws std::runtime_error with a sentence.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "services/crypto/cluster_key.h"
+
+namespace sandstore {
+
+// What the file holds, or the program prints, without the line's end.
+std::string key_in_file(const std::string& path);
+std::string key_from_command(const std::string& command);
+
+ClusterKey cluster_key_in(const std::string& path);
+std::optional<ClusterKey> cluster_key_from_flags();
+// Instead of the command line, before the first connection: this program is root.
+void use_cluster_key(const std::string& path);
+// Of the values of three flags that begin with `prefix` ("--root-"). Nothing when none is given.
+std::optional<AccessKey> access_key_of(const std::string& id, const std::string& secret, const std::string& secret_file,
+                                       std::string_view prefix);
+
+}  // namespace sandstore

@@ -1,0 +1,60 @@
+// sandstore fs setcoding: files that do not change any more take less room.
+#include <cstdio>
+
+#include "actors/fs/file_coding.h"
+#include "apps/common/remote_path.h"
+#include "apps/fs/fs_tools.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+namespace {
+
+// "4+2", `off` or `inherit`. Nothing: it is none of them.
+std::optional<FileCoding> parse_coding(std::string_view text) {
+    if (text == "inherit") return FileCoding{0, 0};
+    if (text == "off") return FileCoding{1, 0};
+    if (text.size() != 3 || text[1] != '+' || text[0] < '0' || text[0] > '9' || text[2] < '0' || text[2] > '9')
+        return {};
+    const FileCoding coding{static_cast<uint32_t>(text[0] - '0'), static_cast<uint32_t>(text[2] - '0')};
+    return is_coded(coding) ? std::optional(coding) : std::nullopt;
+}
+
+}  // namespace
+
+int fs_setcoding(int argc, char** argv) {
+    const CommandSpec spec = command_spec(
+        {.name = "fs setcoding",
+         .summary = "Has files below a directory that do not change any more kept as parts with parity.",
+         .usage = "sandstore fs setcoding DATA+PARITY DIRECTORY...",
+         .positionals_min = 2,
+         .positionals_max = kAnyNumber,
+         .positionals_name = "DATA+PARITY DIRECTORY...",
+         .notes =
+             "4+2 cuts 8 MiB into 4 parts and computes 2 beside them, each on a node of its own: any 2 nodes may be\n"
+             "lost, as with 3 copies, and it takes half the room. 2 to 8 parts, 1 to 4 of parity, as many nodes as "
+             "both\n"
+             "together. `off`: its files stay copies; `inherit`: as the directory above says. Files are coded in the\n"
+             "background when they have not changed for --code-after of the nodes, and read and written as before.\n"
+             "What is coded stays so until it is written anew.\n"});
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    const std::optional<FileCoding> coding = parse_coding(parsed.positionals.front());
+    if (!coding) {
+        return usage_error(
+            spec, str_cat("bad coding \"", parsed.positionals.front(), "\": expected 2+1 to 8+4, off or inherit"));
+    }
+    Client client(fs_client_options());
+    FsErrors errors;
+    for (size_t i = 1; i < parsed.positionals.size(); ++i) {
+        pb::SetAttributes set;
+        set.mutable_at()->set_path(parsed.positionals[i]);
+        set.mutable_coding()->set_data(coding->data);
+        set.mutable_coding()->set_parity(coding->parity);
+        const Result<pb::Attributes> result = client.set_attributes(std::move(set));
+        if (!result.ok()) errors.say(parsed.positionals[i], result.status());
+    }
+    return errors.exit_status();
+}
+
+}  // namespace sandstore

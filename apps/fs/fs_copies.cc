@@ -1,0 +1,76 @@
+// sandstore fs setcopies: how many nodes keep certain files.
+#include <gflags/gflags.h>
+
+#include <cinttypes>
+#include <cstdio>
+
+#include "actors/fs/limits.h"
+#include "apps/common/relabel_tree.h"
+#include "apps/common/remote_path.h"
+#include "apps/fs/fs_tools.h"
+#include "runtime/text.h"
+
+DEFINE_bool(new_only, false, "leave what is written already as it is");
+
+namespace sandstore {
+
+namespace {
+
+constexpr std::string_view kInherit = "inherit";
+
+// Nothing: it is no number of copies.
+std::optional<uint32_t> parse_copies(std::string_view text) {
+    if (text == kInherit) return 0;
+    if (text.size() != 1 || text[0] < '1' || text[0] > static_cast<char>('0' + kOwnCopiesMax)) return std::nullopt;
+    return static_cast<uint32_t>(text[0] - '0');
+}
+
+void set_copies(Client& client, const std::string& path, uint32_t copies, FsErrors& errors) {
+    pb::SetAttributes set;
+    set.mutable_at()->set_path(path);
+    set.set_copies(copies);
+    if (const Result<pb::Attributes> result = client.set_attributes(std::move(set)); !result.ok()) {
+        return errors.say(path, result.status());
+    }
+    if (FLAGS_new_only) return;
+    const Result<uint32_t> in_force = client.copies_at(path);
+    if (!in_force.ok()) return errors.say(path, in_force.status());
+    const Relabeled done = relabel_tree(client, tidy_path(path), *in_force);
+    for (const RelabelFailure& failure : done.failures) errors.say(failure.path, failure.status);
+    const std::string number = *in_force == 0 ? "the usual number of" : str_cat(*in_force);
+    std::printf("%s: %" PRIu64 " file%s, %" PRIu64 " chunk%s will have %s cop%s\n", shown(tidy_path(path)).c_str(),
+                done.files, done.files == 1 ? "" : "s", done.chunks, done.chunks == 1 ? "" : "s", number.c_str(),
+                *in_force == 1 ? "y" : "ies");
+}
+
+}  // namespace
+
+int fs_setcopies(int argc, char** argv) {
+    const CommandSpec spec = command_spec(
+        {.name = "fs setcopies",
+         .summary = "Says how many nodes keep a file, or all files below a directory.",
+         .usage = "sandstore fs setcopies [--new-only] N PATH...",
+         .flags = {"new_only"},
+         .positionals_min = 2,
+         .positionals_max = kAnyNumber,
+         .positionals_name = "N PATH...",
+         .notes =
+             "N is 1 to 5, or `inherit`: as the directory above says, and where none does, as --copies of the nodes.\n"
+             "The nearest number on the way up counts. What is written already gets it, too: the cluster makes copies, "
+             "or\n"
+             "lets some go, in the background. A command that was broken off can be run again and does what is "
+             "left.\n"});
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    const std::optional<uint32_t> copies = parse_copies(parsed.positionals.front());
+    if (!copies) {
+        return usage_error(spec, str_cat("bad number of copies \"", parsed.positionals.front(), "\": expected 1..",
+                                         kOwnCopiesMax, " or ", kInherit));
+    }
+    Client client(fs_client_options());
+    FsErrors errors;
+    for (size_t i = 1; i < parsed.positionals.size(); ++i) set_copies(client, parsed.positionals[i], *copies, errors);
+    return errors.exit_status();
+}
+
+}  // namespace sandstore

@@ -1,0 +1,170 @@
+// sandstore fs ln, chmod, chown, touch, getfattr, setfattr.
+#include <gflags/gflags.h>
+
+#include <charconv>
+#include <cstdio>
+#include <optional>
+
+#include "apps/fs/fs_tools.h"
+#include "runtime/one_line.h"
+#include "runtime/text.h"
+
+DEFINE_bool(symbolic, false, "a symbolic link, which leads to whatever has that name");
+DEFINE_string(attribute_name, "", "with its namespace: user.origin");
+DEFINE_string(attribute_value, "", "as it is, without quotes of its own");
+DEFINE_bool(attribute_remove, false, "remove it");
+
+namespace sandstore {
+
+namespace {
+
+std::optional<uint32_t> number_in(std::string_view text, int base) {
+    uint32_t value = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
+    if (error != std::errc() || end != text.data() + text.size() || text.empty()) return std::nullopt;
+    return value;
+}
+
+// For commands whose first word says what all the paths behind it get.
+int change_attributes(int argc, char** argv, const CommandSpec& spec,
+                      const std::function<std::string(const std::string& word, pb::SetAttributes* set)>& read) {
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    pb::SetAttributes wanted;
+    if (const std::string wrong = read(parsed.positionals.front(), &wanted); !wrong.empty()) {
+        return usage_error(spec, wrong);
+    }
+    Client client(fs_client_options());
+    FsErrors errors;
+    for (size_t i = 1; i < parsed.positionals.size(); ++i) {
+        const std::string& path = parsed.positionals[i];
+        pb::SetAttributes set = wanted;
+        set.mutable_at()->set_path(path);
+        const Result<pb::Attributes> result = client.set_attributes(std::move(set));
+        if (!result.ok()) errors.say(path, result.status());
+    }
+    return errors.exit_status();
+}
+
+}  // namespace
+
+int fs_ln(int argc, char** argv) {
+    const CommandSpec spec = command_spec({.name = "fs ln",
+                                           .summary = "Gives a file one more name, or makes a symbolic link.",
+                                           .usage = "sandstore fs ln [-s] TARGET PATH",
+                                           .flags = {"symbolic"},
+                                           .letters = {{'s', "symbolic"}},
+                                           .positionals_min = 2,
+                                           .positionals_max = 2,
+                                           .positionals_name = "TARGET PATH"});
+    return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
+        const ClientStatus status =
+            FLAGS_symbolic ? client.make_symbolic_link(paths[0], paths[1]) : client.link_file(paths[0], paths[1]);
+        if (!status.ok()) errors.say(str_cat(paths[1], " -> ", paths[0]), status);
+    });
+}
+
+int fs_chmod(int argc, char** argv) {
+    const CommandSpec spec = command_spec({.name = "fs chmod",
+                                           .summary = "Changes the permissions of files and directories.",
+                                           .usage = "sandstore fs chmod MODE PATH...",
+                                           .positionals_min = 2,
+                                           .positionals_max = kAnyNumber,
+                                           .positionals_name = "MODE PATH",
+                                           .notes = "MODE is octal: 644, 2775.\n"});
+    return change_attributes(argc, argv, spec, [](const std::string& word, pb::SetAttributes* set) -> std::string {
+        const std::optional<uint32_t> mode = number_in(word, 8);
+        if (!mode || *mode > 07777) return str_cat("bad mode \"", word, "\": expected octal digits, at most 7777");
+        set->set_mode(*mode);
+        return {};
+    });
+}
+
+int fs_chown(int argc, char** argv) {
+    const CommandSpec spec =
+        command_spec({.name = "fs chown",
+                      .summary = "Changes owner and group of files and directories.",
+                      .usage = "sandstore fs chown UID[:GID] PATH...",
+                      .positionals_min = 2,
+                      .positionals_max = kAnyNumber,
+                      .positionals_name = "UID[:GID] PATH",
+                      .notes = "By number: the cluster knows no names. :GID changes the group alone.\n"});
+    return change_attributes(argc, argv, spec, [](const std::string& word, pb::SetAttributes* set) -> std::string {
+        const size_t colon = std::min(word.find(':'), word.size());
+        const std::string_view owner = std::string_view(word).substr(0, colon);
+        const std::string_view group = std::string_view(word).substr(std::min(colon + 1, word.size()));
+        const std::optional<uint32_t> uid = number_in(owner, 10);
+        const std::optional<uint32_t> gid = number_in(group, 10);
+        const bool good = (uid || owner.empty()) && (gid || group.empty()) && (uid || gid);
+        if (!good) return str_cat("bad owner \"", word, "\": expected numbers, UID, UID:GID or :GID");
+        if (uid) set->set_uid(*uid);
+        if (gid) set->set_gid(*gid);
+        return {};
+    });
+}
+
+int fs_touch(int argc, char** argv) {
+    const CommandSpec spec = command_spec({.name = "fs touch",
+                                           .summary = "Makes files that are not there; others have changed now.",
+                                           .usage = "sandstore fs touch PATH...",
+                                           .positionals_min = 1,
+                                           .positionals_max = kAnyNumber,
+                                           .positionals_name = "PATH"});
+    return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
+        for (const std::string& path : paths) {
+            pb::SetAttributes now;
+            now.mutable_at()->set_path(path);
+            now.set_access_time_now(true);
+            now.set_modify_time_now(true);
+            Result<pb::Attributes> result = client.set_attributes(std::move(now));
+            if (result.code() == pb::STATUS_ENOENT) result = client.create_file(path);
+            if (!result.ok()) errors.say(path, result.status());
+        }
+    });
+}
+
+int fs_getfattr(int argc, char** argv) {
+    const CommandSpec spec = command_spec({.name = "fs getfattr",
+                                           .summary = "Shows extended attributes and their values.",
+                                           .usage = "sandstore fs getfattr PATH...",
+                                           .positionals_min = 1,
+                                           .positionals_max = kAnyNumber,
+                                           .positionals_name = "PATH"});
+    return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
+        for (const std::string& path : paths) {
+            const Result<std::vector<std::string>> names = client.extended_attributes(path);
+            if (!names.ok()) {
+                errors.say(path, names.status());
+                continue;
+            }
+            for (const std::string& name : *names) {
+                const Result<std::string> value = client.extended_attribute(path, name);
+                if (!value.ok()) continue;  // Removed since.
+                std::printf("%s: %s=%s\n", shown(path).c_str(), shown(name).c_str(), one_line(*value).c_str());
+            }
+        }
+    });
+}
+
+int fs_setfattr(int argc, char** argv) {
+    const CommandSpec spec =
+        command_spec({.name = "fs setfattr",
+                      .summary = "Sets an extended attribute, or removes it.",
+                      .usage = "sandstore fs setfattr -n NAME [-v VALUE|-x] PATH...",
+                      .flags = {"name=attribute_name", "value=attribute_value", "remove=attribute_remove"},
+                      .letters = {{'n', "name"}, {'v', "value"}, {'x', "remove"}},
+                      .positionals_min = 1,
+                      .positionals_max = kAnyNumber,
+                      .positionals_name = "PATH"});
+    return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
+        if (FLAGS_attribute_name.empty()) return errors.say("-n", "the attribute's name is missing");
+        for (const std::string& path : paths) {
+            const std::optional<std::string> value =
+                FLAGS_attribute_remove ? std::nullopt : std::optional<std::string>(FLAGS_attribute_value);
+            const ClientStatus status = client.set_extended_attribute(path, FLAGS_attribute_name, value);
+            if (!status.ok()) errors.say(path, status);
+        }
+    });
+}
+
+}  // namespace sandstore

@@ -1,0 +1,206 @@
+// sandstore fs sync.
+#include <fcntl.h>
+#include <gflags/gflags.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+
+#include "apps/fs/fs_tools.h"
+#include "apps/fs/fs_transfer.h"
+#include "apps/fs/tree_sync.h"
+#include "apps/terminal/units.h"
+#include "client/calls.h"
+#include "runtime/message_of.h"
+#include "runtime/text.h"
+
+DEFINE_bool(sync_delete, false, "remove what only the target has");
+DEFINE_bool(sync_checksum, false, "compare the content of files of the same size, not their times");
+DEFINE_bool(sync_dry_run, false, "only say what would be done");
+DEFINE_bool(sync_verbose, false, "tell of each file");
+
+namespace sandstore {
+
+namespace {
+
+class Hands final : public SyncHands {
+ public:
+    Hands(Client& client, bool into_cluster, FsErrors& errors)
+        : client_(client), into_cluster_(into_cluster), errors_(errors) {}
+
+    bool copy(const std::string& from, const std::string& to) override {
+        const size_t before = errors_.count();
+        into_cluster_ ? put_file(client_, from, to, errors_) : get_file(client_, from, to, errors_, true);
+        return errors_.count() == before;
+    }
+
+    bool begin_copy(const std::string& from, const std::string& to, const TreeEntry& source,
+                    std::function<void(bool)> done) override {
+        if (!into_cluster_ || source.size > kSmallBytes) return false;
+        std::string bytes;
+        if (!read_whole(from, source.size, &bytes)) return false;
+        await_copies(kCopiesInParallel - 1);
+        pb::ClientWrite write;
+        write.mutable_at()->set_path(to);
+        write.set_truncate(true);
+        write.set_create(true);
+        write.set_acknowledge(acknowledge_from_flag());
+        const auto ended = [this, from, to, done](const Message& reply) {
+            --copies_;
+            const ClientStatus status(status_of_reply(reply));
+            if (!status.ok()) errors_.say(to, status);
+            done(status.ok());
+        };
+        ++copies_;
+        client_.submit(message_of(std::move(write), Payload(std::move(bytes))),
+                       [this, to, source, ended](const Message& reply) {
+                           if (!ClientStatus(status_of_reply(reply)).ok()) return ended(reply);
+                           pb::Mutation mutation;
+                           *mutation.mutable_set_attributes() = facts_for(to, source);
+                           client_.submit(message_of(std::move(mutation)), ended);
+                       });
+        return true;
+    }
+    void end_copies() override { await_copies(0); }
+
+    // What cannot be read here is not the same; copying it says why.
+    bool is_same(const std::string& from, const std::string& to) override {
+        const std::string& local = into_cluster_ ? from : to;
+        const int descriptor = ::open(local.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+        if (descriptor < 0) return false;
+        const Result<pb::Attributes> read =
+            client_.read_file(into_cluster_ ? to : from, [&](const Payload& bytes) -> int64_t {
+                if (sandstore::is_interrupted()) return -EINTR;
+                return holds(descriptor, bytes) ? static_cast<int64_t>(bytes.size()) : -ECANCELED;
+            });
+        ::close(descriptor);
+        return read.ok();
+    }
+
+    void tell(const std::string& path, std::string_view what) override {
+        if (FLAGS_sync_verbose || FLAGS_sync_dry_run) {
+            std::printf("%s %s\n", std::string(what).c_str(), shown(path).c_str());
+        }
+    }
+    void fail(const std::string& path, const std::string& why) override { errors_.say(path, why); }
+    bool is_interrupted() override { return sandstore::is_interrupted(); }
+
+ private:
+    // Whether these bytes come next in the local file.
+    bool holds(int descriptor, const Payload& bytes) {
+        for (const Payload::Piece& piece : bytes.pieces()) {
+            std::string_view left = piece.bytes;
+            while (!left.empty()) {
+                buffer_.resize(std::min<size_t>(left.size(), 1 << 20));
+                const ssize_t count = ::read(descriptor, buffer_.data(), buffer_.size());
+                if (count <= 0 || left.substr(0, static_cast<size_t>(count)) !=
+                                      std::string_view(buffer_).substr(0, static_cast<size_t>(count))) {
+                    return false;
+                }
+                left.remove_prefix(static_cast<size_t>(count));
+            }
+        }
+        return true;
+    }
+
+    // False: it has another size by now, or cannot be read. Copying it by itself says why.
+    static bool read_whole(const std::string& path, uint64_t size, std::string* bytes) {
+        const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+        if (descriptor < 0) return false;
+        bytes->resize(size + 1);
+        size_t have = 0;
+        ssize_t count = 0;
+        while ((count = ::read(descriptor, bytes->data() + have, bytes->size() - have)) > 0) {
+            have += static_cast<size_t>(count);
+            if (have > size) break;
+        }
+        ::close(descriptor);
+        bytes->resize(size);
+        return count == 0 && have == size;
+    }
+
+    void await_copies(size_t left) {
+        while (copies_ > left) client_.run_until([&] { return copies_ <= left; }, client_.options().timeout_us);
+    }
+
+    static constexpr uint64_t kSmallBytes = 1 << 20;
+    static constexpr size_t kCopiesInParallel = 32;
+
+    Client& client_;
+    const bool into_cluster_;
+    FsErrors& errors_;
+    std::string buffer_;
+    size_t copies_ = 0;  // Under way.
+};
+
+// Nothing is begun with a source that is no directory, or a target that is something else.
+std::string why_not_directory(Client& client, const std::string& path, bool is_remote, bool* exists) {
+    *exists = true;
+    if (is_remote) {
+        const Result<pb::Attributes> found = client.stat(path);
+        *exists = found.code() != pb::STATUS_ENOENT;
+        if (!found.ok()) return found.status().text();
+        return is_directory(*found) ? "" : strerror(ENOTDIR);
+    }
+    struct stat facts {};
+    if (::stat(path.c_str(), &facts) != 0) {
+        *exists = errno != ENOENT;
+        return strerror(errno);
+    }
+    return S_ISDIR(facts.st_mode) ? "" : strerror(ENOTDIR);
+}
+
+void sync(Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
+    const bool into_cluster = paths[1].starts_with(':');
+    const std::string from = paths[0].substr(into_cluster ? 0 : 1);
+    const std::string to = paths[1].substr(into_cluster ? 1 : 0);
+    bool exists = false;
+    std::string problem = why_not_directory(client, from, !into_cluster, &exists);
+    if (!problem.empty()) return errors.say(paths[0], problem);
+    problem = why_not_directory(client, to, into_cluster, &exists);
+    if (!problem.empty() && exists) return errors.say(paths[1], problem);
+    const std::unique_ptr<Tree> local = local_tree();
+    const std::unique_ptr<Tree> remote = remote_tree(client);
+    Hands hands(client, into_cluster, errors);
+    TreeSync sync(into_cluster ? *local : *remote, into_cluster ? *remote : *local,
+                  {.removes = FLAGS_sync_delete, .by_content = FLAGS_sync_checksum, .dry_run = FLAGS_sync_dry_run},
+                  hands);
+    const SyncCounts counts = sync.run(from, to, exists);
+    std::string sum = str_cat(counts.copied, " copied (", format_bytes(counts.bytes), "), ", counts.same,
+                              " as they were, ", counts.removed, " removed");
+    if (counts.left_out != 0) str_append(&sum, ", ", counts.left_out, " left out (devices, pipes, sockets)");
+    std::printf("%s%s\n", FLAGS_sync_dry_run ? "would be: " : "", sum.c_str());
+}
+
+}  // namespace
+
+int fs_sync(int argc, char** argv) {
+    const CommandSpec spec = command_spec(
+        {.name = "fs sync",
+         .summary = "Makes one directory like another one: of this machine, or, with a colon, of the cluster.",
+         .usage = "sandstore fs sync [-cnv] [--delete] LOCAL :REMOTE, or :REMOTE LOCAL",
+         .flags = {"delete=sync_delete", "checksum=sync_checksum", "dry-run=sync_dry_run", "verbose=sync_verbose",
+                   "acknowledge"},
+         .letters = {{'c', "checksum"}, {'n', "dry-run"}, {'v', "verbose"}},
+         .positionals_min = 2,
+         .positionals_max = 2,
+         .positionals_name = "FROM TO",
+         .notes = "What the first directory holds is what the second one holds afterwards. A file of the same size and "
+                  "time of change\n"
+                  "is taken for the same, so a synchronisation that was broken off goes on where it was. Modes, times "
+                  "and symbolic\n"
+                  "links come along; owners, extended attributes and devices do not. Each file is replaced in one "
+                  "step.\n"});
+    return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
+        if (paths[0].starts_with(':') == paths[1].starts_with(':')) {
+            return errors.say(paths[1], "one of the two has to be in the cluster, and begin with a colon: :/site");
+        }
+        // ":$DIR" of a script where DIR is not set: with --delete that would be everything.
+        if (paths[0] == ":" || paths[1] == ":") return errors.say(":", "the path is empty; all of the cluster is :/");
+        sync(client, paths, errors);
+    });
+}
+
+}  // namespace sandstore

@@ -1,0 +1,21 @@
+// How `sandstore fs` moves the content of single files in and out of the cluster.
+#pragma once
+
+#include <string>
+
+#include "apps/fs/fs_tools.h"
+
+namespace sandstore {
+
+// Each shows its progress on a terminal and tells what went wrong.
+void put_file(Client& client, const std::string& local, const std::string& remote, FsErrors& errors);
+void get_file(Client& client, const std::string& remote, const std::string& local, FsErrors& errors,
+              bool replaces = false);  // As LocalTarget has it.
+
+pb::Acknowledge acknowledge_from_flag();
+
+// run_fs() of what a signal ends early: the first one lets the transfer under way end cleanly.
+int run_transfer(int argc, char** argv, const CommandSpec& spec, const FsWork& work);
+bool is_interrupted();
+
+}  // namespace sandstore

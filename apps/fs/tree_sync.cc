@@ -1,0 +1,137 @@
+#include "apps/fs/tree_sync.h"
+
+#include <map>
+
+#include "runtime/text.h"
+
+namespace sandstore {
+
+namespace {
+
+constexpr size_t kDepthMax = 2048;  // A path of 4096 bytes has no more parts.
+
+std::string below(const std::string& directory, const std::string& name) {
+    return str_cat(directory, directory.ends_with('/') ? "" : "/", name);
+}
+
+bool is_directory(const TreeEntry& entry) {
+    return entry.type == pb::FILE_TYPE_DIRECTORY;
+}
+
+}  // namespace
+
+SyncCounts TreeSync::run(const std::string& from, const std::string& to, bool target_exists) {
+    directory(from, to, target_exists, 0);
+    return counts_;
+}
+
+// Nothing is removed below a directory that could not be read: what is missing there may only be unseen.
+void TreeSync::directory(const std::string& from, const std::string& to, bool target_exists, size_t depth) {
+    std::vector<TreeEntry> sources;
+    if (const std::string problem = from_.list(from, &sources); !problem.empty()) return hands_.fail(from, problem);
+    std::vector<TreeEntry> targets;
+    if (target_exists) {
+        if (const std::string problem = to_.list(to, &targets); !problem.empty()) return hands_.fail(to, problem);
+    } else if (!options_.dry_run) {
+        if (const std::string problem = to_.make_directory(to); !problem.empty()) return hands_.fail(to, problem);
+    }
+    std::map<std::string_view, const TreeEntry*> others;
+    for (const TreeEntry& target : targets) others.emplace(target.name, &target);
+    for (const TreeEntry& source : sources) {
+        if (hands_.is_interrupted()) return;
+        const auto other = others.find(source.name);
+        const TreeEntry* target = other == others.end() ? nullptr : other->second;
+        if (target != nullptr) others.erase(other);
+        entry(below(from, source.name), below(to, source.name), source, target, depth);
+    }
+    hands_.end_copies();
+    if (!options_.removes) return;
+    for (const auto& [name, target] : others) {
+        if (hands_.is_interrupted()) return;
+        remove(below(to, target->name), is_directory(*target));
+    }
+}
+
+void TreeSync::entry(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target,
+                     size_t depth) {
+    const bool is_known =
+        is_directory(source) || source.type == pb::FILE_TYPE_REGULAR || source.type == pb::FILE_TYPE_SYMBOLIC_LINK;
+    if (!is_known) {
+        ++counts_.left_out;
+        return hands_.tell(from, "left out");
+    }
+    if (target != nullptr && target->type != source.type) {
+        if (is_directory(*target) && !options_.removes) {
+            return hands_.fail(to, "a directory is in its place (--delete removes it with all below)");
+        }
+        if (!remove(to, is_directory(*target))) return;
+        target = nullptr;
+    }
+    if (source.type == pb::FILE_TYPE_REGULAR) return file(from, to, source, target);
+    if (source.type == pb::FILE_TYPE_SYMBOLIC_LINK) return link(from, to, target);
+    if (depth >= kDepthMax) return hands_.fail(from, "too deep");
+    directory(from, to, target != nullptr, depth + 1);
+    // Last: what was done below has changed its time, and its mode may forbid to write.
+    if (options_.dry_run || hands_.is_interrupted()) return;
+    if (const std::string problem = to_.set_facts(to, source); !problem.empty()) hands_.fail(to, problem);
+}
+
+void TreeSync::file(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target) {
+    const bool same_size = target != nullptr && target->size == source.size && !options_.copies_all;
+    const bool same_time = same_size && target->modified_ns == source.modified_ns;
+    const bool is_same = options_.by_content ? same_size && hands_.is_same(from, to) : same_time;
+    if (hands_.is_interrupted()) return;
+    if (!is_same) {
+        const auto done = [this, to, source](bool good) {
+            if (good) copied(to, source);
+        };
+        if (!options_.dry_run && hands_.begin_copy(from, to, source, done)) return;
+        if (!options_.dry_run && !hands_.copy(from, to)) return;
+        copied(to, source);
+    } else {
+        ++counts_.same;
+        if (same_time && target->mode == source.mode) return;
+    }
+    // The time that was seen before the copy: a file that changed meanwhile is copied again the next time.
+    if (options_.dry_run) return;
+    if (const std::string problem = to_.set_facts(to, source); !problem.empty()) hands_.fail(to, problem);
+}
+
+void TreeSync::copied(const std::string& to, const TreeEntry& source) {
+    hands_.tell(to, "copied");
+    ++counts_.copied;
+    counts_.bytes += source.size;
+}
+
+void TreeSync::link(const std::string& from, const std::string& to, const TreeEntry* target) {
+    std::string wanted;
+    if (const std::string problem = from_.read_link(from, &wanted); !problem.empty()) {
+        return hands_.fail(from, problem);
+    }
+    std::string present;
+    if (target != nullptr && to_.read_link(to, &present).empty() && present == wanted) {
+        ++counts_.same;
+        return;
+    }
+    if (target != nullptr && !options_.dry_run) {
+        if (const std::string problem = to_.remove(to, false); !problem.empty()) return hands_.fail(to, problem);
+    }
+    if (did(to, "linked", options_.dry_run ? "" : to_.make_link(wanted, to))) ++counts_.copied;
+}
+
+bool TreeSync::remove(const std::string& path, bool is_directory) {
+    if (!did(path, "removed", options_.dry_run ? "" : to_.remove(path, is_directory))) return false;
+    ++counts_.removed;
+    return true;
+}
+
+bool TreeSync::did(const std::string& path, std::string_view what, const std::string& problem) {
+    if (problem.empty()) {
+        hands_.tell(path, what);
+    } else {
+        hands_.fail(path, problem);
+    }
+    return problem.empty();
+}
+
+}  // namespace sandstore

@@ -1,0 +1,205 @@
+// sandstore fsck: whether every chunk that files need is there, with all its copies, and nothing else.
+#include <gflags/gflags.h>
+#include <json/json.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <optional>
+
+#include "apps/common/client_flags.h"
+#include "apps/common/commands.h"
+#include "apps/fsck/chunk_check.h"
+#include "apps/fsck/file_search.h"
+#include "apps/fsck/running_cluster.h"
+#include "apps/terminal/progress_bar.h"
+#include "apps/terminal/units.h"
+#include "runtime/one_line.h"
+#include "runtime/text.h"
+
+DEFINE_bool(repair, false, "have the nodes concerned mend what was found, and look again");
+DEFINE_string(settle, "30s", "what is out of order for so long is a finding; less may be work under way");
+
+namespace sandstore {
+
+namespace {
+
+constexpr size_t kShownMax = 50;        // Findings and files that people are told of; JSON has more.
+constexpr size_t kSearchedMax = 1'000;  // Chunks whose files are looked for.
+constexpr int kIncomplete = 3;          // Exit status: not all of the cluster could be looked at.
+
+const FlagRule kSettleRule("settle", duration_between(0, 3'600'000'000));
+
+const CommandSpec& spec() {
+    static const CommandSpec kSpec = {
+        .name = "fsck",
+        .summary = "Compares the namespace with the chunks of all nodes, while the cluster is used.",
+        .usage = "sandstore fsck [flags]",
+        .groups = {with_security({"Cluster", {"servers", "timeout"}}),
+                   {"Check", {"repair", "settle"}},
+                   {"Output", {"json"}}},
+        .notes =
+            "Exit status: 0 when all is in order, 1 when something was found, 2 for a wrong command line, 3 when "
+            "not all nodes could be looked at and nothing was found on the others.",
+    };
+    return kSpec;
+}
+
+struct Outcome {
+    ChunkReport report;
+    std::vector<FileSearch::Hit> files;
+    bool more_files = false;
+};
+
+std::string counted(uint64_t count, std::string_view what) {
+    return str_cat(count, " ", what, count == 1 ? "" : "s");
+}
+
+std::string listed(const std::vector<std::string>& names) {
+    std::string text;
+    for (const std::string& name : names) str_append(&text, text.empty() ? "" : ", ", name);
+    return text;
+}
+
+std::string sentence_of(const ChunkFinding& finding) {
+    const std::string chunk = str_cat("chunk ", to_string(finding.chunk));
+    const std::string nodes = listed(finding.nodes);
+    switch (finding.fault) {
+        case ChunkFault::kMissing:
+            return str_cat(chunk, ": missing, no node has an intact copy; it belongs on ", nodes);
+        case ChunkFault::kDamaged:
+            return str_cat(chunk, ": damaged on ", nodes);
+        case ChunkFault::kShort:
+            return str_cat(chunk, nodes.empty() ? ": has fewer places than it should" : ": lacks its copy on ", nodes);
+        case ChunkFault::kExtra:
+            return str_cat(chunk, ": on ", nodes, ", where nothing needs it");
+    }
+    return chunk;
+}
+
+Outcome look(RunningCluster& cluster) {
+    std::optional<ProgressBar> bar;  // Its line ends before anything is said.
+    ChunkCheck::Options options;
+    options.nodes = cluster.members();
+    options.homes = cluster.homes();
+    options.settle_us = parse_duration_us(FLAGS_settle).value();
+    options.on_progress = [&bar](uint64_t done, uint64_t total) {
+        if (!bar) bar.emplace("checking", total, ProgressUnit::kChunks);
+        bar->update(done);
+    };
+    Outcome outcome;
+    outcome.report = ChunkCheck(cluster, options).run();
+    bar.reset();
+    std::set<ChunkKey> hit;
+    for (const ChunkFinding& finding : outcome.report.findings) {
+        const bool matters = finding.fault == ChunkFault::kMissing || finding.fault == ChunkFault::kDamaged;
+        if (matters && hit.size() < kSearchedMax) hit.insert(finding.chunk);
+    }
+    if (hit.empty()) return outcome;
+    FileSearch search(cluster);
+    outcome.more_files = hit.size() >= kSearchedMax;
+    outcome.files = search.find(std::move(hit));
+    outcome.more_files = outcome.more_files || search.gave_up();
+    return outcome;
+}
+
+std::string summary(const ChunkReport& report) {
+    if (!report.any()) {
+        const std::string_view verdict = report.complete() ? ", all in order" : ", none found out of order";
+        return str_cat(counted(report.chunks, "chunk"), verdict);
+    }
+    return str_cat(counted(report.chunks, "chunk"), ": ", report.count(ChunkFault::kMissing), " missing, ",
+                   report.count(ChunkFault::kDamaged), " damaged, ", report.count(ChunkFault::kShort),
+                   " short of copies, ", report.count(ChunkFault::kExtra), " on nodes where nothing needs them");
+}
+
+void print(const Outcome& outcome) {
+    const ChunkReport& report = outcome.report;
+    uint64_t total = 0;
+    for (const uint64_t count : report.counts) total += count;
+    const size_t shown = std::min(report.findings.size(), kShownMax);
+    for (size_t i = 0; i < shown; ++i) std::printf("%s\n", sentence_of(report.findings[i]).c_str());
+    if (total > shown) std::printf("and %s\n", counted(total - shown, "more finding").c_str());
+    const size_t files = std::min(outcome.files.size(), kShownMax);
+    for (size_t i = 0; i < files; ++i) {
+        const FileSearch::Hit& hit = outcome.files[i];
+        std::printf("%s: needs chunk %s\n", one_line(hit.path).c_str(), to_string(hit.chunk).c_str());
+    }
+    const size_t left = outcome.files.size() - files;
+    if (left > 0) std::printf("and %s\n", counted(left, "more file").c_str());
+    if (outcome.more_files) std::puts("and perhaps more files: not all were looked through");
+    std::printf("%s\n", summary(report).c_str());
+    for (const auto& [node, why] : report.silent) {
+        std::fprintf(stderr, "sandstore fsck: %s was not looked at: %s\n", node.c_str(), one_line(why).c_str());
+    }
+    if (!report.problem.empty()) std::fprintf(stderr, "sandstore fsck: %s\n", one_line(report.problem).c_str());
+}
+
+void print_json(const Outcome& outcome) {
+    const ChunkReport& report = outcome.report;
+    const auto number = [](uint64_t value) { return Json::Value(static_cast<Json::UInt64>(value)); };
+    Json::Value json(Json::objectValue);
+    json["chunks"] = number(report.chunks);
+    json["in_order"] = !report.any() && report.complete();
+    json["complete"] = report.complete();
+    json["problem"] = report.problem;
+    for (size_t i = 0; i < kChunkFaults; ++i) {
+        json[std::string(name_of(static_cast<ChunkFault>(i)))] = number(report.counts[i]);
+    }
+    json["findings"] = Json::Value(Json::arrayValue);
+    for (const ChunkFinding& finding : report.findings) {
+        Json::Value line(Json::objectValue);
+        line["chunk"] = to_string(finding.chunk);
+        line["fault"] = std::string(name_of(finding.fault));
+        line["nodes"] = Json::Value(Json::arrayValue);
+        for (const std::string& node : finding.nodes) line["nodes"].append(node);
+        json["findings"].append(std::move(line));
+    }
+    json["files"] = Json::Value(Json::arrayValue);
+    for (const FileSearch::Hit& hit : outcome.files) {
+        Json::Value line(Json::objectValue);
+        line["path"] = hit.path;
+        line["chunk"] = to_string(hit.chunk);
+        json["files"].append(std::move(line));
+    }
+    json["more_files"] = outcome.more_files;
+    json["silent"] = Json::Value(Json::objectValue);
+    for (const auto& [node, why] : report.silent) json["silent"][node] = why;
+    Json::StreamWriterBuilder builder;
+    builder["indentation"] = "  ";
+    std::printf("%s\n", Json::writeString(builder, json).c_str());
+}
+
+void repair(RunningCluster& cluster, const ChunkReport& report) {
+    const std::vector<std::string> nodes(report.nodes.begin(), report.nodes.end());
+    std::fprintf(stderr, "sandstore fsck: %s; %s mend that, then all is looked at again\n", summary(report).c_str(),
+                 listed(nodes).c_str());
+    for (const auto& [node, why] : cluster.repair(nodes)) {
+        std::fprintf(stderr, "sandstore fsck: %s could not mend everything: %s\n", node.c_str(), one_line(why).c_str());
+    }
+}
+
+}  // namespace
+
+int fsck_command(int argc, char** argv) {
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec());
+    if (parsed.exit_code) return finish(parsed);
+    RunningCluster cluster(servers_from_flags(), client_options_from_flags().timeout_us);
+    if (const std::string problem = cluster.look(); !problem.empty()) {
+        std::fprintf(stderr, "sandstore fsck: %s\n", one_line(problem).c_str());
+        return kIncomplete;
+    }
+    Outcome outcome = look(cluster);
+    if (FLAGS_repair && !outcome.report.nodes.empty()) {
+        repair(cluster, outcome.report);
+        outcome = look(cluster);
+    }
+    if (FLAGS_json) {
+        print_json(outcome);
+    } else {
+        print(outcome);
+    }
+    if (outcome.report.any()) return 1;
+    return outcome.report.complete() ? 0 : kIncomplete;
+}
+
+}  // namespace sandstore

@@ -1,0 +1,102 @@
+#include "apps/gateways/node_gates.h"
+
+#include <gflags/gflags.h>
+
+#include <stdexcept>
+
+#include "apps/common/key_flags.h"
+#include "net/channel.h"
+#include "runtime/event_runtime.h"
+#include "runtime/text.h"
+#include "services/access/frame_gate.h"
+#include "services/access/web_gate.h"
+
+DECLARE_string(cluster_key_file);
+DECLARE_string(s3_listen);
+DEFINE_string(identities, "required",
+              "with --cluster-key-file; optional, while they are turned on: who shows no key is believed as before");
+DEFINE_string(root_access_key, "", "one more access key for root, of your own choice");
+DEFINE_string(root_secret_key, "", "its secret, of at least 16 letters; better in the environment than here");
+DEFINE_string(root_secret_key_file, "", "the same, in a file");
+DEFINE_bool(open_metrics, true, "/metrics needs no key, though there are identities");
+DEFINE_string(audit_file, "", "gets a line for each change that this node is asked for, and for each refusal");
+DEFINE_string(audit_file_size, "64MiB", "it is rotated at this size; 0: never");
+DEFINE_uint32(audit_files, 20, "so many are kept");
+DEFINE_string(audit_webhook, "", "a URL to which the same lines are posted, as JSON arrays");
+
+namespace sandstore {
+
+namespace {
+
+constexpr size_t kSecretBytesMin = 16;
+constexpr uint64_t kWebhookTimeoutMs = 2'000;
+
+const FlagRule kIdentitiesRule("identities", one_of({"optional", "required"}));
+const FlagRule kAuditSizeRule("audit_file_size", size_between(0, uint64_t{1} << 40));
+const FlagRule kAuditFilesRule("audit_files", number_between(2, 10'000));
+const FlagRule kWebhookRule("audit_webhook", {"http://... or https://...", [](std::string_view url) {
+                                                  return url.empty() || url.starts_with("http://") ||
+                                                         url.starts_with("https://");
+                                              }});
+
+std::string post(const std::string& url, const std::string& json) {
+    const HttpAnswer answer = http_call(url, json, kWebhookTimeoutMs);
+    if (answer.code / 100 == 2) return "";
+    return str_cat("the webhook: ", answer.code == 0 ? answer.error : str_cat("it answers ", answer.code));
+}
+
+}  // namespace
+
+std::optional<AccessKey> root_key_from_flags() {
+    return access_key_of(FLAGS_root_access_key, FLAGS_root_secret_key, FLAGS_root_secret_key_file, "--root-");
+}
+
+std::vector<std::string_view> gate_flags() {
+    return {"cluster_key_file", "identities", "root_access_key", "root_secret_key", "root_secret_key_file",
+            "open_metrics",     "audit_file", "audit_file_size", "audit_files",     "audit_webhook"};
+}
+
+void read_gate_flags(NodeOptions* options) {
+    if (FLAGS_cluster_key_file.empty()) return;
+    options->identities = FLAGS_identities == "optional" ? IdentityUse::kOptional : IdentityUse::kRequired;
+    options->open_metrics = FLAGS_open_metrics;
+}
+
+std::string problem_with_gate_flags() {
+    try {
+        if (!cluster_key_from_flags()) {
+            // Whoever gave one of these believes that the node is closed.
+            for (const std::string_view flag : gate_flags()) {
+                if (flag == "cluster_key_file" || flag_source(flag) == "default") continue;
+                if (flag.starts_with("root_") && !FLAGS_s3_listen.empty()) continue;  // It is for that port alone.
+                return str_cat(flag_with_source(flag),
+                               " needs --cluster-key-file: `sandstore key cluster FILE` makes one");
+            }
+        }
+        const std::optional<AccessKey> root = root_key_from_flags();
+        if (root && root->secret == "everybody-knows-this" && !FLAGS_cluster_key_file.empty()) {
+            return "--root-secret-key is that of docker-compose.yaml, which is no secret: leave it out, or choose "
+                   "another";
+        }
+        return root && root->secret.size() < kSecretBytesMin ? "--root-secret-key needs at least 16 letters" : "";
+    } catch (const std::runtime_error& problem) {
+        return problem.what();
+    }
+}
+
+NodeGates make_gates(EventRuntime& runtime, const NodeOptions& node) {
+    GateOptions options{cluster_key_from_flags().value(), root_key_from_flags(),
+                        node.identities == IdentityUse::kRequired};
+    options.audit.node_id = node.node_id;
+    options.audit.file = {FLAGS_audit_file, parse_size(FLAGS_audit_file_size).value(), FLAGS_audit_files};
+    if (FLAGS_audit_webhook.starts_with("https://") && !program_security()) {
+        throw std::runtime_error(
+            "--audit-webhook with https:// needs --tls-ca, the authority that signed its certificate");
+    }
+    if (!FLAGS_audit_webhook.empty()) options.audit.webhook = std::bind_front(post, FLAGS_audit_webhook);
+    const auto keeper = std::make_shared<Gatekeeper>(runtime.base(), runtime.dispatcher(), std::move(options));
+    return {std::make_shared<FrameGate>(keeper), std::bind_front(&WebGate::take, std::make_shared<WebGate>(keeper)),
+            keeper};
+}
+
+}  // namespace sandstore

@@ -1,0 +1,129 @@
+#include "apps/gateways/node_s3.h"
+
+#include <gflags/gflags.h>
+
+#include "apps/gateways/node_gates.h"
+#include "apps/terminal/units.h"
+#include "client/client_actor.h"
+#include "net/transport.h"
+#include "runtime/event_runtime.h"
+#include "runtime/text.h"
+#include "services/api/cluster_api.h"
+#include "services/objects/sweeper.h"
+#include "services/s3/gateway.h"
+#include "services/status/http_server.h"
+
+DECLARE_string(cluster_key_file);
+DECLARE_string(root_access_key);
+DECLARE_string(encryption_key_file);
+DECLARE_string(encryption_key_command);
+DEFINE_string(s3_listen, "", "where S3 clients reach this node; needs --cluster-key-file or --root-access-key");
+DEFINE_string(s3_advertise, "", "where browsers reach that port, if not at the host of the page: host:port or :port");
+DEFINE_string(s3_cache, "64MiB", "for the content of objects up to 1 MiB that were read last");
+DEFINE_string(s3_region, "us-east-1", "that clients sign for");
+DEFINE_string(s3_domain, "", "a host BUCKET.DOMAIN names a bucket; paths always do");
+DEFINE_string(s3_inline_size, "4KiB", "objects up to this size take one round and one sync, and stay in memory");
+DEFINE_string(s3_inline_memory, "256MiB", "no more do once the rows of the buckets in use take about so much");
+DEFINE_string(s3_reclaim_delay, "10m", "overwritten and deleted content stays so long, for downloads under way");
+DEFINE_string(s3_day, "24h", "for tests only: how long a day of lifecycle rules is");
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kDayUs = 86'400'000'000;
+
+const ValueRule kAddressOrNone{"host:port or :port",
+                               [](std::string_view text) { return text.empty() || listen_address().accepts(text); }};
+const FlagRule kListenRule("s3_listen", kAddressOrNone);
+const FlagRule kAdvertiseRule("s3_advertise", kAddressOrNone);
+const FlagRule kCacheRule("s3_cache", size_between(0, uint64_t{1} << 40));
+const FlagRule kRegionRule("s3_region", {"lower-case letters, digits and dashes", [](std::string_view text) {
+                                             return !text.empty() &&
+                                                    text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") ==
+                                                        std::string_view::npos;
+                                         }});
+const FlagRule kInlineRule("s3_inline_size", size_between(0, 64 << 10));
+const FlagRule kInlineMemoryRule("s3_inline_memory", size_between(0, uint64_t{1} << 40));
+const FlagRule kReclaimRule("s3_reclaim_delay", duration_between(1'000'000, 30 * kDayUs));
+const FlagRule kDayRule("s3_day", duration_between(1'000'000, kDayUs));
+
+s3::World world_of(const NodeDoors& node) {
+    return {.dispatcher = node.runtime.dispatcher(),
+            .nodes = node.transport.members(),
+            .make_client = [] { return std::make_unique<ClientActor>(); },
+            .sleep = std::bind_front(sleep_on, node.runtime.base()),
+            .random = random_bytes,
+            .is_connected = std::bind_front(&Transport::is_connected, &node.transport)};
+}
+
+s3::StoreOptions store_options() {
+    return {.inline_bytes_max = parse_size(FLAGS_s3_inline_size).value(),
+            .inline_memory_bytes = parse_size(FLAGS_s3_inline_memory).value(),
+            .cache_bytes = parse_size(FLAGS_s3_cache).value(),
+            .reclaim_delay_us = parse_duration_us(FLAGS_s3_reclaim_delay).value(),
+            .day_us = parse_duration_us(FLAGS_s3_day).value()};
+}
+
+s3::GatewayOptions gateway_options(const NodeDoors& node) {
+    const std::shared_ptr<Security> security = program_security();
+    return {.region = FLAGS_s3_region,
+            .domain = FLAGS_s3_domain,
+            .keeper = node.keeper,
+            .root = root_key_from_flags(),
+            .needs_tls = security && security->use() == Security::Use::kRequired,
+            .encrypts_disks = !FLAGS_encryption_key_file.empty() || !FLAGS_encryption_key_command.empty()};
+}
+
+HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
+    HttpDoor::Options options{.accepted_below = descriptors.accepted_below, .security = program_security()};
+    options.connections_max = std::clamp<size_t>(descriptors.connections / 2, 1, options.connections_max);
+    return options;
+}
+
+struct S3Service {
+    S3Service(const NodeDoors& node, s3::ObjectStore& store)
+        : gateway(store, gateway_options(node)),
+          door(node.runtime.base(), node.runtime.dispatcher(), door_options(node.descriptors),
+               std::bind_front(&s3::Gateway::serve, &gateway)),
+          sweeper(s3::keep_sweeping(store)) {}
+
+    s3::Gateway gateway;
+    HttpDoor door;
+    Task<> sweeper;
+};
+
+struct Doors {
+    explicit Doors(const NodeDoors& node) : store(world_of(node), store_options()) {
+        std::string address;
+        if (!FLAGS_s3_listen.empty()) {
+            Listener& listener = objects.emplace(node, store).door.listener();
+            const std::string problem = listener.listen(FLAGS_s3_listen);
+            if (!problem.empty()) throw std::runtime_error(str_cat(problem, " (--s3-listen chooses another address)"));
+            address = FLAGS_s3_advertise.empty() ? str_cat(":", listener.port()) : FLAGS_s3_advertise;
+        }
+        node.http.set_api(&api.emplace(store, gateway_options(node), address));
+    }
+
+    s3::ObjectStore store;
+    std::optional<S3Service> objects;
+    std::optional<api::ClusterApi> api;
+};
+
+}  // namespace
+
+std::vector<std::string_view> s3_flags() {
+    return {"s3_listen",      "s3_advertise",     "s3_region",        "s3_domain", "s3_cache",
+            "s3_inline_size", "s3_inline_memory", "s3_reclaim_delay", "s3_day"};
+}
+
+std::string problem_with_s3_flags() {
+    if (FLAGS_s3_listen.empty() || !FLAGS_cluster_key_file.empty() || !FLAGS_root_access_key.empty()) return "";
+    return "--s3-listen needs a key for clients to sign with: --cluster-key-file, or --root-access-key and "
+           "--root-secret-key";
+}
+
+std::shared_ptr<void> open_doors(const NodeDoors& node) {
+    return std::make_shared<Doors>(node);
+}
+
+}  // namespace sandstore

@@ -1,0 +1,127 @@
+#include "apps/common/encryption_flags.h"
+
+#include <gflags/gflags.h>
+
+#include <map>
+#include <mutex>
+#include <stdexcept>
+
+#include "apps/common/backup_cipher.h"
+#include "apps/common/key_flags.h"
+#include "runtime/flags.h"
+#include "runtime/json/base64.h"
+#include "runtime/text.h"
+#include "services/crypto/crypto.h"
+#include "services/crypto/disk_keys.h"
+
+DEFINE_string(encryption, "auto", "on: nothing is done without a key; off: nor with one; auto: on when a key is given");
+DEFINE_string(encryption_key_file, "",
+              "encrypts disks, or backups, under the key in this file: at least 16 bytes, not on the same "
+              "disk");
+DEFINE_string(encryption_key_command, "", "the same, of a program that prints the key, as of a key service");
+DEFINE_string(encryption_former_key_file, "", "the key before, while it changes: given once, with the new one");
+
+namespace sandstore {
+
+namespace {
+
+constexpr size_t kMasterBytesMin = 16;
+
+const FlagRule kEncryptionRule("encryption", one_of({"auto", "on", "off"}));
+
+std::optional<std::string> master_key() {
+    const bool is_given = !FLAGS_encryption_key_file.empty() || !FLAGS_encryption_key_command.empty();
+    if (FLAGS_encryption == "on" && !is_given) {
+        throw std::runtime_error("--encryption=on needs a key: give --encryption-key-file or --encryption-key-command");
+    }
+    if (FLAGS_encryption == "off" && is_given)
+        throw std::runtime_error("--encryption=off, yet a key is given: leave one of them out");
+    if (!FLAGS_encryption_key_file.empty()) return key_in_file(FLAGS_encryption_key_file);
+    if (!FLAGS_encryption_key_command.empty()) return key_from_command(FLAGS_encryption_key_command);
+    return std::nullopt;
+}
+
+// A key for each place, so that none seals more than a few things, however large the backups grow.
+class SealedBackups final : public BackupCipher {
+ public:
+    static_assert(kAddedBytes == kSealBytes);
+    explicit SealedBackups(std::string_view key) : keys_(key) {}
+
+    std::string seal(std::string_view place, std::string_view bytes) const override {
+        return sandstore::seal(keys_.sign(place), place, bytes);
+    }
+    std::optional<std::string> open(std::string_view place, std::string sealed) const override {
+        return unseal(keys_.sign(place), place, std::move(sealed));
+    }
+
+ private:
+    mutable Signer keys_;
+};
+
+std::mutex known_mutex;
+std::map<std::string, std::shared_ptr<DiskKeys>> known;  // By directory: log and chunks may share one.
+
+std::shared_ptr<DiskKeys> open(const std::string& directory) {
+    const std::optional<std::string> current = master_key();
+    if (!current) return nullptr;
+    MasterKeys master{*current};
+    if (!FLAGS_encryption_former_key_file.empty()) master.former = key_in_file(FLAGS_encryption_former_key_file);
+    std::string error;
+    std::shared_ptr<DiskKeys> cipher = open_disk_keys(directory, master, &error);
+    if (!cipher) throw std::runtime_error(error);
+    return cipher;
+}
+
+}  // namespace
+
+std::shared_ptr<DiskCipher> program_disk_cipher(const std::string& directory) {
+    const std::lock_guard lock(known_mutex);
+    std::shared_ptr<DiskKeys>& cipher = known[directory];
+    if (!cipher) cipher = open(directory);
+    return cipher;
+}
+
+std::string take_new_disk_key() {
+    try {
+        const std::optional<std::string> master = master_key();
+        if (!master) return "this node does not encrypt its disks";
+        std::unique_lock lock(known_mutex);
+        const auto disks = known;
+        lock.unlock();
+        std::string problems;
+        for (const auto& [directory, keys] : disks) {
+            const std::string problem = keys ? keys->change_master(*master) : str_cat(directory, " is not in use");
+            if (!problem.empty()) str_append(&problems, problems.empty() ? "" : "; ", problem);
+        }
+        return problems;
+    } catch (const std::runtime_error& problem) {
+        return problem.what();
+    }
+}
+
+std::unique_ptr<BackupCipher> program_backup_cipher(std::string* sealed_key) {
+    constexpr std::string_view kPurpose = "key of backups";
+    std::optional<std::string> master = master_key();
+    if (!master) return nullptr;
+    if (master->size() < kMasterBytesMin) throw std::runtime_error("the key has fewer than 16 bytes");
+    if (sealed_key->empty()) {
+        const std::string salt = random_bytes(kKeyBytes);
+        *sealed_key = base64_encode(salt + seal(stretch_key(*master, salt), kPurpose, random_bytes(kKeyBytes)));
+    }
+    const std::string both = base64_decode(*sealed_key).value_or("");
+    const std::string salt = both.substr(0, kKeyBytes);
+    const auto open_with = [&](const std::string& chosen) {
+        return unseal(stretch_key(chosen, salt), kPurpose, both.substr(salt.size()));
+    };
+    std::optional<std::string> key = open_with(*master);
+    if (!key && !FLAGS_encryption_former_key_file.empty())
+        key = open_with(key_in_file(FLAGS_encryption_former_key_file));
+    if (!key) throw std::runtime_error("these backups are encrypted with another key");
+    return std::make_unique<SealedBackups>(*key);
+}
+
+std::vector<std::string_view> encryption_flags() {
+    return {"encryption", "encryption_key_file", "encryption_key_command", "encryption_former_key_file"};
+}
+
+}  // namespace sandstore

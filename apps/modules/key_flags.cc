@@ -1,0 +1,95 @@
+#include "apps/common/key_flags.h"
+
+#include <gflags/gflags.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <stdexcept>
+
+#include "runtime/text.h"
+
+DEFINE_string(access_key, "", "who you are, where the cluster has identities; `sandstore key add` makes one");
+DEFINE_string(secret_key, "", "its secret; better in the environment than here, where others on this machine see it");
+DEFINE_string(secret_key_file, "", "the same, in a file");
+DEFINE_string(cluster_key_file, "",
+              "the key that all nodes share, and with it identities; a client that has it is root");
+
+namespace sandstore {
+
+namespace {
+
+constexpr size_t kKeyBytesMax = 4096;
+constexpr size_t kIdBytesMax = 128;
+
+std::string read_key(FILE* file, int (*close)(FILE*), const std::string& where) {
+    if (file == nullptr) throw std::runtime_error(str_cat("cannot read the key from ", where, ": ", strerror(errno)));
+    char bytes[kKeyBytesMax];
+    const size_t count = std::fread(bytes, 1, sizeof(bytes), file);
+    if (close(file) != 0) throw std::runtime_error(str_cat("cannot read the key from ", where));
+    std::string key(bytes, count);
+    while (key.ends_with('\n') || key.ends_with('\r')) key.pop_back();
+    return key;
+}
+
+}  // namespace
+
+std::string key_in_file(const std::string& path) {
+    return read_key(std::fopen(path.c_str(), "re"), std::fclose, path);
+}
+
+std::string key_from_command(const std::string& command) {
+    return read_key(::popen(command.c_str(), "re"), ::pclose, command);
+}
+
+ClusterKey cluster_key_in(const std::string& path) {
+    const std::string bytes = key_in_file(path);
+    if (bytes.size() >= ClusterKey::kBytesMin) return ClusterKey(bytes);
+    throw std::runtime_error(
+        str_cat(path, " has fewer than 32 bytes: `sandstore key cluster FILE` makes a cluster's key"));
+}
+
+std::optional<ClusterKey> cluster_key_from_flags() {
+    if (FLAGS_cluster_key_file.empty()) return std::nullopt;
+    return cluster_key_in(FLAGS_cluster_key_file);
+}
+
+void use_cluster_key(const std::string& path) {
+    FLAGS_cluster_key_file = path;
+}
+
+std::optional<AccessKey> access_key_of(const std::string& id, const std::string& secret, const std::string& secret_file,
+                                       std::string_view prefix) {
+    if (id.empty() && secret.empty() && secret_file.empty()) return std::nullopt;
+    AccessKey key{id, secret};
+    if (!secret_file.empty()) key.secret = key_in_file(secret_file);
+    if (key.id.empty() || key.secret.empty()) {
+        throw std::runtime_error(
+            str_cat(prefix, "access-key and ", prefix, "secret-key (or ", prefix, "secret-key-file) belong together"));
+    }
+    if (id.size() > kIdBytesMax || !std::ranges::all_of(id, [](char c) { return c > ' ' && c <= '~' && c != ':'; })) {
+        throw std::runtime_error(
+            str_cat(prefix, "access-key has at most 128 letters of ASCII, without blanks and colons"));
+    }
+    return key;
+}
+
+// Asked for when the first connection is near, after the flags are parsed.
+std::shared_ptr<const Credentials> program_credentials() {
+    static const auto kCredentials = []() -> std::shared_ptr<const Credentials> {
+        try {
+            const auto own = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--");
+            if (own) return credentials_of(*own);
+            const std::optional<ClusterKey> cluster = cluster_key_from_flags();
+            return cluster ? credentials_of(cluster->root()) : nullptr;
+        } catch (const std::runtime_error& problem) {
+            std::fprintf(stderr, "sandstore: %s\n", problem.what());
+            std::exit(2);
+        }
+    }();
+    return kCredentials;
+}
+
+}  // namespace sandstore

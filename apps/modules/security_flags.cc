@@ -1,0 +1,88 @@
+// The flags of TLS, and what they make: of every program that speaks it (apps/common/security_flags.h).
+#include "apps/common/security_flags.h"
+
+#include <gflags/gflags.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <cstdlib>
+
+#include "net/tls/tls.h"
+#include "runtime/flags.h"
+#include "runtime/text.h"
+
+DEFINE_string(tls, "",
+              "who speaks TLS: off, optional (plain connections are taken too) or required; when it is not given: "
+              "required where one of the files below is given, else off");
+DEFINE_string(tls_ca, "", "the certificate of the cluster's own authority, a PEM file: whom it signed is believed");
+DEFINE_string(tls_cert, "", "this program's certificate, a PEM file; `sandstore cert` makes it");
+DEFINE_string(tls_key, "", "the private key that belongs to it, a PEM file");
+
+namespace sandstore {
+
+namespace {
+
+ValueRule pem_file() {
+    return {"a PEM file that can be read",
+            [](std::string_view path) { return path.empty() || ::access(std::string(path).c_str(), R_OK) == 0; }};
+}
+
+const FlagRule kTlsRule("tls", {"off, optional or required", [](std::string_view use) {
+                                    return use.empty() || use == "off" || use == "optional" || use == "required";
+                                }});
+const FlagRule kTlsCaRule("tls_ca", pem_file());
+const FlagRule kTlsCertRule("tls_cert", pem_file());
+const FlagRule kTlsKeyRule("tls_key", pem_file());
+
+bool wanted() {
+    const bool any_file = !(FLAGS_tls_ca.empty() && FLAGS_tls_cert.empty() && FLAGS_tls_key.empty());
+    return FLAGS_tls.empty() ? any_file : FLAGS_tls != "off";
+}
+
+}  // namespace
+
+std::shared_ptr<Security> security_from_flags(std::string* error) {
+    if (!wanted()) return nullptr;
+    if (FLAGS_tls_ca.empty()) {
+        *error = "TLS needs --tls-ca, the certificate of the cluster's authority (`sandstore cert ca` makes one)";
+    } else if (FLAGS_tls_cert.empty() != FLAGS_tls_key.empty()) {
+        *error = "--tls-cert and --tls-key belong together";
+    }
+    if (!error->empty()) return nullptr;
+    const Security::Use use = FLAGS_tls == "optional" ? Security::Use::kOptional : Security::Use::kRequired;
+    return make_tls({use, FLAGS_tls_ca, FLAGS_tls_cert, FLAGS_tls_key}, error);
+}
+
+// Asked for when the first connection is near, after the flags are parsed.
+std::shared_ptr<Security> program_security() {
+    static const std::shared_ptr<Security> kSecurity = [] {
+        std::string error;
+        std::shared_ptr<Security> security = security_from_flags(&error);
+        if (error.empty()) return security;
+        std::fprintf(stderr, "sandstore: %s\n", error.c_str());
+        std::exit(2);
+    }();
+    return kSecurity;
+}
+
+std::vector<std::string_view> tls_flags() {
+    return {"tls", "tls_ca", "tls_cert", "tls_key"};
+}
+
+std::vector<std::string_view> security_flags() {
+    std::vector<std::string_view> names = tls_flags();
+    names.insert(names.end(), {"access_key", "secret_key", "secret_key_file", "cluster_key_file"});
+    return names;
+}
+
+std::string certificate_file() {
+    return FLAGS_tls_cert;
+}
+
+void use_certificates(const std::string& directory, const std::string& name) {
+    FLAGS_tls_ca = str_cat(directory, "/ca.crt");
+    FLAGS_tls_cert = str_cat(directory, "/", name, ".crt");
+    FLAGS_tls_key = str_cat(directory, "/", name, ".key");
+}
+
+}  // namespace sandstore

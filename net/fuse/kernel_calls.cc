@@ -1,0 +1,486 @@
+#include "net/fuse/kernel_calls.h"
+
+#include <linux/falloc.h>
+#include <sys/file.h>
+
+#include <algorithm>
+#include <cstring>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "net/fuse/kernel_answers.h"
+#include "net/fuse/kernel_door.h"
+#include "runtime/names.h"
+
+namespace sandstore {
+
+namespace {
+
+KernelDoor& door_of(fuse_req_t request) {
+    return *static_cast<KernelDoor*>(fuse_req_userdata(request));
+}
+
+pb::KernelCall call_of(fuse_req_t request) {
+    const fuse_ctx* caller = fuse_req_ctx(request);
+    pb::KernelCall call;
+    call.set_uid(caller->uid);
+    call.set_gid(caller->gid);
+    return call;
+}
+
+// Of what makes something: the directory's access list may count instead of the umask.
+pb::KernelCall making_call_of(fuse_req_t request) {
+    pb::KernelCall call = call_of(request);
+    call.set_umask(fuse_req_ctx(request)->umask & 0777);
+    return call;
+}
+
+// Names that the kernel gives are looked at already: it follows links itself.
+void fill_at(fuse_ino_t inode, const char* name, pb::At* at) {
+    at->set_inode(inode);
+    if (name != nullptr) at->set_path(name);
+    at->set_no_follow(true);
+}
+
+// Whoever waits may be told to stop.
+void let_interrupt(fuse_req_t request, uint64_t number) {
+    const auto interrupted = [](fuse_req_t asked, void* data) {
+        door_of(asked).interrupt(reinterpret_cast<uintptr_t>(data));
+    };
+    fuse_req_interrupt_func(request, interrupted, reinterpret_cast<void*>(static_cast<uintptr_t>(number)));
+}
+
+template <typename Reply>
+void ask(fuse_req_t request, pb::KernelCall call, Reply reply, Payload bytes = {}) {
+    const uint64_t number =
+        door_of(request).ask(std::move(call), std::move(bytes), [request, reply](const Message& answer) {
+            if (const int error = error_of(answer); error != 0) {
+                fuse_reply_err(request, error);
+            } else {
+                reply(request, answer);
+            }
+        });
+    let_interrupt(request, number);
+}
+
+void reply_nothing(fuse_req_t request, const Message&) {
+    fuse_reply_err(request, 0);
+}
+
+// --- Names and attributes --------------------------------------------------------------------------------------------
+
+void lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
+    pb::KernelCall call = call_of(request);
+    fill_at(parent, name, call.mutable_question()->mutable_stat()->mutable_at());
+    const uint64_t number = door_of(request).ask(std::move(call), {}, [request](const Message& answer) {
+        const int error = error_of(answer);
+        const uint64_t remember_ms = answer->kernel_reply().remember_ms();
+        if (error != ENOENT || remember_ms == 0) {
+            return error != 0 ? static_cast<void>(fuse_reply_err(request, error)) : reply_entry(request, answer);
+        }
+        fuse_entry_param nothing{};  // That there is no such name is remembered, too.
+        nothing.entry_timeout = seconds_of(remember_ms);
+        fuse_reply_entry(request, &nothing);
+    });
+    let_interrupt(request, number);
+}
+
+void getattr(fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
+    pb::KernelCall call = call_of(request);
+    fill_at(inode, nullptr, call.mutable_question()->mutable_stat()->mutable_at());
+    ask(request, std::move(call), reply_attributes);
+}
+
+void setattr(fuse_req_t request, fuse_ino_t inode, struct stat* wanted, int what, fuse_file_info*) {
+    pb::KernelCall call = call_of(request);
+    pb::SetAttributes& set = *call.mutable_change()->mutable_set_attributes();
+    fill_at(inode, nullptr, set.mutable_at());
+    if ((what & FUSE_SET_ATTR_MODE) != 0) set.set_mode(wanted->st_mode & 07777);
+    if ((what & FUSE_SET_ATTR_UID) != 0) set.set_uid(wanted->st_uid);
+    if ((what & FUSE_SET_ATTR_GID) != 0) set.set_gid(wanted->st_gid);
+    if ((what & FUSE_SET_ATTR_SIZE) != 0) set.set_size(static_cast<uint64_t>(wanted->st_size));
+    if ((what & FUSE_SET_ATTR_ATIME_NOW) != 0) {
+        set.set_access_time_now(true);
+    } else if ((what & FUSE_SET_ATTR_ATIME) != 0) {
+        set.set_access_time_us(microseconds_of(wanted->st_atim));
+        set.set_access_time_rest_ns(static_cast<uint32_t>(wanted->st_atim.tv_nsec % 1000));
+    }
+    if ((what & FUSE_SET_ATTR_MTIME_NOW) != 0) {
+        set.set_modify_time_now(true);
+    } else if ((what & FUSE_SET_ATTR_MTIME) != 0) {
+        set.set_modify_time_us(microseconds_of(wanted->st_mtim));
+        set.set_modify_time_rest_ns(static_cast<uint32_t>(wanted->st_mtim.tv_nsec % 1000));
+    }
+    ask(request, std::move(call), reply_attributes);
+}
+
+void readlink(fuse_req_t request, fuse_ino_t inode) {
+    pb::KernelCall call = call_of(request);
+    fill_at(inode, nullptr, call.mutable_question()->mutable_read_link()->mutable_at());
+    ask(request, std::move(call), [](fuse_req_t asked, const Message& answer) {
+        fuse_reply_readlink(asked, answer->kernel_reply().answer().value().c_str());
+    });
+}
+
+void make_node(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, uint64_t device,
+               const char* target) {
+    pb::KernelCall call = making_call_of(request);
+    pb::MakeNode& node = *call.mutable_change()->mutable_make_node();
+    fill_at(parent, name, node.mutable_at());
+    node.set_type(type_of(mode));
+    node.set_mode(mode & 07777);
+    node.set_device(device);
+    if (target != nullptr) node.set_target(target);
+    ask(request, std::move(call), reply_entry);
+}
+
+void mknod(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, dev_t device) {
+    if (!S_ISREG(mode)) return make_node(request, parent, name, mode, device, nullptr);
+    pb::KernelCall call = making_call_of(request);
+    pb::CreateFile& create = *call.mutable_change()->mutable_create_file();
+    fill_at(parent, name, create.mutable_at());
+    create.set_mode(mode & 07777);
+    create.set_exclusive(true);
+    ask(request, std::move(call), reply_entry);
+}
+
+void symlink(fuse_req_t request, const char* target, fuse_ino_t parent, const char* name) {
+    make_node(request, parent, name, S_IFLNK | 0777, 0, target);
+}
+
+void mkdir(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode) {
+    pb::KernelCall call = making_call_of(request);
+    fill_at(parent, name, call.mutable_change()->mutable_make_directory()->mutable_at());
+    call.mutable_change()->mutable_make_directory()->set_mode(mode & 07777);
+    ask(request, std::move(call), reply_entry);
+}
+
+void unlink(fuse_req_t request, fuse_ino_t parent, const char* name) {
+    pb::KernelCall call = call_of(request);
+    fill_at(parent, name, call.mutable_change()->mutable_remove_file()->mutable_at());
+    ask(request, std::move(call), reply_nothing);
+}
+
+void rmdir(fuse_req_t request, fuse_ino_t parent, const char* name) {
+    pb::KernelCall call = call_of(request);
+    fill_at(parent, name, call.mutable_change()->mutable_remove_directory()->mutable_at());
+    ask(request, std::move(call), reply_nothing);
+}
+
+void rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t new_parent, const char* new_name,
+            unsigned int flags) {
+    if ((flags & ~static_cast<unsigned>(RENAME_NOREPLACE | RENAME_EXCHANGE)) != 0) {
+        fuse_reply_err(request, EINVAL);
+        return;
+    }
+    pb::KernelCall call = call_of(request);
+    pb::Rename& rename = *call.mutable_change()->mutable_rename();
+    fill_at(parent, name, rename.mutable_from());
+    fill_at(new_parent, new_name, rename.mutable_to());
+    rename.set_no_replace((flags & RENAME_NOREPLACE) != 0);
+    rename.set_exchange((flags & RENAME_EXCHANGE) != 0);
+    ask(request, std::move(call), reply_nothing);
+}
+
+void link(fuse_req_t request, fuse_ino_t inode, fuse_ino_t new_parent, const char* new_name) {
+    pb::KernelCall call = call_of(request);
+    fill_at(inode, nullptr, call.mutable_change()->mutable_link_file()->mutable_from());
+    fill_at(new_parent, new_name, call.mutable_change()->mutable_link_file()->mutable_to());
+    ask(request, std::move(call), reply_entry);
+}
+
+void statfs(fuse_req_t request, fuse_ino_t inode) {
+    pb::KernelCall call = call_of(request);
+    fill_at(inode, nullptr, call.mutable_question()->mutable_stat_file_system()->mutable_at());
+    ask(request, std::move(call), reply_file_system);
+}
+
+// --- Open files ------------------------------------------------------------------------------------------------------
+
+void open(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
+    pb::KernelCall call = call_of(request);
+    call.mutable_open()->set_inode(inode);
+    call.mutable_open()->set_truncate((info->flags & O_TRUNC) != 0);
+    call.mutable_open()->set_append((info->flags & O_APPEND) != 0);
+    call.mutable_open()->set_write((info->flags & O_ACCMODE) != O_RDONLY);
+    ask(request, std::move(call), reply_open);
+}
+
+void create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
+    pb::KernelCall call = making_call_of(request);
+    pb::CreateFile& create = *call.mutable_open()->mutable_create();
+    fill_at(parent, name, create.mutable_at());
+    create.set_mode(mode & 07777);
+    create.set_exclusive((info->flags & O_EXCL) != 0);
+    call.mutable_open()->set_truncate((info->flags & O_TRUNC) != 0);
+    call.mutable_open()->set_append((info->flags & O_APPEND) != 0);
+    ask(request, std::move(call), reply_create);
+}
+
+void read(fuse_req_t request, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
+    pb::KernelCall call;
+    call.mutable_read()->set_handle(info->fh);
+    call.mutable_read()->set_offset(static_cast<uint64_t>(offset));
+    call.mutable_read()->set_length(size);
+    ask(request, std::move(call), reply_bytes);
+}
+
+void write(fuse_req_t request, fuse_ino_t, const char* bytes, size_t size, off_t offset, fuse_file_info* info) {
+    pb::KernelCall call;
+    call.mutable_write()->set_handle(info->fh);
+    call.mutable_write()->set_offset(static_cast<uint64_t>(offset));
+    const auto written = [size](fuse_req_t asked, const Message&) { fuse_reply_write(asked, size); };
+    ask(request, std::move(call), written, Payload::copy_of({bytes, size}));
+}
+
+void flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
+    pb::KernelCall call;
+    call.mutable_flush()->set_handle(info->fh);
+    call.mutable_flush()->set_lock_owner(info->lock_owner);
+    ask(request, std::move(call), reply_nothing);
+}
+
+void release(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
+    pb::KernelCall call;
+    call.mutable_close()->set_handle(info->fh);
+    call.mutable_close()->set_unlock(info->flock_release != 0);
+    call.mutable_close()->set_lock_owner(info->lock_owner);
+    ask(request, std::move(call), reply_nothing);
+}
+
+void fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
+    pb::KernelCall call;
+    call.mutable_sync()->set_handle(info->fh);
+    ask(request, std::move(call), reply_nothing);
+}
+
+void fallocate(fuse_req_t request, fuse_ino_t inode, int mode, off_t offset, off_t length, fuse_file_info*) {
+    pb::KernelCall call = call_of(request);
+    pb::ChangeRange& range = *call.mutable_change()->mutable_change_range();
+    fill_at(inode, nullptr, range.mutable_at());
+    range.set_offset(static_cast<uint64_t>(offset));
+    range.set_length(static_cast<uint64_t>(length));
+    range.set_keep_size((mode & FALLOC_FL_KEEP_SIZE) != 0);
+    switch (mode & ~FALLOC_FL_KEEP_SIZE) {
+        case 0:
+            range.set_change(pb::RANGE_RESERVE);
+            break;
+        case FALLOC_FL_PUNCH_HOLE:
+            range.set_change(pb::RANGE_PUNCH);
+            break;
+        case FALLOC_FL_ZERO_RANGE:
+            range.set_change(pb::RANGE_ZERO);
+            break;
+        default:
+            fuse_reply_err(request, EOPNOTSUPP);
+            return;
+    }
+    ask(request, std::move(call), reply_nothing);
+}
+
+void lseek(fuse_req_t request, fuse_ino_t, off_t offset, int whence, fuse_file_info* info) {
+    pb::KernelCall call;
+    call.mutable_seek()->set_handle(info->fh);
+    call.mutable_seek()->set_offset(static_cast<uint64_t>(offset));
+    call.mutable_seek()->set_hole(whence == SEEK_HOLE);
+    ask(request, std::move(call), [](fuse_req_t asked, const Message& answer) {
+        fuse_reply_lseek(asked, static_cast<off_t>(answer->kernel_reply().offset()));
+    });
+}
+
+// --- Directories -----------------------------------------------------------------------------------------------------
+
+void opendir(fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
+    pb::KernelCall call = call_of(request);
+    call.mutable_open()->set_inode(inode);
+    call.mutable_open()->set_directory(true);
+    ask(request, std::move(call), reply_open);
+}
+
+void releasedir(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
+    door_of(request).pages().erase(info->fh);
+    release(request, inode, info);
+}
+
+void list(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset, uint64_t handle, bool with_attributes) {
+    KernelDoor& door = door_of(request);
+    const Listed listed{inode, size, static_cast<uint64_t>(offset), with_attributes};
+    KernelDoor::Page& page = door.pages()[handle];
+    if (offset == 0) page = {};
+    if (offset != 0 && reply_listed(request, listed, page)) return;
+    pb::KernelCall call;
+    call.mutable_list()->set_handle(handle);
+    call.mutable_list()->set_after(cookie_of(listed.offset));
+    ask(request, std::move(call), [handle, listed](fuse_req_t asked, const Message& answer) {
+        const pb::KernelReply& reply = answer->kernel_reply();
+        KernelDoor::Page& filled = door_of(asked).pages()[handle];
+        filled = {reply.first_cookie(),
+                  reply.last_page(),
+                  reply.remember_ms(),
+                  {reply.entries().begin(), reply.entries().end()}};
+        reply_listed(asked, listed, filled);
+    });
+}
+
+void readdir(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset, fuse_file_info* info) {
+    list(request, inode, size, offset, info->fh, false);
+}
+
+void readdirplus(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset, fuse_file_info* info) {
+    list(request, inode, size, offset, info->fh, true);
+}
+
+// --- Extended attributes ---------------------------------------------------------------------------------------------
+
+// Quotas: for those who own a machine to set.
+bool may_not_set(fuse_req_t request, std::string_view name) {
+    return name.starts_with(kOwnAttributes) && fuse_req_ctx(request)->uid != 0;
+}
+
+void setxattr(fuse_req_t request, fuse_ino_t inode, const char* name, const char* value, size_t size, int flags) {
+    if (may_not_set(request, name)) {
+        fuse_reply_err(request, EPERM);
+        return;
+    }
+    pb::KernelCall call = call_of(request);
+    pb::SetExtendedAttribute& set = *call.mutable_change()->mutable_set_extended_attribute();
+    fill_at(inode, nullptr, set.mutable_at());
+    set.set_name(name);
+    set.set_value(std::string(value, size));
+    set.set_create((flags & 1) != 0);   // XATTR_CREATE,
+    set.set_replace((flags & 2) != 0);  // XATTR_REPLACE
+    ask(request, std::move(call), reply_nothing);
+}
+
+void removexattr(fuse_req_t request, fuse_ino_t inode, const char* name) {
+    if (may_not_set(request, name)) {
+        fuse_reply_err(request, EPERM);
+        return;
+    }
+    pb::KernelCall call = call_of(request);
+    fill_at(inode, nullptr, call.mutable_change()->mutable_set_extended_attribute()->mutable_at());
+    call.mutable_change()->mutable_set_extended_attribute()->set_name(name);
+    ask(request, std::move(call), reply_nothing);
+}
+
+void getxattr(fuse_req_t request, fuse_ino_t inode, const char* name, size_t size) {
+    pb::KernelCall call = call_of(request);
+    fill_at(inode, nullptr, call.mutable_question()->mutable_get_extended_attribute()->mutable_at());
+    call.mutable_question()->mutable_get_extended_attribute()->set_name(name);
+    ask(request, std::move(call), [size](fuse_req_t asked, const Message& answer) {
+        reply_value(asked, answer->kernel_reply().answer().value(), size);
+    });
+}
+
+void listxattr(fuse_req_t request, fuse_ino_t inode, size_t size) {
+    pb::KernelCall call = call_of(request);
+    fill_at(inode, nullptr, call.mutable_question()->mutable_list_extended_attributes()->mutable_at());
+    ask(request, std::move(call), [size](fuse_req_t asked, const Message& answer) {
+        std::string names;
+        for (const std::string& name : answer->kernel_reply().answer().names()) {
+            // A copy elsewhere would not know what to do with it.
+            if (!name.starts_with(kOwnAttributes)) names.append(name).push_back('\0');
+        }
+        reply_value(asked, names, size);
+    });
+}
+
+// --- Locks -----------------------------------------------------------------------------------------------------------
+
+// Who was granted a lock sees what others wrote before.
+void lock(fuse_req_t request, pb::Lock wanted, bool wait) {
+    KernelDoor& door = door_of(request);
+    pb::KernelCall call = call_of(request);
+    *call.mutable_lock()->mutable_lock() = std::move(wanted);
+    call.mutable_lock()->set_wait(wait);
+    const auto answered = [&door, request](const Message& answer) {
+        fuse_req_interrupt_func(request, nullptr, nullptr);
+        door.after_forgetting([request, error = error_of(answer)] { fuse_reply_err(request, error); });
+    };
+    const uint64_t number = door.ask(std::move(call), {}, answered, wait);
+    if (wait) let_interrupt(request, number);
+}
+
+void getlk(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info, struct flock* wanted) {
+    pb::KernelCall call = call_of(request);
+    *call.mutable_lock()->mutable_lock() = lock_of(inode, info->lock_owner, *wanted);
+    call.mutable_lock()->set_test(true);
+    ask(request, std::move(call), reply_lock);
+}
+
+void setlk(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info, struct flock* wanted, int wait) {
+    lock(request, lock_of(inode, info->lock_owner, *wanted), wait != 0);
+}
+
+void flock(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info, int operation) {
+    pb::Lock wanted;
+    wanted.set_inode(inode);
+    wanted.set_owner(info->lock_owner);
+    wanted.set_whole_file(true);
+    const int kind = operation & ~LOCK_NB;
+    wanted.set_type(kind == LOCK_UN ? pb::LOCK_TYPE_NONE : kind == LOCK_SH ? pb::LOCK_TYPE_READ : pb::LOCK_TYPE_WRITE);
+    lock(request, std::move(wanted), (operation & LOCK_NB) == 0 && kind != LOCK_UN);
+}
+
+// --- The table -------------------------------------------------------------------------------------------------------
+
+void init(void*, fuse_conn_info* connection) {
+    const auto want = [connection](unsigned capability) { connection->want |= connection->capable & capability; };
+    // The access lists are ours, and with them the umask. What others write is told, not guessed from times.
+    want(FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_EXPLICIT_INVAL_DATA | FUSE_CAP_CACHE_SYMLINKS);
+    if ((connection->want & FUSE_CAP_EXPLICIT_INVAL_DATA) != 0) {
+        connection->want &= ~static_cast<unsigned>(FUSE_CAP_AUTO_INVAL_DATA);
+    }
+    connection->max_background = 64;
+    connection->congestion_threshold = 48;
+    connection->time_gran = 1;
+}
+
+fuse_lowlevel_ops make_operations() {
+    fuse_lowlevel_ops all{};
+    all.init = init;
+    all.lookup = lookup;
+    all.getattr = getattr;
+    all.setattr = setattr;
+    all.readlink = readlink;
+    all.mknod = mknod;
+    all.mkdir = mkdir;
+    all.unlink = unlink;
+    all.rmdir = rmdir;
+    all.symlink = symlink;
+    all.rename = rename;
+    all.link = link;
+    all.open = open;
+    all.create = create;
+    all.read = read;
+    all.write = write;
+    all.flush = flush;
+    all.release = release;
+    all.fsync = fsync;
+    all.opendir = opendir;
+    all.readdir = readdir;
+    all.readdirplus = readdirplus;
+    all.releasedir = releasedir;
+    all.fsyncdir = fsync;
+    all.statfs = statfs;
+    all.setxattr = setxattr;
+    all.getxattr = getxattr;
+    all.listxattr = listxattr;
+    all.removexattr = removexattr;
+    all.getlk = getlk;
+    all.setlk = setlk;
+    all.flock = flock;
+    all.fallocate = fallocate;
+    all.lseek = lseek;
+    return all;
+}
+
+}  // namespace
+
+const fuse_lowlevel_ops& kernel_operations() {
+    static const fuse_lowlevel_ops kOperations = make_operations();
+    return kOperations;
+}
+
+}  // namespace sandstore

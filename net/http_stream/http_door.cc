@@ -1,0 +1,263 @@
+#include "net/http_stream/http_door.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <strings.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "net/http/http_words.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+namespace {
+
+constexpr size_t kReadBytes = 64 << 10;
+constexpr size_t kTurnBytes = 256 << 10;    // Then the other connections have their turn, and the actors.
+constexpr size_t kRequestBytes = 16 << 10;  // What a request counts for in that.
+constexpr size_t kPiecesPerWrite = 64;
+constexpr uint64_t kLingerUs = 5'000'000;
+constexpr int kNoContent = 204, kNotModified = 304, kBadRequest = 400, kHeadTooLarge = 431;
+
+}  // namespace
+
+// --- Connections
+
+HttpDoor::HttpDoor(event_base* base, PortHost& host, Options options, Handler handler)
+    : net_(base, host),
+      options_(std::move(options)),
+      handler_(std::move(handler)),
+      listener_(net_, std::bind_front(&HttpDoor::on_accept, this), options_.accepted_below),
+      buffer_(kReadBytes, '\0'),
+      remove_timer_(base, [this] { remove_ended(); }) {}
+
+void HttpDoor::on_accept(int socket, std::string remote) {
+    remove_ended();
+    if (connections_.size() >= options_.connections_max) {
+        const auto idlest = std::ranges::min_element(connections_, {}, [](const auto& entry) {
+            return entry.second->idle_since_us_ == 0 ? UINT64_MAX : entry.second->idle_since_us_;
+        });
+        if (idlest->second->idle_since_us_ == 0) {
+            net_.count_refused("too_many_http_connections");
+            ::close(socket);
+            return;
+        }
+        net_.count_refused("idle_http_connection");
+        connections_.erase(idlest);
+    }
+    connections_.emplace(socket, std::make_unique<HttpExchange>(*this, socket, std::move(remote)));
+}
+
+void HttpDoor::remove_ended() {
+    for (const int socket : std::exchange(ended_, {})) connections_.erase(socket);
+}
+
+HttpExchange::HttpExchange(HttpDoor& door, int socket, std::string remote)
+    : door_(door), socket_(socket), remote_(std::move(remote)), timer_(door.net_.base, [this] { wake(false); }) {
+    const int on = 1;
+    setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    Security* security = door.options_.security.get();
+    channel_ = security ? security->open(socket, Security::Side::kAcceptedHttp) : std::make_unique<Channel>(socket);
+    const auto on_event = [](int, short events, void* self) {
+        auto& exchange = *static_cast<HttpExchange*>(self);
+        if ((events & exchange.awaited_events_) != 0) return exchange.wake(true);
+        event_del(exchange.readable_.get());  // Only now: most clients are silent until they have their answer.
+    };
+    readable_.reset(event_new(door.net_.base, socket, EV_READ | EV_PERSIST, on_event, this));
+    writable_.reset(event_new(door.net_.base, socket, EV_WRITE, on_event, this));
+    task_.emplace(serve());
+}
+
+HttpExchange::~HttpExchange() {
+    task_.reset();
+    readable_.reset();
+    writable_.reset();
+    channel_.reset();
+    ::close(socket_);
+}
+
+// --- Requests
+
+Task<> HttpExchange::serve() {
+    try {
+        for (bool goes_on = true; goes_on;) {
+            idle_since_us_ = door_.net_.host.now_us();
+            patience_us_ = door_.options_.patience_us;
+            if (!parser_) co_await greet();
+            goes_on = co_await read_head();
+            if (!goes_on) break;
+            idle_since_us_ = door_.net_.host.now_us();
+            patience_us_ = door_.options_.patience_us;
+            co_await door_.handler_(*this);
+            goes_on = is_answered_ && unsent_ == 0 && head().keep_alive;
+        }
+        co_await linger();
+    } catch (const ConnectionLost& lost) {
+        door_.net_.log(LogLevel::kDebug, "HTTP connection ends", {{"from", remote_}, {"error", lost.what()}});
+    } catch (const std::exception& fault) {
+        door_.net_.log(LogLevel::kError, "HTTP connection fails", {{"from", remote_}, {"error", fault.what()}});
+    }
+    door_.ended_.push_back(socket_);
+    door_.remove_timer_.start_us(0);
+}
+
+Task<> HttpExchange::greet() {
+    for (auto step = channel_->greet(); step != Channel::Greeting::kDone; step = channel_->greet()) {
+        if (step == Channel::Greeting::kFailed) throw ConnectionLost(channel_->problem());
+        const short events = step == Channel::Greeting::kReading ? EV_READ : EV_WRITE;
+        co_await wait(events);
+    }
+}
+
+Task<bool> HttpExchange::read_head() {
+    parser_.emplace();
+    is_answered_ = false;
+    bytes_in_turn_ += kRequestBytes;
+    if (input_.empty() && input_.capacity() > kRequestBytes) input_.shrink_to_fit();
+    RequestParser::Result result = parse(nullptr);
+    while (result == RequestParser::Result::kGood && !parser_->has_head()) {
+        const bool has_more = co_await receive();
+        if (!has_more) co_return false;
+        result = parse(nullptr);
+    }
+    if (result == RequestParser::Result::kGood) {
+        expects_continue_ = strcasecmp(value_in(head().headers, "expect").data(), "100-continue") == 0;
+        co_return true;
+    }
+    head().keep_alive = false;
+    const int code = result == RequestParser::Result::kBad ? kBadRequest : kHeadTooLarge;
+    co_await answer(code, "", 0, Payload());
+    co_return false;
+}
+
+RequestParser::Result HttpExchange::parse(std::string* body) {
+    std::string_view rest = input_;
+    const RequestParser::Result result = parser_->feed(&rest, body);
+    input_.erase(0, input_.size() - rest.size());
+    return result;
+}
+
+Task<std::string> HttpExchange::read() {
+    if (std::exchange(expects_continue_, false)) co_await write(Payload::copy_of("HTTP/1.1 100 Continue\r\n\r\n"));
+    std::string body;
+    while (true) {
+        if (parse(&body) != RequestParser::Result::kGood) throw ConnectionLost("the chunks of the body are malformed");
+        if (!body.empty() || parser_->is_done()) co_return body;
+        const bool has_more = co_await receive();
+        if (!has_more) throw ConnectionLost("the body is cut short");
+    }
+}
+
+Task<> HttpExchange::answer(int code, std::string_view headers, uint64_t length, Payload first) {
+    is_answered_ = true;
+    // A body that nobody wanted must not become the next request.
+    if (std::string unwanted; head().keep_alive) {
+        head().keep_alive =
+            parse(&unwanted) == RequestParser::Result::kGood && parser_->is_done() && !expects_continue_;
+    }
+    std::string text =
+        str_cat("HTTP/1.1 ", code, " ", http_reason(code), "\r\nDate: ", http_date(door_.net_.host.wall_us()), "\r\n",
+                headers, head().keep_alive ? "" : "Connection: close\r\n");
+    const bool has_length = code != kNoContent && code != kNotModified;
+    if (has_length) str_append(&text, "Content-Length: ", length, "\r\n");
+    Payload bytes(std::move(text += "\r\n"));
+    if (has_length && head().method != "HEAD") {
+        unsent_ = length - first.size();
+        bytes.append(std::move(first));
+    }
+    return write(std::move(bytes));
+}
+
+Task<> HttpExchange::send(Payload more) {
+    unsent_ -= more.size();
+    return write(std::move(more));
+}
+
+// A socket that is closed while more comes resets the connection, and the client loses the answer with it.
+Task<> HttpExchange::linger() {
+    channel_->say_goodbye();
+    ::shutdown(socket_, SHUT_WR);
+    idle_since_us_ = door_.net_.host.now_us();
+    for (bool has_more = true; has_more && door_.net_.host.now_us() < idle_since_us_ + kLingerUs;) {
+        input_.clear();
+        patience_us_ = kLingerUs;
+        has_more = co_await receive();
+    }
+}
+
+// --- The socket
+
+void HttpExchange::demand_client() const {
+    pollfd ended{socket_, POLLRDHUP, 0};
+    if (poll(&ended, 1, 0) > 0) throw ConnectionLost("the client has gone");
+}
+
+Task<bool> HttpExchange::receive() {
+    const bool pauses = bytes_in_turn_ >= kTurnBytes || !parser_->has_head();
+    if (pauses && !channel_->has_unread()) co_await wait(EV_READ);
+    while (true) {
+        // Who has not said yet who they are gets little memory.
+        const iovec area{door_.buffer_.data(), parser_->has_head() ? kReadBytes : kRequestBytes};
+        const ssize_t n = channel_->read({&area, 1});
+        if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) co_return false;
+        if (n > 0) {
+            input_.append(door_.buffer_, 0, static_cast<size_t>(n));
+            note_moved(static_cast<size_t>(n));
+            co_return true;
+        }
+        if (errno == EAGAIN) co_await wait(EV_READ);
+    }
+}
+
+Task<> HttpExchange::write(Payload bytes) {
+    std::vector<iovec> pieces;
+    while (!bytes.empty()) {
+        if (bytes_in_turn_ >= kTurnBytes) co_await wait(0);
+        pieces.clear();
+        for (const Payload::Piece& piece : bytes.pieces().first(std::min(bytes.pieces().size(), kPiecesPerWrite))) {
+            pieces.push_back({const_cast<char*>(piece.bytes.data()), piece.bytes.size()});
+        }
+        const ssize_t n = channel_->write(pieces);
+        if (n >= 0) {
+            bytes = bytes.slice(static_cast<size_t>(n), bytes.size() - static_cast<size_t>(n));
+            note_moved(static_cast<size_t>(n));
+        } else if (errno == EAGAIN) {
+            co_await wait(EV_WRITE);
+        } else if (errno != EINTR) {
+            throw ConnectionLost("the client has gone");
+        }
+    }
+}
+
+void HttpExchange::note_moved(size_t bytes) {
+    const HttpDoor::Options& options = door_.options_;
+    bytes_in_turn_ += bytes;
+    patience_us_ = std::min(options.patience_us, patience_us_ + bytes * 1'000'000 / options.bytes_per_s_min);
+}
+
+// Without events: for the loop's next turn.
+Task<> HttpExchange::wait(short events) {
+    const Awaited<bool> woken;
+    const uint64_t since_us = door_.net_.host.now_us();
+    on_wake_ = woken.callback();
+    awaited_events_ = events;
+    if (events != 0) event_add((events == EV_READ ? readable_ : writable_).get(), nullptr);
+    bytes_in_turn_ = 0;
+    timer_.start_us(events == 0 ? 0 : patience_us_);
+    const bool in_time = co_await woken;
+    if (events == 0) co_return;
+    if (!in_time) throw ConnectionLost("the client is too slow");
+    patience_us_ -= std::min(patience_us_, door_.net_.host.now_us() - since_us);
+}
+
+void HttpExchange::wake(bool in_time) {
+    awaited_events_ = 0;
+    timer_.stop();
+    std::exchange(on_wake_, nullptr)(in_time);
+}
+
+}  // namespace sandstore

@@ -1,0 +1,113 @@
+// An HTTP/1.1 server for bodies of any length. Nothing is read from a socket before somebody asks for it, and sending
+// waits until the socket has taken all: so back pressure needs no code, and a connection holds one piece at a time.
+// Requests of one connection are served one after the other, however early they were sent.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <stdexcept>
+
+#include "net/channel.h"
+#include "net/http_stream/request_parser.h"
+#include "net/listener.h"
+#include "net/sleep.h"
+#include "runtime/task.h"
+
+namespace sandstore {
+
+// The other side has gone, is too slow, or speaks no HTTP: there is nobody to answer.
+struct ConnectionLost : std::runtime_error {
+    using std::runtime_error::runtime_error;
+};
+
+class HttpDoor;
+
+// A connection, and the request that it is at. Whatever waits may throw ConnectionLost.
+class HttpExchange {
+ public:
+    HttpExchange(HttpDoor& door, int socket, std::string remote);
+    ~HttpExchange();
+
+    RequestHead& head() { return parser_->head(); }
+    const std::string& remote() const { return remote_; }
+    bool is_secure() const { return channel_->secure(); }
+
+    // Until this is said of a request, it may be ended to make room for another connection, as if that were idle.
+    void welcome() { idle_since_us_ = 0; }
+    void demand_client() const;  // For long work that neither reads nor sends: it still waits.
+
+    // The next bytes of the body; none: it is complete. A client that waits for "100 Continue" gets it now.
+    Task<std::string> read();
+    // `headers`: lines, each with its end. The body has `length` bytes, which begin with `first`; it is left out where
+    // HTTP has none. One that stays shorter ends the connection, so that the client knows.
+    Task<> answer(int code, std::string_view headers, uint64_t length, Payload first);
+    Task<> send(Payload more);
+    bool is_answered() const { return is_answered_; }
+
+ private:
+    friend class HttpDoor;
+
+    Task<> serve();
+    Task<> greet();
+    Task<bool> read_head();
+    Task<> linger();
+    RequestParser::Result parse(std::string* body);
+    Task<bool> receive();  // False: the other side has ended.
+    Task<> write(Payload bytes);
+    Task<> wait(short events);
+    void note_moved(size_t bytes);
+    void wake(bool in_time);
+
+    HttpDoor& door_;
+    const int socket_;
+    const std::string remote_;
+    std::unique_ptr<Channel> channel_;
+    EventPointer readable_;
+    EventPointer writable_;
+    LoopTimer timer_;
+    short awaited_events_ = 0;
+    std::function<void(bool)> on_wake_;
+    std::optional<RequestParser> parser_;
+    std::string input_;
+    uint64_t patience_us_ = 0;  // Waiting for the client uses it up; bytes that move give it back.
+    size_t bytes_in_turn_ = 0;
+    uint64_t idle_since_us_ = 0;  // 0: a request is being served.
+    bool expects_continue_ = false;
+    bool is_answered_ = false;
+    uint64_t unsent_ = 0;
+    std::optional<Task<>> task_;
+};
+
+class HttpDoor {
+ public:
+    using Handler = std::function<Task<>(HttpExchange&)>;  // Answers, or throws ConnectionLost.
+    struct Options {
+        size_t connections_max = 4096;      // Beyond, the one that is idle for longest makes room.
+        int accepted_below = INT_MAX;       // As in Listener.
+        uint64_t patience_us = 60'000'000;  // For the next request, and for a body that stands still.
+        uint64_t bytes_per_s_min = 1024;    // A slower body runs out of patience, too.
+        std::shared_ptr<Security> security = {};
+    };
+
+    HttpDoor(event_base* base, PortHost& host, Options options, Handler handler);
+
+    Listener& listener() { return listener_; }
+
+ private:
+    friend class HttpExchange;
+
+    void on_accept(int socket, std::string remote);
+    void remove_ended();
+
+    NetContext net_;
+    const Options options_;
+    const Handler handler_;
+    Listener listener_;
+    std::string buffer_;  // That all connections read into: an idle one has none.
+    std::vector<int> ended_;
+    LoopTimer remove_timer_;
+    std::map<int, std::unique_ptr<HttpExchange>> connections_;  // By socket.
+};
+
+}  // namespace sandstore

@@ -1,0 +1,192 @@
+#include "net/tls/tls.h"
+
+#include <event2/bufferevent_ssl.h>
+#include <openssl/err.h>
+#include <openssl/x509.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include <array>
+#include <mutex>
+
+#include "net/tls/tls_channel.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+namespace {
+
+// AES-128 first: as safe here as 256, and a quarter faster.
+constexpr const char* kCiphers = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
+constexpr long kCertificatesBytesMax = 16 << 10;                     // That the other side may show.
+constexpr const char* kHttpCiphers = "ECDHE+AESGCM:ECDHE+CHACHA20";  // Of TLS 1.2.
+
+using ContextPointer = std::shared_ptr<SSL_CTX>;
+
+// All that comes from one reading of the files.
+struct Contexts {
+    ContextPointer dialled;
+    ContextPointer accepted;
+    ContextPointer accepted_http;
+    uint64_t expires_us = 0;
+};
+
+// By which a changed file is known.
+struct FileMark {
+    int64_t changed_ns = 0;
+    uint64_t inode = 0;
+    int64_t bytes = -1;
+    bool operator==(const FileMark&) const = default;
+};
+using FileMarks = std::array<FileMark, 3>;
+
+FileMark mark_of(const std::string& path) {
+    struct stat found {};
+    if (path.empty() || ::stat(path.c_str(), &found) != 0) return {};
+    return {int64_t{found.st_mtim.tv_sec} * 1'000'000'000 + found.st_mtim.tv_nsec, found.st_ino, found.st_size};
+}
+
+FileMarks marks_of(const TlsOptions& options) {
+    return {mark_of(options.ca), mark_of(options.certificate), mark_of(options.key)};
+}
+
+// A list of revoked certificates among those of the authority is obeyed.
+void obey_revocations(SSL_CTX* context) {
+    X509_STORE* store = SSL_CTX_get_cert_store(context);
+    const STACK_OF(X509_OBJECT)* objects = X509_STORE_get0_objects(store);
+    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
+        if (X509_OBJECT_get_type(sk_X509_OBJECT_value(objects, i)) == X509_LU_CRL) {
+            X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
+            return;
+        }
+    }
+}
+
+// Of several authorities some may have no list of revoked certificates.
+int accept_without_list(int good, X509_STORE_CTX* store) {
+    if (good == 1 || X509_STORE_CTX_get_error(store) != X509_V_ERR_UNABLE_TO_GET_CRL) return good;
+    X509_STORE_CTX_set_error(store, X509_V_OK);
+    return 1;
+}
+
+std::string load_certificate(SSL_CTX* context, const TlsOptions& options) {
+    if (options.certificate.empty()) return "";
+    if (SSL_CTX_use_certificate_chain_file(context, options.certificate.c_str()) != 1) {
+        return str_cat("cannot use the certificate ", options.certificate, ": ", openssl_problem());
+    }
+    if (SSL_CTX_use_PrivateKey_file(context, options.key.c_str(), SSL_FILETYPE_PEM) == 1) return "";
+    return str_cat("cannot use the key ", options.key, " with the certificate ", options.certificate, ": ",
+                   openssl_problem());
+}
+
+// Null, and a sentence in *error.
+ContextPointer make_context(const TlsOptions& options, const SSL_METHOD* method, int verify, int version_min,
+                            std::string* error) {
+    ERR_clear_error();
+    ContextPointer context(SSL_CTX_new(method), &SSL_CTX_free);
+    if (!context) {
+        *error = openssl_problem();
+        return nullptr;
+    }
+    SSL_CTX_set_min_proto_version(context.get(), version_min);
+    SSL_CTX_set_ciphersuites(context.get(), kCiphers);
+    SSL_CTX_set_cipher_list(context.get(), kHttpCiphers);
+    SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE);
+    // Connections last long; what could be resumed would outlive a certificate that is withdrawn.
+    SSL_CTX_set_session_cache_mode(context.get(), SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_num_tickets(context.get(), 0);
+    SSL_CTX_set_options(context.get(), SSL_OP_NO_TICKET);
+    SSL_CTX_set_mode(context.get(), SSL_MODE_RELEASE_BUFFERS | SSL_MODE_AUTO_RETRY);
+    SSL_CTX_set_verify(context.get(), verify, &accept_without_list);
+    SSL_CTX_set_max_cert_list(context.get(), kCertificatesBytesMax);
+    // A key that wants a password is an error: nobody is there to be asked.
+    SSL_CTX_set_default_passwd_cb(context.get(), [](char*, int, int, void*) { return 0; });
+    if (SSL_CTX_load_verify_locations(context.get(), options.ca.c_str(), nullptr) != 1) {
+        *error = str_cat("cannot use the authority's certificate ", options.ca, ": ", openssl_problem());
+        return nullptr;
+    }
+    obey_revocations(context.get());
+    *error = load_certificate(context.get(), options);
+    return error->empty() ? context : nullptr;
+}
+
+uint64_t expiry_us(SSL_CTX* context) {
+    const X509* certificate = SSL_CTX_get0_certificate(context);
+    tm end{};
+    if (certificate == nullptr || ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1) return 0;
+    return static_cast<uint64_t>(std::max<time_t>(timegm(&end), 1)) * 1'000'000;
+}
+
+std::shared_ptr<const Contexts> load(const TlsOptions& options, std::string* error) {
+    auto contexts = std::make_shared<Contexts>();
+    contexts->dialled = make_context(options, TLS_client_method(), SSL_VERIFY_PEER, TLS1_3_VERSION, error);
+    if (!contexts->dialled) return nullptr;
+    contexts->expires_us = expiry_us(contexts->dialled.get());
+    if (options.certificate.empty()) return contexts;  // A client: nobody calls it.
+    contexts->accepted = make_context(options, TLS_server_method(), SSL_VERIFY_PEER, TLS1_3_VERSION, error);
+    if (!contexts->accepted) return nullptr;
+    contexts->accepted_http = make_context(options, TLS_server_method(), SSL_VERIFY_NONE, TLS1_2_VERSION, error);
+    return contexts->accepted_http ? contexts : nullptr;
+}
+
+class Tls final : public Security {
+ public:
+    Tls(TlsOptions options, FileMarks marks, std::shared_ptr<const Contexts> contexts)
+        : options_(std::move(options)), marks_(marks), contexts_(std::move(contexts)) {}
+
+    Use use() const override { return options_.use; }
+
+    std::unique_ptr<Channel> open(int socket, Side side) override {
+        const std::shared_ptr<const Contexts> contexts = current();
+        const ContextPointer& context = side == Side::kDialled    ? contexts->dialled
+                                        : side == Side::kAccepted ? contexts->accepted
+                                                                  : contexts->accepted_http;
+        if (!context) return std::make_unique<Channel>(socket);
+        SslPointer ssl(SSL_new(context.get()));
+        if (side == Side::kDialled) {
+            SSL_set_connect_state(ssl.get());
+        } else {
+            SSL_set_accept_state(ssl.get());
+        }
+        return std::make_unique<TlsChannel>(socket, std::move(ssl), side != Side::kDialled);
+    }
+
+    bufferevent* http_client(event_base* base) override {
+        return bufferevent_openssl_socket_new(base, -1, SSL_new(current()->dialled.get()), BUFFEREVENT_SSL_CONNECTING,
+                                              BEV_OPT_CLOSE_ON_FREE);
+    }
+
+    Files look_at_files() override {
+        const std::lock_guard lock(mutex_);
+        Files files;
+        if (const FileMarks marks = marks_of(options_); marks != marks_) {
+            marks_ = marks;
+            std::shared_ptr<const Contexts> contexts = load(options_, &files.problem);
+            files.changed = contexts != nullptr;
+            if (contexts) contexts_ = std::move(contexts);
+        }
+        files.expires_us = contexts_->expires_us;
+        return files;
+    }
+
+ private:
+    std::shared_ptr<const Contexts> current() {
+        const std::lock_guard lock(mutex_);
+        return contexts_;
+    }
+
+    const TlsOptions options_;
+    std::mutex mutex_;  // A program may have clients in several threads.
+    FileMarks marks_;
+    std::shared_ptr<const Contexts> contexts_;
+};
+
+}  // namespace
+
+std::shared_ptr<Security> make_tls(const TlsOptions& options, std::string* error) {
+    const FileMarks marks = marks_of(options);  // Before they are read: what changes meanwhile is read again.
+    std::shared_ptr<const Contexts> contexts = load(options, error);
+    if (!contexts) return nullptr;
+    return std::make_shared<Tls>(options, marks, std::move(contexts));
+}
+
+}  // namespace sandstore

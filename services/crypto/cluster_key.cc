@@ -1,0 +1,58 @@
+#include "services/crypto/cluster_key.h"
+
+#include "runtime/json/base64.h"
+#include "runtime/text.h"
+#include "services/crypto/crypto.h"
+
+namespace sandstore {
+namespace {
+
+constexpr size_t kIdLetters = 20;
+constexpr size_t kSecretBytes = 20;
+
+class KeyCredentials final : public Credentials {
+ public:
+    explicit KeyCredentials(AccessKey key) : key_(std::move(key)) {}
+
+    const std::string& access_key() const override { return key_.id; }
+    std::string draw_nonce() const override { return random_bytes(kKeyBytes); }
+    std::string prove(std::string_view transcript) const override { return Signer(key_.secret).sign(transcript); }
+    bool verifies(std::string_view transcript, std::string_view proof) const override {
+        return same_secret(prove(transcript), proof);
+    }
+
+ private:
+    const AccessKey key_;
+};
+
+}  // namespace
+
+AccessKey draw_access_key() {
+    constexpr std::string_view kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+    std::string id = "SK";
+    for (const unsigned char byte : random_bytes(kIdLetters - id.size())) id += kLetters[byte % kLetters.size()];
+    return {id, to_hex(random_bytes(kSecretBytes))};
+}
+
+std::shared_ptr<const Credentials> credentials_of(AccessKey key) {
+    return std::make_shared<KeyCredentials>(std::move(key));
+}
+
+std::string ClusterKey::derive(std::string_view use) const {
+    return Signer(bytes_).sign(str_cat("sandstore key for ", use));
+}
+
+AccessKey ClusterKey::root() const {
+    return {"SKCLUSTERROOT", to_hex(derive("root").substr(0, kSecretBytes))};
+}
+
+std::string ClusterKey::seal_secret(const AccessKey& key, std::string_view user) const {
+    return base64_encode(seal(derive("secrets"), str_cat(key.id, " ", user), key.secret));
+}
+
+std::optional<std::string> ClusterKey::open_secret(std::string_view id, std::string_view user,
+                                                   std::string_view sealed) const {
+    return unseal(derive("secrets"), str_cat(id, " ", user), base64_decode(sealed).value_or(""));
+}
+
+}  // namespace sandstore

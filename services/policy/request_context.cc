@@ -1,0 +1,23 @@
+#include "services/policy/request_context.h"
+
+#include <algorithm>
+
+namespace sandstore {
+
+std::string lower_case(std::string_view text) {
+    std::string lower(text);
+    std::ranges::transform(lower, lower.begin(),
+                           [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
+    return lower;
+}
+
+void RequestContext::add(std::string_view key, std::string value) {
+    values_[lower_case(key)].push_back(std::move(value));
+}
+
+const RequestContext::Values* RequestContext::find(std::string_view key) const {
+    const auto found = values_.find(key);
+    return found == values_.end() ? nullptr : &found->second;
+}
+
+}  // namespace sandstore
