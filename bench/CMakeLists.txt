@@ -2,12 +2,14 @@
 # something only with optimization.
 find_package(benchmark REQUIRED)
 
+add_library(bench_allocation_counter OBJECT allocation_counter.cc)
+target_link_libraries(bench_allocation_counter PRIVATE sandstore_messages)
 file(GLOB BENCH_SOURCES CONFIGURE_DEPENDS *_bench.cc)
 foreach(source ${BENCH_SOURCES})
     get_filename_component(name ${source} NAME_WE)
-    add_executable(${name} ${source} allocation_counter.cc)
-    target_link_libraries(${name} PRIVATE sandstore_access sandstore_client sandstore_log sandstore_net
-                          benchmark::benchmark_main)
+    add_executable(${name} ${source})
+    target_link_libraries(${name} PRIVATE bench_allocation_counter sandstore_services_policy sandstore_client
+                          sandstore_actors_root sandstore_runtime_sim benchmark::benchmark_main)
 endforeach()
 
 # The other half of bench/compare.
@@ -21,6 +23,6 @@ foreach(load file_load row_load)
 endforeach()
 
 add_executable(s3_load s3_load.cc)  # Of bench/s3.
-target_link_libraries(s3_load PRIVATE sandstore_s3)
+target_link_libraries(s3_load PRIVATE sandstore_services_s3)
 
 sandstore_precompile_headers(sandstore_precompiled_bench)

@@ -9,10 +9,10 @@ namespace sandstore {
 
 namespace {
 
-constexpr uint64_t kPauseUs = 100'000;
+constexpr uint64_t kBarrierPauseUs = 100'000;
 
 // A change of leader, or a cluster that does not answer for a while.
-bool may_pass(pb::StatusCode code) {
+bool is_transient(pb::StatusCode code) {
     return code == pb::STATUS_DEADLINE_EXCEEDED || code == pb::STATUS_UNAVAILABLE;
 }
 
@@ -33,10 +33,10 @@ ClientStatus ClusterBarrier::wait(uint64_t wait_us, const std::function<bool()>&
     const uint64_t round_end = (come->offset() / parties_ + 1) * parties_;
     while (true) {
         const Result<pb::Attributes> file = client_.stat(name_);
-        if (!file.ok() && !may_pass(file.code())) return file.status();
+        if (!file.ok() && !is_transient(file.code())) return file.status();
         if (file.ok() && file->size() >= round_end) return {};
         if (clock.monotonic_us() >= until_us || (stop && stop())) return ClientStatus(pb::STATUS_EAGAIN);
-        client_.run_until([] { return false; }, kPauseUs);
+        client_.run_until([] { return false; }, kBarrierPauseUs);
     }
 }
 

@@ -9,7 +9,7 @@ namespace sandstore {
 namespace {
 
 // Not the client's: the lease goes on while this process is stopped.
-uint64_t now_us() {
+uint64_t lease_now_us() {
     return SystemClock().monotonic_us();
 }
 
@@ -18,7 +18,7 @@ uint64_t now_us() {
 Result<pb::MutationResult> FileLease::take(pb::LeaseFile request, uint64_t timeout_us) {
     pb::Mutation mutation;
     *mutation.mutable_lease_file() = std::move(request);
-    shared_->prolonged_at_us = now_us();
+    shared_->prolonged_at_us = lease_now_us();
     Result<pb::MutationResult> result = client_.mutate_fully(std::move(mutation), timeout_us);
     if (!result.ok()) return result;
     id_ = result->lease_id();
@@ -27,7 +27,7 @@ Result<pb::MutationResult> FileLease::take(pb::LeaseFile request, uint64_t timeo
 }
 
 void FileLease::keep() {
-    const uint64_t asked_us = now_us();
+    const uint64_t asked_us = lease_now_us();
     if (id_ == 0 || shared_->lost || shared_->under_way) return;
     if (asked_us - shared_->prolonged_at_us < kProlongEveryUs) return;
     pb::Mutation mutation;

@@ -7,7 +7,7 @@ namespace sandstore {
 namespace {
 
 // Until the hello: small frames only, so that a stranger costs next to nothing.
-constexpr FrameLimits kHelloLimits{.body_bytes_max = 4 << 10, .payload_bytes_max = 0, .grow_with_data = true};
+constexpr FrameLimits kInboundHelloLimits{.body_bytes_max = 4 << 10, .payload_bytes_max = 0, .grow_with_data = true};
 // Operators do not wait for memory, and have no need of large frames.
 constexpr size_t kOperatorBodyBytes = 256 << 10;
 // Answers that a client does not take. Beyond this its further requests are not read.
@@ -19,7 +19,7 @@ ConnectionOptions inbound_options(const TransportOptions& options) {
     connection.queue_messages_max = options.queue_messages_max;
     connection.pause_reading_bytes = kPauseReadingBytes;
     connection.stall_timeout_us = options.stall_timeout_us;
-    connection.frame_limits = kHelloLimits;
+    connection.frame_limits = kInboundHelloLimits;
     return connection;
 }
 

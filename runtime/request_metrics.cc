@@ -11,12 +11,12 @@ namespace {
 
 constexpr std::string_view kName = "sandstore_request_duration_seconds";
 constexpr std::string_view kHelp = "From a request's arrival to its answer.";
-constexpr std::string_view kPrefix = "STATUS_";
+constexpr std::string_view kStatusPrefix = "STATUS_";
 
 // "ok", "enoent", "not_leader".
 std::string code_label(pb::StatusCode code) {
     std::string name = pb::StatusCode_Name(code);
-    name.erase(0, kPrefix.size());
+    name.erase(0, kStatusPrefix.size());
     for (char& c : name) {
         if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
     }

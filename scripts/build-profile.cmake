@@ -1,10 +1,12 @@
 # What to build, asked of scripts/build-profile: included before project(), so that a wrong choice ends the
 # configuration within a second, before a compiler was looked for.
 
+set(SANDSTORE_PROFILE_TOOL ${CMAKE_CURRENT_LIST_DIR}/build-profile)
+
 # sandstore_resolve(<prefix> NAME=VALUE...): sets <prefix>_PROFILE, _BUILD, _PARTS and one for each option. What is
 # wrong ends the configuration. <prefix>_REMARKS is what people should be told.
 function(sandstore_resolve prefix)
-    execute_process(COMMAND ${CMAKE_SOURCE_DIR}/scripts/build-profile --selection --also "${SANDSTORE_OTHER_SETTINGS}"
+    execute_process(COMMAND ${SANDSTORE_PROFILE_TOOL} --selection --also "${SANDSTORE_OTHER_SETTINGS}"
                             ${ARGN}
                     OUTPUT_VARIABLE selection ERROR_VARIABLE remarks RESULT_VARIABLE failed)
     if(failed)
@@ -44,10 +46,10 @@ sandstore_resolve(SELECTED ${choices})
 string(STRIP "${SELECTED_REMARKS}" SELECTED_REMARKS)
 message(STATUS "${SELECTED_REMARKS}")
 
-execute_process(COMMAND ${CMAKE_SOURCE_DIR}/scripts/build-profile --names OUTPUT_VARIABLE SANDSTORE_CHOICES
+execute_process(COMMAND ${SANDSTORE_PROFILE_TOOL} --names OUTPUT_VARIABLE SANDSTORE_CHOICES
                 OUTPUT_STRIP_TRAILING_WHITESPACE)
 separate_arguments(SANDSTORE_CHOICES)
-execute_process(COMMAND ${CMAKE_SOURCE_DIR}/scripts/build-profile --values OUTPUT_VARIABLE SANDSTORE_VALUES
+execute_process(COMMAND ${SANDSTORE_PROFILE_TOOL} --values OUTPUT_VARIABLE SANDSTORE_VALUES
                 OUTPUT_STRIP_TRAILING_WHITESPACE)
 string(REPLACE "\n" ";" SANDSTORE_VALUES "${SANDSTORE_VALUES}")
 foreach(name ${SANDSTORE_CHOICES})

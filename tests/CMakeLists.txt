@@ -1,26 +1,21 @@
 find_package(GTest REQUIRED)
 # The code under test is optimised, the tests themselves need not be: they compile twice as fast.
 add_compile_options(-O0)
-include(GoogleTest)
-# sandstore_optimize(<target>): for what runs by the hundred thousand.
+set(SANDSTORE_UNIT_FILES_MAX 16)
+# sandstore_optimize(<target>): for code that runs by the hundred thousand.
 function(sandstore_optimize target)
-    if(SANDSTORE_SANITIZE)
-        # As the headers were compiled: g++ 12 fails where a sanitizer's headers were compiled for another level.
-        target_compile_options(${target} PRIVATE -O1)
-    else()
-        target_compile_options(${target} PRIVATE -O2)
-    endif()
+    target_compile_options(${target} PRIVATE -O1)
     target_precompile_headers(${target} REUSE_FROM sandstore_precompiled)
 endfunction()
 
 file(GLOB KIT_SOURCES CONFIGURE_DEPENDS kit/*.cc)
 add_library(sandstore_test_kit STATIC ${KIT_SOURCES})
-target_link_libraries(sandstore_test_kit PUBLIC sandstore_runtime GTest::gtest)
+target_link_libraries(sandstore_test_kit PUBLIC sandstore_runtime_sim sandstore_runtime_disk GTest::gtest)
 
 # The simulated disk: for the simulator and for tests of actors that use the disk.
 add_library(sandstore_sim_disk STATIC sim/sim_disk.cc)
 sandstore_optimize(sandstore_sim_disk)
-target_link_libraries(sandstore_sim_disk PUBLIC sandstore_runtime)
+target_link_libraries(sandstore_sim_disk PUBLIC sandstore_runtime_sim sandstore_runtime_disk)
 
 # sandstore_test(<name> <folder> <labels> LINK ...): one binary from all *_test.cc of a folder, one ctest entry.
 function(sandstore_test name folder label)
@@ -30,6 +25,7 @@ function(sandstore_test name folder label)
         return()
     endif()
     add_executable(${name} ${sources})
+    sandstore_unity(${name} ${name} ${sources})
     target_link_libraries(${name} PRIVATE ${ARG_LINK} sandstore_test_kit GTest::gtest GTest::gtest_main)
     add_test(NAME ${name} COMMAND ${name})
     set_tests_properties(${name} PROPERTIES
@@ -39,77 +35,91 @@ endfunction()
 
 # Quick ones first: each actor through its messages.
 sandstore_test(runtime_test unit/runtime unit LINK sandstore_runtime)
-sandstore_test(net_test unit/net unit LINK sandstore_net sandstore_http_client sandstore_tls)
+sandstore_test(net_test unit/net unit LINK sandstore_net_http sandstore_net_curl sandstore_services_crypto)
 # The transport's tests once more, over HTTP/1.1: linked with the other communicator, nothing else differs.
 # Not by its library: that brings all commands, and a linker may take any of them for a template's sake.
 add_executable(net_http_test unit/net/transport_test.cc unit/net/client_connection_test.cc unit/net/net_kit.cc
-                             ${CMAKE_SOURCE_DIR}/apps/modules/communicator_http.cc)
-target_link_libraries(net_http_test PRIVATE sandstore_net sandstore_test_kit GTest::gtest GTest::gtest_main)
+                             $<TARGET_OBJECTS:sandstore_communicator_http>)
+set_target_properties(net_http_test PROPERTIES UNITY_BUILD ${SANDSTORE_UNITY})
+target_link_libraries(net_http_test PRIVATE sandstore_net_http sandstore_test_kit GTest::gtest GTest::gtest_main)
 # Left out: those that speak frames through a socket of their own.
 set(frame_tests *bears_our_own_name:*may_not_answer_anything:*more_clients_than_allowed*:*does_not_read*)
 string(APPEND frame_tests :*idle_for_longest*:*find_room_when_clients*)
 add_test(NAME net_http_test COMMAND net_http_test --gtest_filter=-${frame_tests})
 set_tests_properties(net_http_test PROPERTIES LABELS unit TIMEOUT 300)
-sandstore_test(status_test unit/status unit LINK sandstore_status)
+sandstore_test(status_test unit/status unit LINK sandstore_services_status)
 target_sources(status_test PRIVATE unit/net/net_kit.cc)
-sandstore_test(log_test unit/log unit LINK sandstore_log sandstore_sim_disk)
-sandstore_test(raft_test unit/raft unit LINK sandstore_raft)
-sandstore_test(state_test unit/state unit LINK sandstore_state)
-sandstore_test(placement_test unit/placement unit LINK sandstore_placement)
-sandstore_test(table_test unit/table unit LINK sandstore_table sandstore_client)
-sandstore_test(fs_test unit/fs unit LINK sandstore_fs)
-sandstore_test(chunk_test unit/chunk unit LINK sandstore_chunk sandstore_sim_disk)
-sandstore_test(stripe_test unit/stripe unit LINK sandstore_stripe)
-sandstore_test(cluster_test unit/cluster unit LINK sandstore_cluster)
-sandstore_test(access_test unit/access unit LINK sandstore_access)
-sandstore_test(groups_test unit/groups unit LINK sandstore_groups)
+sandstore_test(log_test unit/log unit LINK sandstore_actors_log sandstore_sim_disk)
+sandstore_test(raft_test unit/raft unit LINK sandstore_actors_raft)
+sandstore_test(state_test unit/state unit LINK sandstore_actors_root)
+sandstore_test(placement_test unit/placement unit LINK sandstore_actors_placement)
+sandstore_test(table_test unit/table unit LINK sandstore_actors_range sandstore_client)
+sandstore_test(fs_test unit/fs unit LINK sandstore_actors_frontend)
+sandstore_test(chunk_test unit/chunk unit LINK sandstore_actors_chunk sandstore_sim_disk)
+sandstore_test(stripe_test unit/stripe unit LINK sandstore_actors_stripe)
+sandstore_test(cluster_test unit/cluster unit LINK sandstore_actors_etcd sandstore_actors_status)
+sandstore_test(access_test unit/access unit LINK sandstore_services_policy)
+sandstore_test(groups_test unit/groups unit LINK sandstore_actors_groups)
 sandstore_test(client_test unit/client unit LINK sandstore_client)
-sandstore_test(security_test unit/security unit LINK sandstore_tls sandstore_chunk)
-sandstore_test(gates_test unit/gates unit LINK sandstore_gates)
-sandstore_test(s3_test unit/s3 unit LINK sandstore_s3)
+sandstore_test(security_test unit/security unit LINK sandstore_services_crypto)
+sandstore_test(gates_test unit/gates unit LINK sandstore_services_access)
+sandstore_test(s3_test unit/s3 unit LINK sandstore_services_s3)
 target_sources(s3_test PRIVATE unit/net/net_kit.cc)
-sandstore_test(mount_test unit/mount unit LINK sandstore_mount)
+sandstore_test(mount_test unit/mount unit LINK sandstore_actors_mount)
 # With the modules of the default build.
-set(default_modules sandstore_communicator_tcp sandstore_discovery_etcd sandstore_replicator_raft
-                    sandstore_chunk_store_disk sandstore_trace_on sandstore_tools_all sandstore_mount_fuse
-                    sandstore_tls_on)
-sandstore_test(apps_test unit/apps unit LINK ${default_modules} sandstore_apps_common)
+sandstore_resolve(DEFAULT PROFILE=default-etcd)
+sandstore_modules_of(default_modules DEFAULT ${SANDSTORE_MODULE_OPTIONS})
+sandstore_test(apps_test unit/apps unit LINK ${default_modules} sandstore_apps_sandstore)
 
 # The same actors, whole clusters of them, under virtual time and faults; and each alone, from its recorded inbox.
-add_library(sandstore_sim STATIC
-            sim/aimed_faults.cc sim/chunk_disk_faults.cc sim/conduct.cc sim/disk_conduct.cc
-            sim/disk_faults.cc sim/durable_log.cc sim/etcd_faults.cc sim/faults.cc sim/invariants.cc
-            sim/linearizability.cc sim/log_tail.cc sim/operators.cc sim/place_conduct.cc sim/promises.cc
-            sim/rot.cc sim/run_digest.cc sim/schedule.cc sim/shrink.cc sim/side_work.cc
-            sim/sim_cluster.cc sim/sim_network.cc sim/sim_ports.cc sim/sim_run.cc sim/snapshot_conduct.cc
-            sim/swarm.cc sim/table_work.cc sim/tokens.cc sim/workload.cc)
+file(GLOB sim_sources CONFIGURE_DEPENDS sim/*.cc)
+list(FILTER sim_sources EXCLUDE REGEX "/sim_disk\\.cc$")
+add_library(sandstore_sim STATIC ${sim_sources})
+sandstore_unity(sandstore_sim sim ${sim_sources})
 sandstore_optimize(sandstore_sim)
-target_link_libraries(sandstore_sim PUBLIC sandstore_sim_disk sandstore_client sandstore_mount sandstore_status
-                      sandstore_raft sandstore_fs sandstore_chunk sandstore_stripe sandstore_cluster
-                      sandstore_groups)
+target_link_libraries(sandstore_sim PUBLIC sandstore_sim_disk sandstore_client sandstore_actors_mount
+                      sandstore_actors_groups sandstore_actors_stripe sandstore_actors_etcd sandstore_actors_status
+                      sandstore_services_status)
 sandstore_test(sim_test sim/runs sim LINK sandstore_sim)
 sandstore_test(replay_test replay sim LINK sandstore_sim)
 
-# The actors once more, so that they can be told to be wrong (runtime/planted.h). A program that is linked with these
-# objects never asks the libraries behind them for the same code. All of state and fs, since one fault is in a header
-# that both include.
-file(GLOB candidates CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/actors/*/*.cc ${CMAKE_SOURCE_DIR}/services/*/*.cc
-     ${CMAKE_SOURCE_DIR}/client/*.cc)
-file(GLOB planted_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/actors/state/*.cc ${CMAKE_SOURCE_DIR}/actors/fs/*.cc)
-list(REMOVE_ITEM candidates ${planted_sources})
-foreach(candidate ${candidates})
-    file(STRINGS ${candidate} uses REGEX "planted\\(")
-    if(uses)
-        list(APPEND planted_sources ${candidate})
+# The actors once more, with injected bugs that a test can switch on (runtime/planted.h). A program that is linked with
+# these objects never takes the same code from the libraries, so they must replace whole units: every unit with a file
+# that calls planted(), and the folders that use the bug in actors/state/cow_map.h.
+get_property(libraries GLOBAL PROPERTY SANDSTORE_LIBRARIES)
+list(FILTER libraries INCLUDE REGEX "^sandstore_(actors_.*|services_.*|client)$")
+set(candidates)
+foreach(library ${libraries})
+    get_target_property(sources ${library} SOURCES)
+    list(FILTER sources EXCLUDE REGEX "/generated/")
+    list(APPEND candidates ${sources})
+endforeach()
+set(planted_units)
+foreach(source ${candidates})
+    get_source_file_property(unit ${source} DIRECTORY ${PROJECT_SOURCE_DIR} UNITY_GROUP)
+    if(unit)
+        set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${unit})
+    else()
+        string(MAKE_C_IDENTIFIER ${source} unit)
+    endif()
+    list(APPEND sources_of_${unit} ${source})
+    file(STRINGS ${source} uses REGEX "planted\\(")
+    if(uses OR source MATCHES "/actors/(state|fs|root)/[^/]*$")
+        list(APPEND planted_units ${unit})
     endif()
 endforeach()
-add_library(sandstore_planted OBJECT ${planted_sources})
+list(REMOVE_DUPLICATES planted_units)
+add_library(sandstore_planted OBJECT)
+foreach(unit ${planted_units})
+    target_sources(sandstore_planted PRIVATE ${sources_of_${unit}})
+endforeach()
+set_target_properties(sandstore_planted PROPERTIES UNITY_BUILD ${SANDSTORE_UNITY} UNITY_BUILD_MODE GROUP)
 sandstore_optimize(sandstore_planted)
 target_compile_definitions(sandstore_planted PUBLIC SANDSTORE_PLANTED_FAULTS)
-target_link_libraries(sandstore_planted PUBLIC sandstore_sim)
+target_link_libraries(sandstore_planted PUBLIC sandstore_sim sandstore_services_policy)
 
 # Gateways of objects on simulated nodes, with faults of their own to find.
-sandstore_test(sim_objects_test sim/objects sim LINK sandstore_planted sandstore_objects)
+sandstore_test(sim_objects_test sim/objects sim LINK sandstore_planted sandstore_services_objects)
 
 # The simulator's command, and the same that can plant faults.
 set(SIM_SOURCES sim/app/command_line.cc sim/app/many_seeds.cc sim/app/planted_list.cc sim/app/simulator.cc)
@@ -118,6 +128,7 @@ target_link_libraries(sim PRIVATE sandstore_sim)
 add_executable(sim_planted ${SIM_SOURCES})
 target_link_libraries(sim_planted PRIVATE sandstore_planted)
 foreach(binary sim sim_planted)
+    sandstore_unity(${binary} sim_app ${SIM_SOURCES})
     target_compile_definitions(${binary} PRIVATE
                                SANDSTORE_PLANTED_LIST="${CMAKE_CURRENT_SOURCE_DIR}/sim/planted_faults.txt")
 endforeach()
@@ -132,8 +143,10 @@ endif()
 # Scenarios that are written out (tests/scenarios/README.md), and the proof that each needs the line that protects it.
 file(GLOB scenario_sources CONFIGURE_DEPENDS scenarios/runner/*.cc)
 add_executable(scenarios ${scenario_sources})
+sandstore_unity(scenarios scenarios ${scenario_sources})
 target_link_libraries(scenarios PRIVATE sandstore_sim)
 add_executable(scenarios_planted ${scenario_sources})
+sandstore_unity(scenarios_planted scenarios ${scenario_sources})
 target_link_libraries(scenarios_planted PRIVATE sandstore_planted)
 add_test(NAME scenarios COMMAND scenarios ${CMAKE_CURRENT_SOURCE_DIR}/scenarios)
 add_test(NAME scenarios_protected COMMAND scenarios_planted --protected ${CMAKE_CURRENT_SOURCE_DIR}/scenarios)
@@ -154,14 +167,9 @@ target_link_libraries(chaos_load PRIVATE sandstore_communicator_${communicator} 
 # The fuzzers' targets, a file each (fuzz/input.h). `make fuzz` makes a program of each, with clang's libFuzzer.
 # Everywhere else one program has all of them: it runs what is in the corpus, and some changed inputs.
 add_library(sandstore_fuzz_kit STATIC fuzz/seals.cc fuzz/served_group.cc unit/chunk/memory_disk.cc)
-set(parts_of_apps backup/files backup/manifest backup/tar_reader backup/tar_writer common/acl_text common/remote_path
-                  sandstore/trace_printer sandstore/trace_text sandstore/trace_turns terminal/units)
-foreach(part ${parts_of_apps})  # Not all that their libraries need.
-    target_sources(sandstore_fuzz_kit PRIVATE ${CMAKE_SOURCE_DIR}/apps/${part}.cc)
-endforeach()
 sandstore_optimize(sandstore_fuzz_kit)
-target_link_libraries(sandstore_fuzz_kit PUBLIC sandstore_sim_disk sandstore_test_kit sandstore_status sandstore_fs
-                                                sandstore_chunk sandstore_s3)
+target_link_libraries(sandstore_fuzz_kit PUBLIC sandstore_sim_disk sandstore_test_kit sandstore_actors_frontend
+                                                sandstore_apps_backup sandstore_apps_trace sandstore_services_s3)
 file(GLOB fuzz_targets CONFIGURE_DEPENDS fuzz/targets/*.cc)
 if(SANDSTORE_SANITIZE MATCHES "fuzzer")
     foreach(source ${fuzz_targets})
@@ -169,7 +177,7 @@ if(SANDSTORE_SANITIZE MATCHES "fuzzer")
         add_executable(fuzz_${name} ${source})
         sandstore_optimize(fuzz_${name})
         if(name MATCHES "^(frame|http_wire|envelope)$")  # The first that one tries, and a fourth of the compiling.
-            target_link_libraries(fuzz_${name} PRIVATE sandstore_net)
+            target_link_libraries(fuzz_${name} PRIVATE sandstore_net_http)
         else()
             target_link_libraries(fuzz_${name} PRIVATE sandstore_fuzz_kit)
         endif()
@@ -178,9 +186,15 @@ if(SANDSTORE_SANITIZE MATCHES "fuzzer")
 else()
     set(declarations)
     set(entries)
+    set(renamed_targets)
     foreach(source ${fuzz_targets})
         get_filename_component(name ${source} NAME_WE)
-        set_source_files_properties(${source} PROPERTIES COMPILE_DEFINITIONS LLVMFuzzerTestOneInput=fuzz_${name})
+        file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/generated/fuzz/${name}.cc @ONLY CONTENT [[
+#define LLVMFuzzerTestOneInput fuzz_@name@
+#include "@source@"
+#undef LLVMFuzzerTestOneInput
+]])
+        list(APPEND renamed_targets ${CMAKE_BINARY_DIR}/generated/fuzz/${name}.cc)
         string(APPEND declarations "extern \"C\" int fuzz_${name}(const uint8_t* data, size_t size);\n")
         string(APPEND entries "    {\"${name}\", fuzz_${name}},\n")
     endforeach()
@@ -195,21 +209,24 @@ std::span<const sandstore::ReplayedTarget> sandstore::replayed_targets() {
     return kTargets;
 }
 ]])
-    add_executable(fuzz_test fuzz/replay.cc ${fuzz_targets} ${CMAKE_BINARY_DIR}/generated/replayed_targets.cc)
+    add_executable(fuzz_test fuzz/replay.cc ${renamed_targets} ${CMAKE_BINARY_DIR}/generated/replayed_targets.cc)
+    sandstore_unity(fuzz_test fuzz ${renamed_targets})
     target_compile_definitions(fuzz_test PRIVATE SANDSTORE_FUZZ_CORPUS="${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus")
     target_link_libraries(fuzz_test PRIVATE sandstore_fuzz_kit)
     add_test(NAME fuzz_test COMMAND fuzz_test)
     set_tests_properties(fuzz_test PROPERTIES LABELS unit TIMEOUT 300)
     file(GLOB seed_sources CONFIGURE_DEPENDS fuzz/seeds/*.cc)
     add_executable(fuzz_seeds ${seed_sources})
+    sandstore_unity(fuzz_seeds fuzz_seeds ${seed_sources})
     target_link_libraries(fuzz_seeds PRIVATE sandstore_fuzz_kit)
 endif()
 
 # Discovery against a real etcd (Debian's etcd-server).
-sandstore_test(etcd_test etcd cluster LINK sandstore_http_client sandstore_apps_common)
+sandstore_test(etcd_test etcd cluster LINK sandstore_net_curl sandstore_actors_etcd sandstore_actors_status
+               sandstore_apps_common)
 
 # The rules of the house that a program can check, and their second half: a header that has no .cc to prove that it is
-# self-sufficient is compiled alone. Not optimized, never linked.
+# self-sufficient is compiled alone, by `make test-long`.
 add_test(NAME tidy COMMAND ${CMAKE_SOURCE_DIR}/scripts/tidy)
 add_test(NAME guardrails COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/profiles/guardrails_test.py)
 add_test(NAME s3_table COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/s3/conformance.py)
@@ -228,7 +245,7 @@ foreach(header ${headers})
         list(APPEND header_checks ${check})
     endif()
 endforeach()
-add_library(header_check OBJECT ${header_checks})
+add_library(header_check OBJECT EXCLUDE_FROM_ALL ${header_checks})
 target_compile_options(header_check PRIVATE -O0 -g0)
 set_target_properties(header_check PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 target_link_libraries(header_check PRIVATE sandstore_runtime PkgConfig::LIBEVENT PkgConfig::LIBCURL jsoncpp_lib
@@ -262,18 +279,18 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     add_executable(cluster_load cluster/load.cc)
     target_link_libraries(cluster_load PRIVATE sandstore_communicator_${communicator} sandstore_apps_common)
     if(SELECTED_TLS STREQUAL "on")
-        target_sources(cluster_load PRIVATE ${SANDSTORE_CLIENT_SECURITY})
-        target_link_libraries(cluster_load PRIVATE sandstore_tls)
+        target_link_libraries(cluster_load PRIVATE sandstore_client_tls_flags)
     endif()
     # The program once more, as if it were another release, which knows a higher feature level: rolling_test.py runs
     # both in one cluster. The two files come first, so nothing asks the libraries for the other ones.
-    add_executable(sandstore_next $<TARGET_OBJECTS:sandstore> ${CMAKE_SOURCE_DIR}/runtime/version.cc
+    add_executable(sandstore_next $<TARGET_OBJECTS:build_facts> ${CMAKE_SOURCE_DIR}/runtime/version.cc
                                   ${CMAKE_SOURCE_DIR}/actors/raft/feature_level.cc)
     set_source_files_properties(${CMAKE_SOURCE_DIR}/actors/raft/feature_level.cc PROPERTIES COMPILE_DEFINITIONS
                                 "SANDSTORE_FEATURE_LEVEL=99")
     set_source_files_properties(${CMAKE_SOURCE_DIR}/runtime/version.cc PROPERTIES COMPILE_DEFINITIONS
                                 "SANDSTORE_VERSION=\"99.0.0\";SANDSTORE_COMMIT=\"next\"")
-    target_link_libraries(sandstore_next PRIVATE $<TARGET_PROPERTY:sandstore,LINK_LIBRARIES>)
+    sandstore_modules_of(selected_modules SELECTED ${SANDSTORE_MODULE_OPTIONS})
+    target_link_libraries(sandstore_next PRIVATE sandstore_main ${selected_modules})
     add_test(NAME trace_command COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/replay/trace_command_test.py)
     set_tests_properties(trace_command PROPERTIES LABELS sim TIMEOUT 300
                          ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")

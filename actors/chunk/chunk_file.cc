@@ -13,10 +13,10 @@ namespace sandstore {
 namespace {
 
 constexpr std::string_view kMagic = "SANDCHNK";
-constexpr size_t kVersionAt = 8;
+constexpr size_t kChunkVersionAt = 8;
 constexpr size_t kBlockBytesAt = 12;
 constexpr size_t kTermAt = 16;
-constexpr size_t kNumberAt = 24;
+constexpr size_t kChunkNumberAt = 24;
 constexpr size_t kLengthAt = 32;
 constexpr size_t kAllocatedAt = 40;
 constexpr size_t kReplicaCountAt = 48;
@@ -136,10 +136,10 @@ std::string encode_head(const ChunkHead& head) {
                     "replicas=", head.replicas.size());
     std::string bytes(head_bytes(head.length), '\0');
     kMagic.copy(bytes.data(), kMagic.size());
-    put_number(&bytes, kVersionAt, kChunkFormatVersion);
+    put_number(&bytes, kChunkVersionAt, kChunkFormatVersion);
     put_number(&bytes, kBlockBytesAt, static_cast<uint32_t>(kChunkBlockBytes));
     put_number(&bytes, kTermAt, head.key.term);
-    put_number(&bytes, kNumberAt, head.key.number);
+    put_number(&bytes, kChunkNumberAt, head.key.number);
     put_number(&bytes, kLengthAt, head.length);
     put_number(&bytes, kAllocatedAt, head.allocated_at_us);
     put_number(&bytes, kReplicaCountAt, static_cast<uint32_t>(head.replicas.size()));
@@ -167,14 +167,14 @@ DecodedHead decode_header(std::string_view bytes, ChunkKey key, uint64_t length)
     if (get_number<uint32_t>(bytes, kHeaderCrcAt) != crc32c(bytes.substr(0, kHeaderCrcAt))) {
         return problem(HeadProblem::kDamaged, "the header's checksum is wrong");
     }
-    const auto version = get_number<uint32_t>(bytes, kVersionAt);
+    const auto version = get_number<uint32_t>(bytes, kChunkVersionAt);
     if (version != kChunkFormatVersion) {
         return problem(HeadProblem::kUnknownVersion,
                        str_cat("format version ", version, " is unknown, this program knows ", kChunkFormatVersion));
     }
     DecodedHead decoded;
     ChunkHead& head = decoded.head;
-    head.key = {get_number<uint64_t>(bytes, kTermAt), get_number<uint64_t>(bytes, kNumberAt)};
+    head.key = {get_number<uint64_t>(bytes, kTermAt), get_number<uint64_t>(bytes, kChunkNumberAt)};
     head.length = get_number<uint64_t>(bytes, kLengthAt);
     head.allocated_at_us = get_number<uint64_t>(bytes, kAllocatedAt);
     if (head.key != key) {

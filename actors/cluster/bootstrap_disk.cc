@@ -13,7 +13,7 @@
 namespace sandstore {
 
 namespace {
-constexpr uint64_t kDiskTimeoutUs = 60'000'000;
+constexpr uint64_t kDiskCheckTimeoutUs = 60'000'000;
 constexpr uint64_t kShortDiskRetryUs = 500'000;
 }  // namespace
 
@@ -26,7 +26,7 @@ void Bootstrap::look_at_chunks(Context& context) {
     auto* read = request.add_operations()->mutable_read();
     read->set_file(std::string(kChunkMarkFile));
     read->set_length(kIdentityBytesMax + 1);
-    disk_request_ = context.ask(pb::PORT_CHUNK_DISK, message_of(std::move(request)), kDiskTimeoutUs);
+    disk_request_ = context.ask(pb::PORT_CHUNK_DISK, message_of(std::move(request)), kDiskCheckTimeoutUs);
 }
 
 void Bootstrap::chunk_mark_read(const Message& message, Context& context) {
@@ -65,7 +65,7 @@ void Bootstrap::mark_chunks(Context& context) {
     replace->set_file(std::string(kChunkMarkFile));
     replace->set_length(text.size());
     disk_request_ =
-        context.ask(pb::PORT_CHUNK_DISK, message_of(std::move(request), Payload(std::move(text))), kDiskTimeoutUs);
+        context.ask(pb::PORT_CHUNK_DISK, message_of(std::move(request), Payload(std::move(text))), kDiskCheckTimeoutUs);
 }
 
 // On a full disk the chunks wait for their mark: the next start writes it.

@@ -26,7 +26,7 @@ constexpr uint64_t kFounderTimeoutUs = 500'000;
 constexpr uint64_t kAskFoundersAgainUs = 200'000;
 // By then a leader has noticed that a process is gone.
 constexpr uint64_t kDuplicatePatienceUs = 5'000'000;
-constexpr uint64_t kDiskTimeoutUs = 60'000'000;
+constexpr uint64_t kFoundingDiskTimeoutUs = 60'000'000;
 
 template <typename Names>
 bool names(const Names& list, std::string_view node) {
@@ -244,7 +244,7 @@ void Bootstrap::look_at_log(Context& context) {
     progress("a look at the log's directory", context);
     pb::DiskRequest request;
     request.add_operations()->mutable_list()->set_directory(std::string(kLogDirectory));
-    disk_request_ = context.ask(pb::PORT_LOG_DISK, message_of(std::move(request)), kDiskTimeoutUs);
+    disk_request_ = context.ask(pb::PORT_LOG_DISK, message_of(std::move(request)), kFoundingDiskTimeoutUs);
 }
 
 // There was a log here, so without one this is another storage: what the node promised is forgotten.

@@ -12,8 +12,8 @@ namespace {
 
 constexpr std::string_view kHeaderMagic = "SANDSNAP";
 constexpr size_t kVersionAt = 8;
-constexpr size_t kLengthAt = 12;
-constexpr size_t kCrcAt = 16;
+constexpr size_t kSnapshotLengthAt = 12;
+constexpr size_t kSnapshotCrcAt = 16;
 constexpr uint32_t kSectionMagic = 0x43455353;  // "SSEC"
 constexpr size_t kSectionCrcAt = 12;
 constexpr uint32_t kTrailerMagic = 0x4c525453;  // "STRL"
@@ -21,18 +21,19 @@ constexpr std::string_view kIncomingMagic = "SANDPART";
 constexpr uint32_t kIncomingVersion = 1;
 constexpr std::string_view kSuffix = ".snap";
 
-uint32_t header_crc(std::string_view bytes) {
-    return crc32c(bytes.substr(kSnapshotHeaderStartBytes), crc32c(bytes.substr(0, kCrcAt)));
+uint32_t snapshot_header_crc(std::string_view bytes) {
+    return crc32c(bytes.substr(kSnapshotHeaderStartBytes), crc32c(bytes.substr(0, kSnapshotCrcAt)));
 }
 
-std::string hex_digits(uint64_t number) {
+std::string snapshot_hex_digits(uint64_t number) {
     return str_format("%016llx", static_cast<unsigned long long>(number));
 }
 
 std::optional<uint64_t> parse_digits(std::string_view digits) {
     uint64_t number = 0;
     const auto result = std::from_chars(digits.data(), digits.data() + digits.size(), number, 16);
-    if (result.ec != std::errc() || hex_digits(number) != digits) return std::nullopt;  // Only as we write them.
+    if (result.ec != std::errc() || snapshot_hex_digits(number) != digits)
+        return std::nullopt;  // Only as we write them.
     return number;
 }
 
@@ -53,14 +54,14 @@ std::string encode_snapshot_header(std::string_view cluster_id, const pb::Snapsh
     append_integer(&bytes, static_cast<uint16_t>(cluster_id.size()));
     bytes.append(cluster_id).append(configuration);
     SANDSTORE_CHECK(bytes.size() <= kSnapshotHeaderBytesMax, "size=", bytes.size());
-    put_integer(bytes.data() + kLengthAt, static_cast<uint32_t>(bytes.size()));
-    put_integer(bytes.data() + kCrcAt, header_crc(bytes));
+    put_integer(bytes.data() + kSnapshotLengthAt, static_cast<uint32_t>(bytes.size()));
+    put_integer(bytes.data() + kSnapshotCrcAt, snapshot_header_crc(bytes));
     return bytes;
 }
 
 std::optional<size_t> snapshot_header_bytes(std::string_view start) {
     if (start.size() < kSnapshotHeaderStartBytes || !start.starts_with(kHeaderMagic)) return std::nullopt;
-    const size_t length = get_integer<uint32_t>(start.data() + kLengthAt);
+    const size_t length = get_integer<uint32_t>(start.data() + kSnapshotLengthAt);
     if (length < kSnapshotHeaderStartBytes || length > kSnapshotHeaderBytesMax) return std::nullopt;
     return length;
 }
@@ -69,7 +70,8 @@ SnapshotHeaderCheck decode_snapshot_header(std::string_view bytes, std::string* 
                                            uint32_t* version) {
     constexpr size_t kFixedBytes = kSnapshotHeaderStartBytes + 30;
     if (snapshot_header_bytes(bytes) != bytes.size()) return SnapshotHeaderCheck::kDamaged;
-    if (get_integer<uint32_t>(bytes.data() + kCrcAt) != header_crc(bytes)) return SnapshotHeaderCheck::kDamaged;
+    if (get_integer<uint32_t>(bytes.data() + kSnapshotCrcAt) != snapshot_header_crc(bytes))
+        return SnapshotHeaderCheck::kDamaged;
     *version = get_integer<uint32_t>(bytes.data() + kVersionAt);
     if (*version != kSnapshotFormatVersion) return SnapshotHeaderCheck::kUnknownVersion;
     if (bytes.size() < kFixedBytes) return SnapshotHeaderCheck::kDamaged;
@@ -149,7 +151,7 @@ std::optional<pb::SnapshotMeta> decode_incoming_meta(std::string_view bytes) {
 // --- Names
 
 std::string snapshot_file(uint64_t index, uint64_t term) {
-    return str_cat(hex_digits(index), "-", hex_digits(term), kSuffix);
+    return str_cat(snapshot_hex_digits(index), "-", snapshot_hex_digits(term), kSuffix);
 }
 
 std::optional<SnapshotName> parse_snapshot_name(std::string_view name) {

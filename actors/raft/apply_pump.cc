@@ -11,7 +11,7 @@
 namespace sandstore {
 
 namespace {
-constexpr uint64_t kLogReadTimeoutUs = 30'000'000;
+constexpr uint64_t kApplyReadTimeoutUs = 30'000'000;
 }
 
 void ApplyPump::set_metrics(MetricsRegistry& metrics) {
@@ -34,7 +34,7 @@ void ApplyPump::pump(Context& context, const EntryCache& cache, uint64_t commit_
             read.set_first_index(next);
             read.set_last_index(std::min(commit_index, cache.first_index() - 1));
             read.set_max_bytes(kApplyBytesMax);
-            read_ = context.ask(log_of(context.self().instance), message_of(std::move(read)), kLogReadTimeoutUs);
+            read_ = context.ask(log_of(context.self().instance), message_of(std::move(read)), kApplyReadTimeoutUs);
             return;
         }
         EntryCache::Range range = cache.range(next, commit_index, kApplyBytesMax, kApplyRecordsMax);

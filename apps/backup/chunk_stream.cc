@@ -12,7 +12,7 @@ namespace sandstore {
 
 namespace {
 
-constexpr uint64_t kLookUpUs = 200'000;  // How often the hold and Ctrl-C are thought of.
+constexpr uint64_t kStreamLookUpUs = 200'000;  // How often the hold and Ctrl-C are thought of.
 
 }  // namespace
 
@@ -89,7 +89,7 @@ Result<Payload> ChunkStream::next() {
     ask_more();
     while (true) {
         Fetch& fetch = under_way_.front();
-        client_.run_until([&fetch] { return fetch.reply->has_value(); }, kLookUpUs);
+        client_.run_until([&fetch] { return fetch.reply->has_value(); }, kStreamLookUpUs);
         ClientStatus status = interrupted() ? ClientStatus(pb::STATUS_UNAVAILABLE, "interrupted") : hold_.keep();
         if (!status.ok()) {
             broken_ = true;

@@ -25,7 +25,7 @@ namespace sandstore {
 
 namespace {
 
-const CommandSpec& spec() {
+const CommandSpec& recover_tables_spec() {
     static const CommandSpec kSpec = {
         .name = "cluster recover-tables",
         .summary =
@@ -132,7 +132,7 @@ void print_json(const std::vector<Lost>& found) {
     std::printf("%s\n", Json::writeString(builder, json).c_str());
 }
 
-constexpr std::string_view kWhatItCosts =
+constexpr std::string_view kTableRecoveryWarning =
     "\nNothing was changed. With --force, changes that were acknowledged and that only the lost nodes held are gone, "
     "and\n"
     "some that never were acknowledged may count. Is there a node that can come back? Then start that one instead.";
@@ -140,7 +140,7 @@ constexpr std::string_view kWhatItCosts =
 }  // namespace
 
 int cluster_recover_tables(int argc, char** argv) {
-    const ParsedCommandLine parsed = parse_flags(argc, argv, spec());
+    const ParsedCommandLine parsed = parse_flags(argc, argv, recover_tables_spec());
     if (parsed.exit_code) return finish(parsed);
     const auto fail = [](const std::string& why) {
         std::fprintf(stderr, "sandstore cluster recover-tables: %s\n", why.c_str());
@@ -164,7 +164,7 @@ int cluster_recover_tables(int argc, char** argv) {
     } else {
         for (const Lost& lost : found) std::puts(sentence_for(lost).c_str());
         if (found.empty()) std::puts("all tables have a majority of their nodes");
-        if (!found.empty() && !FLAGS_force_tables) std::puts(std::string(kWhatItCosts).c_str());
+        if (!found.empty() && !FLAGS_force_tables) std::puts(std::string(kTableRecoveryWarning).c_str());
     }
     return std::ranges::all_of(found, [](const Lost& lost) { return lost.problem.empty(); }) ? 0 : 1;
 }

@@ -44,7 +44,7 @@ int repair_status(int argc, char** argv) {
     return intact.yes ? 0 : 1;
 }
 
-constexpr Command kCommands[] = {
+constexpr Command kRepairCommands[] = {
     {"status", repair_status, "whether all chunks have their copies, and what is being done", "status"},
 };
 
@@ -55,7 +55,7 @@ int repair_command(int argc, char** argv) {
                                        "They talk to any node: --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and "
                                        "--timeout. `sandstore repair COMMAND\n"
                                        "--help` tells more."};
-    return run_subcommand(kFamily, kCommands, argc, argv);
+    return run_subcommand(kFamily, kRepairCommands, argc, argv);
 }
 
 }  // namespace sandstore

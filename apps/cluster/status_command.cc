@@ -74,7 +74,7 @@ std::string remarks(const pb::NodeStatus& node) {
     return text;
 }
 
-void print_members(const pb::ClusterStatus& status) {
+void print_member_summary(const pb::ClusterStatus& status) {
     const pb::NodeStatus* informed = best_informed(status);
     if (informed == nullptr) {
         std::puts("");
@@ -147,7 +147,7 @@ void print_status(const pb::ClusterStatus& status) {
     std::printf("cluster %s   leader %s   term %llu\n", status.cluster_id().c_str(),
                 status.leader_id().empty() ? "none" : status.leader_id().c_str(),
                 static_cast<unsigned long long>(status.term()));
-    print_members(status);
+    print_member_summary(status);
     std::vector<std::vector<std::string>> rows = {{"NODE", "ADDRESS", "ROLE", "TERM", "COMMITTED", "APPLIED", "LAG",
                                                    "SNAPSHOT", "CHUNKS", "STORED", "FREE", "UPTIME", "VERSION", ""}};
     if (FLAGS_state_hash) rows[0].insert(rows[0].end() - 1, "STATE");

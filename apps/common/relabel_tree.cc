@@ -16,7 +16,7 @@ namespace sandstore {
 namespace {
 
 constexpr size_t kChangesInFlight = 64;
-constexpr size_t kFailuresMax = 100;
+constexpr size_t kRelabelFailuresMax = 100;
 constexpr int kReadingsMax = 5;  // Of a file that changes while it is looked at.
 
 class Relabeling {
@@ -35,7 +35,7 @@ class Relabeling {
     }
     void fail(const std::string& path, const ClientStatus& status) {
         if (status.code == pb::STATUS_ENOENT || status.code == pb::STATUS_ESTALE) return;  // Removed meanwhile.
-        if (done_.failures.size() < kFailuresMax) done_.failures.push_back({path, status});
+        if (done_.failures.size() < kRelabelFailuresMax) done_.failures.push_back({path, status});
     }
     Relabeled take() { return std::move(done_); }
 

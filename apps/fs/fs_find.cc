@@ -25,7 +25,7 @@ namespace sandstore {
 
 namespace {
 
-constexpr size_t kDepthMax = 2048;  // A path of 4096 bytes has no more parts.
+constexpr size_t kFindDepthMax = 2048;  // A path of 4096 bytes has no more parts.
 constexpr uint64_t kLongestUs = 100ull * 366 * 86'400 * 1'000'000;
 const FlagRule kTypeRule("find_type", one_of({"", "f", "d", "l"}));
 
@@ -82,7 +82,7 @@ void find(Client& client, const std::string& path, const pb::Attributes& of, con
         std::fputs(FLAGS_find_print0 ? path.c_str() : shown(path).c_str(), stdout);
         std::fputc(FLAGS_find_print0 ? 0 : '\n', stdout);
     }
-    if (!is_directory(of) || depth >= kDepthMax) return;
+    if (!is_directory(of) || depth >= kFindDepthMax) return;
     const Result<std::vector<pb::DirectoryEntry>> entries = client.list(path);
     if (!entries.ok()) return errors.say(path, entries.status());
     for (const pb::DirectoryEntry& entry : *entries) {
@@ -105,7 +105,7 @@ class Usage {
         uint64_t sum = 0;
         const Result<std::vector<pb::DirectoryEntry>> entries = client_.list(path);
         if (!entries.ok()) errors_.say(path, entries.status());
-        if (entries.ok() && depth < kDepthMax) {
+        if (entries.ok() && depth < kFindDepthMax) {
             for (const pb::DirectoryEntry& entry : *entries) {
                 sum += of(join_path(path, entry.name()), entry.attributes(), depth + 1);
             }

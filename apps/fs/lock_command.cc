@@ -33,7 +33,7 @@ namespace {
 constexpr int kNoLock = 125;
 constexpr int kCannotRun = 126;
 constexpr int kNotFound = 127;
-constexpr int kSignalStatus = 128;
+constexpr int kChildSignalStatus = 128;
 
 constexpr uint64_t kForEverUs = 1ull << 60;
 constexpr uint64_t kGraceUs = 10'000'000;  // For a program that is told to end.
@@ -143,7 +143,7 @@ int run_under(ClusterLock& lock, const std::string& name, const std::vector<std:
         if (waitpid(child, &status, WNOHANG) == child) {
             if (told) await_group(child, signals);
             if (lost) return kNoLock;
-            return WIFSIGNALED(status) ? kSignalStatus + WTERMSIG(status) : WEXITSTATUS(status);
+            return WIFSIGNALED(status) ? kChildSignalStatus + WTERMSIG(status) : WEXITSTATUS(status);
         }
         if (signal == SIGTERM || signal == SIGHUP || (signal == SIGINT && gets_group())) {
             told = true;
@@ -203,7 +203,7 @@ int lock_command(int argc, char** argv) {
     ClusterLock lock(client, name, FLAGS_lock_slots);
     const ClientStatus status = FLAGS_lock_meet > 0 ? ClusterBarrier(client, name, FLAGS_lock_meet).wait(*wait_us, stop)
                                                     : lock.take(*wait_us, stop);
-    if (interrupted != 0) return kSignalStatus + interrupted;
+    if (interrupted != 0) return kChildSignalStatus + interrupted;
     if (!status.ok()) {
         const std::string_view taken = FLAGS_lock_meet > 0 ? "not all have come" : "others have the lock";
         const std::string why = status.code == pb::STATUS_EAGAIN ? std::string(taken) : one_line(status.text());

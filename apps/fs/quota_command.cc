@@ -115,7 +115,7 @@ int quota_show(int argc, char** argv) {
     });
 }
 
-constexpr Command kCommands[] = {
+constexpr Command kQuotaCommands[] = {
     {"set", quota_set, "bound what a directory and all below it may take", "set [--bytes=SIZE] [--inodes=N] DIR"},
     {"show", quota_show, "what directories take, and the bounds that hold there", "show [DIR]"},
 };
@@ -127,7 +127,7 @@ int quota_command(int argc, char** argv) {
                                        "They talk to any node: --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and "
                                        "--timeout. `sandstore quota COMMAND\n"
                                        "--help` tells more."};
-    return run_subcommand(kFamily, kCommands, argc, argv);
+    return run_subcommand(kFamily, kQuotaCommands, argc, argv);
 }
 
 }  // namespace sandstore

@@ -8,7 +8,7 @@ namespace sandstore {
 
 namespace {
 
-constexpr size_t kDepthMax = 2048;  // A path of 4096 bytes has no more parts.
+constexpr size_t kSyncDepthMax = 2048;  // A path of 4096 bytes has no more parts.
 
 std::string below(const std::string& directory, const std::string& name) {
     return str_cat(directory, directory.ends_with('/') ? "" : "/", name);
@@ -69,7 +69,7 @@ void TreeSync::entry(const std::string& from, const std::string& to, const TreeE
     }
     if (source.type == pb::FILE_TYPE_REGULAR) return file(from, to, source, target);
     if (source.type == pb::FILE_TYPE_SYMBOLIC_LINK) return link(from, to, target);
-    if (depth >= kDepthMax) return hands_.fail(from, "too deep");
+    if (depth >= kSyncDepthMax) return hands_.fail(from, "too deep");
     directory(from, to, target != nullptr, depth + 1);
     // Last: what was done below has changed its time, and its mode may forbid to write.
     if (options_.dry_run || hands_.is_interrupted()) return;

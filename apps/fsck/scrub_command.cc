@@ -12,9 +12,9 @@
 namespace sandstore {
 namespace {
 
-constexpr int kIncomplete = 3;
+constexpr int kScrubIncomplete = 3;
 
-const CommandSpec& spec() {
+const CommandSpec& scrub_spec() {
     static const CommandSpec kSpec = {
         .name = "scrub",
         .summary =
@@ -35,7 +35,7 @@ const CommandSpec& spec() {
 }  // namespace
 
 int scrub_command(int argc, char** argv) {
-    const ParsedCommandLine parsed = parse_flags(argc, argv, spec());
+    const ParsedCommandLine parsed = parse_flags(argc, argv, scrub_spec());
     if (parsed.exit_code) return finish(parsed);
     const std::string& directory = parsed.positionals.front();
     std::error_code failed;
@@ -52,7 +52,7 @@ int scrub_command(int argc, char** argv) {
     if (failed) {
         std::fprintf(stderr, "sandstore scrub: no chunks of a node in %s: %s\n", directory.c_str(),
                      failed.message().c_str());
-        return kIncomplete;
+        return kScrubIncomplete;
     }
     std::string findings;
     uint64_t chunks = 0, bytes = 0, damaged = 0, skipped = 0, done = 0;
@@ -80,7 +80,7 @@ int scrub_command(int argc, char** argv) {
     std::puts(str_cat(findings, "Chunks: ", chunks, ", with ", format_bytes(bytes), ". Damaged: ", damaged, ".",
                       damaged > 0 ? " Their node mends them when its own scrub, or a reader, comes to them." : "")
                   .c_str());
-    return damaged > 0 ? 1 : skipped > 0 ? kIncomplete : 0;
+    return damaged > 0 ? 1 : skipped > 0 ? kScrubIncomplete : 0;
 }
 
 }  // namespace sandstore

@@ -16,7 +16,7 @@ namespace {
 
 constexpr uint64_t kLookUs = 2'000'000;
 constexpr uint64_t kCallUs = 20'000'000;  // More than a node goes on trying.
-constexpr uint64_t kPauseUs = 100'000;
+constexpr uint64_t kAccessPauseUs = 100'000;
 
 // Waits for as long as a limit says.
 Message ask(NodeCalls& node, const pb::AccessCall& call, uint64_t timeout_us, uint64_t until_us) {
@@ -63,7 +63,7 @@ Json::Value access_call(const std::vector<std::string>& servers, uint64_t timeou
         const Message looked = ask(node, look, kLookUs, until_us);
         if (looked->has_access_reply()) return value_of(ask(node, call, kCallUs, until_us), method != "GET");
         if (!is_away(looked) || node.now_us() >= until_us) return value_of(looked, false);
-        if (tried % servers.size() == 0) node.pause(kPauseUs);
+        if (tried % servers.size() == 0) node.pause(kAccessPauseUs);
     }
 }
 

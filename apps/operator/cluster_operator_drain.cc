@@ -12,7 +12,7 @@ namespace sandstore {
 
 namespace {
 
-constexpr uint64_t kPauseUs = 200'000;
+constexpr uint64_t kDrainPauseUs = 200'000;
 // In a row, of the leader's, in which no chunk left the node: those that are in danger come first, in rounds of their
 // own.
 constexpr uint64_t kStuckRounds = 8;
@@ -137,7 +137,7 @@ std::string ClusterOperator::await_moved(const std::string& node, std::string* s
             return str_cat(out_of_time(str_cat(chunks(places), " are still on ", node)), ". Moving goes on; ",
                            "`sandstore cluster drain ", node, " --undo` takes it back");
         }
-        calls_.pause(kPauseUs);
+        calls_.pause(kDrainPauseUs);
     }
 }
 
@@ -154,14 +154,14 @@ std::string ClusterOperator::await_tables_moved(const std::string& node) {
             return str_cat(out_of_time(str_cat("replicas of ", hosted, " tables are still on ", node)),
                            ". Moving goes on; `sandstore cluster drain ", node, " --undo` takes it back");
         }
-        calls_.pause(kPauseUs);
+        calls_.pause(kDrainPauseUs);
         if (std::string problem = look_with_leader(); !problem.empty()) return problem;
     }
 }
 
 std::string ClusterOperator::say_what_is_lost(const std::string& node) {
     while (!copies().current() && !time_is_over()) {
-        calls_.pause(kPauseUs);
+        calls_.pause(kDrainPauseUs);
         if (std::string problem = look_with_leader(); !problem.empty()) return problem;
     }
     note(str_cat("--force: no chunk is moved; ", loss(copies(), node)));

@@ -18,7 +18,7 @@ namespace {
 constexpr size_t kChainShown = 8;
 constexpr size_t kNone = SIZE_MAX;
 
-unsigned long long wide(uint64_t number) {
+unsigned long long printable(uint64_t number) {
     return number;
 }
 
@@ -187,7 +187,7 @@ void print_chain(const CauseChains& chains, const CauseChains::Link& last, Trace
     }
     std::fprintf(out, "led to by\n");
     for (auto link = chain.rbegin(); link != chain.rend(); ++link) {
-        std::fprintf(out, "  %-8llu %s\n", wide((*link)->turn.delivery().sequence()),
+        std::fprintf(out, "  %-8llu %s\n", printable((*link)->turn.delivery().sequence()),
                      text.delivery((*link)->turn.delivery()).c_str());
     }
 }
@@ -235,7 +235,7 @@ bool diff_traces(TurnReader& left, TurnReader& right, TurnSelection selection, s
         note(link, false, "it is only in the right trace\n");
     }
     if (first) {
-        std::fprintf(out, "first difference: delivery %llu of the %s trace: %s", wide(first->sequence),
+        std::fprintf(out, "first difference: delivery %llu of the %s trace: %s", printable(first->sequence),
                      first->is_left ? "left" : "right", first->what.c_str());
         print_chain(first->is_left ? left_chains : right_chains, *first->link, first->is_left ? left_text : right_text,
                     out);
@@ -246,8 +246,8 @@ bool diff_traces(TurnReader& left, TurnReader& right, TurnSelection selection, s
                      right_chains.end().c_str());
     }
     std::fprintf(out, "%s: %llu deliveries the same, %llu different, %llu only left, %llu only right\n",
-                 first || !same_end ? "DIFFERENT" : "SAME", wide(same), wide(differ), wide(only_left),
-                 wide(only_right));
+                 first || !same_end ? "DIFFERENT" : "SAME", printable(same), printable(differ), printable(only_left),
+                 printable(only_right));
     return !first && same_end;
 }
 

@@ -67,7 +67,7 @@ size_t block_size(size_t length) {
     return 1 + CodedOutputStream::VarintSize64(length) + length;
 }
 
-inline uint8_t* put_number(int field, uint64_t value, uint8_t* to) {
+inline uint8_t* put_trace_number(int field, uint64_t value, uint8_t* to) {
     if (value == 0) return to;
     *to++ = static_cast<uint8_t>(tag_of(field, false));
     return CodedOutputStream::WriteVarint64ToArray(value, to);
@@ -97,7 +97,7 @@ inline uint8_t* put_payload(int field, const Message& message, const PayloadSize
     const Payload& payload = message.payload;
     if (payload.empty()) return to;
     to = put_length(field, sizes.bytes, to);
-    to = put_number(pb::TracePayload::kLengthFieldNumber, payload.size(), to);
+    to = put_trace_number(pb::TracePayload::kLengthFieldNumber, payload.size(), to);
     if (sizes.crc != 0) {
         *to++ = static_cast<uint8_t>(pb::TracePayload::kCrc32CFieldNumber << 3 | 5);
         to = CodedOutputStream::WriteLittleEndian32ToArray(sizes.crc, to);
@@ -106,7 +106,7 @@ inline uint8_t* put_payload(int field, const Message& message, const PayloadSize
         to = put_length(pb::TracePayload::kContentFieldNumber, payload.size(), to);
         payload.copy_to(0, {reinterpret_cast<char*>(to), payload.size()});
         to += payload.size();
-        to = put_number(pb::TracePayload::kHasContentFieldNumber, 1, to);
+        to = put_trace_number(pb::TracePayload::kHasContentFieldNumber, 1, to);
     }
     return to;
 }
@@ -186,13 +186,13 @@ void TraceRecorder::deliver(uint64_t sequence, uint64_t now_us, uint64_t wall_us
     char* frame = out.room(kNumbersBytesMax + envelope_bytes + payload.bytes);
     uint8_t* to = reinterpret_cast<uint8_t*>(frame + kFrameBytes);
     to = put_length(pb::TraceRecord::kDeliverFieldNumber, length, to);
-    to = put_number(Deliver::kSequenceFieldNumber, sequence, to);
-    to = put_number(Deliver::kNowUsFieldNumber, now_us, to);
-    to = put_number(Deliver::kWallUsFieldNumber, wall_us, to);
+    to = put_trace_number(Deliver::kSequenceFieldNumber, sequence, to);
+    to = put_trace_number(Deliver::kNowUsFieldNumber, now_us, to);
+    to = put_trace_number(Deliver::kWallUsFieldNumber, wall_us, to);
     to = put_length(Deliver::kEnvelopeFieldNumber, envelope_bytes, to);
     to = encode_envelope(envelope, envelope_bytes, to);
     to = put_payload(Deliver::kPayloadFieldNumber, message, payload, to);
-    to = put_number(Deliver::kDrawsFieldNumber, draws, to);
+    to = put_trace_number(Deliver::kDrawsFieldNumber, draws, to);
     close_frame(frame, to, &out);
 }
 
@@ -207,8 +207,8 @@ void TraceRecorder::send(uint64_t cause, uint32_t ordinal, const Message& messag
     char* frame = out.room(kNumbersBytesMax + envelope_bytes + payload.bytes);
     uint8_t* to = reinterpret_cast<uint8_t*>(frame + kFrameBytes);
     to = put_length(pb::TraceRecord::kEffectFieldNumber, length, to);
-    to = put_number(Effect::kCauseFieldNumber, cause, to);
-    to = put_number(Effect::kOrdinalFieldNumber, ordinal, to);
+    to = put_trace_number(Effect::kCauseFieldNumber, cause, to);
+    to = put_trace_number(Effect::kOrdinalFieldNumber, ordinal, to);
     to = put_payload(Effect::kPayloadFieldNumber, message, payload, to);
     to = put_length(Effect::kSendFieldNumber, envelope_bytes, to);
     to = encode_envelope(envelope, envelope_bytes, to);

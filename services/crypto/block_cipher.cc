@@ -15,7 +15,7 @@ namespace {
 
 constexpr size_t kNonceAt = 4;
 constexpr size_t kTagAt = 16;
-constexpr int kTagBytes = kBlockSealBytes - kTagAt;
+constexpr int kBlockTagBytes = kBlockSealBytes - kTagAt;
 
 unsigned char* bytes_in(std::span<char> bytes) {
     return reinterpret_cast<unsigned char*>(bytes.data());
@@ -36,9 +36,9 @@ class GcmBlocks final : public BlockCipher {
 
     void seal(uint32_t number, std::span<char> block, Seal seal) override {
         put_integer(seal.data(), newest_);
-        const bool good = RAND_bytes(bytes_in(seal) + kNonceAt, kTagAt - kNonceAt) == 1 &&
-                          apply(number, block, seal, true) &&
-                          EVP_CIPHER_CTX_ctrl(context_.get(), EVP_CTRL_AEAD_GET_TAG, kTagBytes, &seal[kTagAt]) == 1;
+        const bool good =
+            RAND_bytes(bytes_in(seal) + kNonceAt, kTagAt - kNonceAt) == 1 && apply(number, block, seal, true) &&
+            EVP_CIPHER_CTX_ctrl(context_.get(), EVP_CTRL_AEAD_GET_TAG, kBlockTagBytes, &seal[kTagAt]) == 1;
         SANDSTORE_CHECK(good, openssl_error());
     }
 
@@ -69,7 +69,8 @@ class GcmBlocks final : public BlockCipher {
                EVP_CipherUpdate(context, nullptr, &done, bytes_in(place), sizeof(place)) == 1 &&
                EVP_CipherUpdate(context, bytes_in(block), &done, bytes_in(block), static_cast<int>(block.size())) ==
                    1 &&
-               (encrypting || EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_SET_TAG, kTagBytes, &seal[kTagAt]) == 1) &&
+               (encrypting ||
+                EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_SET_TAG, kBlockTagBytes, &seal[kTagAt]) == 1) &&
                EVP_CipherFinal_ex(context, bytes_in(place), &done) == 1;
     }
 

@@ -11,7 +11,7 @@ constexpr const char* kFirstName = "0";  // Before it stands only the mark of a 
 constexpr uint64_t kKnownEverywhereUs = Buckets::kFreshUs + Buckets::kFreshUs / 10;
 constexpr size_t kIdBytes = 8;
 constexpr size_t kKnownMax = 10'000;
-constexpr uint32_t kOnlyRoot = 0700;
+constexpr uint32_t kOnlyRootDirectory = 0700;
 
 // Null, and why, when this node cannot read all of it: a policy may deny something.
 BucketPointer parse_bucket(const pb::TableRow& row, std::string* error) {
@@ -55,7 +55,7 @@ Message make_directory(std::string_view path) {
     Message request;
     pb::MakeDirectory& make = *request->mutable_mutation()->mutable_make_directory();
     make.mutable_at()->set_path(std::string(path));
-    make.set_mode(kOnlyRoot);
+    make.set_mode(kOnlyRootDirectory);
     make.set_parents(true);
     return request;
 }

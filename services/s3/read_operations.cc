@@ -8,7 +8,7 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr int kPartialContent = 206, kNotModified = 304;
-constexpr uint64_t kPartsListedMax = 1000;
+constexpr uint64_t kAttributePartsMax = 1000;
 
 struct Range {
     uint64_t offset;
@@ -93,7 +93,7 @@ void add_parts(const Call& call, XmlWriter* xml) {
                    ? number_argument(header, call.request.header(header), 0, INT32_MAX)
                    : otherwise;
     };
-    const uint64_t most = std::min(number("x-amz-max-parts", kPartsListedMax), kPartsListedMax);
+    const uint64_t most = std::min(number("x-amz-max-parts", kAttributePartsMax), kAttributePartsMax);
     uint64_t last = number("x-amz-part-number-marker", 0);
     xml->open("ObjectParts")
         .add("PartsCount", call.object.parts_count())

@@ -12,7 +12,7 @@
 namespace sandstore {
 namespace {
 
-Json::Value number(uint64_t value) {
+Json::Value history_number(uint64_t value) {
     return Json::Value(static_cast<Json::UInt64>(value));
 }
 
@@ -85,14 +85,14 @@ Json::Value history_json(const pb::ClusterStatus& status) {
         Json::Value samples(Json::arrayValue);
         for (const pb::NodeSample& sample : node.samples()) {
             Json::Value row(Json::arrayValue);
-            for (const Column& column : kColumns) row.append(number(column.value(node, sample)));
+            for (const Column& column : kColumns) row.append(history_number(column.value(node, sample)));
             row.append(std::string(raft_role_name(sample.role())));
             samples.append(std::move(row));
         }
         Json::Value line(Json::objectValue);
         line["id"] = node.id();
         line["up"] = node.up();
-        line["uptime_ms"] = number(node.uptime_us() / 1000);
+        line["uptime_ms"] = history_number(node.uptime_us() / 1000);
         line["samples"] = std::move(samples);
         json["nodes"].append(std::move(line));
     }
@@ -102,14 +102,14 @@ Json::Value history_json(const pb::ClusterStatus& status) {
 Json::Value event_json(const pb::NodeStatus& node, const pb::NodeEvent& event) {
     Json::Value json(Json::objectValue);
     json["node"] = node.id();
-    json["number"] = number(event.number());
+    json["number"] = history_number(event.number());
     json["time"] = rfc3339(event.wall_us());
-    json["age_ms"] = number(age_ms(node, event.uptime_us()));
+    json["age_ms"] = history_number(age_ms(node, event.uptime_us()));
     json["kind"] = std::string(event_kind_name(event.kind()));
     json["text"] = event.text();
-    if (event.term() != 0) json["term"] = number(event.term());
-    if (event.index() != 0) json["index"] = number(event.index());
-    if (event.count() > 1) json["count"] = number(event.count());
+    if (event.term() != 0) json["term"] = history_number(event.term());
+    if (event.index() != 0) json["index"] = history_number(event.index());
+    if (event.count() > 1) json["count"] = history_number(event.count());
     if (!event.subject().empty()) json["subject"] = event.subject();
     return json;
 }

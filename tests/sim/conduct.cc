@@ -6,6 +6,7 @@
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
+#include "tests/sim/quorum_count.h"
 
 namespace sandstore {
 
@@ -18,14 +19,6 @@ constexpr uint64_t kFlowWindowUs = 100'000;
 // What all clients of a run write within such a time, many times over.
 constexpr uint64_t kBytesPerWindowMax = 4 << 20;
 constexpr uint64_t kUncommittedBytesBeyondMax = 64 * 1024;  // One command: that of the mover names many chunks.
-
-bool is_majority(const Configuration::Nodes& nodes, const std::function<bool(const std::string&)>& yes) {
-    return nodes.empty() || 2 * static_cast<size_t>(std::count_if(nodes.begin(), nodes.end(), yes)) > nodes.size();
-}
-
-bool is_quorum_of(const Configuration& configuration, const std::function<bool(const std::string&)>& yes) {
-    return is_majority(configuration.voters(), yes) && is_majority(configuration.old_voters(), yes);
-}
 
 bool is_word_of_a_leader(const Message& message) {
     return message->has_append_entries() || message->has_heartbeat() || message->has_install_snapshot();

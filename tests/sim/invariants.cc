@@ -11,6 +11,7 @@
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/text.h"
+#include "tests/sim/quorum_count.h"
 
 namespace sandstore {
 
@@ -31,15 +32,6 @@ bool is_configuration(const Payload& record) {
     char type[1];
     record.copy_to(kRecordHeaderBytes - 1, type);
     return static_cast<RecordType>(type[0]) == RecordType::kConfiguration;
-}
-
-bool is_majority(const Configuration::Nodes& nodes, const std::function<bool(const std::string&)>& yes) {
-    return nodes.empty() || 2 * static_cast<size_t>(std::count_if(nodes.begin(), nodes.end(), yes)) > nodes.size();
-}
-
-// Counted here anew: what is checked must not check itself.
-bool is_quorum_of(const Configuration& configuration, const std::function<bool(const std::string&)>& yes) {
-    return is_majority(configuration.voters(), yes) && is_majority(configuration.old_voters(), yes);
 }
 
 bool is_raft_message(pb::Envelope::BodyCase body) {

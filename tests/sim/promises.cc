@@ -6,6 +6,7 @@
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
+#include "tests/sim/quorum_count.h"
 
 namespace sandstore {
 
@@ -14,14 +15,6 @@ namespace {
 // Clocks of machines differ by a tenth at most.
 constexpr uint64_t kHeardTenths = 13;    // Of the longest election timeout: who was not heard for so long is silent.
 constexpr uint64_t kPromiseTenths = 12;  // Of the shortest one: after so long, nobody withholds a vote any more.
-
-bool is_majority(const Configuration::Nodes& nodes, const std::function<bool(const std::string&)>& yes) {
-    return nodes.empty() || 2 * static_cast<size_t>(std::count_if(nodes.begin(), nodes.end(), yes)) > nodes.size();
-}
-
-bool is_quorum_of(const Configuration& configuration, const std::function<bool(const std::string&)>& yes) {
-    return is_majority(configuration.voters(), yes) && is_majority(configuration.old_voters(), yes);
-}
 
 bool is_bound_to(const Configuration& configuration, const std::string& voter, uint64_t storage) {
     const uint64_t bound = configuration.storage_of(voter);

@@ -10,7 +10,7 @@ namespace sandstore {
 namespace {
 
 // What a side says is nothing, or the beginning of an HTTP message.
-void try_stream(std::string_view bytes, WireSide side) {
+void try_http_stream(std::string_view bytes, WireSide side) {
     RandomStream chance = chance_of(bytes);
     HttpWire whole(side, {}, "node-1:8080");
     HttpWire pieces(side, {}, "node-1:8080");
@@ -31,7 +31,7 @@ std::string in_chunks(std::string_view bytes, RandomStream& chance) {
     return body;
 }
 
-void try_frames(std::string_view frames) {
+void try_http_frames(std::string_view frames) {
     RandomStream chance = chance_of(frames);
     const std::string request =
         str_cat("POST ", kEnvelopesPath, " HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n", in_chunks(frames, chance));

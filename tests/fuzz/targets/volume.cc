@@ -11,13 +11,13 @@
 namespace sandstore {
 namespace {
 
-constexpr size_t kHeaderPartBytes = 64;  // The rest of a volume's header is zeros, and left out of an input.
+constexpr size_t kVolumeHeaderPartBytes = 64;  // The rest of a volume's header is zeros, and left out of an input.
 constexpr size_t kVersionAt = 8;
 
 std::string volume_of(std::string_view bytes) {
-    std::string volume(bytes.substr(0, kHeaderPartBytes));
+    std::string volume(bytes.substr(0, kVolumeHeaderPartBytes));
     volume.resize(kVolumeHeaderBytes, '\0');
-    if (bytes.size() > kHeaderPartBytes) volume += bytes.substr(kHeaderPartBytes);
+    if (bytes.size() > kVolumeHeaderPartBytes) volume += bytes.substr(kVolumeHeaderPartBytes);
     return volume;
 }
 

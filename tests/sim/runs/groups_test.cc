@@ -14,13 +14,13 @@
 #include "messages/envelope.pb.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "tests/sim/runs/time_units.h"
 #include "tests/sim/sim_network.h"
 #include "tests/sim/sim_ports.h"
 
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000;
 constexpr uint32_t kGroups = 3;
 
 class Groups {

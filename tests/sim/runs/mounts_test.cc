@@ -11,12 +11,12 @@
 #include "messages/envelope.pb.h"
 #include "runtime/random.h"
 #include "runtime/text.h"
+#include "tests/sim/runs/time_units.h"
 #include "tests/sim/sim_cluster.h"
 
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000;
 constexpr uint64_t kRoot = 1;
 
 struct Content {

@@ -14,12 +14,12 @@
 #include "runtime/random.h"
 #include "runtime/text.h"
 #include "tests/sim/runs/posix_model.h"
+#include "tests/sim/runs/time_units.h"
 #include "tests/sim/sim_cluster.h"
 
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000;
 constexpr int kOperationsPerSeed = 500;
 constexpr size_t kNamesMax = 60;
 constexpr size_t kBytesMax = 3000;

@@ -11,12 +11,11 @@
 #include "client/table.h"
 #include "runtime/message_of.h"
 #include "runtime/random.h"
+#include "tests/sim/runs/time_units.h"
 #include "tests/sim/sim_cluster.h"
 
 namespace sandstore {
 namespace {
-
-constexpr uint64_t kSecond = 1'000'000;
 
 class RecoveredTable {
  public:

@@ -6,14 +6,13 @@
 #include "messages/envelope.pb.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "tests/sim/runs/time_units.h"
 #include "tests/sim/sim_cluster.h"
 #include "tests/sim/sim_run.h"
 #include "tests/sim/swarm.h"
 
 namespace sandstore {
 namespace {
-
-constexpr uint64_t kSecond = 1'000'000;
 
 pb::At at(const std::string& path) {
     pb::At at;

@@ -27,13 +27,13 @@ std::vector<Seen> seen(const pb::QueryResult& result) {
     return extents;
 }
 
-using Extents = std::vector<Seen>;
+using SeenExtents = std::vector<Seen>;
 
 class FileContentTest : public NamespaceTest {
  protected:
     FileContentTest() { EXPECT_EQ(create("/f"), pb::STATUS_OK); }
 
-    Extents content() const { return seen(read("/f", 0, UINT64_MAX)); }
+    SeenExtents content() const { return seen(read("/f", 0, UINT64_MAX)); }
     pb::StatusCode write(uint64_t offset, uint64_t length, uint64_t chunk) {
         return apply(commit("/f", offset, {extent(0, length, chunk)}));
     }
@@ -65,14 +65,14 @@ TEST_F(FileContentTest, a_commit_shows_size_and_times) {
     EXPECT_EQ(stat("/f").modify_time_us(), now_us());
     EXPECT_EQ(stat("/f").change_time_us(), now_us());
     EXPECT_EQ(result_.attributes().size(), 5 * kMiB);
-    EXPECT_EQ(content(), (Extents{{0, 5 * kMiB, 1, 0}}));
+    EXPECT_EQ(content(), (SeenExtents{{0, 5 * kMiB, 1, 0}}));
 }
 
 TEST_F(FileContentTest, a_sparse_write_lands_at_its_offset) {
     const uint64_t far = uint64_t{3} << 30;
     ASSERT_EQ(write(0, 100, 1), pb::STATUS_OK);
     ASSERT_EQ(write(far, 100, 2), pb::STATUS_OK);
-    EXPECT_EQ(content(), (Extents{{0, 100, 1, 0}, {far, 100, 2, 0}}));
+    EXPECT_EQ(content(), (SeenExtents{{0, 100, 1, 0}, {far, 100, 2, 0}}));
     EXPECT_EQ(stat("/f").size(), far + 100);
     EXPECT_EQ(stat("/f").stored_bytes(), 200u);
     EXPECT_TRUE(seen(read("/f", 100, far - 100)).empty()) << "the hole has extents";
@@ -81,7 +81,7 @@ TEST_F(FileContentTest, a_sparse_write_lands_at_its_offset) {
 TEST_F(FileContentTest, an_overwrite_in_the_middle_leaves_the_rest) {
     ASSERT_EQ(write(0, 8 * kMiB, 1), pb::STATUS_OK);
     ASSERT_EQ(write(2 * kMiB, kMiB, 2), pb::STATUS_OK);
-    EXPECT_EQ(content(), (Extents{{0, 2 * kMiB, 1, 0}, {2 * kMiB, kMiB, 2, 0}, {3 * kMiB, 5 * kMiB, 1, 3 * kMiB}}));
+    EXPECT_EQ(content(), (SeenExtents{{0, 2 * kMiB, 1, 0}, {2 * kMiB, kMiB, 2, 0}, {3 * kMiB, 5 * kMiB, 1, 3 * kMiB}}));
     EXPECT_EQ(stat("/f").size(), 8 * kMiB);
     EXPECT_EQ(files_.chunk_count(), 2u);
 }
@@ -89,7 +89,7 @@ TEST_F(FileContentTest, an_overwrite_in_the_middle_leaves_the_rest) {
 TEST_F(FileContentTest, a_read_gets_only_its_range) {
     ASSERT_EQ(write(0, 8 * kMiB, 1), pb::STATUS_OK);
     const pb::QueryResult result = read("/f", 3 * kMiB, 4096);
-    EXPECT_EQ(seen(result), (Extents{{3 * kMiB, 4096, 1, 3 * kMiB}}));
+    EXPECT_EQ(seen(result), (SeenExtents{{3 * kMiB, 4096, 1, 3 * kMiB}}));
     EXPECT_EQ(result.extents(0).chunk_length(), 8 * kMiB);
     EXPECT_EQ(result.extents(0).chunk().allocated_at_us(), kStartUs);
     EXPECT_EQ(result.attributes().size(), 8 * kMiB);
@@ -100,7 +100,8 @@ TEST_F(FileContentTest, a_read_gets_only_its_range) {
 TEST_F(FileContentTest, extents_of_one_commit_come_in_any_order_and_leave_gaps) {
     ASSERT_EQ(write(0, 100, 1), pb::STATUS_OK);
     ASSERT_EQ(judge(commit("/f", 10, {extent(50, 10, 3), extent(0, 10, 2)})), pb::STATUS_OK);
-    EXPECT_EQ(content(), (Extents{{0, 10, 1, 0}, {10, 10, 2, 0}, {20, 40, 1, 20}, {60, 10, 3, 0}, {70, 30, 1, 70}}));
+    EXPECT_EQ(content(),
+              (SeenExtents{{0, 10, 1, 0}, {10, 10, 2, 0}, {20, 40, 1, 20}, {60, 10, 3, 0}, {70, 30, 1, 70}}));
 }
 
 TEST_F(FileContentTest, an_append_goes_where_the_file_ends_when_it_is_applied) {
@@ -111,17 +112,17 @@ TEST_F(FileContentTest, an_append_goes_where_the_file_ends_when_it_is_applied) {
     ASSERT_EQ(truncate("/f", 500), pb::STATUS_OK);
     ASSERT_EQ(append(1, 3), pb::STATUS_OK);
     EXPECT_EQ(result_.offset(), 500u);
-    EXPECT_EQ(content(), (Extents{{0, 100, 1, 0}, {100, 50, 2, 0}, {500, 1, 3, 0}}));
+    EXPECT_EQ(content(), (SeenExtents{{0, 100, 1, 0}, {100, 50, 2, 0}, {500, 1, 3, 0}}));
 }
 
 TEST_F(FileContentTest, a_truncating_commit_replaces_everything_at_once) {
     ASSERT_EQ(write(0, 100, 1), pb::STATUS_OK);
     ASSERT_EQ(replace({extent(0, 10, 2), extent(10, 10, 3)}), pb::STATUS_OK);
-    EXPECT_EQ(content(), (Extents{{0, 10, 2, 0}, {10, 10, 3, 0}}));
+    EXPECT_EQ(content(), (SeenExtents{{0, 10, 2, 0}, {10, 10, 3, 0}}));
     EXPECT_EQ(stat("/f").size(), 20u);
     ASSERT_EQ(replace({}), pb::STATUS_OK);
     EXPECT_EQ(stat("/f").size(), 0u);
-    EXPECT_EQ(content(), Extents());
+    EXPECT_EQ(content(), SeenExtents());
     files_.reclaim(100);
     EXPECT_EQ(files_.chunk_count(), 0u);
 }
@@ -131,21 +132,21 @@ TEST_F(FileContentTest, a_truncating_commit_may_use_a_chunk_of_the_old_content) 
     ASSERT_EQ(replace({extent(0, 50, 1, 0, 100)}), pb::STATUS_OK);
     files_.reclaim(100);
     files_.check_invariants();
-    EXPECT_EQ(content(), (Extents{{0, 50, 1, 0}}));
+    EXPECT_EQ(content(), (SeenExtents{{0, 50, 1, 0}}));
     EXPECT_EQ(files_.chunk_count(), 1u);
 }
 
 TEST_F(FileContentTest, truncating_cuts_and_grows) {
     ASSERT_EQ(write(0, 100, 1), pb::STATUS_OK);
     ASSERT_EQ(truncate("/f", 30), pb::STATUS_OK);
-    EXPECT_EQ(content(), (Extents{{0, 30, 1, 0}}));
+    EXPECT_EQ(content(), (SeenExtents{{0, 30, 1, 0}}));
     EXPECT_EQ(stat("/f").modify_time_us(), now_us());
     ASSERT_EQ(truncate("/f", 100), pb::STATUS_OK);
-    EXPECT_EQ(content(), (Extents{{0, 30, 1, 0}})) << "what was cut off must not come back";
+    EXPECT_EQ(content(), (SeenExtents{{0, 30, 1, 0}})) << "what was cut off must not come back";
     EXPECT_EQ(stat("/f").size(), 100u);
     EXPECT_EQ(stat("/f").stored_bytes(), 30u);
     ASSERT_EQ(truncate("/f", 0), pb::STATUS_OK);
-    EXPECT_EQ(content(), Extents());
+    EXPECT_EQ(content(), SeenExtents());
 }
 
 TEST_F(FileContentTest, an_empty_commit_changes_nothing) {

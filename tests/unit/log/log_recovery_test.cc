@@ -14,18 +14,18 @@ using Entries = std::vector<TestEntry>;
 constexpr const char* kFirstSegment = "log/0000000000000001.seg";
 constexpr const char* kSecondSegment = "log/0000000000000002.seg";
 
-TestEntry command(uint64_t term, uint64_t index, std::string data) {
+TestEntry command_entry(uint64_t term, uint64_t index, std::string data) {
     return {term, index, RecordType::kCommand, std::move(data)};
 }
 
 // A log of one small segment with three blocks: entries 1, 2, and 3 with 4. Gives where each block begins, and the end.
 std::vector<uint64_t> write_three_blocks(SimDisk* disk, LogBench* log) {
     log->start();
-    log->write(hard_state_of(1, "node-1"), {command(1, 1, "first")});
+    log->write(hard_state_of(1, "node-1"), {command_entry(1, 1, "first")});
     log->run();
     log->append(1, 2, std::string(100, 'b'));
     log->run();
-    log->write(hard_state_of(2, "node-2"), {command(2, 3, "third"), command(2, 4, std::string(150, 'd'))});
+    log->write(hard_state_of(2, "node-2"), {command_entry(2, 3, "third"), command_entry(2, 4, std::string(150, 'd'))});
     log->run();
     std::vector<uint64_t> places;
     const std::string bytes = disk->contents(kFirstSegment);
@@ -86,11 +86,12 @@ TEST(LogRecovery, the_log_goes_on_over_a_torn_tail) {
     log.start();
     EXPECT_EQ(log.take_recovered().last_index(), 2u);
     EXPECT_TRUE(log.kit().logged("incomplete block"));
-    log.write(hard_state_of(3), {command(3, 3, "new")});
+    log.write(hard_state_of(3), {command_entry(3, 3, "new")});
     log.run();
     log.restart();
     EXPECT_EQ(log.take_recovered().last_index(), 3u);
-    const Entries expected = {command(1, 1, "first"), command(1, 2, std::string(100, 'b')), command(3, 3, "new")};
+    const Entries expected = {command_entry(1, 1, "first"), command_entry(1, 2, std::string(100, 'b')),
+                              command_entry(3, 3, "new")};
     EXPECT_EQ(log.read_all(1, 3), expected);
 }
 

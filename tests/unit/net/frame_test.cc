@@ -51,7 +51,7 @@ std::vector<Message> decode(FrameDecoder& decoder, std::string_view bytes, size_
     return messages;
 }
 
-FrameError error_of(std::string_view bytes) {
+FrameError frame_error_of(std::string_view bytes) {
     FrameDecoder decoder;
     EXPECT_TRUE(decode(decoder, bytes, bytes.size()).empty());
     return decoder.error();
@@ -170,22 +170,22 @@ TEST(Frame, deadline_travels_as_time_left) {
 }
 
 TEST(Frame, of_another_protocol_is_told_by_its_first_bytes) {
-    EXPECT_EQ(error_of("G"), FrameError::kMagic);
-    EXPECT_EQ(error_of("GET / HTTP/1.1\r\n\r\n"), FrameError::kMagic);
-    EXPECT_EQ(error_of("SANE"), FrameError::kMagic);
-    EXPECT_EQ(error_of("HTTP/1.1 400 Bad Request\r\n"), FrameError::kHttp);
-    EXPECT_EQ(error_of("HTT"), FrameError::kNone) << "it may become one";
-    EXPECT_EQ(error_of("HTTX"), FrameError::kMagic);
-    EXPECT_EQ(error_of(std::string(100, '\0')), FrameError::kMagic);
+    EXPECT_EQ(frame_error_of("G"), FrameError::kMagic);
+    EXPECT_EQ(frame_error_of("GET / HTTP/1.1\r\n\r\n"), FrameError::kMagic);
+    EXPECT_EQ(frame_error_of("SANE"), FrameError::kMagic);
+    EXPECT_EQ(frame_error_of("HTTP/1.1 400 Bad Request\r\n"), FrameError::kHttp);
+    EXPECT_EQ(frame_error_of("HTT"), FrameError::kNone) << "it may become one";
+    EXPECT_EQ(frame_error_of("HTTX"), FrameError::kMagic);
+    EXPECT_EQ(frame_error_of(std::string(100, '\0')), FrameError::kMagic);
 }
 
 TEST(Frame, of_another_version_is_refused) {
     std::string bytes = frame_bytes(sample());
     bytes[4] = 2;
-    EXPECT_EQ(error_of(bytes), FrameError::kVersion);
+    EXPECT_EQ(frame_error_of(bytes), FrameError::kVersion);
     bytes = frame_bytes(sample());
     bytes[5] = 1;  // A flag that nobody knows.
-    EXPECT_EQ(error_of(bytes), FrameError::kVersion);
+    EXPECT_EQ(frame_error_of(bytes), FrameError::kVersion);
 }
 
 TEST(Frame, with_stated_lengths_over_the_limit_is_refused_by_its_header) {
@@ -193,7 +193,7 @@ TEST(Frame, with_stated_lengths_over_the_limit_is_refused_by_its_header) {
     for (size_t i = 0; i < 3; i++) {
         std::string bytes = frame_bytes(sample()).substr(0, kFrameHeaderBytes);
         std::memcpy(bytes.data() + (i < 2 ? 8 : 12), &lengths[i], 4);
-        EXPECT_EQ(error_of(bytes), FrameError::kOversized);
+        EXPECT_EQ(frame_error_of(bytes), FrameError::kOversized);
     }
 }
 
@@ -201,7 +201,7 @@ TEST(Frame, with_a_wrong_checksum_is_refused) {
     for (const size_t at : {size_t{16}, size_t{20}}) {
         std::string bytes = frame_bytes(sample());
         bytes[at] = static_cast<char>(bytes[at] ^ 1);
-        EXPECT_EQ(error_of(bytes), FrameError::kChecksum);
+        EXPECT_EQ(frame_error_of(bytes), FrameError::kChecksum);
     }
 }
 
@@ -210,7 +210,7 @@ TEST(Frame, that_protobuf_cannot_parse_is_refused_though_its_checksum_is_right) 
     const size_t body_length = bytes.size() - kFrameHeaderBytes;
     std::fill(bytes.begin() + kFrameHeaderBytes, bytes.end(), '\xff');
     set_checksums(&bytes, body_length);
-    EXPECT_EQ(error_of(bytes), FrameError::kUnparsable);
+    EXPECT_EQ(frame_error_of(bytes), FrameError::kUnparsable);
 }
 
 TEST(Frame, with_any_bit_flipped_never_becomes_a_message) {

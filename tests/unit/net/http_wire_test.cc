@@ -16,7 +16,7 @@ namespace {
 using Body = pb::Envelope::BodyCase;
 using Next = FrameDecoder::Next;
 
-Message heartbeat(uint64_t term, size_t payload_bytes = 0) {
+Message http_heartbeat(uint64_t term, size_t payload_bytes = 0) {
     pb::Heartbeat body;
     body.set_term(term);
     return message_of(std::move(body), Payload(std::string(payload_bytes, 'p')));
@@ -75,12 +75,12 @@ TEST(HttpWire, both_sides_understand_each_other_however_the_bytes_are_cut) {
         HttpWire server(WireSide::kAccepted, {}, "");
         std::string to_server, to_client;
         for (uint64_t i = 0; i < 20; i++) {
-            to_server += sent_bytes(client, heartbeat(i, i % 3 == 0 ? random.below(100'000) : 0));
+            to_server += sent_bytes(client, http_heartbeat(i, i % 3 == 0 ? random.below(100'000) : 0));
         }
         const std::vector<Message> at_server = understood(server, to_server, random);
         ASSERT_EQ(at_server.size(), 20u);
         for (uint64_t i = 0; i < 20; i++) EXPECT_EQ(at_server[i]->heartbeat().term(), i);
-        for (uint64_t i = 0; i < 20; i++) to_client += sent_bytes(server, heartbeat(100 + i, i));
+        for (uint64_t i = 0; i < 20; i++) to_client += sent_bytes(server, http_heartbeat(100 + i, i));
         const std::vector<Message> at_client = understood(client, to_client, random);
         ASSERT_EQ(at_client.size(), 20u);
         EXPECT_EQ(at_client[19]->heartbeat().term(), 119u);
@@ -94,7 +94,7 @@ TEST(HttpWire, frames_may_be_cut_into_chunks_in_any_way) {
     for (uint64_t seed = 0; seed < 50; seed++) {
         RandomStream random(seed, 2);
         std::string frames;
-        for (uint64_t i = 0; i < 10; i++) frames += frame_bytes(heartbeat(i, random.below(20'000)));
+        for (uint64_t i = 0; i < 10; i++) frames += frame_bytes(http_heartbeat(i, random.below(20'000)));
         HttpWire server(WireSide::kAccepted, {}, "");
         const std::string bytes = kRequest + chunked_anew(frames, random) + "0\r\nTrailer: ignored\r\n\r\n";
         EXPECT_EQ(understood(server, bytes, random).size(), 10u);
@@ -105,7 +105,7 @@ TEST(HttpWire, frames_may_be_cut_into_chunks_in_any_way) {
 
 TEST(HttpWire, a_body_of_stated_length_ends_with_it) {
     RandomStream random(1, 3);
-    const std::string frames = frame_bytes(heartbeat(1)) + frame_bytes(heartbeat(2));
+    const std::string frames = frame_bytes(http_heartbeat(1)) + frame_bytes(http_heartbeat(2));
     HttpWire server(WireSide::kAccepted, {}, "");
     const std::string request =
         str_cat("POST /v1/envelopes HTTP/1.1\r\ncontent-length: ", frames.size(), "\r\n\r\n", frames);
@@ -201,7 +201,7 @@ TEST(HttpWire, a_dialler_takes_nothing_but_success) {
 TEST(HttpWire, changed_bytes_never_become_another_message) {
     RandomStream random(7, 7);
     std::string frames;
-    for (uint64_t i = 0; i < 5; i++) frames += frame_bytes(heartbeat(i, 300));
+    for (uint64_t i = 0; i < 5; i++) frames += frame_bytes(http_heartbeat(i, 300));
     for (int run = 0; run < 3000; run++) {
         std::string bytes = kRequest + chunked_anew(frames, random) + "0\r\n\r\n";
         for (uint64_t flips = 1 + random.below(4); flips > 0; flips--) {
@@ -226,8 +226,8 @@ TransportOptions http_options() {
     return options;
 }
 
-struct Target {
-    Target() {
+struct HttpTarget {
+    HttpTarget() {
         EXPECT_EQ(node.listen(), "");
         node.start("node-a");
     }
@@ -242,7 +242,7 @@ struct Target {
 };
 
 TEST(HttpWire, strangers_lose_their_connection_and_are_counted) {
-    Target target;
+    HttpTarget target;
     for (const Refusal& refusal : refusals()) {
         const uint64_t before = target.node.host.counter("sandstore_net_bad_frames_total", "reason", refusal.reason);
         RawSocket socket(target.node.transport->port());
@@ -255,7 +255,7 @@ TEST(HttpWire, strangers_lose_their_connection_and_are_counted) {
 }
 
 TEST(HttpWire, a_request_with_an_end_gets_its_answers_and_an_end) {
-    Target target;
+    HttpTarget target;
     Message question = message_of(pb::Query());
     question->set_to_actor(pb::ACTOR_FILES);
     question->set_request_id(5);

@@ -9,7 +9,7 @@
 namespace sandstore {
 namespace {
 
-using Names = std::set<std::string>;
+using NameSet = std::set<std::string>;
 
 // Members as a strategy sees them: all free, empty, and in no known place.
 struct Members {
@@ -31,7 +31,7 @@ struct Members {
         }
         return chosen;
     }
-    Names set_of(const PlacementStrategy& strategy, const ChunkKey& chunk, int copies = 3) {
+    NameSet set_of(const PlacementStrategy& strategy, const ChunkKey& chunk, int copies = 3) {
         const std::vector<std::string> chosen = choose(strategy, chunk, copies);
         return {chosen.begin(), chosen.end()};
     }
@@ -106,8 +106,8 @@ TEST(RingPlacement, few_chunks_change_their_home_when_a_node_comes_or_goes) {
     Members without(9);
     uint64_t moved = 0;
     for (uint64_t i = 1; i <= kChunks; ++i) {
-        const Names before = without.set_of(ring, {1, i});
-        const Names after = with.set_of(ring, {1, i});
+        const NameSet before = without.set_of(ring, {1, i});
+        const NameSet after = with.set_of(ring, {1, i});
         if (!after.contains("node-10")) {
             EXPECT_EQ(after, before) << "it has nothing to do with the new node";
             continue;

@@ -17,6 +17,8 @@
 
 namespace sandstore {
 
+constexpr uint64_t kSecond = 1'000'000;
+
 class CoreCluster {
  public:
     struct Faults {

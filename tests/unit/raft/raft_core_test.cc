@@ -10,8 +10,6 @@
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000;
-
 bool has_leader(CoreCluster& cluster) {
     return !cluster.leader().empty();
 }

@@ -8,8 +8,6 @@
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000;
-
 class Loss : public testing::Test {
  protected:
     // A leader, and a follower that acknowledged everything; the third node is for the tests.

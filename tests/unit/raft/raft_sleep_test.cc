@@ -6,8 +6,6 @@
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000;
-
 class RaftSleep : public testing::Test {
  protected:
     RaftSleep() : cluster_(3, 11, {}, [](RaftOptions* options) { options->may_sleep = true; }) {

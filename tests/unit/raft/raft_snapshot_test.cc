@@ -7,8 +7,6 @@
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000;
-
 class Snapshots : public ::testing::Test {
  protected:
     Snapshots() : cluster(3, 21, {}) {

@@ -8,8 +8,6 @@
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000;
-
 // What a node's directory holds beside its log.
 struct Directory {
     uint64_t storage = 0;

@@ -10,7 +10,6 @@
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000;
 using Change = pb::ChangeMembership::Change;
 
 class Storm {

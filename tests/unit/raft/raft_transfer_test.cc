@@ -6,8 +6,6 @@
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000;
-
 class Transfer : public ::testing::Test {
  protected:
     explicit Transfer(std::function<void(RaftOptions*)> adjust = nullptr) : cluster(3, 33, {}, std::move(adjust)) {
