@@ -1,7 +1,6 @@
 cmake_minimum_required(VERSION 3.25)
 # -DSANDSTORE_<name> settings other than the build options of scripts/profiles.txt. Any other name is refused.
-set(SANDSTORE_OTHER_SETTINGS_LIST SANDSTORE_SANITIZE SANDSTORE_TESTS SANDSTORE_COMMIT SANDSTORE_STATIC SANDSTORE_UNITY
-                                  SANDSTORE_IMAGE_LIBRARIES)
+set(SANDSTORE_OTHER_SETTINGS_LIST SANDSTORE_SANITIZE SANDSTORE_TESTS SANDSTORE_COMMIT SANDSTORE_STATIC SANDSTORE_UNITY)
 include(scripts/build-profile.cmake)
 project(sandstore VERSION 0.1.0 LANGUAGES CXX)
 
@@ -17,7 +16,6 @@ endif()
 set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG")
 set(SANDSTORE_SANITIZE "" CACHE STRING "Sanitizers to compile with: address,undefined or thread; empty: none")
 set(SANDSTORE_COMMIT "" CACHE STRING "Commit to report; empty: ask git")
-set(SANDSTORE_IMAGE_LIBRARIES "" CACHE PATH "Output of scripts/static-libraries; adds the target sandstore_image")
 option(SANDSTORE_STATIC "Link programs statically (docs/images.md)" OFF)
 option(SANDSTORE_TESTS "Build the tests and benchmarks" ${PROJECT_IS_TOP_LEVEL})
 option(SANDSTORE_UNITY "Compile the files of a folder in a few large units" ON)
@@ -113,7 +111,7 @@ target_sources(sandstore_services_status PRIVATE ${page_source})
 # --- Programs ---------------------------------------------------------------------------------------------------------
 include(scripts/cmake/programs.cmake)
 sandstore_programs("" SELECTED)
-if(SANDSTORE_IMAGE_LIBRARIES)
+if(PROJECT_IS_TOP_LEVEL AND NOT SANDSTORE_STATIC)
     include(scripts/cmake/image-program.cmake)
 endif()
 sandstore_precompile_headers(sandstore_precompiled)

@@ -39,11 +39,12 @@ COPY services /source/services
 COPY apps /source/apps
 COPY scripts/build-profile scripts/build-profile.awk scripts/build-profile.cmake scripts/profiles.txt \
     scripts/static-libraries.cmake /source/scripts/
+COPY scripts/cmake /source/scripts/cmake
 # First everything that depends neither on the profile nor on the commit: with another one of these, the program is
 # linked anew, and that is all.
 RUN cmake --toolchain /libraries/toolchain.cmake -S /source -B /build -G Ninja \
         -DCMAKE_BUILD_TYPE=Release -DSANDSTORE_STATIC=ON -DSANDSTORE_TESTS=OFF -DSANDSTORE_COMMIT=unknown \
-    && cmake --build /build --target sandstore_commands
+    && cmake --build /build --target sandstore_apps_sandstore
 COPY scripts/image-root scripts/sbom scripts/sbom.awk /source/scripts/
 COPY --from=selection /selection /selection
 ARG SANDSTORE_COMMIT=unknown
@@ -71,7 +72,7 @@ ARG SANDSTORE_COMMIT=unknown
 ARG SANDSTORE_VERSION=0.1.0
 ARG CREATED=1970-01-01T00:00:00Z
 LABEL org.opencontainers.image.title="Sandstore" \
-      org.opencontainers.image.description="A distributed file store: nodes, command line and smoke check" \
+      org.opencontainers.image.description="A distributed store for files, S3 objects and key-value tables" \
       org.opencontainers.image.licenses="MIT" \
       org.opencontainers.image.version="${SANDSTORE_VERSION}" \
       org.opencontainers.image.revision="${SANDSTORE_COMMIT}" \

@@ -1,17 +1,19 @@
-# Everything a person does with Sandstore, one word each. The work itself is in CMake, scripts/ and docker-compose.yaml.
-# What is built: `make profiles` lists the profiles and options; `make build PROFILE=static TRACE=off`.
+# The everyday commands. The work itself is in CMake, scripts/ and docker-compose.yaml.
+# `make profiles` lists the build profiles and options; for example `make build PROFILE=static TRACE=off`.
 SETUP ?= scripts/setup
 JOBS ?= $(shell nproc)
 ARGS ?=
 SEEDS ?= 20000
+PREFIX ?= /usr/local
 
 .DEFAULT_GOAL := help
 .PHONY: help run setup build test test-containers asan tsan image up logs smoke down clean format tidy profiles check \
-        bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients s3-up s3-health s3-down
+        bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients s3-up s3-health s3-down \
+        programs install package lint reference
 
 # --- The selection: checked before anything runs, whatever the target -------------------------------------------------
 # Variables that are no build options. A name that stands neither here nor in scripts/profiles.txt is refused.
-SETTINGS := SETUP JOBS ARGS COMPOSE DEPLOY SEEDS
+SETTINGS := SETUP JOBS ARGS COMPOSE DEPLOY SEEDS PREFIX DESTDIR
 OPTIONS := $(shell scripts/build-profile --names)
 GIVEN := $(sort $(foreach name,$(OPTIONS),$(if $($(name)),$(name))) \
     $(foreach name,$(.VARIABLES),$(if $(filter command,$(firstword $(origin $(name)))),$(name))))
@@ -23,25 +25,45 @@ endif
 SELECTED := $(shell scripts/build-profile --selection $(SELECTION) 2>/dev/null)
 
 CHOICES = $(foreach name,$(OPTIONS),-DSANDSTORE_$(name)=$(call quoted,$($(name))))
-CONFIGURE = mkdir -p build && \
-    { cmake --preset release $(CHOICES) >build/configure.log || { cat build/configure.log; exit 1; }; }
+configure = mkdir -p build && \
+    { cmake --preset $(1) $(CHOICES) $(2) >build/configure.log || { cat build/configure.log; exit 1; }; }
+CONFIGURE = $(call configure,release)
+# The tests need more packages, so they stay out of the configuration until a target that needs them has run.
+CONFIGURE_PROGRAMS = $(call configure,release,-DSANDSTORE_TESTS=$$( \
+    grep -sqx 'SANDSTORE_TESTS:.*=ON' build/release/CMakeCache.txt && echo ON || echo OFF))
 # $(call needs,FILE,COMMAND): runs the command, or says in a line what is missing.
 needs = [ -e $(1) ] || { echo "make $@: $(1) is not here" >&2; exit 1; }; $(2)
 
-help: ## this list
+help: ## show this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /  make \1	/p' $(MAKEFILE_LIST) | expand -t 24
 	@echo
-	@echo "  PROFILE=... and single options ($(filter-out PROFILE,$(OPTIONS))) go with all of them."
+	@echo "  PROFILE=... and single options ($(filter-out PROFILE,$(OPTIONS))) apply to every target."
 
-profiles: ## what can be built: profiles, options and their values
+profiles: ## list the build profiles, options and their values
 	@scripts/build-profile --profiles
 
-run: setup ## a cluster on this machine, until Ctrl-C
-	@$(CONFIGURE)
-	@cmake --build --preset release --parallel $(JOBS) --target sandstore smoke
+run: programs ## build, then run a three-node cluster on this machine until Ctrl-C
 	@exec build/release/sandstore demo $(ARGS)
 
-setup: ## install what is missing (Debian packages)
+programs: ## install the build dependencies and build the programs in build/release
+	@scripts/build-profile $(SELECTION)
+	@$(SETUP) --build-only
+	@$(CONFIGURE_PROGRAMS)
+	@[ -x build/release/sandstore ] || \
+	    echo "build: compiling with $(JOBS) jobs. The first build takes about 4 minutes on 2 cores."
+	@cmake --build --preset release --parallel $(JOBS) --target sandstore smoke
+
+install: programs ## install the program, man pages, systemd unit and client library under PREFIX (/usr/local)
+	@$(SETUP) --package
+	@cmake --build --preset release --parallel $(JOBS) --target installed_files
+	@cmake --install build/release --prefix $(PREFIX)
+
+package: programs ## build the Debian packages in build/release
+	@$(SETUP) --package
+	@cmake --build --preset release --parallel $(JOBS) --target installed_files
+	@cd build/release && cpack
+
+setup: ## install the Debian packages that the build and the tests need
 	@scripts/build-profile $(SELECTION)
 	@$(SETUP)
 
@@ -49,18 +71,30 @@ build: setup ## build everything, tests included, in build/release
 	@$(CONFIGURE)
 	@cmake --build --preset release --parallel $(JOBS)
 
-check: ## the quick checks: selection, rules of the house, configuration; compiles nothing
+check: ## check the selection, the rules of scripts/tidy and the CMake configuration; compiles nothing
 	@scripts/build-profile $(SELECTION)
 	@scripts/tidy
-	@$(CONFIGURE)
+	@$(CONFIGURE_PROGRAMS)
 	@echo "check: all fine"
+
+lint: setup ## run clang-tidy, ruff, mypy and shellcheck on the files that are not exempt
+	@$(CONFIGURE)
+	@cmake --build --preset release --parallel $(JOBS) --target sandstore_message_headers
+	@scripts/lint
+
+reference: programs ## regenerate docs/commands.md from the program's help
+	@scripts/reference
 
 test: setup ## build and run all tests that need no Docker
 	@$(CONFIGURE)
 	@cmake --build --preset release --parallel $(JOBS) --target programs
 	@JOBS=$(JOBS) scripts/run-tests release --build
 
-test-long: build ## SEEDS=20000 simulated clusters, planted faults, a million operations against POSIX, chaos: hours
+test-long: build ## run the long tests (hours): other ways to build, SEEDS=20000 simulations, injected bugs, chaos
+	@$(call configure,non-unity)
+	@cmake --build --preset non-unity --parallel $(JOBS) --target all header_check
+	@python3 -B tests/library/fetch_content_test.py
+	@tests/containers/run image compose
 	@build/release/tests/sim --seeds $(SEEDS) --from $$(date +%s) --jobs $(JOBS)
 	@build/release/tests/sim_planted --all --jobs $(JOBS)
 	@SANDSTORE_POSIX_OPERATIONS=1000000 build/release/tests/sim_test --gtest_filter='SimPosix*'
@@ -68,7 +102,7 @@ test-long: build ## SEEDS=20000 simulated clusters, planted faults, a million op
 	@scripts/chaos --duration 600s
 	@scripts/chaos --duration 600s --load=s3
 
-test-clients: build ## S3 with boto3, aws-cli, JavaScript SDKs, Spark, Terraform; needs python3-venv, npm, maven
+test-clients: build ## test S3 with boto3, aws-cli, JavaScript SDKs, Spark and Terraform; needs npm and maven
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0
 	@npm install --silent --prefix build/clients @aws-sdk/client-s3 minio
 	@# The versions that this Spark and its Hadoop were built with.
@@ -78,31 +112,33 @@ test-clients: build ## S3 with boto3, aws-cli, JavaScript SDKs, Spark, Terraform
 	    mvn -B -q dependency:copy -Dartifact=$$jar -DoutputDirectory=build/clients/jars || exit; done
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/clients_test.py
 
-test-containers: ## the tests that need Docker: the image, and docker-compose.yaml
-	@tests/containers/run
+test-containers: package ## run the tests that need Docker: the image, docker-compose.yaml and the Debian package
+	@$(SETUP) --static
+	@SANDSTORE_TEST_LINK_IMAGE=1 tests/containers/run
+	@tests/containers/package
 
 # The README's commands build and run the release program, whatever the preset: they are left to `make test`.
-asan: setup ## build and run all of them with address and undefined-behaviour sanitizers
-	@$(subst release,asan,$(CONFIGURE))
+asan: setup ## run the tests under AddressSanitizer and UndefinedBehaviorSanitizer
+	@$(call configure,asan)
 	@cmake --build --preset asan --parallel $(JOBS)
 	@SANDSTORE_TEST_PATIENCE_S=120 scripts/run-tests asan -E '^cluster_readme$$'
 
-tsan: setup ## the code that has threads (disks, names, the loop's edges) with the thread sanitizer
-	@$(subst release,tsan,$(CONFIGURE))
+tsan: setup ## test the multithreaded code under ThreadSanitizer
+	@$(call configure,tsan)
 	@cmake --build --preset tsan --parallel $(JOBS) --target runtime_test net_test chunk_test log_test
 	@scripts/run-tests tsan -R '^(runtime|net|chunk|log)_test$$'
 
-fuzz: setup ## look for input that breaks what reads it, with clang's libFuzzer; ARGS="--target=frame --seconds=600"
+fuzz: setup ## fuzz the parsers with libFuzzer; ARGS="--target=frame --seconds=600"
 	@$(SETUP) --fuzz
-	@$(subst release,fuzz,$(CONFIGURE))
+	@$(call configure,fuzz)
 	@export JOBS=$(JOBS); $(call needs,scripts/fuzz,scripts/fuzz $(ARGS))
 
-bench: setup ## a short benchmark: three nodes on this machine, then the innermost loops
+bench: setup ## run a short benchmark: three nodes on this machine, then microbenchmarks
 	@$(CONFIGURE)
 	@cmake --build --preset release --parallel $(JOBS) --target sandstore dispatch_bench log_write_bench
 	@$(call needs,scripts/bench,scripts/bench $(ARGS))
 
-chaos: ## break a running cluster on purpose and check that nothing is lost; ARGS="--seed 7 --dry-run"
+chaos: ## inject faults into a running cluster and check that nothing is lost; ARGS="--seed 7 --dry-run"
 	@$(call needs,scripts/chaos,scripts/chaos $(ARGS))
 
 # --- Containers -------------------------------------------------------------------------------------------------------
@@ -123,17 +159,17 @@ up: ## start the cluster in containers and run the smoke check; DEPLOY="five-nod
 	@scripts/compose up -d
 	@scripts/compose await-smoke
 
-monitoring-up: ## the cluster with Prometheus and Grafana beside it
+monitoring-up: ## start the cluster with Prometheus and Grafana
 	@DEPLOY="$(DEPLOY) monitoring" scripts/compose up -d
 
-s3-up: ## S3 on two nodes behind nginx, at http://127.0.0.1:9000
+s3-up: ## serve S3 from two nodes behind nginx, at http://127.0.0.1:9000
 	@DEPLOY=s3-two-nodes scripts/compose up -d
 
-s3-health: ## how those two are; fails unless they are healthy
+s3-health: ## show the health of the two S3 nodes; fails unless they are healthy
 	@DEPLOY=s3-two-nodes scripts/compose exec -T balancer curl -sS http://127.0.0.1:9400/cluster/health | \
 	    awk '{ print } /"status":"healthy"/ { good = 1 } END { exit !good }'
 
-s3-down: ## stop them, keep their data
+s3-down: ## stop the two S3 nodes and keep their data
 	@DEPLOY=s3-two-nodes scripts/compose down
 
 logs: ## follow the containers' logs
@@ -145,13 +181,13 @@ smoke: ## run the smoke check against the running containers again
 down: ## stop the containers, keep their data
 	@scripts/compose down
 
-size: ## how large the image is, and what is in it
+size: ## show the image's size and contents
 	@$(call needs,scripts/image,scripts/image size)
 
-sbom: ## what the image is made of, as SPDX JSON
+sbom: ## write the image's software bill of materials as SPDX JSON
 	@$(call needs,scripts/sbom,scripts/sbom)
 
-shell: ## a shell beside a node's files: the debug image
+shell: ## open a shell on a node's files, with the debug image
 	@$(call needs,scripts/image,scripts/image shell)
 
 check-arm64: ## build for arm64 and run the smoke check under qemu
@@ -161,8 +197,8 @@ clean: ## remove containers, volumes, networks and build outputs
 	@scripts/compose clean
 	rm -rf build
 
-format: ## clang-format on all sources
+format: ## run clang-format on all sources
 	@git ls-files --cached --others --exclude-standard -- '*.h' '*.cc' | xargs clang-format -i
 
-tidy: ## the rules of the house that a program can check
+tidy: ## check layering, folder cycles, links and formatting
 	@scripts/tidy

@@ -46,17 +46,8 @@ endif()
 add_library(spdlog::spdlog INTERFACE IMPORTED)
 target_compile_definitions(spdlog::spdlog INTERFACE SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY)
 
-# Unused functions are left out, addresses stay random (static-pie), and no path of this machine is in the result.
-add_compile_options(-ffunction-sections -fdata-sections -ffile-prefix-map=${CMAKE_BINARY_DIR}=.
-                    -ffile-prefix-map=${CMAKE_SOURCE_DIR}=.)
 # Warnings are for the ordinary build: with precompiled headers g++ 12 also doubts the system's.
 add_compile_options(-w)
-add_link_options(-w -static-pie -Wl,--gc-sections -Wl,-z,relro,-z,now)
-# Small rather than fast: a quarter less, and what a node waits for is the disk and the network (docs/images.md).
-string(REPLACE "-O2" "-Os" CMAKE_CXX_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
-set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)  # Smaller still.
-if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")  # For others this linker does not know it.
-    add_link_options(-Wl,-z,pack-relative-relocs)
-endif()
+add_link_options(${SANDSTORE_STATIC_LINK_OPTIONS})
 # What the linker took, and from where: scripts/sbom reads it.
 add_link_options(-Wl,-Map=$<TARGET_PROPERTY:NAME>.map)

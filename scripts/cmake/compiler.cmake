@@ -3,6 +3,7 @@
 # A unit holds many files, so the linker drops unused code by function. This also keeps unselected modules out.
 add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(-Wl,--gc-sections)
+# No path of the build machine gets into a program.
 add_compile_options(-ffile-prefix-map=${PROJECT_BINARY_DIR}=. -ffile-prefix-map=${PROJECT_SOURCE_DIR}=.)
 
 set(SANDSTORE_WARNINGS -Wall -Wextra)

@@ -7,6 +7,12 @@ foreach(part curl fuse openssl)
         set(needs_${part} FALSE)
     endif()
 endforeach()
+
+# Addresses stay randomized in a static program (static-pie).
+set(SANDSTORE_STATIC_LINK_OPTIONS -w -static-pie -Wl,-z,relro,-z,now)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")  # The linker supports this for no other architecture.
+    list(APPEND SANDSTORE_STATIC_LINK_OPTIONS -Wl,-z,pack-relative-relocs)
+endif()
 if(SANDSTORE_STATIC)
     include(${PROJECT_SOURCE_DIR}/scripts/static-libraries.cmake)
     return()

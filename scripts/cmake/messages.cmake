@@ -9,6 +9,9 @@ target_include_directories(sandstore_messages SYSTEM PUBLIC $<BUILD_INTERFACE:${
 target_compile_features(sandstore_messages PUBLIC cxx_std_20)
 target_link_libraries(sandstore_messages PUBLIC protobuf::libprotobuf)
 protobuf_generate(TARGET sandstore_messages LANGUAGE cpp IMPORT_DIRS ${PROJECT_SOURCE_DIR} PROTOC_OUT_DIR ${generated})
+get_target_property(headers sandstore_messages SOURCES)
+list(FILTER headers INCLUDE REGEX "\\.pb\\.h$")
+add_custom_target(sandstore_message_headers DEPENDS ${headers})  # For the linter, which needs no objects.
 
 # The generated files cannot share a unit, because their file-local names clash. They share a precompiled header.
 target_precompile_headers(

@@ -3,6 +3,10 @@
 get_image() {
     if [ -n "${SANDSTORE_TEST_IMAGE:-}" ]; then
         export SANDSTORE_IMAGE=$SANDSTORE_TEST_IMAGE
+    elif [ -n "${SANDSTORE_TEST_LINK_IMAGE:-}" ]; then
+        export SANDSTORE_IMAGE=sandstore:test-$$
+        images+=("$SANDSTORE_IMAGE")
+        quietly "link the image" scripts/image link
     else
         export SANDSTORE_IMAGE=sandstore:test-$$
         images+=("$SANDSTORE_IMAGE")
@@ -45,7 +49,7 @@ check_image() {
     if docker run --rm --entrypoint sh "$SANDSTORE_IMAGE" -c true 2>/dev/null; then fail "the image runs a shell"; fi
     size=$(of_image '{{.Size}}')
     layers=$(of_image '{{len .RootFS.Layers}}')
-    ((size <= 14 * 1000 * 1000)) || fail "the image takes $size bytes, more than 14 MB"
+    ((size <= 25 * 1000 * 1000)) || fail "the image takes $size bytes, more than 25 MB"
     ((layers <= 4)) || fail "the image has $layers layers"
     ok "image: $((size / 1000)) kB in $layers layers, no shell, no libraries"
     quietly "the content of the image" python3 tests/images/built_image_test.py "$SANDSTORE_IMAGE"

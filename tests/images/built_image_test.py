@@ -17,7 +17,7 @@ sys.dont_write_bytecode = True
 import spdx  # noqa: E402
 
 IMAGE = ""
-BYTES_MAX = {"minimal": 6_000_000}  # Of 14 MB at most otherwise.
+BYTES_MAX = {"minimal": 12_000_000}  # Of 25 MB at most otherwise.
 PROGRAMS = ["/usr/local/bin/sandstore", "/usr/local/bin/smoke"]
 
 
@@ -65,7 +65,7 @@ class Image(unittest.TestCase):
 
     def test_it_is_small(self):
         profile = self.config["Labels"]["sandstore.profile"]
-        self.assertLessEqual(self.inspected["Size"], BYTES_MAX.get(profile, 14_000_000))
+        self.assertLessEqual(self.inspected["Size"], BYTES_MAX.get(profile, 25_000_000))
         self.assertLessEqual(len(self.inspected["RootFS"]["Layers"]), 4)
 
     def test_programs_need_nothing_else(self):

@@ -1,0 +1,49 @@
+"""scripts/tidy finds include cycles between folders, and links to missing pages and headings."""
+import importlib.machinery
+import importlib.util
+import pathlib
+import types
+import unittest
+
+loader = importlib.machinery.SourceFileLoader("tidy", str(pathlib.Path(__file__).parents[2] / "scripts" / "tidy"))
+tidy = importlib.util.module_from_spec(importlib.util.spec_from_loader("tidy", loader))
+loader.exec_module(tidy)
+
+
+def findings(rule, files):
+    code = {name: text for name, text in files.items() if tidy.is_cpp(name)}
+    return sorted(rule(types.SimpleNamespace(text=files, code=code, cpp=lambda: iter(code))))
+
+
+class FolderCycles(unittest.TestCase):
+    def test_a_cycle_through_three_folders_names_each_include(self):
+        files = {"apps/a/a.cc": '#include "apps/b/b.h"\n', "apps/b/b.h": '\n#include "apps/c/c.h"\n',
+                 "apps/c/c.h": '#include "apps/c/other.h"\n'}
+        self.assertEqual(findings(tidy.folder_cycles, files), [])
+        files["apps/c/c.cc"] = '#include "apps/a/a.h"\n'
+        found = findings(tidy.folder_cycles, files)
+        self.assertEqual([place[:2] for place in found], [("apps/a/a.cc", 1), ("apps/b/b.h", 2), ("apps/c/c.cc", 1)])
+
+
+class Links(unittest.TestCase):
+    PAGE = "# TLS\n## Turn on `--tls`, again\n## TLS\n```sh\n# a comment\n```\n"
+
+    def broken(self, name, text):
+        return [what for _, _, what in findings(tidy.links, {"docs/s3.md": self.PAGE, name: text})]
+
+    def test_existing_headings_are_accepted(self):
+        self.assertEqual(self.broken("README.md", "# Run\n[a](#run) [b](docs/s3.md#turn-on---tls-again) "
+                                                  "[c](docs/s3.md#tls-1) [d](https://example.com/x#y)"), [])
+
+    def test_missing_pages_and_headings_are_found(self):
+        self.assertEqual(self.broken("README.md", "[a](#run) [b](docs/none.md) [c](docs/s3.md#a-comment)"),
+                         ["README.md has no heading #run", "docs/none.md does not exist",
+                          "docs/s3.md has no heading #a-comment"])
+
+    def test_a_source_file_that_names_a_missing_page_is_found(self):
+        self.assertEqual(self.broken("net/x.h", "// See docs/s3.md and docs/none.md.\n"),
+                         ["docs/none.md does not exist"])
+
+
+if __name__ == "__main__":
+    unittest.main()
