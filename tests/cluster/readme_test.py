@@ -1,6 +1,7 @@
 """README.md as a reader follows it: every command in it is run, in its order, in one shell, against the cluster that
-`make run` starts; then the leader is killed, and what the reader did with the cluster is done again. Commands of Docker
-are run by tests/containers. And every command in docs/ names programs, flags and targets that exist."""
+`make run` starts; then the leader is killed, and what the reader did with the cluster is done again. The commands of
+docs/testing.md follow the README's. Commands of Docker are run by tests/containers. And every command in docs/ names
+programs, flags and targets that exist."""
 import glob
 import os
 import re
@@ -18,7 +19,7 @@ LEFT_OUT = [
      r"make (size|sbom)\b",
      "it runs this test, takes long, or has a test of its own"),
     (r"make run\b.*\bSETUP=|make$|make help", "it is `make run` again, or shows text"),
-    (r"(\w+=\S+ )*(make setup|scripts/setup)\b", "it changes the machine"),
+    (r"(sudo )?(\w+=\S+ )*(make (setup|install|package)|scripts/setup)\b", "it changes the machine"),
     (r"git clone|cd sandstore\b", "there is a clone already"),
     (r"sandstore top\b", "it is for a terminal"),
 ]
@@ -123,7 +124,7 @@ class Readme(ClusterTest):
             return ready in text
         wait_until(f"{command} is ready", is_ready, PATIENCE_S * 4)
 
-    def follow(self, command):
+    def follow(self, page, command):
         for pattern, _ in LEFT_OUT:
             if re.match(pattern, command.text):
                 return
@@ -134,27 +135,28 @@ class Readme(ClusterTest):
         if self.lasting and self.lasting[-1][0].startswith("sandstore node"):
             self.stop_last()  # What follows looks at what it left.
         status, output = self.shell.run(text)
-        self.assertEqual(status, 0, f"README.md:{command.line}: {text}\n{output}")
+        self.assertEqual(status, 0, f"{page}:{command.line}: {text}\n{output}")
         if text == "smoke":
             self.assertEqual(output.strip().splitlines()[-1], "SMOKE OK")
 
     def test_every_command_does_what_it_says_and_again_without_the_leader(self):
         followed = []
-        for block in blocks_of(f"{SOURCE_DIR}/README.md"):
-            for command in block.commands:
-                if not block.not_run and not command.is_docker():
-                    self.follow(command)
-                    followed.append(command)
-        self.assertGreater(len(followed), 10, "the blocks of README.md were not found")
+        for page, expected in ("README.md", 10), ("docs/testing.md", 5):
+            commands = [command for block in blocks_of(f"{SOURCE_DIR}/{page}") if not block.not_run
+                        for command in block.commands if not command.is_docker()]
+            self.assertGreater(len(commands), expected, f"the blocks of {page} were not found")
+            for command in commands:
+                self.follow(page, command)
+                followed.append((page, command))
 
         # "Kill the leader and do the same again."
         demo = next(path for command, _, path in self.lasting if command.startswith("make run"))
         with open(demo, errors="replace") as file:
             kill = re.search(r"^  kill -9 (\d+) ", file.read(), re.MULTILINE)
         os.kill(int(kill.group(1)), signal.SIGKILL)
-        for command in followed:
+        for page, command in followed:
             if re.match(r"(.*\| *)?(sandstore (fs|status|bench)|smoke)\b", command.text):
-                self.follow(command)
+                self.follow(page, command)
 
 
 class Docs(ClusterTest):
