@@ -18,18 +18,19 @@
 #include "runtime/text.h"
 #include "services/access/records.h"
 
-DEFINE_string(record_role, "", "for the cluster itself: admin, operator, reader or none");
-DEFINE_string(record_uid, "", "whose files are theirs; none: nobody's (65534)");
-DEFINE_string(record_gid, "", "the group of files; of a user without one: as the uid");
-DEFINE_string(record_groups, "", "comma separated; their rights are added");
-DEFINE_string(record_policies, "", "comma separated names of policies");
-DEFINE_string(record_exports, "", "the directories that they are let into: /users/ada:rw,/pub:ro,/drop:rw:squash");
-DEFINE_bool(record_root_squash, false, "never has the rights of uid 0");
-DEFINE_bool(record_trusted_host, false, "a mount with this identity acts for the users of its machine");
-DEFINE_bool(record_disabled, false, "is let in for nothing");
-DEFINE_string(record_requests, "", "in a second, on each node; 0: no bound");
-DEFINE_string(record_bytes, "", "in a second, on each node, as in 10MiB; 0: no bound");
-DEFINE_string(record_in_flight, "", "requests at once, on each node; 0: no bound");
+DEFINE_string(record_role, "", "cluster administration role: admin, operator, reader or none");
+DEFINE_string(record_uid, "", "POSIX user ID for file ownership; empty: nobody (65534)");
+DEFINE_string(record_gid, "", "POSIX group ID for files; empty for a user: same as the user ID");
+DEFINE_string(record_groups, "", "groups whose permissions the user inherits, comma separated");
+DEFINE_string(record_policies, "", "names of attached policies, comma separated");
+DEFINE_string(record_exports, "", "directories that may be accessed: /users/ada:rw,/pub:ro,/drop:rw:squash");
+DEFINE_bool(record_root_squash, false, "never grant the permissions of uid 0 (root squash)");
+DEFINE_bool(record_trusted_host, false,
+            "let a mount with this identity act on behalf of the local users of its machine");
+DEFINE_bool(record_disabled, false, "disable the user or access key, so that its requests are denied");
+DEFINE_string(record_requests, "", "rate limit in requests per second, on each node; 0: no limit");
+DEFINE_string(record_bytes, "", "rate limit in bytes per second, on each node, such as 10MiB; 0: no limit");
+DEFINE_string(record_in_flight, "", "maximum number of concurrent requests on each node; 0: no limit");
 
 namespace sandstore {
 
@@ -42,21 +43,20 @@ constexpr struct {
     const char* name;
     const char* method;
     const char* summary;
-} kVerbs[] = {{"add", "POST", "Makes a new "},
-              {"set", "PATCH", "Changes what is given of a "},
-              {"list", "GET", "Lists each "},
-              {"show", "GET", "Shows a "},
-              {"remove", "DELETE", "Removes a "}};
+} kVerbs[] = {{"add", "POST", "Create a "},
+              {"set", "PATCH", "Change the given fields of a "},
+              {"list", "GET", "List every "},
+              {"show", "GET", "Show a "},
+              {"remove", "DELETE", "Remove a "}};
 
 enum Collection { kUsers, kGroups, kKeys, kPolicies, kLimits };
 constexpr std::string_view kCollections[] = {"users", "groups", "keys", "policies", "limits"};
 
 constexpr std::string_view kNotes =
-    "A change holds on every node when the command ends. docs/identities.md has the whole story.";
+    "A change is in effect on every node when the command returns. See docs/identities.md.";
 constexpr std::string_view kLimitNotes =
-    "NAME is user:ada, source:10.0.0.7, api:fs, api:kv, api:s3, api:cluster or api:iam; `user` and `source` alone are "
-    "for "
-    "each\nthat has none of its own. Root has no limits.";
+    "NAME is user:ada, source:10.0.0.7, api:fs, api:kv, api:s3, api:cluster or api:iam. `user` and `source` alone set\n"
+    "the default for each user or address without its own limit. Root is exempt from rate limits.";
 
 Json::Value call(const std::string& method, const std::string& path, const Json::Value& body = {}) {
     const ClientOptions options = client_options_from_flags();
@@ -84,7 +84,7 @@ Json::Value value_of_flag(const RecordField& field) {
 
 Json::Value document_in(const std::string& path) {
     const std::optional<std::string> text = read_policy_document(path);
-    std::string error = "it cannot be read";
+    std::string error = "cannot read the file";
     const bool is_good = text && parse_policy(*text, PolicyKind::kIdentity, &error);
     if (!is_good) throw std::runtime_error(str_cat(path, ": ", error));
     return parse_json(*text, &error).value();
@@ -135,7 +135,7 @@ void print_record(const Json::Value& record) {
     } else if (record.isMember("secret")) {
         std::printf("export SANDSTORE_ACCESS_KEY=%s\nexport SANDSTORE_SECRET_KEY=%s\n", record["name"].asCString(),
                     record["secret"].asCString());
-        std::fputs("The secret is shown this once.\n", stderr);
+        std::fputs("The secret is shown only once; store it now.\n", stderr);
     } else {
         std::printf("%s\n", cell_of(record["name"]).c_str());
         for (const std::string& name : record.getMemberNames()) {
@@ -173,7 +173,7 @@ int run(Collection collection, Verb verb, int argc, char** argv) {
                         .notes = collection == kLimits ? kLimitNotes : kNotes};
     if (!flags.empty())
         spec.groups.insert(spec.groups.begin(),
-                           {"Fields (only the command line counts)", {flags.begin(), flags.end()}});
+                           {"Fields (not read from the environment)", {flags.begin(), flags.end()}});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     std::string path(kind.collection);
@@ -183,7 +183,7 @@ int run(Collection collection, Verb verb, int argc, char** argv) {
         str_append(&path, "/", parsed.positionals[0]);
     }
     const Json::Value record = writes ? record_of(kind, verb, parsed.positionals) : Json::Value();
-    if (verb == kSet && record.empty()) return usage_error(spec, "nothing to set: --help shows what there is");
+    if (verb == kSet && record.empty()) return usage_error(spec, "nothing to set: --help lists the fields");
     const Json::Value answer = call(kVerbs[verb].method, path, record);
     if (FLAGS_json || verb == kShow || is_new_key) {
         print_record(answer);
@@ -201,45 +201,45 @@ int run(int argc, char** argv) {
 template <Collection kOf>
 std::vector<Command> commands_for() {
     constexpr bool kKey = kOf == kKeys;
-    return {{"add", run<kOf, kAdd>, kKey ? "make one, and show its secret this once" : "make one",
+    return {{"add", run<kOf, kAdd>, kKey ? "create a key and show its secret once" : "create an entry",
              kKey               ? "add USER"
              : kOf == kPolicies ? "add NAME FILE"
                                 : "add NAME"},
-            {"set", run<kOf, kSet>, "change one",
+            {"set", run<kOf, kSet>, "change an entry",
              kKey               ? "set KEY"
              : kOf == kPolicies ? "set NAME FILE"
                                 : "set NAME"},
-            {"list", run<kOf, kList>, "all of them", "list"},
-            {"show", run<kOf, kShow>, "one of them", kKey ? "show KEY" : "show NAME"},
-            {"remove", run<kOf, kRemove>, kOf == kUsers ? "remove one, with their keys" : "remove one",
+            {"list", run<kOf, kList>, "list all entries", "list"},
+            {"show", run<kOf, kShow>, "show one entry", kKey ? "show KEY" : "show NAME"},
+            {"remove", run<kOf, kRemove>, kOf == kUsers ? "remove a user and their access keys" : "remove an entry",
              kKey ? "remove KEY" : "remove NAME"}};
 }
 
 int user_command(int argc, char** argv) {
-    return run_subcommand({"user", "who may come in, and for what.", "[flags]", kNotes}, commands_for<kUsers>(), argc,
-                          argv);
+    return run_subcommand({"user", "manage users and their permissions.", "[flags]", kNotes}, commands_for<kUsers>(),
+                          argc, argv);
 }
 
 int group_command(int argc, char** argv) {
-    return run_subcommand({"group", "rights that several users share.", "[flags]", kNotes}, commands_for<kGroups>(),
-                          argc, argv);
+    return run_subcommand({"group", "manage groups of users that share permissions.", "[flags]", kNotes},
+                          commands_for<kGroups>(), argc, argv);
 }
 
 int key_command(int argc, char** argv) {
     std::vector<Command> commands = commands_for<kKeys>();
-    commands.push_back({"cluster", key_cluster, "make the key that all nodes share: the first step", "cluster FILE"});
-    return run_subcommand({"key", "access keys, by which users say who they are.", "[flags]", kNotes}, commands, argc,
-                          argv);
+    commands.push_back(
+        {"cluster", key_cluster, "create the cluster key, which enables authentication", "cluster FILE"});
+    return run_subcommand({"key", "manage access keys for authentication.", "[flags]", kNotes}, commands, argc, argv);
 }
 
 int limit_command(int argc, char** argv) {
-    return run_subcommand({"limit", "how much users, addresses and APIs may ask.", "[flags]", kLimitNotes},
+    return run_subcommand({"limit", "manage rate limits for users, source addresses and APIs.", "[flags]", kLimitNotes},
                           commands_for<kLimits>(), argc, argv);
 }
 
 int whoami_command(int argc, char** argv) {
     const CommandSpec spec = {.name = "whoami",
-                              .summary = "Shows who the cluster takes you for.",
+                              .summary = "Show the identity that the cluster authenticates you as.",
                               .usage = "sandstore whoami [flags]",
                               .groups = {{"Output", {"json"}}, with_security({"Cluster", {"servers", "timeout"}})}};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
@@ -251,11 +251,11 @@ int whoami_command(int argc, char** argv) {
 }  // namespace
 
 std::vector<Command> record_commands() {
-    return {{"user", user_command, "who may come in: add, set, list, show, remove"},
-            {"group", group_command, "rights that several users share"},
-            {"key", key_command, "access keys of users, and the cluster's own key"},
-            {"limit", limit_command, "how much users, addresses and APIs may ask"},
-            {"whoami", whoami_command, "who the cluster takes you for"}};
+    return {{"user", user_command, "manage users: add, set, list, show, remove"},
+            {"group", group_command, "manage groups of users that share permissions"},
+            {"key", key_command, "manage access keys and the cluster key"},
+            {"limit", limit_command, "manage rate limits for users, source addresses and APIs"},
+            {"whoami", whoami_command, "show the identity that you are authenticated as"}};
 }
 
 std::vector<Command> policy_record_commands() {

@@ -24,14 +24,15 @@
 #include "services/crypto/revocation.h"
 
 DECLARE_string(node_id);
-DEFINE_string(cert_dir, "", "where the authority is: ca.crt and ca.key");
-DEFINE_string(cert_ca_name, "Sandstore CA", "what the authority is called");
-DEFINE_string(cert_client_name, "", "who the client is");
-DEFINE_string(cert_hosts, "", "DNS names and IP addresses at which the node is reached, comma separated");
-DEFINE_string(cert_nodes, "", "the nodes' ids, comma separated");
-DEFINE_string(cert_out, "", "PREFIX.crt and PREFIX.key are written; without it they get their name, beside ca.crt");
-DEFINE_uint32(cert_ca_days, 3650, "how long the authority is valid");
-DEFINE_uint32(cert_days, 825, "how long the certificate is valid; no longer than the authority");
+DEFINE_string(cert_dir, "", "directory of the certificate authority (CA): ca.crt and ca.key");
+DEFINE_string(cert_ca_name, "Sandstore CA", "common name of the CA");
+DEFINE_string(cert_client_name, "", "name of the client in its certificate");
+DEFINE_string(cert_hosts, "", "DNS names and IP addresses of the node, comma separated");
+DEFINE_string(cert_nodes, "", "node IDs, comma separated");
+DEFINE_string(cert_out, "",
+              "write PREFIX.crt and PREFIX.key; empty: name the files after the node or client, next to ca.crt");
+DEFINE_uint32(cert_ca_days, 3650, "validity of the CA certificate, in days");
+DEFINE_uint32(cert_days, 825, "validity of the certificate, in days; capped at the CA's expiry");
 
 namespace sandstore {
 
@@ -45,7 +46,7 @@ const FlagRule kAuthorityNameRule("cert_ca_name", {"1 to 64 bytes", [](std::stri
                                                        return !name.empty() && name.size() <= 64;
                                                    }});
 const FlagRule kClientNameRule("cert_client_name", {"letters, digits, '-', '_', '.'; at most 63", is_node_name});
-const FlagRule kNodesRule("cert_nodes", {"node ids, comma separated", [](std::string_view text) {
+const FlagRule kNodesRule("cert_nodes", {"node IDs, comma separated", [](std::string_view text) {
                                              const std::vector<std::string> ids = split_list(std::string(text));
                                              return std::ranges::all_of(ids, is_node_name);
                                          }});
@@ -76,7 +77,8 @@ std::string until_text(const CertificateFacts& facts) {
 int write_and_tell(const CommandSpec& spec, const std::string& prefix, const Certificate& made) {
     if (const std::string problem = write_certificate(prefix, made); !problem.empty()) return fail(spec, problem);
     const std::string until = until_text(read_certificate_facts(made.certificate).front());
-    std::printf("%s.crt, and %s.key, which is secret: valid until %s\n", prefix.c_str(), prefix.c_str(), until.c_str());
+    std::printf("wrote %s.crt and %s.key (keep it secret), valid until %s\n", prefix.c_str(), prefix.c_str(),
+                until.c_str());
     return 0;
 }
 
@@ -85,18 +87,19 @@ int write_and_tell(const CommandSpec& spec, const std::string& prefix, const Cer
 int cert_ca(int argc, char** argv) {
     const CommandSpec spec = {
         .name = "cert ca",
-        .summary = "Makes the authority of a cluster: ca.crt, which everybody needs, and ca.key, which signs.",
+        .summary = "Create a certificate authority (CA): ca.crt for all nodes and clients, and the signing key ca.key.",
         .usage = "sandstore cert ca --dir=DIR [--name=NAME] [--days=N]",
         .groups = {{"Authority", {"dir=cert_dir", "name=cert_ca_name", "days=cert_ca_days"}}},
         .required = {"dir"},
         .notes =
-            "Whoever has ca.key can make nodes and clients of the cluster: keep it off the nodes. An authority\n"
-            "that is there already is never replaced.\n"};
+            "Anyone who has ca.key can issue node and client certificates, so keep it off the nodes. An existing CA is "
+            "never\n"
+            "replaced.\n"};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     std::error_code failed;
     std::filesystem::create_directories(FLAGS_cert_dir, failed);
-    if (failed) return fail(spec, str_cat("cannot make ", FLAGS_cert_dir, ": ", failed.message()));
+    if (failed) return fail(spec, str_cat("cannot create ", FLAGS_cert_dir, ": ", failed.message()));
     std::string error;
     const std::optional<Certificate> made = make_authority(FLAGS_cert_ca_name, {now_s(), FLAGS_cert_ca_days}, &error);
     return made ? write_and_tell(spec, authority_prefix(), *made) : fail(spec, error);
@@ -107,7 +110,7 @@ template <typename Make>
 int sign_and_write(const CommandSpec& spec, const std::string& name, Make make) {
     std::string error;
     const std::optional<Certificate> authority = read_certificate(authority_prefix(), &error);
-    if (!authority) return fail(spec, str_cat(error, " (sandstore cert ca --dir=", FLAGS_cert_dir, " makes it)"));
+    if (!authority) return fail(spec, str_cat(error, " (sandstore cert ca --dir=", FLAGS_cert_dir, " creates the CA)"));
     const std::optional<Certificate> made = make(*authority, Validity{now_s(), FLAGS_cert_days}, &error);
     if (!made) return fail(spec, error);
     const std::string beside = authority_prefix().substr(0, authority_prefix().size() - 2) + name;
@@ -117,17 +120,19 @@ int sign_and_write(const CommandSpec& spec, const std::string& name, Make make) 
 int cert_node(int argc, char** argv) {
     const CommandSpec spec = {
         .name = "cert node",
-        .summary = "Makes the certificate with which a node shows who it is, and its key.",
+        .summary = "Create a node's TLS certificate and private key.",
         .usage = "sandstore cert node --dir=DIR --node-id=ID [--hosts=NAME,ADDRESS,...] [flags]",
         .groups = {{"Authority", {"dir=cert_dir"}},
                    {"Certificate", {"node_id", "hosts=cert_hosts", "days=cert_days", "out=cert_out"}}},
         .required = {"dir", "node_id"},
         .notes =
-            "--hosts is what others connect to, as in the member list. localhost, 127.0.0.1 and ::1 are always in\n"
-            "it. The node needs ca.crt and these two files.\n"};
+            "--hosts lists the names and addresses that others connect to, as in the member list. localhost, 127.0.0.1 "
+            "and\n"
+            "::1 are always included. The node needs ca.crt and the two new files.\n"};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
-    if (!is_node_name(FLAGS_node_id)) return usage_error(spec, "bad value \"\" for --node-id: a node has a name");
+    if (!is_node_name(FLAGS_node_id))
+        return usage_error(spec, "bad value \"\" for --node-id: the node ID must not be empty");
     return sign_and_write(spec, FLAGS_node_id, [](const Certificate& authority, Validity validity, std::string* error) {
         return make_node_certificate(authority, FLAGS_node_id, split_list(FLAGS_cert_hosts), validity, error);
     });
@@ -135,7 +140,7 @@ int cert_node(int argc, char** argv) {
 
 int cert_client(int argc, char** argv) {
     const CommandSpec spec = {.name = "cert client",
-                              .summary = "Makes the certificate with which a client shows who it is, and its key.",
+                              .summary = "Create a client certificate and private key for mTLS.",
                               .usage = "sandstore cert client --dir=DIR --name=NAME [flags]",
                               .groups = {{"Authority", {"dir=cert_dir"}},
                                          {"Certificate", {"name=cert_client_name", "days=cert_days", "out=cert_out"}}},
@@ -151,13 +156,14 @@ int cert_client(int argc, char** argv) {
 int cert_cluster(int argc, char** argv) {
     const CommandSpec spec = {
         .name = "cert cluster",
-        .summary = "Makes all that a cluster needs: the authority, a certificate for each node, and one for a client.",
+        .summary = "Create a CA, a certificate for each node and one client certificate.",
         .usage = "sandstore cert cluster --dir=DIR --nodes=node-1,node-2,... --client=NAME",
         .groups = {{"Certificates", {"dir=cert_dir", "nodes=cert_nodes", "client=cert_client_name"}}},
         .required = {"dir", "nodes", "client"},
         .notes =
-            "For clusters on one machine, and to begin with: all keys are in one directory. What is there already\n"
-            "stays, so a node can be added by naming it too.\n"};
+            "Intended for single-machine and trial clusters, because all private keys are in one directory. Existing "
+            "files\n"
+            "are kept, so you can add a node by running the command again with its ID.\n"};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::vector<std::string> nodes = split_list(FLAGS_cert_nodes);
@@ -171,7 +177,7 @@ int cert_cluster(int argc, char** argv) {
 int cert_revoke(int argc, char** argv) {
     const CommandSpec spec = {
         .name = "cert revoke",
-        .summary = "Takes certificates back: what was lost or stolen is no longer believed.",
+        .summary = "Revoke certificates, for example after a key was lost or stolen.",
         .usage = "sandstore cert revoke --dir=DIR FILE...",
         .groups = {{"Authority", {"dir=cert_dir"}}},
         .required = {"dir"},
@@ -179,8 +185,9 @@ int cert_revoke(int argc, char** argv) {
         .positionals_max = 1000,
         .positionals_name = "FILE",
         .notes =
-            "The list becomes part of ca.crt: give all nodes and clients the new one. They take it within seconds,\n"
-            "without a restart; connections that exist stay.\n"};
+            "The certificate revocation list (CRL) is stored in ca.crt: distribute the new file to all nodes and "
+            "clients.\n"
+            "They reload it within seconds, without a restart. Existing connections stay open.\n"};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     std::string error;
@@ -195,7 +202,7 @@ int cert_revoke(int argc, char** argv) {
     }
     const std::string path = authority_prefix() + ".crt";
     if (error = replace_file(path, authority->certificate, 0644); !error.empty()) return fail(spec, error);
-    std::printf("%s has the list now: give it to all nodes and clients\n", path.c_str());
+    std::printf("%s now contains the revocation list; distribute it to all nodes and clients\n", path.c_str());
     return 0;
 }
 
@@ -210,9 +217,9 @@ std::string_view kind_of(const CertificateFacts& facts) {
 // Empty: nothing to worry about.
 std::string warning_of(const CertificateFacts& facts, int64_t now) {
     if (now >= facts.until_s) return "has expired";
-    if (now < facts.from_s) return "is not valid yet: look at this machine's clock";
+    if (now < facts.from_s) return "is not valid yet; check this machine's clock";
     const int64_t days = (facts.until_s - now) / kDayS;
-    return days < kWarnDays ? str_cat("ends in ", days, days == 1 ? " day" : " days", ": make a new one") : "";
+    return days < kWarnDays ? str_cat("expires in ", days, days == 1 ? " day" : " days", "; issue a new one") : "";
 }
 
 void print_text(const std::string& file, const CertificateFacts& facts) {
@@ -242,17 +249,16 @@ Json::Value as_json(const std::string& file, const CertificateFacts& facts, int6
 }
 
 int cert_show(int argc, char** argv) {
-    const CommandSpec spec = {
-        .name = "cert show",
-        .summary = "Shows whose certificates these are, who signed them, and how long they are valid.",
-        .usage = "sandstore cert show FILE... [--json]",
-        .groups = {{"Output", {"json"}}},
-        .positionals_min = 1,
-        .positionals_max = 1000,
-        .positionals_name = "FILE",
-        .notes =
-            "A certificate that ends within 30 days is a warning on stderr. Whether to believe it depends on who\n"
-            "signed it, which is not checked here.\n"};
+    const CommandSpec spec = {.name = "cert show",
+                              .summary = "Show the subject, issuer and validity period of certificates.",
+                              .usage = "sandstore cert show FILE... [--json]",
+                              .groups = {{"Output", {"json"}}},
+                              .positionals_min = 1,
+                              .positionals_max = 1000,
+                              .positionals_name = "FILE",
+                              .notes =
+                                  "A certificate that expires within 30 days causes a warning on stderr. The chain of "
+                                  "trust is not verified.\n"};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     int status = 0;
@@ -262,8 +268,8 @@ int cert_show(int argc, char** argv) {
         const std::string text{std::istreambuf_iterator<char>(stream), {}};
         const std::vector<CertificateFacts> found = read_certificate_facts(text);
         if (found.empty()) {
-            status =
-                fail(spec, str_cat(file, ": ", stream.is_open() ? "there is no certificate in it" : strerror(errno)));
+            status = fail(spec,
+                          str_cat(file, ": ", stream.is_open() ? "the file contains no certificate" : strerror(errno)));
         }
         for (const CertificateFacts& facts : found) {
             if (FLAGS_json) all.append(as_json(file, facts, now_s()));
@@ -277,20 +283,20 @@ int cert_show(int argc, char** argv) {
 }
 
 constexpr Command kCommands[] = {
-    {"ca", cert_ca, "make the authority that signs the others", "ca --dir=DIR"},
-    {"node", cert_node, "make a node's certificate", "node --dir=DIR --node-id=ID [--hosts=NAME,ADDRESS,...]"},
-    {"client", cert_client, "make a client's certificate", "client --dir=DIR --name=NAME"},
-    {"cluster", cert_cluster, "all at once, for a cluster on one machine",
+    {"ca", cert_ca, "create the certificate authority (CA)", "ca --dir=DIR"},
+    {"node", cert_node, "create a node certificate", "node --dir=DIR --node-id=ID [--hosts=NAME,ADDRESS,...]"},
+    {"client", cert_client, "create a client certificate", "client --dir=DIR --name=NAME"},
+    {"cluster", cert_cluster, "create a CA and all certificates for a single-machine cluster",
      "cluster --dir=DIR --nodes=ID,... --client=NAME"},
-    {"revoke", cert_revoke, "take certificates back that were lost or stolen", "revoke --dir=DIR FILE..."},
-    {"show", cert_show, "whose they are, who signed them, and until when they are valid", "show FILE..."},
+    {"revoke", cert_revoke, "revoke certificates", "revoke --dir=DIR FILE..."},
+    {"show", cert_show, "show subject, issuer and validity period", "show FILE..."},
 };
 
 }  // namespace
 
 int cert_command(int argc, char** argv) {
-    constexpr CommandFamily kFamily = {"cert", "a cluster's own authority, and the certificates that it signs.",
-                                       "[flags]", "`sandstore cert COMMAND --help` tells more."};
+    constexpr CommandFamily kFamily = {"cert", "manage the cluster's certificate authority (CA) and TLS certificates.",
+                                       "[flags]", "Run `sandstore cert COMMAND --help` for details."};
     return run_subcommand(kFamily, kCommands, argc, argv);
 }
 

@@ -11,9 +11,9 @@
 #include "services/access/audit_chain.h"
 #include "services/crypto/certificates.h"
 
-DEFINE_bool(show_root, false, "show root's access key although the file was there already");
+DEFINE_bool(show_root, false, "print root's access key even if the file already exists");
 DEFINE_uint64(reaches, 0,
-              "the log must reach this number at least, as a webhook or sandstore_audit_last_number saw it");
+              "record number that the log must reach, from a webhook or sandstore_audit_last_number; 0: do not check");
 
 namespace sandstore {
 
@@ -22,7 +22,7 @@ namespace {
 int audit_verify(int argc, char** argv) {
     const CommandSpec spec = {
         .name = "audit verify",
-        .summary = "Checks that no line of a node's audit log was changed, added or taken out.",
+        .summary = "Verify that no line of a node's audit log was changed, added or removed.",
         .usage = "sandstore audit verify --cluster-key-file=KEY FILE",
         .groups = {{"Options", {"cluster_key_file", "reaches"}}},
         .required = {"cluster_key_file"},
@@ -30,23 +30,23 @@ int audit_verify(int argc, char** argv) {
         .positionals_max = 1,
         .positionals_name = "FILE",
         .notes =
-            "FILE.1, FILE.2, ... are read before it. That the end was cut off, only --reaches can show.\nExit status: "
-            "0 it is whole, 1 it is not, 2 bad command line.",
+            "Rotated files (FILE.1, FILE.2, ...) are read first. Only --reaches can detect a truncated log.\n"
+            "Exit status: 0 intact, 1 not intact, 2 usage error.",
     };
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::optional<ClusterKey> key = cluster_key_from_flags();
-    if (!key) return usage_error(spec, "--cluster-key-file names no file");
+    if (!key) return usage_error(spec, "--cluster-key-file must name the cluster key file");
     AuditCheck check = verify_audit_log(parsed.positionals[0], key->for_audit());
     if (check.problem.empty() && check.last < FLAGS_reaches)
-        check.problem = str_cat("it ends at ", check.last, ", before ", FLAGS_reaches);
+        check.problem = str_cat("the log ends at record ", check.last, ", but --reaches is ", FLAGS_reaches);
     if (!check.problem.empty()) {
         std::fprintf(stderr, "sandstore audit verify: %s\n", check.problem.c_str());
         return 1;
     }
-    const std::string whole = str_cat("lines ", check.first, " to ", check.last, " are whole",
-                                      check.first > 1 ? "; those before are not here any more" : "");
-    std::puts(check.last == 0 ? "there are no lines" : whole.c_str());
+    const std::string whole = str_cat("lines ", check.first, " to ", check.last, " are intact",
+                                      check.first > 1 ? "; earlier lines are no longer present" : "");
+    std::puts(check.last == 0 ? "the log is empty" : whole.c_str());
     return 0;
 }
 
@@ -61,13 +61,13 @@ std::string make_cluster_key(const std::string& path) {
 int key_cluster(int argc, char** argv) {
     const CommandSpec spec = {
         .name = "key cluster",
-        .summary = "Makes the key that all nodes of a cluster share, and shows the first administrator's access key.",
+        .summary = "Create the cluster key that all nodes share, and print root's access key.",
         .usage = "sandstore key cluster FILE",
         .groups = {{"Options", {"show_root"}}},
         .positionals_min = 1,
         .positionals_max = 1,
         .positionals_name = "FILE",
-        .notes = "Give FILE to each node as --cluster-key-file. One that is there already stays as it is.",
+        .notes = "Pass FILE to each node as --cluster-key-file. An existing file is not changed.",
     };
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
@@ -77,7 +77,7 @@ int key_cluster(int argc, char** argv) {
     const AccessKey root = cluster_key_in(path).root();
     if (flag_source("show_root") == "default" ? was_there : !FLAGS_show_root) {
         std::fprintf(stderr, "%s %s; --show-root shows root's access key\n", path.c_str(),
-                     was_there ? "is there already" : "is made");
+                     was_there ? "already exists" : "created");
     } else {
         std::printf("export SANDSTORE_ACCESS_KEY=%s\nexport SANDSTORE_SECRET_KEY=%s\n", root.id.c_str(),
                     root.secret.c_str());
@@ -86,9 +86,9 @@ int key_cluster(int argc, char** argv) {
 }
 
 int audit_command(int argc, char** argv) {
-    constexpr Command kCommands[] = {{"verify", audit_verify, "whether an audit log is whole", "verify FILE"}};
-    constexpr CommandFamily kFamily = {"audit", "who did what, and who was refused.", "[flags]",
-                                       "A node writes the log where --audit-file says."};
+    constexpr Command kCommands[] = {{"verify", audit_verify, "verify the integrity of an audit log", "verify FILE"}};
+    constexpr CommandFamily kFamily = {"audit", "verify the audit log of changes and denied requests.", "[flags]",
+                                       "A node writes its audit log to --audit-file."};
     return run_subcommand(kFamily, kCommands, argc, argv);
 }
 

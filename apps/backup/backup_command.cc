@@ -14,12 +14,12 @@ namespace sandstore {
 namespace {
 
 constexpr Command kCommands[] = {
-    {"create", backup_create, "back the cluster up into a directory, or as a tar stream", "create DIR|-"},
-    {"list", backup_list, "show the backups in a directory", "list DIR"},
-    {"verify", backup_verify, "check every byte of backups", "verify DIR [BACKUP...]"},
-    {"restore", backup_restore, "write a backup into a cluster", "restore DIR|-"},
-    {"delete", backup_delete, "remove backups, and chunks that no other one needs", "delete DIR BACKUP..."},
-    {"prune", backup_prune, "remove all but the newest backups", "prune DIR --keep=N"},
+    {"create", backup_create, "back up the cluster to a directory or a tar stream", "create DIR|-"},
+    {"list", backup_list, "list the backups in a directory", "list DIR"},
+    {"verify", backup_verify, "verify the checksums of backups", "verify DIR [BACKUP...]"},
+    {"restore", backup_restore, "restore a backup into a cluster", "restore DIR|-"},
+    {"delete", backup_delete, "delete backups and the chunks that only they use", "delete DIR BACKUP..."},
+    {"prune", backup_prune, "delete all but the newest backups", "prune DIR --keep=N"},
 };
 
 }  // namespace
@@ -63,9 +63,9 @@ void tell_counts(const pb::BackupHeader& header, const std::vector<pb::BackupEnt
 }
 
 int backup_command(int argc, char** argv) {
-    constexpr CommandFamily kFamily = {
-        "backup", "copies of a cluster's files and tables, taken while it runs.", "[flags] ...",
-        "`sandstore backup COMMAND --help` tells more; docs/backup.md has the whole story."};
+    constexpr CommandFamily kFamily = {"backup", "back up and restore files and tables while the cluster runs.",
+                                       "[flags] ...",
+                                       "Run `sandstore backup COMMAND --help` for details, or see docs/backup.md."};
     return run_subcommand(kFamily, kCommands, argc, argv);
 }
 

@@ -75,7 +75,7 @@ void tell_affected_files(const Snapshot& snapshot, const std::set<uint64_t>& chu
         for (const pb::BackupExtent& extent : entry.extents()) affected |= chunks.contains(extent.chunk());
         if (!affected) continue;
         if (++shown > kDamagedShown) return backup_says("and more files");
-        backup_says(str_cat(one_line(paths.path_of(entry)), ": its bytes cannot be read"));
+        backup_says(str_cat(one_line(paths.path_of(entry)), ": its data cannot be read"));
     }
 }
 
@@ -90,7 +90,7 @@ std::vector<size_t> missing_chunks(const BackupDirectory& directory, std::vector
         const std::string problem = directory.check_chunk(&(*chunks)[i], directory.was_unfinished());
         if (!problem.empty()) missing.push_back(i);
         if (!problem.empty() && problem != BackupDirectory::kMissing && !directory.was_unfinished()) {
-            backup_says(str_cat(directory.chunk_path((*chunks)[i]), ": ", problem, "; it is copied again"));
+            backup_says(str_cat(directory.chunk_path((*chunks)[i]), ": ", problem, "; copying it again"));
         }
         if (i % kLookUpEvery != 0) continue;
         client.run_until([] { return true; }, 0);
@@ -125,7 +125,7 @@ ClientStatus copy_chunks(BackupDirectory& directory, Client& client, HoldKeeper&
     tell_affected_files(snapshot, unreadable);
     return ClientStatus(pb::STATUS_EIO,
                         str_cat(unreadable.size(), " of ", chunks->size(),
-                                " chunks cannot be read: there is no backup (what could be is copied)"));
+                                " chunks cannot be read, so no backup was created (the readable chunks were copied)"));
 }
 
 bool write_manifest(const BackupDirectory& directory, Snapshot& snapshot, const std::vector<pb::BackupChunk>& chunks,
@@ -179,7 +179,7 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     Snapshot snapshot;
     HoldKeeper hold(client);
     ClientStatus status = take_snapshot(client, hold, cluster, &snapshot);
-    if (!status.ok()) return backup_failed(str_cat("the cluster: ", status.text()));
+    if (!status.ok()) return backup_failed(str_cat("backup failed: ", status.text()));
     if (const int failed = directory->begin(); failed != 0) return backup_failed(str_cat(path, ": ", strerror(failed)));
     std::vector<pb::BackupChunk> chunks = snapshot.walk->chunks();
     std::vector<size_t> missing = missing_chunks(*directory, &chunks, client, hold, &status);
@@ -261,8 +261,7 @@ ClientStatus stream_tree(Client& client, HoldKeeper& hold, Snapshot& snapshot, T
             continue;
         }
         if (entry.type() != pb::FILE_TYPE_NONE) {
-            if (entry.type() == pb::FILE_TYPE_SOCKET)
-                backup_says(str_cat("/", one_line(path), ": a socket is left out"));
+            if (entry.type() == pb::FILE_TYPE_SOCKET) backup_says(str_cat("/", one_line(path), ": skipping a socket"));
             tar.node(path, entry);
             continue;
         }
@@ -284,17 +283,18 @@ ClientStatus stream_tree(Client& client, HoldKeeper& hold, Snapshot& snapshot, T
 }
 
 int create_as_stream(Client& client, const pb::ClusterStatus& cluster) {
-    if (isatty(STDOUT_FILENO) != 0) return backup_failed("a tar stream is not written to a terminal: give it a file");
+    if (isatty(STDOUT_FILENO) != 0)
+        return backup_failed("refusing to write a tar stream to a terminal; redirect standard output");
     Snapshot snapshot;
     HoldKeeper hold(client);
     ClientStatus status = take_snapshot(client, hold, cluster, &snapshot);
-    if (!status.ok()) return backup_failed(str_cat("the cluster: ", status.text()));
+    if (!status.ok()) return backup_failed(str_cat("backup failed: ", status.text()));
     const uint64_t created_us = snapshot.header.created_at_us();
     snapshot.header.set_backup_id(str_cat("stream-", created_us));
     TarWriter tar([](std::string_view bytes) { return write_all(STDOUT_FILENO, bytes); });
     status = stream_tree(client, hold, snapshot, tar);
     if (status.ok()) return 0;
-    backup_failed(str_cat(status.text(), ": the stream is not complete, and will be refused"));
+    backup_failed(str_cat(status.text(), "; the stream is incomplete and cannot be restored"));
     return interrupted() ? kInterruptedStatus : 1;
 }
 
@@ -312,26 +312,27 @@ bool versions_agree(const pb::ClusterStatus& cluster) {
 int backup_create(int argc, char** argv) {
     CommandSpec spec;
     spec.name = "backup create";
-    spec.summary = "Backs a running cluster up: its namespace at one moment, the bytes of its files, and its tables.";
+    spec.summary = "Back up a running cluster: a point-in-time copy of the namespace, its file data, and the tables.";
     spec.usage = "sandstore backup create DIR|-";
     spec.groups = {cluster_flags(), {"Output", {"json"}}};
     add_encryption_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
     spec.notes =
-        "Clients may go on writing. DIR is made when it is not there; a later backup into it copies only what is new.\n"
-        "An interrupted backup is not listed, and running it again goes on from there. With - a tar stream is written\n"
-        "to standard output. Prints the backup's id. Exit status: 0 done, 1 no backup, 2 bad command line.\n";
+        "Clients may continue to write. DIR is created if necessary, and later backups into it are incremental. An\n"
+        "interrupted backup is not listed; run the command again to resume it. With -, a tar stream is written to\n"
+        "standard output. Prints the backup ID.\n"
+        "Exit status: 0 success, 1 failure, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     if (std::string key; parsed.positionals[0] == "-" && program_backup_cipher(&key)) {
-        return usage_error(spec,
-                           "a stream is plain tar: leave the key out, and pipe it through a program that encrypts");
+        return usage_error(
+            spec, "a tar stream cannot be encrypted; omit the key and pipe the stream through an encryption tool");
     }
     catch_interrupts();
     Client client(backup_client_options());
     const Result<pb::ClusterStatus> cluster = client.cluster_status();
-    if (!cluster.ok()) return backup_failed(str_cat("the cluster: ", cluster.text()));
+    if (!cluster.ok()) return backup_failed(str_cat("cannot get the cluster status: ", cluster.text()));
     if (!versions_agree(*cluster)) {
         return backup_failed("the nodes run different versions: finish the upgrade, then back up");
     }

@@ -55,14 +55,14 @@ std::string chunk_header(const pb::BackupChunk& chunk) {
 
 // Empty, or what is wrong. Fills in the checksum.
 std::string judge_header(std::string_view header, pb::BackupChunk* chunk) {
-    if (header.size() < kChunkHeaderBytes) return "it is cut short";
+    if (header.size() < kChunkHeaderBytes) return "the chunk is truncated";
     if (header.substr(0, 8) != std::string_view(kChunkMagic, 8) || get(header, 60, 4) != crc32c(header.substr(0, 60))) {
-        return "its header is damaged";
+        return "the chunk header is damaged";
     }
-    if (get(header, 8, 4) != kChunkVersion) return "it is of a version that this program does not know";
+    if (get(header, 8, 4) != kChunkVersion) return "the chunk has an unsupported format version";
     if (get(header, 16, 8) != chunk->id().term() || get(header, 24, 8) != chunk->id().number() ||
         get(header, 32, 8) != chunk->allocated_at_us() || get(header, 40, 8) != chunk->length()) {
-        return "it is another chunk";
+        return "the file contains a different chunk";
     }
     chunk->set_crc32c(static_cast<uint32_t>(get(header, 12, 4)));
     return {};
@@ -99,7 +99,7 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
     const std::string about = str_cat(path, "/sandstore-backup.json");
     if (!exists(about) && !cluster_id.empty()) {
         if (exists(path) && !names_in(path).empty()) {
-            *error = str_cat(path, ": not empty, and no directory of backups");
+            *error = str_cat(path, ": not empty and not a backup directory");
             return nullptr;
         }
         std::string sealed_key;
@@ -120,7 +120,7 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
     Json::Value facts;
     std::string why;
     if (!file) {
-        *error = str_cat(path, ": no directory of backups (there is no sandstore-backup.json in it)");
+        *error = str_cat(path, ": not a backup directory (sandstore-backup.json is missing)");
         return nullptr;
     }
     if (!Json::parseFromStream(Json::CharReaderBuilder(), file, &facts, &why) || !facts.isObject() ||
@@ -131,7 +131,7 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
     const std::string sealed_key = facts["key"].isString() ? facts["key"].asString() : "";
     if (facts["format"].asUInt() != (sealed_key.empty() ? kBackupFormat : kEncryptedFormat)) {
         *error =
-            str_cat(about, ": of format ", facts["format"].asUInt(), "; this program knows format ", kBackupFormat);
+            str_cat(about, ": has format ", facts["format"].asUInt(), "; this program supports format ", kBackupFormat);
         return nullptr;
     }
     opened->cluster_id_ = facts["cluster_id"].asString();
@@ -146,7 +146,7 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
     }
     opened->lock_ = ::open(about.c_str(), O_RDONLY | O_CLOEXEC);
     if (use == Use::kWrite && (opened->lock_ < 0 || ::flock(opened->lock_, LOCK_EX | LOCK_NB) != 0)) {
-        *error = str_cat(path, ": another backup command works here");
+        *error = str_cat(path, ": locked by another backup command");
         return nullptr;
     }
     opened->was_unfinished_ = exists(str_cat(path, "/unfinished"));
@@ -161,9 +161,8 @@ std::string BackupDirectory::unlock(std::string sealed_key) {
         return problem.what();
     }
     if (is_encrypted == (cipher_ != nullptr)) return "";
-    return is_encrypted
-               ? "these backups are encrypted: give --encryption-key-file or --encryption-key-command"
-               : "these backups are not encrypted, and a key was given: leave it out, or take another directory";
+    return is_encrypted ? "these backups are encrypted: set --encryption-key-file or --encryption-key-command"
+                        : "these backups are not encrypted, but a key was given; omit the key or use another directory";
 }
 
 BackupDirectory::~BackupDirectory() {
@@ -219,7 +218,7 @@ std::string BackupDirectory::read_header(std::string_view begin, pb::BackupChunk
     if (!cipher_) return judge_header(begin, chunk);
     const auto header =
         cipher_->open(chunk_name(*chunk) + " header", std::string(begin.substr(0, kChunkHeaderBytes + added_bytes())));
-    return header ? judge_header(*header, chunk) : "its header is damaged";
+    return header ? judge_header(*header, chunk) : "the chunk header is damaged";
 }
 
 std::string BackupDirectory::check_chunk(pb::BackupChunk* chunk, bool read_all) const {
@@ -231,12 +230,12 @@ std::string BackupDirectory::check_chunk(pb::BackupChunk* chunk, bool read_all) 
     const ssize_t count = ::pread(descriptor, header.data(), header.size(), 0);
     const bool known = fstat(descriptor, &facts) == 0;
     ::close(descriptor);
-    if (count < 0 || !known) return "it cannot be read";
+    if (count < 0 || !known) return "read error";
     header.resize(static_cast<size_t>(count));
     std::string problem = read_header(header, chunk);
     if (problem.empty() &&
         static_cast<uint64_t>(facts.st_size) != kChunkHeaderBytes + 2 * added_bytes() + chunk->length()) {
-        problem = "it has another length";
+        problem = "the chunk has the wrong length";
     }
     std::string bytes;
     if (problem.empty() && read_all) read_chunk(*chunk, &bytes, &problem);
@@ -280,19 +279,19 @@ bool BackupDirectory::read_chunk(const pb::BackupChunk& chunk, std::string* byte
         if (count > 0) filled += static_cast<size_t>(count);
     }
     ::close(descriptor);
-    if (count < 0) return fail("it cannot be read");
+    if (count < 0) return fail("read error");
     bytes->resize(filled);
     pb::BackupChunk written = chunk;
     if (std::string wrong = read_header(*bytes, &written); !wrong.empty()) return fail(wrong);
-    if (filled != kChunkHeaderBytes + 2 * added_bytes() + chunk.length()) return fail("it has another length");
+    if (filled != kChunkHeaderBytes + 2 * added_bytes() + chunk.length()) return fail("the chunk has the wrong length");
     bytes->erase(0, kChunkHeaderBytes + added_bytes());
     if (cipher_) {
         std::optional<std::string> opened = cipher_->open(chunk_name(chunk), std::move(*bytes));
-        if (!opened) return fail("its bytes were changed");
+        if (!opened) return fail("the chunk failed authentication: it was modified");
         *bytes = std::move(*opened);
     }
     if (crc32c(*bytes) != chunk.crc32c() || written.crc32c() != chunk.crc32c()) {
-        return fail("its bytes do not match their checksum");
+        return fail("the chunk does not match its checksum");
     }
     return true;
 }

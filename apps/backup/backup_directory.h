@@ -45,7 +45,7 @@ class BackupDirectory {
     std::string chunk_path(const pb::BackupChunk& chunk) const;
     // Fills in the checksum of one that is there and whole, as far as its header and length say; with `read_all` its
     // bytes are checked too. Empty: it is; otherwise what is wrong, kMissing when there is none.
-    static constexpr const char* kMissing = "it is missing";
+    static constexpr const char* kMissing = "the chunk is missing";
     std::string check_chunk(pb::BackupChunk* chunk, bool read_all) const;
     int write_chunk(pb::BackupChunk* chunk, const Payload& bytes);  // Fills in the checksum.
     // The bytes, verified against the manifest's checksum too. False: `problem` says why.

@@ -21,7 +21,7 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 
-DEFINE_uint64(keep_backups, 7, "how many backups to keep, the newest ones");
+DEFINE_uint64(keep_backups, 7, "number of most recent backups to keep");
 
 namespace sandstore {
 
@@ -92,7 +92,7 @@ class Verifier {
         std::vector<pb::BackupChunk> chunks;
         if (!manifest->read_chunks(&chunks)) return tell(id, manifest->problem());
         if (manifest->header().backup_id() != id || manifest->header().cluster_id() != directory_.cluster_id()) {
-            return tell(id, "the manifest is another backup's");
+            return tell(id, "the manifest belongs to another backup");
         }
         const std::set<uint64_t> damaged = damaged_chunks(id, chunks, manifest->header().chunk_bytes());
         const auto lost_of = [&damaged](const pb::BackupEntry& entry) {
@@ -176,7 +176,7 @@ int remove_backups(BackupDirectory& directory, const std::vector<std::string>& i
     uint64_t removed_bytes = 0;
     std::string error;
     if (!directory.collect_garbage(&removed, &removed_bytes, &error)) {
-        return backup_failed(str_cat(error, ": no chunk is removed while a manifest cannot be read"));
+        return backup_failed(str_cat(error, "; no chunks are removed while a manifest is unreadable"));
     }
     std::fprintf(stderr, "%s: %zu backups and %llu chunks removed (%s)\n", directory.path().c_str(), ids.size(),
                  static_cast<unsigned long long>(removed), format_bytes(removed_bytes).c_str());
@@ -202,7 +202,7 @@ bool chosen_backups(const BackupDirectory& directory, const ParsedCommandLine& p
     for (size_t i = 1; i < parsed.positionals.size(); ++i) {
         const std::string& id = parsed.positionals[i];
         if (std::find(all.begin(), all.end(), id) == all.end()) {
-            backup_failed(str_cat(directory.path(), ": there is no backup ", id));
+            backup_failed(str_cat(directory.path(), ": no such backup: ", id));
             return false;
         }
         ids->push_back(id);
@@ -213,7 +213,7 @@ bool chosen_backups(const BackupDirectory& directory, const ParsedCommandLine& p
 }  // namespace
 
 int backup_list(int argc, char** argv) {
-    const CommandSpec spec = spec_of("backup list", "Shows the complete backups in a directory, oldest first.",
+    const CommandSpec spec = spec_of("backup list", "List the complete backups in a directory, oldest first.",
                                      "sandstore backup list DIR", 1, {"json"});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
@@ -236,17 +236,17 @@ int backup_list(int argc, char** argv) {
     } else {
         print_table(rows);
         if (directory->was_unfinished()) {
-            backup_says("a backup was begun here and has not ended: run `backup create` again to complete one");
+            backup_says("this directory has an unfinished backup; run `backup create` again to complete it");
         }
     }
     return damaged ? 1 : 0;
 }
 
 int backup_verify(int argc, char** argv) {
-    CommandSpec spec = spec_of("backup verify", "Checks every byte of the backups in a directory, or of those named.",
-                               "sandstore backup verify DIR [BACKUP...]", 10'000, {"json"});
-    spec.notes =
-        "Names what is damaged, and the files that need it. Exit status: 0 all is well, 1 something is damaged.\n";
+    CommandSpec spec =
+        spec_of("backup verify", "Verify the checksums of all backups in a directory, or of the named ones.",
+                "sandstore backup verify DIR [BACKUP...]", 10'000, {"json"});
+    spec.notes = "Reports damaged chunks and the files that they affect. Exit status: 0 intact, 1 damaged.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::unique_ptr<BackupDirectory> directory = open_directory(parsed, BackupDirectory::Use::kRead);
@@ -273,7 +273,7 @@ int backup_verify(int argc, char** argv) {
 }
 
 int backup_delete(int argc, char** argv) {
-    CommandSpec spec = spec_of("backup delete", "Removes backups, and the chunks that no other one needs.",
+    CommandSpec spec = spec_of("backup delete", "Delete backups and the chunks that no other backup uses.",
                                "sandstore backup delete DIR BACKUP...", 10'000, {});
     spec.positionals_min = 2;
     spec.positionals_name = "DIR BACKUP...";
@@ -287,7 +287,7 @@ int backup_delete(int argc, char** argv) {
 
 int backup_prune(int argc, char** argv) {
     const CommandSpec spec =
-        spec_of("backup prune", "Removes all but the newest backups, and the chunks that no other one needs.",
+        spec_of("backup prune", "Delete all but the newest backups, and the chunks that no other backup uses.",
                 "sandstore backup prune DIR --keep=N", 1, {"keep=keep_backups"});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);

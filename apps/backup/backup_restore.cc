@@ -16,14 +16,15 @@
 #include "apps/backup/tar_stream.h"
 #include "apps/common/files.h"
 #include "apps/common/remote_path.h"
+#include "apps/common/table_errors.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
 
-DEFINE_string(backup, "", "which backup of the directory (none: the newest)");
-DEFINE_string(into, "/", "a directory that does not exist yet or is empty; / only in an empty cluster");
-DEFINE_string(restore_only, "", "files or tables: leaves the others out; with --into it is files");
+DEFINE_string(backup, "", "ID of the backup to restore; empty: the newest");
+DEFINE_string(into, "/", "destination directory, which must be new or empty; / needs an empty cluster");
+DEFINE_string(restore_only, "", "restore only files or only tables; empty: both, or only files with --into");
 
 namespace sandstore {
 
@@ -42,7 +43,7 @@ bool with_tables() {
 
 constexpr uint64_t kPieceBytes = 8ull << 20;  // Of one write.
 
-const FlagRule kIntoRule("into", {"a path that begins with / and has no . or .. in it", [](std::string_view text) {
+const FlagRule kIntoRule("into", {"an absolute path without . or .. components", [](std::string_view text) {
                                       const std::string padded = str_cat(text, "/");
                                       return text.starts_with('/') && padded.find("/./") == std::string::npos &&
                                              padded.find("/../") == std::string::npos;
@@ -105,7 +106,7 @@ bool write_extents(const pb::BackupEntry& entry, ChunkCache& cache, TreeWriter& 
 }
 
 int failed_or_interrupted(std::string_view what) {
-    backup_failed(interrupted() ? "interrupted: run it again to go on from here" : what);
+    backup_failed(interrupted() ? "interrupted; run the command again to resume" : what);
     return interrupted() ? kInterruptedStatus : 1;
 }
 
@@ -116,9 +117,8 @@ void tell_result(const RestoreTarget& target, const TableRestore& tables, uint64
                      static_cast<unsigned long long>(tables.rows()));
     }
     if (!with_files()) return;
-    const std::string kept =
-        target.kept_files() == 0 ? "" : str_cat(" (", target.kept_files(), " had been restored before)");
-    std::fprintf(stderr, "%s: %llu files%s, %s restored and compared, %s\n", FLAGS_into.c_str(),
+    const std::string kept = target.kept_files() == 0 ? "" : str_cat(" (", target.kept_files(), " already restored)");
+    std::fprintf(stderr, "%s: %llu files%s, %s restored and verified, %s\n", FLAGS_into.c_str(),
                  static_cast<unsigned long long>(files), kept.c_str(), format_bytes(bytes).c_str(),
                  format_duration(took_us).c_str());
 }
@@ -197,7 +197,7 @@ int restore_from_directory(const std::string& path, Client& client) {
         BackupDirectory::open(path, BackupDirectory::Use::kRead, "", &error);
     if (directory == nullptr) return backup_failed(error);
     const std::vector<std::string> ids = directory->backup_ids();
-    if (ids.empty()) return backup_failed(str_cat(path, ": there is no complete backup in it"));
+    if (ids.empty()) return backup_failed(str_cat(path, ": contains no complete backup"));
     const std::string id = FLAGS_backup.empty() ? ids.back() : FLAGS_backup;
     pb::BackupEntry root;
     if (!check_manifest(*directory, id, &root, &error)) return backup_failed(error);
@@ -212,9 +212,9 @@ int restore_from_directory(const std::string& path, Client& client) {
     if (with_files() && !target.prepare()) return backup_failed(target.error());
     if (with_files() && !restore_files(*directory, backup, target, &error)) return failed_or_interrupted(error);
     if (with_tables()) status = restore_tables(*directory, *backup.manifest, backup.chunks, &tables);
-    if (!status.ok()) return failed_or_interrupted(status.text());
+    if (!status.ok()) return failed_or_interrupted(table_error_text(status));
     if (with_files() && !target.move_into_place(root)) return failed_or_interrupted(target.error());
-    if (status = tables.finish(); !status.ok()) return failed_or_interrupted(status.text());
+    if (status = tables.finish(); !status.ok()) return failed_or_interrupted(table_error_text(status));
     tell_result(target, tables, header.files(), header.file_bytes(), clock.monotonic_us() - began_us);
     return 0;
 }
@@ -237,7 +237,8 @@ class StreamEntries {
     std::string take(TarMember* member) {
         pb::BackupEntry& entry = member->entry;
         entry.set_inode(++last_);
-        if (entries_.empty() != member->path.empty()) return "the root is not exactly the first member";
+        if (entries_.empty() != member->path.empty())
+            return "the root directory must be the first member, and only the first";
         if (!entries_.empty()) {
             const size_t slash = member->path.rfind('/');
             const std::string parent = slash == std::string::npos ? "" : member->path.substr(0, slash);
@@ -248,7 +249,7 @@ class StreamEntries {
         }
         if (entry.other_name()) {
             const auto first = files_.find(member->first_path);
-            if (first == files_.end()) return "a second name comes before the first";
+            if (first == files_.end()) return "a hard link comes before its target";
             entry.set_inode(first->second);
         }
         if (std::string problem = checker_.check(entry); !problem.empty()) return problem;
@@ -285,10 +286,10 @@ bool restore_rows(TarReader& tar, TableRestore& tables, TarMember* member, std::
         if (!tar.read(&piece, member->entry.size())) break;
         if (status.ok()) status = tables.add(piece);
         if (status.ok()) continue;
-        *error = str_cat("table ", table, ": ", status.text());
+        *error = str_cat("table ", table, ": ", table_error_text(status));
         return false;
     }
-    *error = tar.problem().empty() ? "the stream has no root" : tar.problem();
+    *error = tar.problem().empty() ? "the stream has no root directory" : tar.problem();
     return false;
 }
 
@@ -369,7 +370,7 @@ int restore_from_stream(Client& client) {
         return failed_or_interrupted(error);
     }
     if (with_files() && !target.move_into_place(root)) return failed_or_interrupted(target.error());
-    if (status = tables.finish(); !status.ok()) return failed_or_interrupted(status.text());
+    if (status = tables.finish(); !status.ok()) return failed_or_interrupted(table_error_text(status));
     tell_result(target, tables, header.files(), header.file_bytes(), clock.monotonic_us() - began_us);
     return 0;
 }
@@ -379,18 +380,18 @@ int restore_from_stream(Client& client) {
 int backup_restore(int argc, char** argv) {
     CommandSpec spec;
     spec.name = "backup restore";
-    spec.summary = "Writes a backup into a cluster, compares it, and puts it into its place.";
+    spec.summary = "Restore a backup into a cluster and verify it.";
     spec.usage = "sandstore backup restore DIR|- [--backup=ID] [--into=/DIRECTORY] [--only=files|tables]";
     spec.groups = {{"Restore", {"backup", "into", "only=restore_only"}}, cluster_flags()};
     add_encryption_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
     spec.notes =
-        "Into an empty cluster, or with --into beside what is there; tables must not be there already. No file "
-        "appears\n"
-        "in its place before all are restored and compared; run an interrupted one again to go on. With - a tar\n"
-        "stream is read from standard input.\n"
-        "Exit status: 0 done, 1 not done, 2 bad command line.\n";
+        "Restores into an empty cluster, or with --into next to existing files. The tables must not exist yet. Files\n"
+        "appear at their destination only after all have been restored and verified. Run an interrupted restore again "
+        "to\n"
+        "resume it. With -, a tar stream is read from standard input.\n"
+        "Exit status: 0 success, 1 failure, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     catch_interrupts();

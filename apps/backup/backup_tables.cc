@@ -5,6 +5,7 @@
 #include "actors/state/state_hasher.h"
 #include "apps/backup/table_export.h"
 #include "apps/common/files.h"
+#include "apps/common/table_errors.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -93,7 +94,7 @@ ClientStatus save_tables(BackupDirectory& directory, Client& client, const Clust
             saver.take_back(saver.pieces());
             continue;
         }
-        if (!status.ok()) return ClientStatus(status.code, str_cat("table ", name, ": ", status.text()));
+        if (!status.ok()) return ClientStatus(status.code, str_cat("table ", name, ": ", table_error_text(status)));
         tables->push_back(saver.entry(name));
     }
     return {};
@@ -125,7 +126,8 @@ ClientStatus restore_tables(const BackupDirectory& directory, const ManifestRead
             }
             if (status.ok()) status = target->add(piece);
         }
-        if (!status.ok()) return ClientStatus(status.code, str_cat("table ", table.name(), ": ", status.text()));
+        if (!status.ok())
+            return ClientStatus(status.code, str_cat("table ", table.name(), ": ", table_error_text(status)));
     }
     return {};
 }

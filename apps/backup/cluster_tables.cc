@@ -47,7 +47,8 @@ ClientStatus ClusterTables::begin(Client& client, const Between& between) {
         for (const pb::TableRow& row : rows_in(piece)) {
             pb::Bucket bucket;
             if (!bucket.ParseFromString(row.value()))
-                return ClientStatus(pb::STATUS_CORRUPTED, str_cat(one_line(row.key()), " is no bucket"));
+                return ClientStatus(pb::STATUS_CORRUPTED,
+                                    str_cat(one_line(row.key()), " is not a valid bucket record"));
             const std::string table = bucket_table(bucket.name(), bucket.id());
             std::erase(names_, table);
             const ClientStatus status =
@@ -84,8 +85,8 @@ ClientStatus ClusterTables::check_content(const FileState& files) const {
     const auto missing = [](const std::string& what) {
         return ClientStatus(pb::STATUS_ESTALE,
                             str_cat(what,
-                                    " is gone. If it was deleted while the buckets were read, try again; "
-                                    "--s3-reclaim-delay must be longer than that takes"));
+                                    " no longer exists. If it was deleted during the backup, try again; "
+                                    "--s3-reclaim-delay must exceed the time needed to read the buckets"));
     };
     for (const auto& [table, pieces] : kept_) {
         if (table == kBucketsTable) continue;

@@ -100,30 +100,30 @@ std::string EntryChecker::check(const pb::BackupEntry& entry) {
         if (!directories_.contains(entry.parent())) return "an entry comes before its directory";
         if (name.empty() || name.size() > 255 || name == "." || name == ".." || name.find('/') != std::string::npos ||
             name.find('\0') != std::string::npos) {
-            return "a name is not allowed";
+            return "an entry has an invalid name";
         }
     }
-    if (entry.mode() > 07777) return "a mode is out of bounds";
+    if (entry.mode() > 07777) return "an entry has an invalid mode";
     if (entry.other_name()) {
         ++file_count_;
-        return linked_.contains(entry.inode()) ? "" : "a second name comes before the first";
+        return linked_.contains(entry.inode()) ? "" : "a hard link comes before its target";
     }
     if (entry.has_other_names()) linked_.insert(entry.inode());
     const bool is_link = entry.type() == pb::FILE_TYPE_SYMBOLIC_LINK;
     if (is_link != !entry.target().empty() || (is_link && entry.target().size() != entry.size())) {
-        return "a symbolic link has another target than it says";
+        return "a symbolic link's target does not match its attributes";
     }
     if (entry.directory()) {
         if (entry.extents_size() > 0 || entry.size() > 0) return "a directory has content";
         if (!directories_.try_emplace(entry.inode(), Directory{entry.parent(), name}).second) {
-            return "a directory is there twice";
+            return "a directory appears twice";
         }
         ++directory_count_;
         return {};
     }
     uint64_t end = 0;
     for (const pb::BackupExtent& extent : entry.extents()) {
-        if (extent.chunk() >= chunks_.size()) return "an extent names no chunk";
+        if (extent.chunk() >= chunks_.size()) return "an extent refers to an unknown chunk";
         const pb::BackupChunk& chunk = chunks_[extent.chunk()];
         if (extent.chunk_offset() > chunk.length() || extent.length() > chunk.length() - extent.chunk_offset()) {
             return "an extent is outside of its chunk";
@@ -142,7 +142,7 @@ std::string EntryChecker::check(const pb::BackupEntry& entry) {
 std::string EntryChecker::finish(const pb::BackupHeader& header) const {
     if (directory_count_ != header.directories() || file_count_ != header.files() ||
         file_bytes_ != header.file_bytes()) {
-        return "the counts in the header are others than what is there";
+        return "the counts in the header do not match the contents";
     }
     return {};
 }
@@ -164,14 +164,14 @@ std::unique_ptr<ManifestReader> ManifestReader::open(const std::string& path, st
     char magic[sizeof(kManifestMagic)] = {};
     reader->file_.read(magic, sizeof(magic));
     if (!reader->file_ || std::memcmp(magic, kManifestMagic, sizeof(magic)) != 0) {
-        *error = str_cat(path, ": not the manifest of a backup");
+        *error = str_cat(path, ": not a backup manifest");
         return nullptr;
     }
     reader->bytes_left_ -= sizeof(magic);
     reader->offset_ = sizeof(magic);
     pb::BackupRecord first;
     if (!reader->read_record(&first) || !first.has_header()) {
-        *error = reader->problem_.empty() ? str_cat(path, ": there is no header") : reader->problem_;
+        *error = reader->problem_.empty() ? str_cat(path, ": the header is missing") : reader->problem_;
         return nullptr;
     }
     reader->header_ = first.header();
@@ -204,9 +204,9 @@ std::string ManifestReader::problem_with_tables(const std::vector<pb::BackupChun
         last = table.name();
         uint64_t end = 0;
         for (const pb::BackupExtent& extent : table.extents()) {
-            if (extent.chunk() >= chunks.size()) return "a table names no chunk";
+            if (extent.chunk() >= chunks.size()) return "a table refers to an unknown chunk";
             const bool is_whole = extent.length() == chunks[extent.chunk()].length() && extent.chunk_offset() == 0;
-            if (!is_whole || extent.offset() != end) return "a table has other chunks than it says";
+            if (!is_whole || extent.offset() != end) return "a table's extents do not match its chunks";
             end += extent.length();
         }
     }
@@ -221,24 +221,24 @@ bool ManifestReader::fail(std::string_view what) {
 
 bool ManifestReader::read_record(pb::BackupRecord* record) {
     char head[8];
-    if (bytes_left_ < sizeof(head)) return fail("it ends too early");
+    if (bytes_left_ < sizeof(head)) return fail("unexpected end of file");
     file_.read(head, sizeof(head));
-    if (!file_) return fail("it cannot be read");
+    if (!file_) return fail("read error");
     uint32_t length = 0;
     uint32_t crc = 0;
     std::memcpy(&length, head, 4);
     std::memcpy(&crc, head + 4, 4);
-    if (length > kManifestRecordBytesMax || length > bytes_left_ - sizeof(head)) return fail("a record is cut short");
+    if (length > kManifestRecordBytesMax || length > bytes_left_ - sizeof(head)) return fail("a record is truncated");
     std::string body(length, '\0');
     file_.read(body.data(), static_cast<std::streamsize>(length));
-    if (!file_) return fail("it cannot be read");
+    if (!file_) return fail("read error");
     if (crc32c(body, crc32c(std::string_view(head, 4))) != crc) return fail("a checksum does not match");
     if (cipher_ != nullptr) {
         std::optional<std::string> opened = cipher_->open(place_of(path_, records_), std::move(body));
-        if (!opened) return fail("a record was changed, or is of another backup");
+        if (!opened) return fail("a record was modified or belongs to another backup");
         body = std::move(*opened);
     }
-    if (!record->ParseFromString(body)) return fail("a record cannot be read");
+    if (!record->ParseFromString(body)) return fail("a record cannot be parsed");
     offset_ += sizeof(head) + length;
     bytes_left_ -= sizeof(head) + length;
     ++records_;
@@ -258,7 +258,7 @@ bool ManifestReader::read_chunks(std::vector<pb::BackupChunk>* chunks) {
         chunks->push_back(std::move(*ahead_.mutable_chunk()));
     }
     if (chunks->size() != header_.chunks() || chunk_bytes != header_.chunk_bytes()) {
-        return fail("there are other chunks than the header says");
+        return fail("the chunks do not match the header");
     }
     if (const std::string problem = problem_with_tables(*chunks); !problem.empty()) return fail(problem);
     checker_ = std::make_unique<EntryChecker>(*chunks);
@@ -274,7 +274,8 @@ bool ManifestReader::next(pb::BackupEntry* entry) {
         return read_record(&ahead_);
     }
     if (!ahead_.has_trailer()) return fail("a record is out of order");
-    if (ahead_.trailer().records() + 1 != records_ || bytes_left_ > 0) return fail("records are missing, or too many");
+    if (ahead_.trailer().records() + 1 != records_ || bytes_left_ > 0)
+        return fail("the number of records does not match the trailer");
     if (const std::string problem = checker_->finish(header_); !problem.empty()) return fail(problem);
     done_ = true;
     return false;

@@ -41,11 +41,12 @@ ClientStatus export_once(Client& client, ExportedNamespace* exported) {
         if (const ClientStatus status(status_of_reply(reply)); !status.ok()) return status;
         const pb::QueryResult& result = reply->query_result();
         const Payload piece = reply.payload.flat();
-        if (piece.empty()) return ClientStatus(pb::STATUS_CORRUPTED, "a piece of the namespace is empty");
+        if (piece.empty()) return ClientStatus(pb::STATUS_CORRUPTED, "received an empty batch of metadata");
         if (restorer == nullptr) restorer = std::make_unique<FileStateRestorer>(settings_in(piece.flat_view()));
         const bool good =
             restorer->read(piece.flat_view()) && (result.more() || restorer->finish(result.export_index()));
-        if (!good) return ClientStatus(pb::STATUS_CORRUPTED, str_cat("the namespace: ", restorer->problem()));
+        if (!good)
+            return ClientStatus(pb::STATUS_CORRUPTED, str_cat("cannot read the namespace: ", restorer->problem()));
         if (!result.more()) {
             exported->state = std::move(restorer->state());
             exported->index = result.export_index();
@@ -63,7 +64,7 @@ Message ask_cluster(Client& client, Message request) {
     client.submit(std::move(request), [answer](Message reply) { *answer = std::move(reply); });
     client.run_until([&answer] { return answer->has_value(); }, client.options().timeout_us + 1'000'000);
     if (answer->has_value()) return std::move(**answer);
-    return request_failed(pb::STATUS_INTERNAL, "the client did not answer itself");
+    return request_failed(pb::STATUS_INTERNAL, "the request did not complete within the client's timeout");
 }
 
 // --- Holds -----------------------------------------------------------------------------------------------------------
@@ -79,7 +80,7 @@ ClientStatus HoldKeeper::take() {
     const Message reply = ask_cluster(client_, message_of(std::move(mutation)));
     if (const ClientStatus status(status_of_reply(reply)); !status.ok()) return status;
     hold_id_ = reply->mutation_result().hold_id();
-    if (hold_id_ == 0) return ClientStatus(pb::STATUS_INTERNAL, "the hold has no id");
+    if (hold_id_ == 0) return ClientStatus(pb::STATUS_INTERNAL, "the cluster returned a chunk hold without an ID");
     return {};
 }
 
@@ -97,7 +98,8 @@ ClientStatus HoldKeeper::keep() {
         if (status.ok()) shared->renewed_at_us = asked_us;
         // Anything else is tried again: there is time for that.
         if (status.code == pb::STATUS_ENOENT) {
-            shared->lost = ClientStatus(pb::STATUS_ESTALE, "the hold on the chunks has ended: run the backup again");
+            shared->lost = ClientStatus(
+                pb::STATUS_ESTALE, "the hold that protects chunks from deletion has expired; run the backup again");
         }
     });
     return {};

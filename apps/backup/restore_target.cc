@@ -52,9 +52,8 @@ bool RestoreTarget::check_empty() {
     if (!entries.ok()) return fail(str_cat(into_, ": ", entries.text()));
     for (const pb::DirectoryEntry& entry : *entries) {
         if (join_path(into_, entry.name()) == work_) continue;
-        if (into_ != "/")
-            return fail(str_cat(into_, ": is not empty; restore into a directory that does not exist yet"));
-        return fail("the cluster is not empty: restore beside what is there with --into=/DIRECTORY");
+        if (into_ != "/") return fail(str_cat(into_, ": not empty; restore into a directory that does not exist yet"));
+        return fail("the cluster is not empty; use --into=/DIRECTORY to restore next to the existing files");
     }
     return true;
 }
@@ -135,13 +134,13 @@ bool RestoreTarget::compare(const pb::BackupEntry& entry) {
     compared_inode_ = comparer_->find(entry);
     if (compared_inode_ == work_inode_) return true;  // Its attributes come with its place.
     const std::string difference = comparer_->difference(entry, compared_inode_);
-    return difference.empty() || fail(str_cat(entry.name(), ": not as in the backup: ", difference));
+    return difference.empty() || fail(str_cat(entry.name(), ": differs from the backup: ", difference));
 }
 
 bool RestoreTarget::end_comparing() {
     const uint64_t beside = comparer_->entries_beside();
     return beside == 0 ||
-           fail(str_cat(work_, ": ", beside, " entries are not in the backup: has somebody written there?"));
+           fail(str_cat(work_, ": ", beside, " entries are not in the backup; another client may have written there"));
 }
 
 // --- Into place ------------------------------------------------------------------------------------------------------

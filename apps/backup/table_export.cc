@@ -37,7 +37,7 @@ ClientStatus TableExport::run(const Sink& sink, const Rewind& rewind, const std:
             const pb::KeyRange& range = each.range();
             return each.name() == table_ && from_ >= range.from() && (range.to().empty() || from_ < range.to());
         });
-        if (group == groups->end()) return ClientStatus(pb::STATUS_ENOENT, "the table is gone");
+        if (group == groups->end()) return ClientStatus(pb::STATUS_ENOENT, "the table no longer exists");
         has_header_ = has_all_ = false;
         given_ = 0;
         const ClientStatus status = read_range(*group, sink, between);
@@ -75,7 +75,7 @@ ClientStatus TableExport::read_range(const pb::Group& group, const Sink& sink,
         query.mutable_export_state()->set_export_id(result.export_id());
         query.mutable_export_state()->set_piece(query.export_state().piece() + 1);
     }
-    if (!has_all_) return ClientStatus(pb::STATUS_CORRUPTED, "the rows end too early");
+    if (!has_all_) return ClientStatus(pb::STATUS_CORRUPTED, "the table export is truncated");
     if (const ClientStatus status = give(sink); !status.ok()) return status;
     from_ = to_;
     return {};
@@ -87,7 +87,7 @@ ClientStatus TableExport::read_piece(std::string_view piece, const Sink& sink) {
     while (!has_all_ && !in.at_end()) {
         const auto kind = static_cast<TableRecord>(in.byte());
         if (has_header_ == (kind == TableRecord::kHeader))
-            return ClientStatus(pb::STATUS_CORRUPTED, "no state of rows");
+            return ClientStatus(pb::STATUS_CORRUPTED, "the table export has a missing or duplicate header");
         if (kind == TableRecord::kHeader) {
             if (const ClientStatus status = read_header(in); !status.ok()) return status;
         } else if (kind == TableRecord::kLease) {
@@ -110,14 +110,16 @@ ClientStatus TableExport::read_piece(std::string_view piece, const Sink& sink) {
             has_all_ = true;
         }
     }
-    return in.damaged() ? ClientStatus(pb::STATUS_CORRUPTED, "a record of the rows is cut short") : ClientStatus();
+    return in.damaged() ? ClientStatus(pb::STATUS_CORRUPTED, "a record of the table export is truncated")
+                        : ClientStatus();
 }
 
 ClientStatus TableExport::read_header(StateDecoder& in) {
     has_header_ = true;
     const uint64_t format = in.number();
     if (format < kTableFormatVersion || format > kTableFormatVersionWithEpoch) {
-        return ClientStatus(pb::STATUS_INVALID_ARGUMENT, "the cluster is of a newer version than this program");
+        return ClientStatus(pb::STATUS_INVALID_ARGUMENT,
+                            "the cluster runs a newer version than this program; upgrade the program");
     }
     for (int i = 0; i < 7; ++i) in.number();  // Settings and versions.
     const std::string_view first = in.text(RowTable::kKeyBytesMax);

@@ -40,15 +40,14 @@ ClientStatus TableRestore::check_place(const std::string& name) {
     if (rows.code() == pb::STATUS_ENOENT) return {};
     if (!rows.ok()) return ClientStatus(rows.code(), str_cat("table ", name, ": ", rows.text()));
     if (rows->rows().empty()) return {};
-    return ClientStatus(pb::STATUS_EEXIST,
-                        str_cat("there is a table ", name, " already: drop it (`sandstore kv drop`), ",
-                                "or restore the files alone with --only=files"));
+    return ClientStatus(pb::STATUS_EEXIST, str_cat("table ", name, " already exists: drop it (`sandstore kv drop`), ",
+                                                   "or restore only the files with --only=files"));
 }
 
 // A name of a damaged stream may be that of somebody's table.
 ClientStatus TableRestore::begin(const std::string& name) {
     if (!checked_.contains(name) || !begun_.insert(name).second) {
-        return ClientStatus(pb::STATUS_CORRUPTED, "this table comes twice, or was not announced");
+        return ClientStatus(pb::STATUS_CORRUPTED, "this table appears twice or is not listed in the header");
     }
     passes_over_ = whole_.contains(name);
     if (passes_over_) return {};

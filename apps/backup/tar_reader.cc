@@ -100,7 +100,7 @@ bool TarReader::fail(std::string_view what) {
 bool TarReader::take(char* bytes, size_t length) {
     for (size_t filled = 0; filled < length;) {
         const int64_t count = source_(bytes + filled, length - filled);
-        if (count == 0) return fail("it ends too early");
+        if (count == 0) return fail("unexpected end of stream");
         if (count < 0) return fail(strerror(static_cast<int>(-count)));
         filled += static_cast<size_t>(count);
     }
@@ -140,14 +140,14 @@ bool TarReader::begin(pb::BackupHeader* header, std::vector<std::string>* tables
                           read_records(block.octal(124, 12), &records);
     if (!readable || records.empty() || records[0].first != "comment" ||
         !records[0].second.starts_with(kBeginComment)) {
-        problem_ = "this is no tar stream of `sandstore backup create -`";
+        problem_ = "not a tar stream written by `sandstore backup create -`";
         return false;
     }
     const std::string_view comment = records[0].second;
     const uint64_t format = number_in(word_of(comment, "format")).value_or(0);
     if (!is_known_format(format)) {
         problem_ =
-            str_cat("the stream is of format ", format, "; this program reads formats up to ", kBackupFormatWithTables);
+            str_cat("the stream has format ", format, "; this program reads formats up to ", kBackupFormatWithTables);
         return false;
     }
     header->set_format(static_cast<uint32_t>(format));
@@ -163,13 +163,14 @@ bool TarReader::begin(pb::BackupHeader* header, std::vector<std::string>* tables
     header->set_files(number_in(word_of(comment, "files")).value_or(0));
     header->set_file_bytes(number_in(word_of(comment, "bytes")).value_or(0));
     const bool named = !header->backup_id().empty() && header->backup_id().find('/') == std::string::npos;
-    return named || fail("it has no name");
+    return named || fail("a member has no name");
 }
 
 bool TarReader::read_end(std::string_view comment, uint32_t crc) {
-    if (!comment.starts_with(kEndComment)) return fail("a comment that is not its checksum");
-    if (number_in(word_of(comment, "entries")) != entries_) return fail("entries are missing, or too many");
-    if (number_in(word_of(comment, "crc32c"), 16) != crc) return fail("the checksum of the whole does not match");
+    if (!comment.starts_with(kEndComment)) return fail("unexpected comment in place of the checksum");
+    if (number_in(word_of(comment, "entries")) != entries_)
+        return fail("the number of entries does not match the trailer");
+    if (number_in(word_of(comment, "crc32c"), 16) != crc) return fail("the stream checksum does not match");
     done_ = true;
     // Whoever writes into the pipe wants to be read to the end.
     char rest[kTarBlockBytes];
@@ -203,13 +204,13 @@ bool TarReader::read_sparse_map(TarMember* member, uint64_t* data_bytes) {
         const auto length = next_number();
         if (!offset || !length || *offset < end || *offset > member->entry.size() ||
             *length > member->entry.size() - *offset) {
-            return fail("the map of a file with holes cannot be read");
+            return fail("the map of a sparse file cannot be read");
         }
         end = *offset + *length;
         covered += *length;
         if (*length > 0) add_range(&member->ranges, *offset, *length);
     }
-    if (!count || covered != *data_bytes - blocks_bytes) return fail("the map of a file with holes is wrong");
+    if (!count || covered != *data_bytes - blocks_bytes) return fail("the map of a sparse file is invalid");
     *data_bytes = covered;
     return true;
 }
@@ -230,12 +231,12 @@ bool TarReader::next(TarMember* member) {
     uint64_t size = 0;
     while (true) {
         if (!take(block.bytes, sizeof(block.bytes))) return false;
-        if (block.is_zeros()) return fail("it ends without its checksum");
+        if (block.is_zeros()) return fail("the final checksum is missing");
         if (!block.is_header()) return fail("a header is damaged");
         if (block.type() != 'x' && block.type() != 'g') break;
         records.clear();
         if (!read_records(block.octal(124, 12), &records)) return false;
-        if (block.type() == 'g') return fail("a header of another kind");
+        if (block.type() == 'g') return fail("unexpected header type");
         if (!records.empty() && records[0].first == "comment") return read_end(records[0].second, crc);
         for (const auto& [keyword, value] : records) {
             if (keyword == "path" || keyword == "GNU.sparse.name") member->path = value;
@@ -260,7 +261,7 @@ bool TarReader::next(TarMember* member) {
     entry.set_type(type_of(block.type()));
     entry.set_other_name(block.type() == '1');
     const bool known = block.type() == '0' || block.type() == '5' || entry.other_name() || entry.type() != 0;
-    if (!known) return fail("a member of an unknown kind");
+    if (!known) return fail("unknown member type");
     if (entry.type() == pb::FILE_TYPE_SYMBOLIC_LINK) entry.set_target(std::exchange(member->first_path, {}));
     if (entry.type() == pb::FILE_TYPE_CHARACTER_DEVICE || entry.type() == pb::FILE_TYPE_BLOCK_DEVICE) {
         entry.set_device(
@@ -282,7 +283,7 @@ bool TarReader::next(TarMember* member) {
 }
 
 bool TarReader::read(std::string* bytes, size_t length) {
-    if (length > data_left_) return fail("more was asked for than there is");
+    if (length > data_left_) return fail("read past the end of a member");
     bytes->resize(length);
     data_left_ -= length;
     return take(bytes->data(), length);

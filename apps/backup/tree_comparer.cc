@@ -24,20 +24,20 @@ uint64_t TreeComparer::find(const pb::BackupEntry& entry) {
 }
 
 std::string TreeComparer::difference(const pb::BackupEntry& entry, uint64_t id) const {
-    if (id == 0) return "it is not there";
+    if (id == 0) return "it is missing";
     const Inode& inode = files_.inodes().at(id);
     const auto differs = [](std::string_view what, uint64_t wanted, uint64_t found) {
         return str_cat(what, " is ", found, ", not ", wanted);
     };
     if (entry.other_name()) {
         const auto first = linked_.find(entry.inode());
-        return first != linked_.end() && first->second == id ? "" : "it is not the same file as under its other name";
+        return first != linked_.end() && first->second == id ? "" : "it is not a hard link to the expected file";
     }
     if (inode.mode != entry.mode()) return differs("its mode", entry.mode(), inode.mode);
     if (inode.uid != entry.uid()) return differs("its owner", entry.uid(), inode.uid);
     if (inode.gid != entry.gid()) return differs("its group", entry.gid(), inode.gid);
     if (inode.modify_time_us != entry.modify_time_us()) {
-        return differs("its modify time", entry.modify_time_us(), inode.modify_time_us);
+        return differs("its modification time", entry.modify_time_us(), inode.modify_time_us);
     }
     if (inode.access_time_us != entry.access_time_us()) {
         return differs("its access time", entry.access_time_us(), inode.access_time_us);
@@ -52,15 +52,15 @@ std::string TreeComparer::difference(const pb::BackupEntry& entry, uint64_t id) 
             return true;
         });
     }
-    return found == data_ranges(entry) ? "" : "its bytes and holes are in other places";
+    return found == data_ranges(entry) ? "" : "its data and holes are at different offsets";
 }
 
 // In what feature level 4 brought.
 std::string TreeComparer::difference_as_posix(const pb::BackupEntry& entry, uint64_t id) const {
     const Inode& inode = files_.inodes().at(id);
     const bool is_plain = inode.is_file() || inode.is_directory();
-    if ((is_plain ? pb::FILE_TYPE_NONE : file_type_of(inode.kind)) != entry.type()) return "it is of another kind";
-    if (inode.is_device() && inode.device != entry.device()) return "it is another device";
+    if ((is_plain ? pb::FILE_TYPE_NONE : file_type_of(inode.kind)) != entry.type()) return "its file type differs";
+    if (inode.is_device() && inode.device != entry.device()) return "its device number differs";
     std::vector<std::pair<std::string, std::string>> wanted;
     std::vector<std::pair<std::string, std::string>> found;
     if (!entry.target().empty()) wanted.emplace_back(AttributeTable::kLinkTarget, entry.target());
@@ -71,7 +71,7 @@ std::string TreeComparer::difference_as_posix(const pb::BackupEntry& entry, uint
         found.emplace_back(name, value);
         return true;
     });
-    return found == wanted ? "" : "its extended attributes are others";
+    return found == wanted ? "" : "its extended attributes differ";
 }
 
 uint64_t TreeComparer::entries_beside() const {

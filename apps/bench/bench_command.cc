@@ -14,9 +14,11 @@
 #include "runtime/flags.h"
 #include "runtime/text.h"
 
-DEFINE_string(clients, "1,16,64", "how many clients at once; one run for each number");
-DEFINE_string(groups, "", "raft: changes to so many tables at once, each a Raft group; one run for each number");
-DEFINE_string(duration, "5s", "how long each run is measured, after a warm-up");
+DEFINE_string(clients, "1,16,64", "numbers of concurrent clients, comma separated; one run for each");
+DEFINE_string(groups, "",
+              "raft workload: numbers of tables (Raft groups) to write concurrently; one run for each; empty: use the "
+              "root group");
+DEFINE_string(duration, "5s", "measured duration of each run, after a warm-up");
 DECLARE_string(size);
 
 namespace sandstore {
@@ -49,25 +51,24 @@ const FlagRule kDurationRule("duration", duration_between(100'000, 3'600'000'000
 CommandSpec bench_spec() {
     CommandSpec spec;
     spec.name = "bench";
-    spec.summary = "Measures how fast a cluster is.";
+    spec.summary = "Measure the throughput and latency of a cluster.";
     spec.usage = "sandstore bench raft|kv|meta|io [flags]";
     spec.groups = {{"Load", {"clients", "groups", "duration", "size"}}, {"Output", {"json"}}, cluster_flags()};
     spec.positionals_min = 1;
     spec.positionals_max = 1;
     spec.positionals_name = "raft|kv|meta|io";
     spec.notes =
-        "raft  commits records: a new time on a file, filled up with --size bytes (16 to 1M), so that consensus and "
+        "raft  commits log entries (file time updates padded to --size bytes, 16 to 1M) to measure only consensus and "
         "the\n"
-        "      log are measured and nothing else. With --groups it writes rows of --size bytes to so many tables, each "
-        "a\n"
-        "      Raft group of its own, with --clients in all: how far several leaders get.\n"
-        "kv    writes, and then reads, values of --size bytes in a table.\n"
-        "meta  makes, looks at, renames and removes files.\n"
-        "io    writes and reads files in blocks of 4 MiB, reads 4 KiB at random places, and makes files of 4 and\n"
-        "      16 KiB.\n"
-        "      Overwritten bytes are given back by the nodes only later: it needs some GiB of room.\n"
-        "Every client has one operation under way at a time. What was made is removed at the end.\n"
-        "MB/s counts content once, however many copies there are.\n";
+        "      log. With --groups it writes rows of --size bytes to that many tables, each its own Raft group, using\n"
+        "      --clients in total, to measure scaling with several leaders.\n"
+        "kv    writes and then reads values of --size bytes in a key-value table.\n"
+        "meta  creates, stats, renames and removes files.\n"
+        "io    writes and reads files in 4 MiB blocks, reads 4 KiB at random offsets, and creates files of 4 and 16 "
+        "KiB.\n"
+        "      Overwritten data is reclaimed later, so this needs several GiB of free space.\n"
+        "Each client has one operation in flight at a time. The test data is removed at the end.\n"
+        "MB/s counts content once, regardless of the replication factor.\n";
     return spec;
 }
 
@@ -107,7 +108,7 @@ class BenchProgress {
     void update(uint64_t elapsed_us, uint64_t operations) {
         const double seconds = static_cast<double>(std::min(elapsed_us, duration_us_)) / 1e6;
         const double rate = seconds > 0 ? static_cast<double>(operations) / seconds : 0;
-        draw(elapsed_us > duration_us_ ? "waiting for the last ones, and removing what was made"
+        draw(elapsed_us > duration_us_ ? "waiting for outstanding operations and cleaning up"
                                        : str_format("%.1f s, %.0f operations/s", seconds, rate));
     }
 
@@ -137,7 +138,7 @@ bool measure(Client& client, BenchWorkload& workload, size_t clients, uint64_t d
     std::fputs((FLAGS_json ? bench_json(*run) : bench_table_lines(*run)).c_str(), stdout);
     std::fflush(stdout);
     if (!run->first_error.empty()) {
-        std::fprintf(stderr, "sandstore: bench: the first error: %s\n", run->first_error.c_str());
+        std::fprintf(stderr, "sandstore: bench: first error: %s\n", run->first_error.c_str());
     }
     return true;
 }
@@ -152,11 +153,11 @@ int bench_command(int argc, char** argv) {
     const std::string& name = parsed.positionals.front();
     const uint64_t size = parse_size(FLAGS_size).value_or(0);
     if ((name == "raft" || name == "kv") && (size < kRaftSizeMin || size > kRaftSizeMax)) {
-        return usage_error(spec, str_cat("--size is ", kRaftSizeMin, " to ", kRaftSizeMax, " bytes"));
+        return usage_error(spec, str_cat("--size must be ", kRaftSizeMin, " to ", kRaftSizeMax, " bytes"));
     }
-    if (!FLAGS_groups.empty() && name != "raft") return usage_error(spec, "--groups is for the workload raft");
+    if (!FLAGS_groups.empty() && name != "raft") return usage_error(spec, "--groups applies only to the raft workload");
     if (workloads_named(name, size).empty()) {
-        return usage_error(spec, str_cat("there is no workload \"", name, "\": raft, kv, meta or io"));
+        return usage_error(spec, str_cat("unknown workload \"", name, "\": expected raft, kv, meta or io"));
     }
     const uint64_t duration_us = parse_duration_us(FLAGS_duration).value_or(0);
     Client client(client_options_from_flags());

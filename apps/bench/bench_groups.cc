@@ -48,7 +48,7 @@ class GroupsWorkload final : public BenchWorkload {
         for (const std::string& table : tables_) {
             const ClientStatus removed = Table(client, table).remove();
             if (!removed.ok() && removed.code != pb::STATUS_ENOENT)
-                std::fprintf(stderr, "sandstore: bench: %s stays: %s\n", table.c_str(), removed.text().c_str());
+                std::fprintf(stderr, "sandstore: bench: cannot remove %s: %s\n", table.c_str(), removed.text().c_str());
         }
     }
 

@@ -147,7 +147,7 @@ class RowsWorkload final : public BenchWorkload {
     void clean_up(Client& client) override {
         const ClientStatus removed = Table(client, table_).remove();
         if (!removed.ok() && removed.code != pb::STATUS_ENOENT)
-            std::fprintf(stderr, "sandstore: bench: %s stays: %s\n", table_.c_str(), removed.text().c_str());
+            std::fprintf(stderr, "sandstore: bench: cannot remove %s: %s\n", table_.c_str(), removed.text().c_str());
     }
 
     BenchOperation next(size_t client) override {

@@ -15,23 +15,23 @@ namespace sandstore {
 namespace {
 
 constexpr Command kCommands[] = {
-    {"members", cluster_members, "show who votes, who learns, and how far each is", "members"},
-    {"add", cluster_add, "take a node in: it learns, catches up, then votes", "add NODE [ADDRESS]"},
-    {"remove", cluster_remove, "take a node out; a leader hands leadership over first", "remove NODE"},
-    {"replace", cluster_replace, "take a node in and another out, in one change", "replace OLD NEW [ADDRESS]"},
-    {"promote", cluster_promote, "give a learner its vote, once it has caught up", "promote NODE"},
-    {"demote", cluster_demote, "make a voter a learner", "demote NODE"},
-    {"drain", cluster_drain, "move all chunks off a node, which stays a member", "drain NODE"},
+    {"members", cluster_members, "show voters, learners and their replication progress", "members"},
+    {"add", cluster_add, "add a node: first as a learner, then as a voter", "add NODE [ADDRESS]"},
+    {"remove", cluster_remove, "remove a node; a leader transfers leadership first", "remove NODE"},
+    {"replace", cluster_replace, "replace a node in one membership change", "replace OLD NEW [ADDRESS]"},
+    {"promote", cluster_promote, "promote a learner to voter once it has caught up", "promote NODE"},
+    {"demote", cluster_demote, "demote a voter to learner", "demote NODE"},
+    {"drain", cluster_drain, "move all chunks off a node, which remains a member", "drain NODE"},
     {"rebalance", cluster_rebalance, "move chunks from fuller to emptier nodes", "rebalance"},
-    {"groups", cluster_groups, "show the Raft groups: who hosts and who leads each", "groups"},
-    {"recover-tables", cluster_recover_tables, "have tables go on whose majority is lost for good",
+    {"groups", cluster_groups, "show the Raft groups with their members and leaders", "groups"},
+    {"recover-tables", cluster_recover_tables, "recover tables that have permanently lost their quorum",
      "recover-tables [TABLE...]"},
-    {"rejoin", cluster_rejoin, "take a voter back that lost its disk", "rejoin NODE"},
-    {"transfer", cluster_transfer, "hand leadership over", "transfer [NODE]"},
-    {"snapshot", cluster_snapshot, "have a node take a snapshot now", "snapshot [NODE]"},
-    {"allow-deletions", cluster_allow_deletions, "let a node delete the many chunks that it has stopped at",
+    {"rejoin", cluster_rejoin, "readmit a voter that lost its disk", "rejoin NODE"},
+    {"transfer", cluster_transfer, "transfer leadership", "transfer [NODE]"},
+    {"snapshot", cluster_snapshot, "take a Raft snapshot on a node now", "snapshot [NODE]"},
+    {"allow-deletions", cluster_allow_deletions, "approve a mass deletion of chunks that a node has paused",
      "allow-deletions NODE"},
-    {"raise-features", cluster_raise_features, "let the log hold what only the programs of now understand",
+    {"raise-features", cluster_raise_features, "finish an upgrade by enabling the new version's features",
      "raise-features"},
 };
 
@@ -48,10 +48,10 @@ std::vector<Command> commands() {
 }  // namespace
 
 int cluster_command(int argc, char** argv) {
-    constexpr CommandFamily kFamily = {
-        "cluster", "who belongs to a cluster, and who leads it.", "[flags] ...",
-        "All but init and recover talk to any node: --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) "
-        "and --timeout. `sandstore\ncluster COMMAND --help` tells more."};
+    constexpr CommandFamily kFamily = {"cluster", "manage cluster membership and leadership.", "[flags] ...",
+                                       "All commands except init and recover connect to any node; see --servers "
+                                       "(SANDSTORE_SERVERS, SANDSTORE_ADDR) and\n"
+                                       "--timeout. Run `sandstore cluster COMMAND --help` for details."};
     return run_subcommand(kFamily, commands(), argc, argv);
 }
 

@@ -23,9 +23,8 @@ CommandSpec groups_spec() {
     CommandSpec spec;
     spec.name = "cluster groups";
     spec.summary =
-        "Shows the Raft groups of the cluster: the first one, which has the files, and one for each table. A node with "
-        "+ "
-        "gets the group, one with - gives it away.";
+        "Show the Raft groups: the root group, which stores file metadata, and the groups of the tables. + marks a "
+        "node that is joining a group, - one that is leaving.";
     spec.usage = "sandstore cluster groups [flags]";
     spec.groups = {cluster_flags(), {"Output", {"json"}}};
     return spec;
@@ -38,7 +37,7 @@ std::string content_of(const Json::Value& group) {
 }
 
 void print_groups(const Json::Value& groups) {
-    std::vector<std::vector<std::string>> rows = {{"GROUP", "HAS", "LEADER", "NODES"}};
+    std::vector<std::vector<std::string>> rows = {{"GROUP", "CONTENT", "LEADER", "NODES"}};
     for (const Json::Value& group : groups) {
         std::string nodes;
         for (const Json::Value& replica : group["replicas"]) {

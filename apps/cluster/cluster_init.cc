@@ -20,7 +20,7 @@
 
 DECLARE_string(cluster_id);
 DECLARE_string(etcd_endpoints);
-DEFINE_string(members, "", "the members as id=host:port,...");
+DEFINE_string(members, "", "members of the new cluster: id=host:port,...");
 DEFINE_string(init_timeout, "60s", "how long to wait for etcd");
 DECLARE_string(zones);
 DECLARE_string(racks);
@@ -40,12 +40,12 @@ const FlagRule kTimeoutRule("init_timeout", duration_between(1'000, 3'600'000'00
 const CommandSpec& spec() {
     static const CommandSpec kSpec = {
         .name = "cluster init",
-        .summary = "Writes the member records of a new cluster, and the cluster's own, into etcd, all at once.",
+        .summary = "Register a new cluster and its members in etcd, in one transaction.",
         .usage = "sandstore cluster init --nodes=node-1=host:port,... [flags]",
         .groups = {{"Cluster", {"nodes=members", "zones", "racks", "cluster_id"}},
                    {"etcd", {"etcd_endpoints", "etcd_ca", "etcd_cert", "etcd_key", "timeout=init_timeout"}}},
         .required = {"nodes"},
-        .notes = "Running it again changes nothing. Exit status: 0 written or there already, 1 otherwise.",
+        .notes = "The command is idempotent. Exit status: 0 written or already present, 1 otherwise.",
     };
     return kSpec;
 }
@@ -74,8 +74,8 @@ class EtcdCaller {
             }
             const bool last = refused || SteadyClock::now() + pause >= deadline;
             std::fprintf(stderr, "sandstore cluster init: etcd %s (%s), %s\n",
-                         refused ? "refuses to answer" : "does not answer", failures.c_str(),
-                         last ? "giving up" : str_cat("trying again in ", pause.count(), " ms").c_str());
+                         refused ? "rejected the request" : "request failed", failures.c_str(),
+                         last ? "giving up" : str_cat("retrying in ", pause.count(), " ms").c_str());
             if (last) return false;
             std::this_thread::sleep_for(pause);
             pause = std::min(2 * pause, kPauseMax);
@@ -99,8 +99,8 @@ std::string running_cluster(const std::vector<pb::Member>& members) {
         const auto status = NodeCalls({member.address()}).cluster_status(request, kPatienceUs, &error);
         if (!status || status->nodes_size() != 1 || status->nodes(0).founding().founding().empty()) continue;
         if (!is_cluster_name(status->cluster_id())) continue;
-        std::printf("sandstore cluster init: %s runs cluster %s already, which is kept\n", member.id().c_str(),
-                    status->cluster_id().c_str());
+        std::printf("sandstore cluster init: %s already runs cluster %s; keeping that cluster ID\n",
+                    member.id().c_str(), status->cluster_id().c_str());
         return status->cluster_id();
     }
     return "";

@@ -18,10 +18,11 @@
 #include "services/status/readiness.h"
 #include "services/status/status_json.h"
 
-DEFINE_bool(learner, false, "leave the node a learner: it gets everything and has no vote");
-DEFINE_bool(force_removal, false, "even when chunks cannot be moved elsewhere: what is only on the node is lost then");
-DEFINE_bool(undo, false, "the node gets chunks again, like any other");
-DEFINE_string(change_timeout, "10m", "how long the whole change may take");
+DEFINE_bool(learner, false, "keep the node as a learner, which replicates the log but does not vote");
+DEFINE_bool(force_removal, false,
+            "remove the node even if its chunks cannot be moved; data stored only on that node is lost");
+DEFINE_bool(undo, false, "cancel the drain, so that the node receives chunks again");
+DEFINE_string(change_timeout, "10m", "timeout for the whole membership change");
 
 namespace sandstore {
 
@@ -30,7 +31,7 @@ namespace {
 const FlagRule kChangeTimeoutRule("change_timeout", duration_between(100'000, 86'400'000'000));
 
 constexpr std::string_view kNotes =
-    "Each may be run again: it goes on from what is there. Exit status: 0 done, 1 not done, 2 bad command line.";
+    "Running the command again is safe and resumes the change. Exit status: 0 success, 1 failure, 2 usage error.";
 
 CommandSpec spec_of(std::string_view name, std::string_view summary, std::string_view usage, size_t least, size_t most,
                     std::string_view positionals, std::vector<std::string_view> options = {}) {
@@ -92,7 +93,7 @@ void print_members(const pb::ClusterStatus& status) {
                 status.leader_id().empty() ? "none" : status.leader_id().c_str(),
                 static_cast<unsigned long long>(status.term()),
                 informed != nullptr && !informed->raft().configuration().old_voters().empty()
-                    ? "   a change is on its way"
+                    ? "   membership change in progress"
                     : "");
     std::vector<std::vector<std::string>> rows = {
         {"NODE", "ADDRESS", "MEMBER", "ROLE", "UP", "BEHIND", "STATE", "PRIORITY", ""}};
@@ -151,7 +152,7 @@ std::string words_problem(const std::vector<std::string>& words, size_t names) {
         if (i >= names) {
             if (std::string problem = address_problem(words[i]); !problem.empty()) return problem;
         } else if (!is_node_name(words[i])) {
-            return str_cat("\"", words[i], "\" is not a node id: use letters, digits, '-', '_' and '.'");
+            return str_cat("\"", words[i], "\" is not a valid node ID: use letters, digits, '-', '_' and '.'");
         }
     }
     return "";
@@ -192,9 +193,8 @@ std::string word(const std::vector<std::string>& words, size_t place) {
 }  // namespace
 
 int cluster_members(int argc, char** argv) {
-    static const CommandSpec kSpec =
-        spec_of("cluster members", "Shows who votes, who learns, and how far each of them is.",
-                "sandstore cluster members [flags]", 0, 0, "");
+    static const CommandSpec kSpec = spec_of("cluster members", "Show voters, learners and their replication progress.",
+                                             "sandstore cluster members [flags]", 0, 0, "");
     return run(argc, argv, kSpec, 0, [](ClusterOperator& cluster, const std::vector<std::string>&) {
         std::string problem = cluster.look();
         if (problem.empty()) show(cluster.status());
@@ -203,25 +203,23 @@ int cluster_members(int argc, char** argv) {
 }
 
 int cluster_add(int argc, char** argv) {
-    static const CommandSpec kSpec =
-        spec_of("cluster add",
-                "Takes a node into the cluster: as a learner, and with a vote as soon as it has caught up. Where as "
-                "many vote as "
-                "--voters of the nodes says, it becomes a host: it gets chunks and tables, but not the log of the "
-                "files. The node "
-                "itself is started with --join. Its address is needed when discovery does not tell it.",
-                "sandstore cluster add NODE [HOST:PORT] [flags]", 1, 2, "NODE and perhaps HOST:PORT", {"learner"});
+    static const CommandSpec kSpec = spec_of(
+        "cluster add",
+        "Add a node as a learner, and promote it to voter once it has caught up. If the cluster already has --voters "
+        "voters, the node becomes a non-voting data node (host), which stores chunks and tables but not the root "
+        "group's log. Start the new node with --join. HOST:PORT is required unless discovery provides it.",
+        "sandstore cluster add NODE [HOST:PORT] [flags]", 1, 2, "NODE [HOST:PORT]", {"learner"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.add(words[0], word(words, 1), FLAGS_learner);
     });
 }
 
 int cluster_remove(int argc, char** argv) {
-    static const CommandSpec kSpec =
-        spec_of("cluster remove",
-                "Takes a node out of the cluster: its chunks are moved to other nodes first, and one that leads hands "
-                "leadership over. What is not finished in time goes on; `sandstore cluster add NODE` takes it back.",
-                "sandstore cluster remove NODE [flags]", 1, 1, "NODE", {"force=force_removal"});
+    static const CommandSpec kSpec = spec_of(
+        "cluster remove",
+        "Remove a node from the cluster. Its chunks are first moved to other nodes, and a leader transfers leadership. "
+        "After a timeout the chunks continue to move; `sandstore cluster add NODE` cancels the removal.",
+        "sandstore cluster remove NODE [flags]", 1, 1, "NODE", {"force=force_removal"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.remove(words[0], FLAGS_force_removal);
     });
@@ -230,19 +228,18 @@ int cluster_remove(int argc, char** argv) {
 int cluster_replace(int argc, char** argv) {
     static const CommandSpec kSpec = spec_of(
         "cluster replace",
-        "Puts a new node in the place of an old one: the new one learns and catches up, the old one's chunks are "
-        "moved, then one change gives the new one the vote and takes the old one out.",
-        "sandstore cluster replace OLD NEW [HOST:PORT] [flags]", 2, 3, "OLD, NEW and perhaps HOST:PORT",
-        {"force=force_removal"});
+        "Replace a node. The new node catches up as a learner and the old node's chunks are moved; one membership "
+        "change then promotes the new node and removes the old one.",
+        "sandstore cluster replace OLD NEW [HOST:PORT] [flags]", 2, 3, "OLD NEW [HOST:PORT]", {"force=force_removal"});
     return run_change(argc, argv, kSpec, 2, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
-        if (words[0] == words[1]) return str_cat(words[0], " cannot replace itself: give the new node another id");
+        if (words[0] == words[1]) return str_cat(words[0], " cannot replace itself: give the new node a different ID");
         return cluster.replace(words[0], words[1], word(words, 2), FLAGS_force_removal);
     });
 }
 
 int cluster_promote(int argc, char** argv) {
     static const CommandSpec kSpec =
-        spec_of("cluster promote", "Gives a learner or a host its vote, once it has caught up.",
+        spec_of("cluster promote", "Promote a learner or non-voting data node (host) to voter once it has caught up.",
                 "sandstore cluster promote NODE [flags]", 1, 1, "NODE");
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.promote(words[0]);
@@ -251,7 +248,7 @@ int cluster_promote(int argc, char** argv) {
 
 int cluster_demote(int argc, char** argv) {
     static const CommandSpec kSpec =
-        spec_of("cluster demote", "Makes a voter a learner: it gets everything and has no vote.",
+        spec_of("cluster demote", "Demote a voter to learner, which replicates the log but does not vote.",
                 "sandstore cluster demote NODE [flags]", 1, 1, "NODE");
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.demote(words[0]);
@@ -261,9 +258,8 @@ int cluster_demote(int argc, char** argv) {
 int cluster_drain(int argc, char** argv) {
     static const CommandSpec kSpec =
         spec_of("cluster drain",
-                "Moves all chunks off a node, for work on its disk or before it is removed. It stays a member, with "
-                "its vote, and "
-                "gets no chunks until --undo. What is not finished in time goes on, also under another leader.",
+                "Move all chunks off a node, for disk maintenance or before removal. The node keeps its membership and "
+                "vote, and receives no chunks until --undo. The drain continues after a timeout or a leader change.",
                 "sandstore cluster drain NODE [--undo] [flags]", 1, 1, "NODE", {"undo"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return FLAGS_undo ? cluster.undrain(words[0]) : cluster.drain(words[0]);
@@ -271,11 +267,11 @@ int cluster_drain(int argc, char** argv) {
 }
 
 int cluster_rejoin(int argc, char** argv) {
-    static const CommandSpec kSpec = spec_of(
-        "cluster rejoin",
-        "Takes a voter back whose disk came back empty: it becomes a learner, catches up, and votes again. With "
-        "--rejoin=auto, as nodes are by default, that happens by itself.",
-        "sandstore cluster rejoin NODE [flags]", 1, 1, "NODE");
+    static const CommandSpec kSpec =
+        spec_of("cluster rejoin",
+                "Readmit a voter that lost its disk: it becomes a learner, catches up and is promoted again. Nodes do "
+                "this automatically with --rejoin=auto, the default.",
+                "sandstore cluster rejoin NODE [flags]", 1, 1, "NODE");
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.rejoin(words[0]);
     });
@@ -284,10 +280,8 @@ int cluster_rejoin(int argc, char** argv) {
 int cluster_raise_features(int argc, char** argv) {
     static const CommandSpec kSpec = spec_of(
         "cluster raise-features",
-        "Lets the log hold what the programs of now understand, and older ones do not: the last step of an upgrade, "
-        "when "
-        "all nodes run the new version. Older ones cannot take part any more from then on. Refused while a member does "
-        "not know it yet.",
+        "Raise the cluster's feature level: the last step of an upgrade, once all nodes run the new version. Older "
+        "versions can no longer participate afterwards. Fails while any member does not support the new level.",
         "sandstore cluster raise-features [flags]", 0, 0, "");
     return run_change(argc, argv, kSpec, 0, [](ClusterOperator& cluster, const std::vector<std::string>&) {
         return cluster.raise_features();
@@ -296,7 +290,7 @@ int cluster_raise_features(int argc, char** argv) {
 
 int cluster_transfer(int argc, char** argv) {
     static const CommandSpec kSpec =
-        spec_of("cluster transfer", "Hands leadership over to a node, or to the one that is best suited.",
+        spec_of("cluster transfer", "Transfer leadership to NODE, or to the most suitable voter.",
                 "sandstore cluster transfer [NODE] [flags]", 0, 1, "NODE");
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.transfer(word(words, 0));
@@ -305,7 +299,7 @@ int cluster_transfer(int argc, char** argv) {
 
 int cluster_snapshot(int argc, char** argv) {
     static const CommandSpec kSpec = spec_of(
-        "cluster snapshot", "Has a node take a snapshot of its state now; without a name the node that is asked.",
+        "cluster snapshot", "Take a Raft snapshot on NODE now, or without NODE on the node that receives the request.",
         "sandstore cluster snapshot [NODE] [flags]", 0, 1, "NODE");
     return run(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         pb::SnapshotSaved saved;
@@ -316,7 +310,7 @@ int cluster_snapshot(int argc, char** argv) {
             std::printf("{\"index\": %llu, \"term\": %llu, \"bytes\": %llu}\n", number(saved.meta().index()),
                         number(saved.meta().term()), number(saved.meta().file_bytes()));
         } else if (saved.meta().index() == 0) {
-            std::puts("nothing to take a snapshot of yet");
+            std::puts("nothing to snapshot yet");
         } else {
             std::printf("snapshot of everything up to entry %llu (term %llu), %s\n", number(saved.meta().index()),
                         number(saved.meta().term()), format_bytes(saved.meta().file_bytes()).c_str());
@@ -326,14 +320,16 @@ int cluster_snapshot(int argc, char** argv) {
 }
 
 int cluster_allow_deletions(int argc, char** argv) {
-    static const CommandSpec kSpec = spec_of(
-        "cluster allow-deletions",
-        "Lets a node delete, once, the chunks that the namespace knows nothing of. It stops when they are many or "
-        "older than the namespace: `sandstore status` says so. Make sure first that it is the right cluster.",
-        "sandstore cluster allow-deletions NODE [flags]", 1, 1, "NODE");
+    static const CommandSpec kSpec =
+        spec_of("cluster allow-deletions",
+                "Allow a node, once, to delete chunks that the namespace does not reference. A node pauses deletion "
+                "when there are many such chunks or they predate the namespace, and `sandstore status` reports it. "
+                "First make sure that the node is in the right cluster.",
+                "sandstore cluster allow-deletions NODE [flags]", 1, 1, "NODE");
     return run(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         const std::string problem = cluster.allow_deletions(words[0]);
-        if (problem.empty()) std::printf("%s deletes them in its next round\n", words[0].c_str());
+        if (problem.empty())
+            std::printf("%s will delete the unreferenced chunks in its next repair round\n", words[0].c_str());
         return problem;
     });
 }

@@ -21,8 +21,8 @@
 #include "runtime/text.h"
 #include "services/status/status_json.h"
 
-DEFINE_bool(dry_run, false, "only say what would be moved");
-DEFINE_bool(cancel, false, "end it: chunks stay where they are by then");
+DEFINE_bool(dry_run, false, "only show what would be moved");
+DEFINE_bool(cancel, false, "stop rebalancing; chunks that were already moved are not moved back");
 
 namespace sandstore {
 
@@ -45,24 +45,24 @@ std::string problem_of(const Message& reply) {
 
 std::string signed_bytes(int64_t bytes) {
     const std::string size = format_bytes(static_cast<uint64_t>(std::abs(bytes)));
-    return bytes == 0 ? "-" : str_cat(bytes < 0 ? "gets " : "gives ", size);
+    return bytes == 0 ? "-" : str_cat(bytes < 0 ? "receives " : "sends ", size);
 }
 
 void print_plan(const pb::ClusterStatus& status, const BalancePlan& plan) {
-    std::vector<std::vector<std::string>> rows = {{"NODE", "CHUNKS", "ITS SHARE", ""}};
+    std::vector<std::vector<std::string>> rows = {{"NODE", "CHUNKS", "TARGET", ""}};
     for (const auto& [name, line] : plan.nodes()) {
         rows.push_back({name, format_bytes(static_cast<uint64_t>(line.share_bytes + line.surplus_bytes)),
                         format_bytes(static_cast<uint64_t>(line.share_bytes)),
                         plan.is_balanced() ? "-" : signed_bytes(line.surplus_bytes)});
     }
-    print_table(rows, {"CHUNKS", "ITS SHARE"});
+    print_table(rows, {"CHUNKS", "TARGET"});
     const uint32_t copies = best_informed(status)->copies();
     if (plan.is_balanced()) {
-        std::printf("\nThe nodes are balanced: each holds its share, within %d %%\n",
+        std::printf("\nThe nodes are balanced: each is within %d %% of its target\n",
                     static_cast<int>(BalancePlan::kTolerancePercent));
     } else if (plan.nodes().size() <= copies) {
-        std::printf("\nNothing can be moved: with %u copies each of the %zu nodes has every chunk\n", copies,
-                    plan.nodes().size());
+        std::printf("\nNothing can be moved: with replication factor %u, each of the %zu nodes stores every chunk\n",
+                    copies, plan.nodes().size());
     } else {
         std::printf("\nUp to %s would be moved\n", format_bytes(plan.left_bytes()).c_str());
     }
@@ -112,14 +112,14 @@ void print_group_plan(const GroupPlan& plan) {
                         to.empty() ? "-" : to, move.why});
     }
     if (plan.moves.empty()) {
-        std::puts("\nThe replicas of tables are where they should be");
+        std::puts("\nTable replicas are balanced");
     } else {
-        std::puts("\nReplicas of tables that move by themselves, in this order:\n");
+        std::puts("\nTable replicas that will move automatically, in this order:\n");
         print_table(rows, {"GROUP"});
-        if (plan.moves.size() == kGroupMovesMax) std::puts("and others after these");
+        if (plan.moves.size() == kGroupMovesMax) std::puts("more moves follow");
     }
     if (!plan.down.empty()) {
-        std::printf("Down: %s. What is there moves only after --repair-delay\n", plan.down.c_str());
+        std::printf("Down: %s. Data on nodes that are down moves only after --repair-delay\n", plan.down.c_str());
     }
 }
 
@@ -181,7 +181,7 @@ int show_plan() {
     const bool have_told =
         std::ranges::any_of(status.nodes(), [](const auto& node) { return node.chunks().chunk_count() > 0; });
     if (best_informed(status)->copies_report().rounds() == 0 || (has_chunks && !have_told)) {
-        return fail("the chunks are being counted: ask again soon");
+        return fail("chunks are still being counted; try again shortly");
     }
     std::map<std::string, uint64_t> placed = bytes_placed(status);
     std::map<std::string, BalancePlan::Node> nodes;
@@ -220,10 +220,10 @@ int cancel(Client& client) {
         const Message ended = ask_cluster(client, message_of(std::move(end)));
         const bool is_over = ended->mutation_result().status().code() == pb::STATUS_ENOENT;
         if (const std::string problem = problem_of(ended); !problem.empty() && !is_over) return fail(problem);
-        std::puts("ended: what was moved stays where it is");
+        std::puts("rebalancing cancelled; chunks that were already moved are not moved back");
         return 0;
     }
-    std::puts("no rebalancing is under way");
+    std::puts("no rebalancing is in progress");
     return 0;
 }
 
@@ -233,7 +233,7 @@ int start(Client& client) {
     const Message reply = ask_cluster(client, message_of(std::move(mutation)));
     const bool goes_on = reply->mutation_result().status().code() == pb::STATUS_EEXIST;
     if (const std::string problem = problem_of(reply); !problem.empty() && !goes_on) return fail(problem);
-    std::printf("chunks are %smoved from fuller to emptier nodes; `sandstore repair status` shows how far it is\n",
+    std::printf("chunks are %smoved from fuller to emptier nodes; `sandstore repair status` shows the progress\n",
                 goes_on ? "being " : "");
     return 0;
 }
@@ -244,19 +244,18 @@ int cluster_rebalance(int argc, char** argv) {
     static const CommandSpec kSpec = {
         .name = "cluster rebalance",
         .summary =
-            "Has chunks moved from nodes whose space for chunks is fuller to emptier ones, in the background, until "
-            "each "
-            "node holds its share. It goes on when the leader changes, and ends by itself. Replicas of tables need no "
-            "such job: --dry-run says which are about to move, and why.",
+            "Move chunks from fuller to emptier nodes in the background until the nodes are balanced. Rebalancing "
+            "survives leader changes and stops automatically. Table replicas are balanced without this command; "
+            "--dry-run shows which are about to move, and why.",
         .usage = "sandstore cluster rebalance [--dry-run | --cancel] [flags]",
         .groups = {cluster_flags(), {"Options", {"dry_run", "cancel", "json"}}},
         .notes =
-            "Each chunk is copied to its new node before the old one gives it up, no faster than --repair-rate of "
-            "the nodes.\nExit status: 0 done, 1 not done, 2 bad command line.",
+            "Each chunk is copied to its new node before the old replica is deleted, within the nodes' --repair-rate.\n"
+            "Exit status: 0 success, 1 failure, 2 usage error.",
     };
     const ParsedCommandLine parsed = parse_flags(argc, argv, kSpec);
     if (parsed.exit_code) return finish(parsed);
-    if (FLAGS_dry_run && FLAGS_cancel) return usage_error(kSpec, "--dry-run and --cancel do not go together");
+    if (FLAGS_dry_run && FLAGS_cancel) return usage_error(kSpec, "--dry-run and --cancel are mutually exclusive");
     if (FLAGS_dry_run) return show_plan();
     Client client(client_options_from_flags());
     return FLAGS_cancel ? cancel(client) : start(client);

@@ -16,8 +16,9 @@
 #include "runtime/text.h"
 
 DECLARE_string(data_dir);
-DEFINE_bool(force_recovery, false, "do it; without this the command only says what it would do");
-DEFINE_string(founding, "", "for the other nodes that are left: what the recovered node's command printed");
+DEFINE_bool(force_recovery, false, "perform the recovery; without this flag the command is a dry run");
+DEFINE_string(founding, "",
+              "on the other surviving nodes: the cluster incarnation that the recovery of the first node printed");
 
 namespace sandstore {
 
@@ -29,14 +30,15 @@ const CommandSpec& spec() {
     static const CommandSpec kSpec = {
         .name = "cluster recover",
         .summary =
-            "When a majority of the voters is lost for good: has one node that is left go on alone, with what its log "
-            "holds. Acknowledged writes may be lost by that. The node must be stopped.",
+            "Recover from the permanent loss of a majority of the voters by making one surviving node the only voter. "
+            "Acknowledged writes may be lost. The node must be stopped.",
         .usage = "sandstore cluster recover --data-dir=DIR [--force [--founding=FOUNDING]]",
         .groups = {{"Options", {"data_dir", "force=force_recovery", "founding"}}, {"Encryption", encryption_flags()}},
         .notes =
-            "Without --force nothing is changed: run it so on each node that is left, and choose. With --founding "
-            "a node that\nis left joins the one that was chosen, as a new node that keeps its file data. Exit "
-            "status: 0 done, 1 not done,\n2 bad command line.",
+            "Without --force nothing is changed: run the command on each surviving node, then choose one. With "
+            "--founding,\n"
+            "another survivor joins the chosen node as a new member and keeps its file data.\n"
+            "Exit status: 0 success, 1 failure, 2 usage error.",
     };
     return kSpec;
 }
@@ -48,7 +50,7 @@ bool contains(const Names& names, std::string_view name) {
 std::string listed(const Names& names, std::string_view self) {
     std::string text;
     for (const std::string& name : names) {
-        str_append(&text, text.empty() ? "" : ", ", name, name == self ? " (this one)" : "");
+        str_append(&text, text.empty() ? "" : ", ", name, name == self ? " (this node)" : "");
     }
     return text;
 }
@@ -57,13 +59,13 @@ void print_what_is_there(const pb::Identity& identity, const OfflineLog& log) {
     const pb::RaftConfiguration& members = log.configuration;
     std::string text =
         str_cat("node      ", identity.node_id(), " of cluster ", identity.cluster_id(), "\n", "founding  ",
-                members.founding().empty() ? "not known" : members.founding(), "\n", "log       last entry ",
-                log.last_index, " of term ", log.last_term, ", in term ", log.term, "\n");
+                members.founding().empty() ? "unknown" : members.founding(), "\n", "log       last entry ",
+                log.last_index, " of term ", log.last_term, ", current term ", log.term, "\n");
     if (log.snapshot_index != 0) str_append(&text, "          snapshot up to entry ", log.snapshot_index, "\n");
     str_append(&text, "voters    ", listed(members.voters(), identity.node_id()), "\n");
     if (!members.old_voters().empty()) {
-        str_append(&text, "          a change is on its way, from ", listed(members.old_voters(), identity.node_id()),
-                   "\n");
+        str_append(&text, "          membership change in progress, from ",
+                   listed(members.old_voters(), identity.node_id()), "\n");
     }
     if (!members.learners().empty()) {
         str_append(&text, "learners  ", listed(members.learners(), identity.node_id()), "\n");
@@ -72,34 +74,34 @@ void print_what_is_there(const pb::Identity& identity, const OfflineLog& log) {
 }
 
 constexpr std::string_view kWhatItCosts =
-    "What that may cost:\n"
-    "- Writes that were acknowledged, and that only the lost nodes held, are gone, without a trace.\n"
-    "- Writes that were never acknowledged, and that this log holds, count from then on.\n"
-    "- File data of which only the lost nodes had copies cannot be read.\n"
-    "- Programs that were connected must be started again: what they know of the cluster may be of what is lost.\n"
-    "Is there a node more that could come back, so that a majority is up? Then start that one instead. Nodes of\n"
-    "before that come back afterwards are refused.\n";
+    "Risks:\n"
+    "- Acknowledged writes that only the lost nodes stored are lost, and cannot be identified.\n"
+    "- Unacknowledged writes in this log become committed.\n"
+    "- File data that had replicas only on the lost nodes becomes unreadable.\n"
+    "- Connected clients must be restarted, because their cached state may refer to lost writes.\n"
+    "If you can restore a majority by starting another node, do that instead. Former members that return after the\n"
+    "recovery are rejected.\n";
 
 void print_plan(const pb::Identity& identity, std::string_view directory) {
-    const std::string text = str_cat(
-        "\nWith --force, ", identity.node_id(), " votes alone from its next start on, and goes on with what ",
-        "its log holds.\n", kWhatItCosts,
-        "\nNothing was changed. Run this on each node that is left, and choose the one whose last entry has the ",
-        "highest\nterm, and of these the highest number: it holds the most. Then, there:\n",
-        "  sandstore cluster recover --force --data-dir=", directory, "\n");
+    const std::string text =
+        str_cat("\nWith --force, ", identity.node_id(),
+                " becomes the only voter at its next start, and continues from ", "its own log.\n", kWhatItCosts,
+                "\nNothing was changed. Run this on each surviving node, and choose the one whose last entry has the ",
+                "highest\nterm and, among those, the highest index. Then run on that node:\n",
+                "  sandstore cluster recover --force --data-dir=", directory, "\n");
     std::fputs(text.c_str(), stdout);
 }
 
 void print_next_steps(const pb::Identity& identity) {
-    const std::string text = str_cat("\n", identity.node_id(), " goes on alone from its next start on. Now:\n",
-                                     "1. Start it. It leads by itself; `sandstore status` shows it.\n",
-                                     "2. On each other node that is left, stopped, so that its file data is kept:\n",
-                                     "     sandstore cluster recover --force --founding=", identity.recover_founding(),
-                                     " --data-dir=DIR\n", "   and start it. New nodes are started with --join.\n",
-                                     "3. sandstore cluster add NODE HOST:PORT, for each of them.\n",
-                                     "4. sandstore cluster recover-tables, where there are tables.\n",
-                                     "Nodes of before that were not given that command are refused; empty their "
-                                     "directories before they come back.\n");
+    const std::string text =
+        str_cat("\n", identity.node_id(), " becomes the only voter at its next start. Next steps:\n",
+                "1. Start it. It elects itself leader; check with `sandstore status`.\n",
+                "2. To keep the file data of each other surviving node, stop that node, run\n",
+                "     sandstore cluster recover --force --founding=", identity.recover_founding(), " --data-dir=DIR\n",
+                "   and start it. Start new nodes with --join.\n",
+                "3. Run sandstore cluster add NODE HOST:PORT for each of them.\n",
+                "4. Run sandstore cluster recover-tables if the cluster has tables.\n",
+                "Former members that skip step 2 are rejected; empty their data directories before restarting them.\n");
     std::fputs(text.c_str(), stdout);
 }
 
@@ -108,14 +110,14 @@ std::string why_not(const pb::Identity& identity, const OfflineLog& log) {
     const pb::RaftConfiguration& members = log.configuration;
     const std::string& self = identity.node_id();
     if (log.last_index == 0 || members.voters().empty()) {
-        return str_cat("the log of ", self, " holds nothing: choose another node");
+        return str_cat("the log of ", self, " is empty; choose another node");
     }
     if (!contains(members.voters(), self) && !contains(members.learners(), self) &&
         !contains(members.old_voters(), self)) {
-        return str_cat(self, " is no member any more, by its own log: choose another node");
+        return str_cat(self, " is no longer a member according to its own log; choose another node");
     }
     if (members.voters_size() == 1 && members.voters(0) == self && members.old_voters().empty()) {
-        return str_cat("no majority is lost: ", self, " is the only voter. Start it");
+        return str_cat("no recovery is needed: ", self, " is the only voter. Start it normally");
     }
     return "";
 }
@@ -147,11 +149,12 @@ std::string recover(OfflineDirectory& directory) {
 std::string follow(OfflineDirectory& directory) {
     const pb::Identity& before = directory.identity();
     if (before.recover_founding() == FLAGS_founding || (before.founding() == FLAGS_founding && !before.joined())) {
-        return str_cat(before.node_id(), " is the node that was recovered itself: start it");
+        return str_cat(before.node_id(), " is the recovered node itself; start it");
     }
     if (before.founding() == FLAGS_founding && before.recover_founding().empty()) {
-        std::printf("%s belongs to that founding already: start it, and run `sandstore cluster add %s HOST:PORT`\n",
-                    before.node_id().c_str(), before.node_id().c_str());
+        std::printf(
+            "%s already belongs to that cluster incarnation; start it and run `sandstore cluster add %s HOST:PORT`\n",
+            before.node_id().c_str(), before.node_id().c_str());
         return "";
     }
     std::string aside;
@@ -175,9 +178,9 @@ std::string follow(OfflineDirectory& directory) {
     if (!before.founding().empty()) identity.add_recovered(before.founding());
     if (std::string problem = directory.write_identity(identity); !problem.empty()) return problem;
     std::printf(
-        "%s comes to %s as a new node, and keeps its file data%s%s. Now start it, and run\n"
+        "%s will join %s as a new node and keep its file data%s%s. Now start it, and run\n"
         "  sandstore cluster add %s HOST:PORT\n"
-        "What was set aside is of no more use once the cluster is well.\n",
+        "Files that were set aside can be deleted once the cluster is healthy.\n",
         identity.node_id().c_str(), FLAGS_founding.c_str(), aside.empty() ? "" : "; set aside: ", aside.c_str(),
         identity.node_id().c_str());
     return "";
@@ -189,15 +192,16 @@ int cluster_recover(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec());
     if (parsed.exit_code) return finish(parsed);
     if (!FLAGS_founding.empty() && !is_founding(FLAGS_founding)) {
-        return usage_error(spec(), "bad value for --founding: expected what cluster recover printed, founding-...");
+        return usage_error(spec(),
+                           "bad value for --founding: expected the value that cluster recover printed (founding-...)");
     }
     if (!FLAGS_founding.empty() && !FLAGS_force_recovery) {
-        return usage_error(spec(), "--founding sets the node's log aside: it needs --force");
+        return usage_error(spec(), "--founding sets the node's log aside, so it needs --force");
     }
     OfflineDirectory directory;
     std::string problem = directory.open(FLAGS_data_dir);
     if (problem.empty() && directory.identity().cluster_id().empty()) {
-        problem = str_cat(directory.identity().node_id(), " belongs to no cluster yet");
+        problem = str_cat(directory.identity().node_id(), " has not joined a cluster yet");
     }
     if (problem.empty()) problem = FLAGS_founding.empty() ? recover(directory) : follow(directory);
     if (problem.empty()) return 0;

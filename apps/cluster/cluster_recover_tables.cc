@@ -19,7 +19,7 @@
 #include "runtime/text.h"
 #include "services/status/status_json.h"
 
-DEFINE_bool(force_tables, false, "do it; without this the command only says what it would do");
+DEFINE_bool(force_tables, false, "perform the recovery; without this flag the command is a dry run");
 
 namespace sandstore {
 
@@ -29,17 +29,18 @@ const CommandSpec& recover_tables_spec() {
     static const CommandSpec kSpec = {
         .name = "cluster recover-tables",
         .summary =
-            "When a majority of the nodes that have a table, or a range of one, is lost for good: has the node that is "
-            "left and holds the most go on with it, and gives it new ones. Acknowledged changes may be lost by that.",
+            "Recover tables, or key ranges of tables, that have permanently lost a majority of their replicas. Each "
+            "continues from its most up-to-date surviving replica and gets new replicas. Acknowledged writes may be "
+            "lost.",
         .usage = "sandstore cluster recover-tables [--force] [flags] [TABLE...]",
         .groups = {cluster_flags(), {"Options", {"force=force_tables", "json"}}},
         .positionals_max = 10'000,
         .positionals_name = "TABLE",
         .notes =
-            "Without --force nothing is changed. Tables that are named are looked at although their nodes answer: a\n"
-            "disk may be gone. Where there is a majority nothing is done. Exit status: 0 done, or nothing to do, 1 "
-            "not\n"
-            "done, 2 bad command line.",
+            "Without --force nothing is changed. Tables named on the command line are checked even if their nodes "
+            "respond,\n"
+            "because a node may have lost its disk. Tables that have a majority are left alone.\n"
+            "Exit status: 0 success or nothing to do, 1 failure, 2 usage error.",
     };
     return kSpec;
 }
@@ -107,12 +108,13 @@ void recover(Client& client, Lost* lost) {
 
 std::string sentence_for(const Lost& lost) {
     const std::string name = str_cat("table ", lost.group.name(), ", group ", lost.group.id(), ": ");
-    if (lost.is_fine) return str_cat(name, "a majority of its nodes answers, it goes on by itself");
+    if (lost.is_fine) return str_cat(name, "a majority of its nodes respond; no recovery is needed");
     if (!lost.problem.empty()) return str_cat(name, "not recovered: ", lost.problem);
-    if (!lost.survivor.empty()) return str_cat(name, "goes on with what ", lost.survivor, " has, and gets new nodes");
-    if (lost.left.empty()) return str_cat(name, "lost: none of its nodes (", lost.silent, ") answers");
-    return str_cat(name, lost.silent.empty() ? "all nodes answer" : str_cat(lost.silent, " do not answer"),
-                   "; would go on with what is on ", lost.left);
+    if (!lost.survivor.empty())
+        return str_cat(name, "recovered from the replica on ", lost.survivor, "; new replicas will be added");
+    if (lost.left.empty()) return str_cat(name, "lost: none of its nodes (", lost.silent, ") respond");
+    return str_cat(name, lost.silent.empty() ? "all nodes respond" : str_cat(lost.silent, " not responding"),
+                   "; would recover from the replica on ", lost.left);
 }
 
 void print_json(const std::vector<Lost>& found) {
@@ -133,9 +135,9 @@ void print_json(const std::vector<Lost>& found) {
 }
 
 constexpr std::string_view kTableRecoveryWarning =
-    "\nNothing was changed. With --force, changes that were acknowledged and that only the lost nodes held are gone, "
-    "and\n"
-    "some that never were acknowledged may count. Is there a node that can come back? Then start that one instead.";
+    "\n"
+    "Nothing was changed. With --force, acknowledged writes that only the lost nodes stored are lost, and some\n"
+    "unacknowledged writes may become committed. If a lost node can be restarted, do that instead.";
 
 }  // namespace
 
@@ -153,7 +155,7 @@ int cluster_recover_tables(int argc, char** argv) {
     if (!groups.ok()) return fail(groups.status().text());
     const std::set<std::string> named(parsed.positionals.begin(), parsed.positionals.end());
     for (const std::string& name : named) {
-        if (std::ranges::count(*groups, name, &pb::Group::name) == 0) return fail(str_cat("there is no table ", name));
+        if (std::ranges::count(*groups, name, &pb::Group::name) == 0) return fail(str_cat("no such table: ", name));
     }
     std::vector<Lost> found = find_lost(*groups, cluster.status(), named);
     if (FLAGS_force_tables) {

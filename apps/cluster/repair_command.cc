@@ -19,11 +19,12 @@ int repair_status(int argc, char** argv) {
     static const CommandSpec kSpec = {
         .name = "repair status",
         .summary =
-            "Shows whether all chunks have their copies, what is copied or moved now, and how long it will take.",
+            "Show whether all chunks are fully replicated, which repairs are running, and the estimated time left.",
         .usage = "sandstore repair status [flags]",
         .groups = {cluster_flags(), {"Output", {"json"}}},
         .notes =
-            "Exit status: 0 all chunks have their copies, 1 some lack copies or no node answers, 2 bad command line.",
+            "Exit status: 0 all chunks are fully replicated, 1 some are under-replicated or no node responds, 2 usage "
+            "error.",
     };
     const ParsedCommandLine parsed = parse_flags(argc, argv, kSpec);
     if (parsed.exit_code) return finish(parsed);
@@ -45,16 +46,16 @@ int repair_status(int argc, char** argv) {
 }
 
 constexpr Command kRepairCommands[] = {
-    {"status", repair_status, "whether all chunks have their copies, and what is being done", "status"},
+    {"status", repair_status, "show replica health and repair progress", "status"},
 };
 
 }  // namespace
 
 int repair_command(int argc, char** argv) {
-    constexpr CommandFamily kFamily = {"repair", "copies of chunks.", "[flags]",
-                                       "They talk to any node: --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and "
-                                       "--timeout. `sandstore repair COMMAND\n"
-                                       "--help` tells more."};
+    constexpr CommandFamily kFamily = {
+        "repair", "inspect the repair of chunk replicas.", "[flags]",
+        "These commands connect to any node; see --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and --timeout. Run\n"
+        "`sandstore repair COMMAND --help` for details."};
     return run_subcommand(kFamily, kRepairCommands, argc, argv);
 }
 

@@ -20,8 +20,8 @@
 #include "services/status/status_json.h"
 
 DEFINE_bool(state_hash, false, "also compute a hash of each node's replicated state");
-DEFINE_string(http, ":9400", "where the node serves HTTP");
-DEFINE_bool(maintenance, false, "ask instead whether the node may be stopped now");
+DEFINE_string(http, ":9400", "HTTP address of the node");
+DEFINE_bool(maintenance, false, "check instead whether the node can be stopped safely now");
 
 namespace sandstore {
 
@@ -34,10 +34,10 @@ const FlagRule kHttpRule("http", listen_address());
 const CommandSpec& status_spec() {
     static const CommandSpec kSpec = {
         .name = "status",
-        .summary = "Shows what the cluster is doing: leader, term, and each node.",
+        .summary = "Show the state of the cluster: leader, term and each node.",
         .usage = "sandstore status [flags]",
         .groups = {cluster_flags(), {"Output", {"json", "state_hash"}}},
-        .notes = "Exit status: 0 when a node answered, 1 otherwise.",
+        .notes = "Exit status: 0 if a node responded, 1 otherwise.",
     };
     return kSpec;
 }
@@ -45,12 +45,12 @@ const CommandSpec& status_spec() {
 const CommandSpec& health_spec() {
     static const CommandSpec kSpec = {
         .name = "health",
-        .summary = "Asks one node whether it is ready: its leader hears of it, and its disk takes writes.",
+        .summary = "Check whether one node is ready: in contact with the leader, and able to write to its disk.",
         .usage = "sandstore health [flags]",
         .groups = {with_security({"Node", {"http", "maintenance"}})},
         .notes =
-            "Exit status: 0 when it does (with --maintenance: when it may be stopped), 1 otherwise. In a node's "
-            "container it needs no flags.",
+            "Exit status: 0 if the node is ready (with --maintenance: safe to stop), 1 otherwise.\n"
+            "Inside a node's container no flags are needed.",
     };
     return kSpec;
 }
@@ -66,11 +66,11 @@ std::string remarks(const pb::NodeStatus& node) {
     say(!not_ready.empty(), not_ready);
     say(!node.repair().problem().empty(), node.repair().problem());
     for (const pb::ChunkDiskStats& disk : node.chunks().disks()) {
-        say(!disk.problem().empty(), str_cat("disk ", disk.directory(), " is out"));
+        say(!disk.problem().empty(), str_cat("disk ", disk.directory(), " is out of service"));
     }
-    say(node.figures().chunks_missing() > 0, str_cat("lacks ", node.figures().chunks_missing(), " of its chunks"));
-    say(node.figures().etcd() == pb::NodeFigures::LOST, "etcd does not answer");
-    say(!raft.transferring_to().empty(), str_cat("hands leadership over to ", raft.transferring_to()));
+    say(node.figures().chunks_missing() > 0, str_cat("missing ", node.figures().chunks_missing(), " of its chunks"));
+    say(node.figures().etcd() == pb::NodeFigures::LOST, "etcd is unreachable");
+    say(!raft.transferring_to().empty(), str_cat("transferring leadership to ", raft.transferring_to()));
     return text;
 }
 
@@ -135,7 +135,7 @@ void print_disks(const pb::ClusterStatus& status) {
         for (const pb::ChunkDiskStats& disk : node.chunks().disks()) {
             rows.push_back({node.id(), disk.directory(), str_cat(disk.chunk_count()), format_bytes(disk.chunk_bytes()),
                             disk.total_bytes() == 0 ? "-" : free_of(disk.free_bytes(), disk.total_bytes()),
-                            disk.problem().empty() ? "" : str_cat("out: ", disk.problem())});
+                            disk.problem().empty() ? "" : str_cat("out of service: ", disk.problem())});
         }
     }
     if (rows.size() == 1) return;
@@ -193,7 +193,7 @@ int health_command(int argc, char** argv) {
     const char* scheme = program_security() ? "https://" : "http://";
     const HttpAnswer answer = http_call(str_cat(scheme, address, question), "", kHealthTimeoutMs);
     if (answer.code == 0) {
-        std::fprintf(stderr, "sandstore health: %s does not answer: %s\n", address.c_str(), answer.error.c_str());
+        std::fprintf(stderr, "sandstore health: request to %s failed: %s\n", address.c_str(), answer.error.c_str());
         return 1;
     }
     std::fputs(answer.body.c_str(), answer.code == 200 ? stdout : stderr);

@@ -12,7 +12,7 @@
 #include "runtime/event_runtime.h"
 #include "runtime/flags.h"
 
-DEFINE_bool(once, false, "print one frame and end; so it is without a terminal, too");
+DEFINE_bool(once, false, "print one frame and exit; implied when there is no terminal");
 
 namespace sandstore {
 
@@ -26,12 +26,12 @@ constexpr uint32_t kEventsMax = 50;
 const CommandSpec& top_spec() {
     static const CommandSpec kSpec = {
         .name = "top",
-        .summary = "Shows what the cluster does, each second: nodes, curves of the last minutes, events.",
+        .summary = "Show live cluster status, updated every second: nodes, graphs of the last minutes, and events.",
         .usage = "sandstore top [flags]",
         .groups = {cluster_flags(), {"Output", {"once"}}},
         .notes =
-            "Keys: q quits; n, r and l sort the nodes by name, requests and lag. Exit status: 1 when no node "
-            "answered at\nthe beginning.",
+            "Keys: q quits; n, r and l sort the nodes by name, requests and lag.\n"
+            "Exit status: 1 if no node responded at startup.",
     };
     return kSpec;
 }

@@ -79,7 +79,7 @@ std::string AclText::read_entry(std::string_view text, bool with_rights, Key* ke
     const bool good_rights = with_rights ? read_rights(text, rights) : text.empty();
     if (is_number && key->tag != 0 && good_rights) return "";
     return str_cat("bad entry \"", whole, "\": expected ", with_rights ? "u:1000:rw or g::r" : "u:1000 or g:7",
-                   ", with numbers for users and groups");
+                   ", with numeric user and group IDs");
 }
 
 std::string AclText::set(std::string_view entries) {
@@ -105,7 +105,8 @@ std::string AclText::remove(std::string_view entries) {
         const std::string_view entry = take_until(&entries, ',');
         if (std::string wrong = read_entry(entry, false, &key, nullptr); !wrong.empty()) return wrong;
         if (key.tag != kUser && key.tag != kGroup && key.tag != kMask) {
-            return str_cat("\"", entry, "\" is always there: only entries of named users and groups can go");
+            return str_cat("\"", entry,
+                           "\" is a required ACL entry; only entries for named users and groups can be removed");
         }
         changed.erase(key);
     }

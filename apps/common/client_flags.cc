@@ -9,12 +9,14 @@
 #include "apps/terminal/units.h"
 #include "runtime/one_line.h"
 
-DEFINE_string(servers, "", "any nodes of the cluster; the leader is found (none: this machine's ports 8080 to 8083)");
-DEFINE_string(timeout, "15s", "how long one operation may take");
-DEFINE_bool(read_any_node, false, "read the namespace from all nodes in turn, not only from the leader; as fresh");
+DEFINE_string(servers, "",
+              "addresses of any cluster nodes, comma separated; empty: ports 8080 to 8083 on this machine");
+DEFINE_string(timeout, "15s", "timeout for each operation");
+DEFINE_bool(read_any_node, false,
+            "spread metadata reads over all nodes instead of only the leader; reads remain linearizable");
 DEFINE_bool(json, false, "print JSON");
 
-DEFINE_string(trash, "0", "how long what is removed is kept in its directory's trash; 0: not at all");
+DEFINE_string(trash, "0", "how long removed files are kept in their directory's trash; 0: delete immediately");
 
 namespace sandstore {
 

@@ -6,8 +6,8 @@
 
 #include "runtime/flags.h"
 
-DEFINE_string(log_level, "info", "the least level that is logged");
-DEFINE_string(log_format, "text", "log lines as text, or as one JSON object a line");
+DEFINE_string(log_level, "info", "minimum level of messages to log");
+DEFINE_string(log_format, "text", "log format: plain text, or one JSON object per line");
 
 namespace sandstore {
 

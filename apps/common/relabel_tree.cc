@@ -59,7 +59,7 @@ class Relabeling {
             if (!status.ok()) return fail(path, status);
             if (!changes->stale) return;
         }
-        fail(path, ClientStatus(pb::STATUS_EBUSY, "it changes all the time: try again later"));
+        fail(path, ClientStatus(pb::STATUS_EBUSY, "modified concurrently on every attempt; try again later"));
     }
 
     ClientStatus file_once(uint64_t inode, uint32_t copies, const std::shared_ptr<Changes>& changes) {
@@ -110,8 +110,9 @@ class Relabeling {
         const auto answer = std::make_shared<std::optional<Message>>();
         client_.submit(message_of(std::move(query)), [answer](Message reply) { *answer = std::move(reply); });
         client_.run_until([&answer] { return answer->has_value(); }, client_.options().timeout_us + 1'000'000);
-        return answer->has_value() ? std::move(**answer)
-                                   : request_failed(pb::STATUS_INTERNAL, "the client did not answer itself");
+        return answer->has_value()
+                   ? std::move(**answer)
+                   : request_failed(pb::STATUS_INTERNAL, "the request did not complete within the client's timeout");
     }
 
     void wait_until(const std::shared_ptr<Changes>& changes, size_t under_way_max) {

@@ -34,7 +34,7 @@ std::string Made::add(std::string_view source, std::string_view place, bool* har
     const auto [made, is_new] = sources_.emplace(place, source);
     *harmless = !is_new && made->second == source;
     if (is_new) return "";
-    return *harmless ? "named more than once" : str_cat("will not overwrite what was just made of ", made->second);
+    return *harmless ? "named more than once" : str_cat("will not overwrite the file just created from ", made->second);
 }
 
 }  // namespace sandstore

@@ -55,14 +55,14 @@ ChildProcess::~ChildProcess() {
 
 std::string ChildProcess::start(const std::vector<std::string>& arguments) {
     int ends[2];
-    if (pipe2(ends, O_CLOEXEC) != 0) return str_cat("no pipe: ", std::generic_category().message(errno));
+    if (pipe2(ends, O_CLOEXEC) != 0) return str_cat("cannot create a pipe: ", std::generic_category().message(errno));
     const pid_t parent = getpid();
     pid_ = fork();
     if (pid_ == 0) become(arguments, ends[1], parent);
     close(ends[1]);
     if (pid_ < 0) {
         close(ends[0]);
-        return str_cat("no new process: ", std::generic_category().message(errno));
+        return str_cat("cannot start a process: ", std::generic_category().message(errno));
     }
     output_ = ends[0];
     fcntl(output_, F_SETFL, O_NONBLOCK);
@@ -77,7 +77,7 @@ bool ChildProcess::reap(std::string* how) {
     int status = 0;
     if (!running() || waitpid(pid_, &status, WNOHANG) != pid_) return false;
     pid_ = -1;
-    *how = WIFSIGNALED(status) ? str_cat("by signal ", WTERMSIG(status)) : str_cat("with status ", WEXITSTATUS(status));
+    *how = WIFSIGNALED(status) ? str_cat("on signal ", WTERMSIG(status)) : str_cat("with status ", WEXITSTATUS(status));
     return true;
 }
 

@@ -31,15 +31,17 @@
 #include "runtime/text.h"
 #include "runtime/version.h"
 
-DEFINE_uint32(nodes, 3, "how many nodes");
-DEFINE_uint32(port, 8081, "port of the first node; the others take the ports that follow");
-DEFINE_uint32(http_port, 9401, "HTTP port of the first node; the others take the ports that follow");
-DEFINE_uint32(s3_port, 9001, "S3 port of the first node, likewise; when it is not given, the next that are free");
-DEFINE_string(dir, "", "keep the data in this directory, also afterwards; a later demo there goes on with it");
-DEFINE_bool(secure, false,
-            "with TLS, encrypted disks, an audit log, an administrator and a plain user; nobody else is let in");
-DEFINE_string(env_file, "", "write the settings that clients need into this file: `. FILE`, and they need no flags");
-DEFINE_bool(keep, false, "do not remove the throw-away directory at the end");
+DEFINE_uint32(nodes, 3, "number of nodes");
+DEFINE_uint32(port, 8081, "port of the first node; the other nodes use the following ports");
+DEFINE_uint32(http_port, 9401, "HTTP port of the first node; the other nodes use the following ports");
+DEFINE_uint32(s3_port, 9001,
+              "S3 port of the first node; the other nodes use the following ports; if not set, busy ports are skipped");
+DEFINE_string(dir, "", "directory that keeps the data between runs; empty: a temporary directory");
+DEFINE_bool(
+    secure, false,
+    "enable TLS, encryption at rest, an audit log and authentication, with an administrator and a regular user");
+DEFINE_string(env_file, "", "write client settings to this file as shell exports; load them with `. FILE`");
+DEFINE_bool(keep, false, "keep the temporary directory on exit");
 
 namespace sandstore {
 
@@ -64,13 +66,14 @@ const FlagRule kHttpPortRule("http_port", number_between(1, 65'535 - 9));
 const CommandSpec& spec() {
     static const CommandSpec kSpec = {
         .name = "demo",
-        .summary = "Runs a throw-away cluster on this machine until Ctrl-C, then removes it.",
+        .summary = "Run a temporary cluster on this machine until Ctrl-C, then remove it.",
         .usage = "sandstore demo [flags]",
         .groups = {{"Cluster", {"nodes", "port", "http_port", "s3_port", "secure", "env_file"}},
                    {"Data", {"dir", "keep"}},
                    {"Logging", {"log_level"}}},
         .notes =
-            "Each node is a child process: `sandstore node --node-id=node-1 ...`. A second Ctrl-C ends them at once.",
+            "Each node is a child process: `sandstore node --node-id=node-1 ...`. A second Ctrl-C kills the nodes "
+            "immediately.",
     };
     return kSpec;
 }
@@ -186,8 +189,8 @@ int Demo::run() {
     if (!wait_for_leader()) {
         for (const std::string& line : held_lines_) std::fprintf(stderr, "%s\n", line.c_str());
         if (stop_signals_ > 0) return 0;
-        return fail(running() < nodes_.size() ? "a node ended before the cluster had a leader; its last lines are above"
-                                              : "no leader within 30 seconds; the nodes' lines are above");
+        return fail(running() < nodes_.size() ? "a node exited before a leader was elected; see its log above"
+                                              : "no leader within 30 seconds; see the node logs above");
     }
     if (FLAGS_secure) users_ = make_demo_users(split_servers(servers()));
     if (const std::string problem = write_settings(); !problem.empty()) return fail(problem);
@@ -215,11 +218,11 @@ std::string Demo::check_ports() const {
     }
     for (const NodeProcess& node : nodes_) {
         if (!port_is_free(node.port)) {
-            return str_cat("port ", node.port, " for ", node.id, " is taken: choose others with --port");
+            return str_cat("port ", node.port, " for ", node.id, " is in use; choose other ports with --port");
         }
         if (!port_is_free(node.http_port)) {
             return str_cat("port ", node.http_port, " for HTTP of ", node.id,
-                           " is taken: choose others with --http-port");
+                           " is in use; choose other ports with --http-port");
         }
     }
     return "";
@@ -235,7 +238,7 @@ std::string Demo::prepare_s3() {
     for (NodeProcess& node : nodes_) {
         while (flag_source("s3_port") == "default" && is_taken(port)) ++port;
         if (is_taken(port))
-            return str_cat("port ", port, " for S3 of ", node.id, " is taken: choose others with --s3-port");
+            return str_cat("port ", port, " for S3 of ", node.id, " is in use; choose other ports with --s3-port");
         node.s3_port = port++;
     }
     if (FLAGS_secure) return "";
@@ -269,14 +272,14 @@ std::string Demo::make_directory() {
     if (!FLAGS_dir.empty()) {
         fs::create_directories(FLAGS_dir, error);
         if (!error) directory_ = fs::canonical(FLAGS_dir, error);
-        return error ? str_cat("cannot make the directory ", FLAGS_dir, ": ", error.message()) : "";
+        return error ? str_cat("cannot create the directory ", FLAGS_dir, ": ", error.message()) : "";
     }
     const char* temporary = getenv("TMPDIR");
     std::string pattern =
         str_cat(temporary != nullptr && *temporary != '\0' ? temporary : "/tmp", "/sandstore-demo-XXXXXX");
     if (mkdtemp(pattern.data()) == nullptr) {
-        return str_cat("cannot make a directory like ", pattern, ": ", std::generic_category().message(errno),
-                       " (--dir chooses another place)");
+        return str_cat("cannot create the temporary directory ", pattern, ": ", std::generic_category().message(errno),
+                       " (use --dir to choose another location)");
     }
     directory_ = pattern;
     remove_directory_ = !FLAGS_keep;
@@ -347,12 +350,12 @@ std::string Demo::write_settings(const std::string& path, const DemoUser* user) 
 
 std::string Demo::about_users() const {
     if (users_.empty()) return "";
-    std::string text = "\nAccess keys and their secrets; the status page takes the administrator's:\n";
+    std::string text = "\nAccess keys and secrets (sign in to the web console as the administrator):\n";
     for (const DemoUser& user : users_)
         text += str_format("  %-12s  %s  %s\n", user.name.c_str(), user.access_key.c_str(), user.secret.c_str());
-    return str_cat(text, "  . ", settings_file(), ".", users_[1].name, "      # to be ", users_[1].name,
-                   ", who is let into her home alone\n  tail ", (directory_ / leader_).string(),
-                   ".audit      # who did what\n");
+    return str_cat(text, "  . ", settings_file(), ".", users_[1].name, "      # act as ", users_[1].name,
+                   ", who can access only her home directory\n  tail ", (directory_ / leader_).string(),
+                   ".audit      # the audit log\n");
 }
 
 std::string Demo::start_nodes() {
@@ -409,8 +412,10 @@ void Demo::print_block() const {
     std::string text =
         str_cat("\nSandstore ", version_text(), ": ", nodes_.size(), nodes_.size() == 1 ? " node" : " nodes",
                 " on this machine\n\n", nodes, "  leader        ", leader_, " (", leader_address, ")\n");
+    str_append(&text, "  web console   ", http_at(nodes_[0]), "/\n");
     str_append(&text, "  data          ", directory_.string(),
-               remove_directory_ ? " (removed at the end; --keep keeps it)" : "", "\n\nTry this in another terminal:\n",
+               remove_directory_ ? " (removed on exit unless --keep is set)" : "",
+               "\n\nTry this in another terminal:\n",
                settings.empty() ? "" : str_cat("  . ", settings, "      # servers and keys\n"), "  ", program,
                " status", servers_flag, "\n", "  echo hello | ", program, " fs put - /hello", servers_flag, "\n", "  ",
                program, " fs cat /hello", servers_flag, "\n", "  ", program, " fs ls /", servers_flag, "\n");
@@ -419,7 +424,7 @@ void Demo::print_block() const {
             str_append(&text, "  kill -9 ", node.process.pid(), "      # the leader; the others elect another\n");
         }
     }
-    str_append(&text, about_s3(), about_users(), "\nCtrl-C ends it. The nodes' logs:\n\n");
+    str_append(&text, about_s3(), about_users(), "\nPress Ctrl-C to stop. Node logs:\n\n");
     std::fputs(text.c_str(), stdout);
     std::fflush(stdout);
 }
@@ -428,7 +433,7 @@ void Demo::print_block() const {
 
 int Demo::relay() {
     while (stop_signals_ == 0 && !output_gone_ && running() > 0) wait_for_output(-1);
-    if (running() == 0 && stop_signals_ == 0) return fail("all nodes have ended");
+    if (running() == 0 && stop_signals_ == 0) return fail("all nodes have exited");
     stopping_ = true;
     say("demo: stopping the nodes");
     stop_nodes();
@@ -492,7 +497,7 @@ void Demo::report_ended() {
         std::string how;
         if (!node.process.reap(&how)) continue;
         node.process.read_lines([&](std::string_view line) { show(node, line); });
-        if (!stopping_) say(str_cat("demo: ", node.id, " ended ", how));
+        if (!stopping_) say(str_cat("demo: ", node.id, " exited ", how));
     }
 }
 

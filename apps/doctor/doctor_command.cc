@@ -109,24 +109,24 @@ class Doctor {
             const bool ours =
                 !holder.empty() && (FLAGS_node_id.empty() || holder == FLAGS_node_id || check == "http_port");
             node_runs_ |= ours;
-            if (ours) return findings_.ok(check, str_cat(text, ": held by ", holder, ", which runs"));
+            if (ours) return findings_.ok(check, str_cat(text, ": held by ", holder, ", which is running"));
             if (!holder.empty()) {
                 return findings_.fail(check, str_cat(text, ": held by the Sandstore node ", holder),
-                                      str_cat("give each node of a machine its own ", flag));
+                                      str_cat("give each node on a machine its own ", flag));
             }
-            return findings_.fail(check, str_cat(text, ": another program listens there"),
+            return findings_.fail(check, str_cat(text, ": in use by another program"),
                                   str_cat("stop it, or choose another port with ", flag));
         }
-        const std::string advice = error == EACCES
-                                       ? "ports below 1024 need a privilege: choose a higher one"
-                                       : "the address must be one of this machine's, or leave the host away";
+        const std::string advice = error == EACCES ? "ports below 1024 need privileges: choose a higher one"
+                                                   : "use an address of this machine, or omit the host";
         findings_.fail(check, str_cat(text, ": ", error_text(error)), advice);
     }
 
     void look_at_identity() {
         const std::string path = str_cat(FLAGS_data_dir, "/identity.json");
         if (!exists(path)) {
-            if (exists(FLAGS_data_dir)) findings_.ok("identity", str_cat(FLAGS_data_dir, " is not a node's yet"));
+            if (exists(FLAGS_data_dir))
+                findings_.ok("identity", str_cat(FLAGS_data_dir, " does not belong to a node yet"));
             return;
         }
         std::ifstream file(path);
@@ -140,14 +140,14 @@ class Doctor {
             !identity["node_id"].isString() ||
             !(identity["cluster_id"].isString() || identity["cluster_id"].isNull())) {
             return findings_.fail("identity", str_cat(path, " cannot be read"),
-                                  "a node refuses this directory: replace the node under a new id");
+                                  "a node will not start with this directory: replace the node under a new ID");
         }
         const std::string node = identity["node_id"].asString();
         const std::string text =
             str_cat(FLAGS_data_dir, " belongs to ", node, " of cluster ", identity["cluster_id"].asString());
         if (!FLAGS_node_id.empty() && node != FLAGS_node_id) {
             return findings_.fail("identity", str_cat(text, ", not to ", FLAGS_node_id),
-                                  "one directory for each node: look at --data-dir and --node-id");
+                                  "each node needs its own directory: check --data-dir and --node-id");
         }
         findings_.ok("identity", text);
     }
@@ -159,22 +159,23 @@ class Doctor {
             struct stat facts {};
             const bool known = ::stat(disk_.directory.c_str(), &facts) == 0;
             const std::string whose =
-                known ? str_cat(" (it is user ", facts.st_uid, "'s, this is user ", geteuid(), ")") : "";
+                known ? str_cat(" (owned by user ", facts.st_uid, ", running as user ", geteuid(), ")") : "";
             return findings_.fail("data_dir", str_cat(disk_.directory, ": ", error_text(disk_.error), whose),
                                   "the node's user must be able to write there; in a container, mount a named volume");
         }
-        findings_.ok("data_dir", str_cat(FLAGS_data_dir, disk_.exists ? " can be written"
-                                                                      : str_cat(" will be made in ", disk_.directory)));
+        findings_.ok(
+            "data_dir",
+            str_cat(FLAGS_data_dir, disk_.exists ? " is writable" : str_cat(" will be created in ", disk_.directory)));
         judge_disk_speed(disk_.speed, &findings_);
     }
 
     void look_at_log_directory() {
         if (FLAGS_log_dir.empty()) return;
         if (access(FLAGS_log_dir.c_str(), W_OK | X_OK) == 0) {
-            return findings_.ok("log_dir", str_cat(FLAGS_log_dir, " can be written"));
+            return findings_.ok("log_dir", str_cat(FLAGS_log_dir, " is writable"));
         }
         findings_.fail("log_dir", str_cat(FLAGS_log_dir, ": ", error_text(errno)),
-                       "make it, for the user that the node runs as");
+                       "create it, writable by the user that the node runs as");
     }
 
     // --- The surroundings
@@ -183,7 +184,7 @@ class Doctor {
         std::string error;
         const auto members = parse_peers(FLAGS_peers, &error);
         if (members) return *members;
-        findings_.fail("peers", error, "--peers is id=host:port,... and the same on all nodes");
+        findings_.fail("peers", error, "--peers must be id=host:port,... and identical on all nodes");
         return {};
     }
 
@@ -208,21 +209,22 @@ class Doctor {
         for (const std::string& endpoint : options_.etcd_endpoints) {
             const ConnectProbe connected = probe_connect(place_of(endpoint), 1, kConnectTimeoutUs);
             if (!connected.error.empty()) {
-                findings_.warn("etcd", str_cat(endpoint, ": ", connected.error),
-                               "a running cluster does without it, a new node waits for it: see --etcd-endpoints");
+                findings_.warn(
+                    "etcd", str_cat(endpoint, ": ", connected.error),
+                    "a running cluster works without etcd, but a new node waits for it: check --etcd-endpoints");
                 continue;
             }
             const HttpProbe version = etcd_version(endpoint);
             if (version.code == 0 && endpoint.starts_with(kHttps)) {
                 findings_.fail("etcd", str_cat(endpoint, ": ", version.error),
-                               "see --etcd-ca, --etcd-cert and --etcd-key");
+                               "check --etcd-ca, --etcd-cert and --etcd-key");
                 continue;
             }
             if (version.code != 200) {
-                findings_.fail("etcd", str_cat(endpoint, ": what listens there is not etcd"), "see --etcd-endpoints");
+                findings_.fail("etcd", str_cat(endpoint, ": the server is not etcd"), "check --etcd-endpoints");
                 continue;
             }
-            findings_.ok("etcd", str_cat(endpoint, " answers, connected in ", format_duration(connected.connect_us)));
+            findings_.ok("etcd", str_cat(endpoint, " responds, connected in ", format_duration(connected.connect_us)));
             if (version.clock_offset_us)
                 judge_clock_offset(str_cat("etcd ", endpoint), *version.clock_offset_us, &findings_);
             if (!listed) listed = read_records(endpoint, &members);
@@ -239,8 +241,9 @@ class Doctor {
             // The path is unknown to older ones.
             const bool is_old = answer.code == 404;
             if (answer.code != 0 && answer.code != 200) error = etcd_refusal(answer.code, answer.body);
-            findings_.warn("members", str_cat(endpoint, ": ", error),
-                           is_old ? "etcd must be 3.4 or newer" : "nodes ask etcd just so, and get no other answer");
+            findings_.warn(
+                "members", str_cat(endpoint, ": ", error),
+                is_old ? "etcd must be 3.4 or newer" : "nodes send the same request and will get the same error");
             return false;
         }
         for (const EtcdRecord& record : *records) {
@@ -249,7 +252,7 @@ class Doctor {
             if (!member) findings_.warn("members", str_cat(record.key, ": ", error), "correct or delete the record");
         }
         if (members->empty()) {
-            findings_.warn("members", "etcd has no member records yet", "sandstore cluster init writes them");
+            findings_.warn("members", "etcd has no member records yet", "create them with sandstore cluster init");
         }
         return true;
     }
@@ -263,14 +266,15 @@ class Doctor {
             const std::string name = str_cat(member.id(), " (", member.address(), ")");
             const ConnectProbe probe = probe_connect(member.address(), kRoundTrips, kConnectTimeoutUs);
             if (!probe.error.empty() && !probe.resolved) {
-                findings_.fail("peer", str_cat(name, ": ", probe.error), "correct the name, or DNS on this machine");
+                findings_.fail("peer", str_cat(name, ": ", probe.error),
+                               "correct the name, or this machine's DNS configuration");
             } else if (!probe.error.empty()) {
                 findings_.warn("peer", str_cat(name, ": ", probe.error),
-                               "start it if it is not running; else look at firewalls and its --listen");
+                               "start it if it is not running; otherwise check firewalls and its --listen");
             } else {
                 slowest_round_trip_us_ = std::max(slowest_round_trip_us_, probe.connect_us);
                 answering_.push_back(member.address());
-                findings_.ok("peer", str_cat(name, " answers, round trip ", format_duration(probe.connect_us)));
+                findings_.ok("peer", str_cat(name, " responds, round trip ", format_duration(probe.connect_us)));
             }
         }
     }
@@ -281,8 +285,9 @@ class Doctor {
         std::string error;
         const auto status = calls.cluster_status(false, kStatusTimeoutUs, &error);
         if (!status) {
-            return findings_.warn("cluster", str_cat("no node tells of the cluster: ", error),
-                                  "what listens there may be no Sandstore node, or one that waits to begin");
+            return findings_.warn(
+                "cluster", str_cat("no node returned the cluster status: ", error),
+                "the server may require authentication or TLS, may still be starting, or may not be a Sandstore node");
         }
         std::set<std::string> versions{version_number()};
         std::string text;
@@ -294,14 +299,15 @@ class Doctor {
         }
         if (versions.size() > 1) {
             findings_.warn("versions", str_cat(text, "; this is ", version_number()),
-                           "fine during an upgrade; end with one version everywhere");
+                           "expected during an upgrade; finish with the same version on all nodes");
         } else {
-            findings_.ok("versions", "all nodes that answer run this version");
+            findings_.ok("versions", "all responding nodes run this version");
         }
         if (status->leader_id().empty()) {
-            findings_.warn("cluster", "no leader is known", "a majority of the voters must run and reach each other");
+            findings_.warn("cluster", "no leader is known",
+                           "a majority of the voters must be running and able to reach each other");
         } else {
-            findings_.ok("cluster", str_cat(status->leader_id(), " leads in term ", status->term()));
+            findings_.ok("cluster", str_cat(status->leader_id(), " is the leader in term ", status->term()));
         }
     }
 
@@ -365,7 +371,7 @@ void print_json(const Findings& findings) {
 int doctor_command(int argc, char** argv) {
     CommandSpec spec;
     spec.name = "doctor";
-    spec.summary = "Checks the machine of a node, before it starts or while it runs, and says what to change.";
+    spec.summary = "Check a node's machine, before or while the node runs, and suggest fixes.";
     spec.usage = "sandstore doctor [the node's flags]";
     spec.groups = {with_security({"Node", {"node_id", "data_dir", "listen", "http_listen", "log_dir"}}),
                    {"Discovery", discovery_module().node_flags},
@@ -374,9 +380,9 @@ int doctor_command(int argc, char** argv) {
     spec.groups[1].names.push_back("peers");
     spec.absent = absent_node_flags();
     spec.notes =
-        "Give it the flags, or the environment, of the node. It takes a few seconds, and writes nothing but a file\n"
-        "without a name in the data directory to measure the disk. Exit status: 0 nothing fails, 1 something does,\n"
-        "2 bad command line.\n";
+        "Use the same flags or environment as the node. The check takes a few seconds and writes only an unnamed\n"
+        "temporary file in the data directory, to measure the disk.\n"
+        "Exit status: 0 no check failed, 1 a check failed, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     catch_interrupts();

@@ -46,20 +46,22 @@ uint64_t suggested_election_timeout_ms(uint64_t sync_p99_us, uint64_t round_trip
 void judge_disk_speed(const DiskSpeed& speed, Findings* findings) {
     constexpr uint64_t kSlowUs = 20'000;
     constexpr uint64_t kUselessUs = 500'000;
-    const std::string text = str_cat("a write of 4 KiB and its sync take ", format_duration(speed.sync_p50_us),
-                                     " (p50), ", format_duration(speed.sync_p99_us), " (p99)");
+    const std::string text = str_cat("a 4 KiB write and fsync take ", format_duration(speed.sync_p50_us), " (p50), ",
+                                     format_duration(speed.sync_p99_us), " (p99)");
     if (speed.sync_p99_us >= kUselessUs) {
-        findings->fail("fsync", text, "every write waits for this: give --data-dir a faster disk");
+        findings->fail("fsync", text, "every write waits for fsync: put --data-dir on a faster disk");
     } else if (speed.sync_p99_us >= kSlowUs) {
-        findings->warn("fsync", text, "every write waits for this: an SSD with its own power syncs in under 1 ms");
+        findings->warn("fsync", text,
+                       "every write waits for fsync: an SSD with power-loss protection syncs in under 1 ms");
     } else {
         findings->ok("fsync", text);
     }
     if (speed.bytes_per_second == 0) return;
     constexpr uint64_t kSlowBytes = 50 << 20;
-    const std::string rate = str_cat(format_bytes(speed.bytes_per_second), "/s written and synced in one stream");
+    const std::string rate = str_cat(format_bytes(speed.bytes_per_second), "/s sequential write with fsync");
     if (speed.bytes_per_second < kSlowBytes) {
-        findings->warn("throughput", rate, "file data of three copies shares this: give --data-dir a faster disk");
+        findings->warn("throughput", rate,
+                       "this limits the write throughput of all replicas on the node: put --data-dir on a faster disk");
     } else {
         findings->ok("throughput", rate);
     }
@@ -71,40 +73,39 @@ void judge_disk_space(const DiskSpace& space, bool container, Findings* findings
     const std::string text =
         str_cat(format_bytes(space.free_bytes), " of ", format_bytes(space.total_bytes), " are free (", percent, " %)");
     if (space.free_bytes < kGiB / 4) {
-        findings->fail("space", text, "a node that cannot write its log stops accepting writes: make room");
+        findings->fail("space", text, "a node that cannot write its log stops accepting writes: free up space");
     } else if (space.free_bytes < 2 * kGiB || percent < 10) {
-        findings->warn("space", text, "make room before it is full: the log alone takes up to 512 MiB and more");
+        findings->warn("space", text, "free up space before the disk fills: the log alone can take 512 MiB or more");
     } else {
         findings->ok("space", text);
     }
     if (space.inodes > 0 && space.free_inodes < 10'000) {
         findings->warn("inodes", str_cat(space.free_inodes, " of ", space.inodes, " are free"),
-                       "each chunk is a file: make the file system with more inodes");
+                       "the node needs inodes for new files: recreate the file system with more inodes");
     } else if (space.inodes > 0) {
         findings->ok("inodes", str_cat(space.free_inodes, " are free"));
     }
     if (space.read_only) {
-        findings->fail("filesystem", str_cat(space.type, ", read-only"), "mount a volume that can be written there");
+        findings->fail("filesystem", str_cat(space.type, ", read-only"), "mount a writable volume there");
     } else if (space.type == "tmpfs" || space.type == "ramfs") {
         findings->warn("filesystem", str_cat(space.type, ": memory"),
                        "everything is lost when the machine restarts: use a disk");
     } else if (space.type == "overlay" && container) {
         findings->warn("filesystem", "overlay: the container's own layer",
-                       "it goes with the container, and is slow: mount a volume at --data-dir");
+                       "it is slow and is deleted with the container: mount a volume at --data-dir");
     } else if (space.type == "nfs" || space.type == "fuse" || space.type == "cifs") {
         findings->warn("filesystem", str_cat(space.type, ": a network file system"),
-                       "a sync there may mean little, and a second node may see the same files: use a local disk");
+                       "fsync may not be durable there, and a second node may see the same files: use a local disk");
     } else {
-        findings->ok("filesystem", str_cat(space.type, space.system_disk ? ", the same disk as the system's"
-                                                                         : ", a disk of its own"));
+        findings->ok("filesystem",
+                     str_cat(space.type, space.system_disk ? ", on the system disk" : ", on a dedicated disk"));
     }
 }
 
 void judge_machine(const Machine& machine, Findings* findings) {
     constexpr uint64_t kFilesLeast = 1024;
     constexpr uint64_t kFilesGood = 4096;
-    const std::string files =
-        str_cat(machine.files_max, " files may be open at once (hard limit ", machine.files_hard, ")");
+    const std::string files = str_cat(machine.files_max, " open files allowed (hard limit ", machine.files_hard, ")");
     const std::string raise =
         machine.files_hard >= kFilesGood
             ? "raise the soft limit: ulimit -n 4096, LimitNOFILE= in systemd"
@@ -118,15 +119,15 @@ void judge_machine(const Machine& machine, Findings* findings) {
     }
     const std::string memory = str_cat(format_bytes(machine.memory_bytes), machine.container ? " (container)" : "");
     if (machine.memory_bytes < kGiB / 4) {
-        findings->fail("memory", memory, "a node needs 256 MiB, and about 500 bytes for each file besides");
+        findings->fail("memory", memory, "a node needs 256 MiB, plus about 500 bytes per file");
     } else if (machine.memory_bytes < kGiB) {
-        findings->warn("memory", memory, "enough for a small namespace; 1 GiB and more is usual");
+        findings->warn("memory", memory, "enough for a small namespace; 1 GiB or more is typical");
     } else {
         findings->ok("memory", memory);
     }
     const std::string processors = str_format("%.3g", machine.processors);
     if (machine.processors < 0.5) {
-        findings->warn("processors", processors, "elections will be called because the node is not served in time");
+        findings->warn("processors", processors, "CPU starvation will delay heartbeats and cause elections");
     } else {
         findings->ok("processors", processors);
     }
@@ -136,14 +137,14 @@ void judge_clock(const ClockState& clock, Findings* findings) {
     constexpr int64_t kStepUs = 5'000;
     if (std::abs(clock.stepped_us) > kStepUs) {
         findings->warn("clock_step",
-                       str_cat("the wall clock was moved by ", clock.stepped_us / 1000, " ms while this was running"),
-                       "let it be slewed (chrony, systemd-timesyncd), not set");
+                       str_cat("the wall clock jumped by ", clock.stepped_us / 1000, " ms during this check"),
+                       "configure chrony or systemd-timesyncd to slew the clock instead of stepping it");
     }
     if (!clock.known)
-        return findings->warn("clock", "the kernel does not tell whether it is synchronized",
-                              "look at chronyc tracking");
+        return findings->warn("clock", "the kernel does not report whether the clock is synchronized",
+                              "check chronyc tracking");
     if (!clock.synchronized) {
-        return findings->warn("clock", "not synchronized by NTP, as far as the kernel knows",
+        return findings->warn("clock", "not synchronized by NTP, according to the kernel",
                               "run chrony or systemd-timesyncd on the machine (not in the container)");
     }
     findings->ok("clock", str_cat("synchronized, at most ", format_duration(clock.error_max_us), " off"));
@@ -162,7 +163,7 @@ void judge_election_timeout(uint64_t election_ms, uint64_t heartbeat_ms, uint64_
     if (suggested > election_ms) {
         return findings->warn(
             "election_timeout", text,
-            str_cat("on all nodes: --election-timeout=", suggested, ", or leaders change for nothing"));
+            str_cat("set on all nodes: --election-timeout=", suggested, ", to avoid unnecessary leader changes"));
     }
     findings->ok("election_timeout", text);
 }
@@ -176,7 +177,8 @@ void judge_clock_offset(std::string_view other, int64_t offset_us, Findings* fin
     }
     const std::string text = str_cat(other, ": its clock is ", format_duration(static_cast<uint64_t>(distance_us)),
                                      offset_us > 0 ? " ahead of" : " behind", " ours");
-    const std::string advice = "files get wrong times, and sessions end too early: synchronize both with NTP";
+    const std::string advice =
+        "clock skew causes wrong file times and early session expiry: synchronize both clocks with NTP";
     if (distance_us < kFailUs) return findings->warn("clock_offset", text, advice);
     findings->fail("clock_offset", text, advice);
 }

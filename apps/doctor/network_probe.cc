@@ -71,7 +71,7 @@ Addresses resolve(const HostPort& place) {
     const auto asked = questions().find(to_string(place));
     const Question question = asked != questions().end() ? asked->second : ask(place);
     if (question.answer.wait_until(question.until) == std::future_status::ready) return question.answer.get();
-    return {nullptr, str_cat("the name ", place.host, " cannot be resolved: no name server has answered"), 0};
+    return {nullptr, str_cat("the name ", place.host, " cannot be resolved: no name server responded"), 0};
 }
 
 // 0 or an errno.
@@ -191,7 +191,7 @@ HttpProbe probe_http(const std::string& host_and_port, const std::string& path, 
     ::close(connected);
     const size_t end = answer.find("\r\n\r\n");
     if (!answer.starts_with("HTTP/1.") || end == std::string::npos) {
-        probe.error = error != 0 ? strerror(error) : "what answers there does not speak HTTP";
+        probe.error = error != 0 ? strerror(error) : "the response is not valid HTTP";
         return probe;
     }
     const std::string_view head = std::string_view(answer).substr(0, end);

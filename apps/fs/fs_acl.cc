@@ -7,10 +7,10 @@
 #include "apps/fs/fs_tools.h"
 #include "runtime/text.h"
 
-DEFINE_string(acl_modify, "", "entries to add or change: u:1000:rw,g:7:r");
-DEFINE_string(acl_remove, "", "entries to remove: u:1000,g:7");
-DEFINE_bool(acl_remove_all, false, "leave only what the permission bits say");
-DEFINE_bool(acl_default, false, "of a directory: the list that is given to what is made in there");
+DEFINE_string(acl_modify, "", "ACL entries to add or change: u:1000:rw,g:7:r");
+DEFINE_string(acl_remove, "", "ACL entries to remove: u:1000,g:7");
+DEFINE_bool(acl_remove_all, false, "remove all extended ACL entries and keep the permission bits");
+DEFINE_bool(acl_default, false, "operate on a directory's default ACL, which new files and subdirectories inherit");
 
 namespace sandstore {
 
@@ -61,12 +61,13 @@ void change(Client& client, const std::string& path, FsErrors& errors) {
 }  // namespace
 
 int fs_getfacl(int argc, char** argv) {
-    const CommandSpec spec = command_spec({.name = "fs getfacl",
-                                           .summary = "Shows who may do what with files and directories.",
-                                           .usage = "sandstore fs getfacl PATH...",
-                                           .positionals_min = 1,
-                                           .positionals_max = kAnyNumber,
-                                           .positionals_name = "PATH"});
+    const CommandSpec spec =
+        command_spec({.name = "fs getfacl",
+                      .summary = "Show the POSIX access control lists (ACLs) of files and directories.",
+                      .usage = "sandstore fs getfacl PATH...",
+                      .positionals_min = 1,
+                      .positionals_max = kAnyNumber,
+                      .positionals_name = "PATH"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         for (const std::string& path : paths) show(client, path, errors);
     });
@@ -75,14 +76,14 @@ int fs_getfacl(int argc, char** argv) {
 int fs_setfacl(int argc, char** argv) {
     const CommandSpec spec = command_spec(
         {.name = "fs setfacl",
-         .summary = "Says what single users and groups may do with files and directories.",
+         .summary = "Change the POSIX access control lists (ACLs) of files and directories.",
          .usage = "sandstore fs setfacl [-d] -m ENTRIES|-x ENTRIES|-b PATH...",
          .flags = {"modify=acl_modify", "remove=acl_remove", "remove-all=acl_remove_all", "default=acl_default"},
          .letters = {{'m', "modify"}, {'x', "remove"}, {'b', "remove-all"}, {'d', "default"}},
          .positionals_min = 1,
          .positionals_max = kAnyNumber,
          .positionals_name = "PATH",
-         .notes = "Users and groups by number: the cluster knows no names. Who mounts the cluster is held to it.\n"});
+         .notes = "Users and groups are given as numeric IDs. Mounts enforce the ACLs.\n"});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const bool says = !FLAGS_acl_modify.empty() || !FLAGS_acl_remove.empty();

@@ -6,10 +6,10 @@
 #include "apps/fs/fs_tools.h"
 #include "runtime/text.h"
 
-DEFINE_bool(parents, false, "make what is missing on the way; an existing directory is fine");
-DEFINE_bool(force, false, "what is not there is no error");
-DEFINE_bool(no_clobber, false, "do not replace what is there");
-DEFINE_string(size, "", "size in bytes; also with K, M or G: 4096, 64K, 8MiB");
+DEFINE_bool(parents, false, "create missing parent directories; an existing directory is not an error");
+DEFINE_bool(force, false, "ignore paths that do not exist");
+DEFINE_bool(no_clobber, false, "do not overwrite an existing file");
+DEFINE_string(size, "", "size in bytes, optionally with a unit: 4096, 64K, 8MiB");
 
 DECLARE_bool(recursive);
 
@@ -22,7 +22,7 @@ const FlagRule kSizeRule("size", size_between(0, kSizeMax));
 
 void remove(Client& client, const std::string& path, FsErrors& errors) {
     if (tidy_path(path) == "/") return errors.say(path, "refusing to remove the root directory");
-    if (ends_with_dots(path)) return errors.say(path, "refusing to remove what is named by \".\" or \"..\"");
+    if (ends_with_dots(path)) return errors.say(path, "refusing to remove \".\" or \"..\"");
     const Result<pb::Attributes> attributes = client.stat(path, path.ends_with('/'));  // A link goes, not its target.
     const bool absent = attributes.code() == pb::STATUS_ENOENT || attributes.code() == pb::STATUS_ENOTDIR;
     if (absent && FLAGS_force) return;
@@ -40,7 +40,8 @@ void remove(Client& client, const std::string& path, FsErrors& errors) {
 
 void move(Client& client, const std::string& from, const std::string& place, FsErrors& errors) {
     const std::string both = str_cat(from, " -> ", place);
-    if (!FLAGS_no_clobber && tidy_path(from) == tidy_path(place)) return errors.say(both, "they are the same file");
+    if (!FLAGS_no_clobber && tidy_path(from) == tidy_path(place))
+        return errors.say(both, "source and destination are the same file");
     if (place.ends_with('/')) {
         const Result<pb::Attributes> moved = client.stat(from, false);
         if (moved.ok() && !is_directory(*moved)) return errors.say(both, ClientStatus(pb::STATUS_ENOTDIR));
@@ -54,7 +55,7 @@ void move(Client& client, const std::string& from, const std::string& place, FsE
 
 int fs_mkdir(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs mkdir",
-                                           .summary = "Makes directories.",
+                                           .summary = "Create directories.",
                                            .usage = "sandstore fs mkdir [-p] PATH...",
                                            .flags = {"parents"},
                                            .letters = {{'p', "parents"}},
@@ -71,7 +72,7 @@ int fs_mkdir(int argc, char** argv) {
 
 int fs_rm(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs rm",
-                                           .summary = "Removes files, and with -r directories with all below them.",
+                                           .summary = "Remove files, or with -r directories and their contents.",
                                            .usage = "sandstore fs rm [-rf] [--trash=TIME] PATH...",
                                            .flags = {"recursive", "force", "trash"},
                                            .letters = {{'r', "recursive"}, {'R', "recursive"}, {'f', "force"}},
@@ -89,7 +90,7 @@ int fs_rm(int argc, char** argv) {
 
 int fs_mv(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs mv",
-                                           .summary = "Renames a file or directory, or moves several into a directory.",
+                                           .summary = "Rename a file or directory, or move several into a directory.",
                                            .usage = "sandstore fs mv [-n] FROM... TO",
                                            .flags = {"no_clobber"},
                                            .letters = {{'n', "no_clobber"}},
@@ -105,7 +106,7 @@ int fs_mv(int argc, char** argv) {
             const std::string& from = paths[i];
             const std::string place = *into ? join_path(to, base_name(from)) : to;
             if (ends_with_dots(from) || tidy_path(from) == "/") {
-                errors.say(from, "refusing to move the root, or what is named by \".\" or \"..\"");
+                errors.say(from, "refusing to move the root directory, \".\" or \"..\"");
             } else if (FLAGS_no_clobber || errors.may_make(made, from, place)) {
                 // With -n nothing is written over anyway.
                 move(client, from, place, errors);
@@ -116,14 +117,14 @@ int fs_mv(int argc, char** argv) {
 
 int fs_truncate(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs truncate",
-                                           .summary = "Cuts files to a size, or grows them with zeros.",
+                                           .summary = "Shrink files to a size, or extend them with zeros.",
                                            .usage = "sandstore fs truncate -s SIZE PATH...",
                                            .flags = {"size"},
                                            .letters = {{'s', "size"}},
                                            .positionals_min = 1,
                                            .positionals_max = kAnyNumber,
                                            .positionals_name = "PATH",
-                                           .notes = "A file that is not there is made.\n",
+                                           .notes = "A file that does not exist is created.\n",
                                            .required = {"size"}});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         const uint64_t size = parse_size(FLAGS_size).value_or(0);

@@ -23,26 +23,27 @@ std::optional<FileCoding> parse_coding(std::string_view text) {
 }  // namespace
 
 int fs_setcoding(int argc, char** argv) {
-    const CommandSpec spec = command_spec(
-        {.name = "fs setcoding",
-         .summary = "Has files below a directory that do not change any more kept as parts with parity.",
-         .usage = "sandstore fs setcoding DATA+PARITY DIRECTORY...",
-         .positionals_min = 2,
-         .positionals_max = kAnyNumber,
-         .positionals_name = "DATA+PARITY DIRECTORY...",
-         .notes =
-             "4+2 cuts 8 MiB into 4 parts and computes 2 beside them, each on a node of its own: any 2 nodes may be\n"
-             "lost, as with 3 copies, and it takes half the room. 2 to 8 parts, 1 to 4 of parity, as many nodes as "
-             "both\n"
-             "together. `off`: its files stay copies; `inherit`: as the directory above says. Files are coded in the\n"
-             "background when they have not changed for --code-after of the nodes, and read and written as before.\n"
-             "What is coded stays so until it is written anew.\n"});
+    const CommandSpec spec = command_spec({.name = "fs setcoding",
+                                           .summary = "Set the erasure coding scheme for files below a directory.",
+                                           .usage = "sandstore fs setcoding DATA+PARITY DIRECTORY...",
+                                           .positionals_min = 2,
+                                           .positionals_max = kAnyNumber,
+                                           .positionals_name = "DATA+PARITY DIRECTORY...",
+                                           .notes = "4+2 splits 8 MiB into 4 data fragments and adds 2 parity "
+                                                    "fragments, each on a different node. Like 3 replicas it\n"
+                                                    "survives the loss of any 2 nodes, in half the space. DATA is 2 to "
+                                                    "8 and PARITY is 1 to 4; the cluster needs\n"
+                                                    "DATA+PARITY nodes. `off` keeps files replicated; `inherit` uses "
+                                                    "the parent directory's setting. Files are\n"
+                                                    "encoded in the background once they have been unmodified for the "
+                                                    "nodes' --code-after, and remain readable and\n"
+                                                    "writable. Encoded data stays encoded until it is rewritten.\n"});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::optional<FileCoding> coding = parse_coding(parsed.positionals.front());
     if (!coding) {
-        return usage_error(
-            spec, str_cat("bad coding \"", parsed.positionals.front(), "\": expected 2+1 to 8+4, off or inherit"));
+        return usage_error(spec, str_cat("bad erasure coding scheme \"", parsed.positionals.front(),
+                                         "\": expected 2+1 to 8+4, off or inherit"));
     }
     Client client(fs_client_options());
     FsErrors errors;

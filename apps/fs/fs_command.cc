@@ -17,34 +17,34 @@ namespace {
 
 constexpr Command kCommands[] = {
     {"ls", fs_ls, "list directories", "ls [-laR] [PATH...]"},
-    {"tree", fs_tree, "show a directory with all below it", "tree [PATH...]"},
-    {"stat", fs_stat, "show what is known of a file", "stat PATH..."},
-    {"mkdir", fs_mkdir, "make directories", "mkdir [-p] PATH..."},
+    {"tree", fs_tree, "show a directory tree", "tree [PATH...]"},
+    {"stat", fs_stat, "show file attributes", "stat PATH..."},
+    {"mkdir", fs_mkdir, "create directories", "mkdir [-p] PATH..."},
     {"put", fs_put, "copy files into the cluster; - is standard input", "put LOCAL... REMOTE"},
     {"get", fs_get, "copy files out of the cluster; - is standard output", "get REMOTE... [LOCAL]"},
     {"cat", fs_cat, "write files to standard output", "cat PATH..."},
-    {"sync", fs_sync, "make a directory like another one, in or out of the cluster", "sync [--delete] LOCAL :REMOTE"},
-    {"find", fs_find, "show what is below a directory and fits", "find [PATH...] [--name=GLOB]"},
-    {"du", fs_du, "show how much directories hold", "du [-s] [PATH...]"},
+    {"sync", fs_sync, "synchronize a directory into or out of the cluster", "sync [--delete] LOCAL :REMOTE"},
+    {"find", fs_find, "search for files below a directory", "find [PATH...] [--name=GLOB]"},
+    {"du", fs_du, "show the space used by directories", "du [-s] [PATH...]"},
     {"rm", fs_rm, "remove files and directories", "rm [-rf] PATH..."},
-    {"trash", fs_trash, "show what was removed from directories with --trash", "trash [--empty] [DIRECTORY...]"},
-    {"restore", fs_restore, "bring back what was removed so", "restore PATH..."},
+    {"trash", fs_trash, "list or empty a directory's trash", "trash [--empty] [DIRECTORY...]"},
+    {"restore", fs_restore, "restore files from the trash", "restore PATH..."},
     {"cp", fs_cp, "copy within the cluster", "cp [-r] FROM... TO"},
-    {"clone", fs_clone, "copy at once, whatever the size: both share the bytes", "clone FROM TO"},
-    {"snapshot", fs_snapshot, "keep a directory as it is now, or show what is kept", "snapshot DIRECTORY [NAME]"},
+    {"clone", fs_clone, "create a copy-on-write clone", "clone FROM TO"},
+    {"snapshot", fs_snapshot, "create, list or remove directory snapshots", "snapshot DIRECTORY [NAME]"},
     {"mv", fs_mv, "rename or move", "mv [-n] FROM... TO"},
-    {"ln", fs_ln, "give a file one more name, or make a symbolic link", "ln [-s] TARGET PATH"},
+    {"ln", fs_ln, "create a hard or symbolic link", "ln [-s] TARGET PATH"},
     {"chmod", fs_chmod, "change permissions", "chmod MODE PATH..."},
-    {"chown", fs_chown, "change owner and group, by number", "chown UID[:GID] PATH..."},
-    {"touch", fs_touch, "make files, or note that they changed now", "touch PATH..."},
+    {"chown", fs_chown, "change the numeric owner and group", "chown UID[:GID] PATH..."},
+    {"touch", fs_touch, "create files or update their timestamps", "touch PATH..."},
     {"getfattr", fs_getfattr, "show extended attributes", "getfattr PATH..."},
     {"setfattr", fs_setfattr, "set or remove an extended attribute", "setfattr -n NAME [-v VALUE|-x] PATH..."},
-    {"getfacl", fs_getfacl, "show who may do what", "getfacl PATH..."},
-    {"setfacl", fs_setfacl, "say what single users and groups may do", "setfacl -m u:1000:rw PATH..."},
-    {"truncate", fs_truncate, "cut a file, or grow it with zeros", "truncate -s SIZE PATH..."},
-    {"setcopies", fs_setcopies, "say how many nodes keep files, 1 to 5", "setcopies N PATH..."},
-    {"setcoding", fs_setcoding, "have files at rest kept as parts with parity", "setcoding 4+2 DIRECTORY..."},
-    {"df", fs_df, "show how full the cluster is", "df"},
+    {"getfacl", fs_getfacl, "show access control lists (ACLs)", "getfacl PATH..."},
+    {"setfacl", fs_setfacl, "change access control lists (ACLs)", "setfacl -m u:1000:rw PATH..."},
+    {"truncate", fs_truncate, "shrink or extend a file", "truncate -s SIZE PATH..."},
+    {"setcopies", fs_setcopies, "set the replication factor, 1 to 5", "setcopies N PATH..."},
+    {"setcoding", fs_setcoding, "set the erasure coding scheme", "setcoding 4+2 DIRECTORY..."},
+    {"df", fs_df, "show the cluster's used and free space", "df"},
 };
 
 }  // namespace
@@ -116,9 +116,10 @@ std::string shown(std::string_view name) {
 }
 
 int fs_command(int argc, char** argv) {
-    constexpr CommandFamily kFamily = {"fs", "files and directories of a cluster.", "[flags] ...",
-                                       "All take --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and --timeout; "
-                                       "`sandstore fs COMMAND --help` tells more."};
+    constexpr CommandFamily kFamily = {
+        "fs", "manage files and directories.", "[flags] ...",
+        "All commands take --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and --timeout.\n"
+        "Run `sandstore fs COMMAND --help` for details."};
     return run_subcommand(kFamily, kCommands, argc, argv);
 }
 

@@ -10,7 +10,7 @@
 #include "apps/fs/fs_tools.h"
 #include "runtime/text.h"
 
-DEFINE_bool(new_only, false, "leave what is written already as it is");
+DEFINE_bool(new_only, false, "apply the replication factor only to data written from now on");
 
 namespace sandstore {
 
@@ -37,7 +37,7 @@ void set_copies(Client& client, const std::string& path, uint32_t copies, FsErro
     if (!in_force.ok()) return errors.say(path, in_force.status());
     const Relabeled done = relabel_tree(client, tidy_path(path), *in_force);
     for (const RelabelFailure& failure : done.failures) errors.say(failure.path, failure.status);
-    const std::string number = *in_force == 0 ? "the usual number of" : str_cat(*in_force);
+    const std::string number = *in_force == 0 ? "the default number of" : str_cat(*in_force);
     std::printf("%s: %" PRIu64 " file%s, %" PRIu64 " chunk%s will have %s cop%s\n", shown(tidy_path(path)).c_str(),
                 done.files, done.files == 1 ? "" : "s", done.chunks, done.chunks == 1 ? "" : "s", number.c_str(),
                 *in_force == 1 ? "y" : "ies");
@@ -46,25 +46,24 @@ void set_copies(Client& client, const std::string& path, uint32_t copies, FsErro
 }  // namespace
 
 int fs_setcopies(int argc, char** argv) {
-    const CommandSpec spec = command_spec(
-        {.name = "fs setcopies",
-         .summary = "Says how many nodes keep a file, or all files below a directory.",
-         .usage = "sandstore fs setcopies [--new-only] N PATH...",
-         .flags = {"new_only"},
-         .positionals_min = 2,
-         .positionals_max = kAnyNumber,
-         .positionals_name = "N PATH...",
-         .notes =
-             "N is 1 to 5, or `inherit`: as the directory above says, and where none does, as --copies of the nodes.\n"
-             "The nearest number on the way up counts. What is written already gets it, too: the cluster makes copies, "
-             "or\n"
-             "lets some go, in the background. A command that was broken off can be run again and does what is "
-             "left.\n"});
+    const CommandSpec spec =
+        command_spec({.name = "fs setcopies",
+                      .summary = "Set the replication factor of a file, or of all files below a directory.",
+                      .usage = "sandstore fs setcopies [--new-only] N PATH...",
+                      .flags = {"new_only"},
+                      .positionals_min = 2,
+                      .positionals_max = kAnyNumber,
+                      .positionals_name = "N PATH...",
+                      .notes = "N is 1 to 5, or `inherit` to use the setting of the nearest ancestor directory that "
+                               "has one, and otherwise the\n"
+                               "nodes' --copies. Existing data is changed too: the cluster adds or removes replicas in "
+                               "the background. Run an\n"
+                               "interrupted command again to resume it.\n"});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::optional<uint32_t> copies = parse_copies(parsed.positionals.front());
     if (!copies) {
-        return usage_error(spec, str_cat("bad number of copies \"", parsed.positionals.front(), "\": expected 1..",
+        return usage_error(spec, str_cat("bad replication factor \"", parsed.positionals.front(), "\": expected 1..",
                                          kOwnCopiesMax, " or ", kInherit));
     }
     Client client(fs_client_options());

@@ -62,7 +62,7 @@ class Copying final : public SyncHands {
         if (!now.ok()) return now.status();
         const bool is_same = now->inode() == before.inode() && now->change_time_us() == before.change_time_us() &&
                              now->size() == before.size();
-        return is_same ? ClientStatus() : ClientStatus(pb::STATUS_ESTALE, "it changed while it was copied");
+        return is_same ? ClientStatus() : ClientStatus(pb::STATUS_ESTALE, "the file changed while it was being copied");
     }
 
     Client& client_;
@@ -81,7 +81,7 @@ void copy_any(Client& client, const std::string& from, const std::string& to, Fs
         copying.copy(from, to);
         return;
     }
-    if (!FLAGS_recursive) return errors.say(from, "is a directory: -r copies it with all below");
+    if (!FLAGS_recursive) return errors.say(from, "is a directory; use -r to copy it recursively");
     if (target.ok() && !is_directory(*target)) return errors.say(to, ClientStatus(pb::STATUS_ENOTDIR));
     const std::string inside = tidy_path(from) == "/" ? "/" : str_cat(tidy_path(from), "/");
     if (tidy_path(to).starts_with(inside)) return errors.say(from, "cannot be copied into itself");
@@ -94,7 +94,7 @@ void copy_any(Client& client, const std::string& from, const std::string& to, Fs
 int fs_cp(int argc, char** argv) {
     const CommandSpec spec = command_spec(
         {.name = "fs cp",
-         .summary = "Copies files within the cluster, and with -r directories with all below them.",
+         .summary = "Copy files within the cluster, or with -r directories and their contents.",
          .usage = "sandstore fs cp [-r] FROM... TO",
          .flags = {"recursive", "acknowledge"},
          .letters = {{'r', "recursive"}, {'R', "recursive"}},
@@ -102,8 +102,8 @@ int fs_cp(int argc, char** argv) {
          .positionals_max = kAnyNumber,
          .positionals_name = "FROM... TO",
          .notes =
-             "When TO is a directory, what is copied keeps its name in there. Modes come along, and in directories "
-             "times\nand symbolic links, too.\n"});
+             "If TO is a directory, the sources are copied into it under their own names. Modes are preserved; within\n"
+             "directories, so are timestamps and symbolic links.\n"});
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         const std::string& to = paths.back();
         const std::optional<bool> into = is_into(client, to, paths.size() > 2, errors);

@@ -12,14 +12,14 @@
 #include "apps/terminal/units.h"
 #include "runtime/text.h"
 
-DEFINE_string(find_name, "", "only names that fit, as a shell has it: *.log");
-DEFINE_string(find_type, "", "only regular files (f), directories (d), symbolic links (l)");
-DEFINE_string(find_size, "", "only files larger (+1M) or smaller (-4K) than this, or of exactly so many bytes");
-DEFINE_string(find_newer, "", "only what changed within this time: 90s, 15m, 24h");
-DEFINE_string(find_older, "", "only what did not change within this time");
-DEFINE_bool(find_print0, false, "end each path with a zero byte, for xargs -0");
-DEFINE_bool(du_summarize, false, "only the sum of each path given");
-DEFINE_bool(du_bytes, false, "exact numbers of bytes");
+DEFINE_string(find_name, "", "match names against this shell pattern, such as *.log");
+DEFINE_string(find_type, "", "match only regular files (f), directories (d) or symbolic links (l)");
+DEFINE_string(find_size, "", "match files larger (+1M) or smaller (-4K) than this size, or of exactly this size");
+DEFINE_string(find_newer, "", "match entries modified within this duration: 90s, 15m, 24h");
+DEFINE_string(find_older, "", "match entries not modified within this duration");
+DEFINE_bool(find_print0, false, "terminate each path with a NUL byte, for xargs -0");
+DEFINE_bool(du_summarize, false, "print only the total for each argument");
+DEFINE_bool(du_bytes, false, "print exact sizes in bytes");
 
 namespace sandstore {
 
@@ -52,7 +52,7 @@ std::string read_wanted(Wanted* wanted) {
     for (const auto& [flag, text] : {std::pair("--newer", FLAGS_find_newer), {"--older", FLAGS_find_older}}) {
         if (text.empty()) continue;
         const std::optional<uint64_t> age = parse_duration_us(text);
-        if (!age || *age > kLongestUs) return str_cat("bad ", flag, " \"", text, "\": expected a time such as 24h");
+        if (!age || *age > kLongestUs) return str_cat("bad ", flag, " \"", text, "\": expected a duration such as 24h");
         const uint64_t now = now_us();
         const uint64_t then = now - std::min(now, *age);
         (std::string_view(flag) == "--newer" ? wanted->changed_after_us : wanted->changed_before_us) = then;
@@ -142,7 +142,7 @@ void for_each(Client& client, const std::vector<std::string>& given, FsErrors& e
 int fs_find(int argc, char** argv) {
     const CommandSpec spec =
         command_spec({.name = "fs find",
-                      .summary = "Shows the paths of what is below a directory and fits all that is asked for.",
+                      .summary = "Print the paths below a directory that match all given conditions.",
                       .usage = "sandstore fs find [PATH...] [--name=GLOB] [--type=f|d|l] [--size=+1M] [--newer=24h]",
                       .flags = {"name=find_name", "type=find_type", "size=find_size", "newer=find_newer",
                                 "older=find_older", "print0=find_print0"},
@@ -161,15 +161,16 @@ int fs_find(int argc, char** argv) {
 }
 
 int fs_du(int argc, char** argv) {
-    const CommandSpec spec = command_spec({.name = "fs du",
-                                           .summary = "Shows how many bytes directories hold, with all below them.",
-                                           .usage = "sandstore fs du [-sb] [PATH...]",
-                                           .flags = {"summarize=du_summarize", "bytes=du_bytes"},
-                                           .letters = {{'s', "summarize"}, {'b', "bytes"}},
-                                           .positionals_max = kAnyNumber,
-                                           .positionals_name = "PATH",
-                                           .notes = "Of the bytes stored, once: `sandstore fs df` counts all copies. "
-                                                    "Holes take nothing.\n"});
+    const CommandSpec spec = command_spec(
+        {.name = "fs du",
+         .summary = "Show the space used by directories and their contents.",
+         .usage = "sandstore fs du [-sb] [PATH...]",
+         .flags = {"summarize=du_summarize", "bytes=du_bytes"},
+         .letters = {{'s', "summarize"}, {'b', "bytes"}},
+         .positionals_max = kAnyNumber,
+         .positionals_name = "PATH",
+         .notes =
+             "Stored bytes are counted once, and holes are not counted. `sandstore fs df` counts all replicas.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& given, FsErrors& errors) {
         Usage usage(client, errors);
         for_each(client, given, errors,

@@ -9,9 +9,9 @@
 #include "apps/terminal/units.h"
 #include "runtime/text.h"
 
-DEFINE_bool(long, false, "mode, links, owner, group, size and time of each entry");
-DEFINE_bool(all, false, "names that start with a dot, too");
-DEFINE_bool(recursive, false, "with all below");
+DEFINE_bool(long, false, "show the mode, link count, owner, group, size and time of each entry");
+DEFINE_bool(all, false, "include names that start with a dot");
+DEFINE_bool(recursive, false, "operate on directories recursively");
 
 namespace sandstore {
 
@@ -88,7 +88,7 @@ std::string copies_text(Client& client, const std::string& path, const pb::Attri
     if (of.copies() != 0) return str_cat(of.copies(), " (set here)");
     const Result<uint32_t> above = client.copies_at(path);
     if (!above.ok()) return "";
-    if (*above != 0) return str_cat(*above, " (set above)");
+    if (*above != 0) return str_cat(*above, " (inherited)");
     const Result<pb::QueryResult> usual = client.stat_file_system();
     return usual.ok() ? str_cat(usual->copies()) : "";
 }
@@ -112,7 +112,7 @@ void print_stat(const std::string& path, const pb::Attributes& of, const std::st
 
 int fs_ls(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs ls",
-                                           .summary = "Lists directories, their entries by name.",
+                                           .summary = "List directory entries, sorted by name.",
                                            .usage = "sandstore fs ls [-laR] [PATH...]",
                                            .flags = {"long", "all", "recursive"},
                                            .letters = {{'l', "long"}, {'a', "all"}, {'R', "recursive"}},
@@ -144,7 +144,7 @@ int fs_ls(int argc, char** argv) {
 
 int fs_tree(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs tree",
-                                           .summary = "Shows directories with all below them.",
+                                           .summary = "Show directories and their contents as a tree.",
                                            .usage = "sandstore fs tree [PATH...]",
                                            .positionals_max = kAnyNumber,
                                            .positionals_name = "PATH"});
@@ -174,7 +174,7 @@ int fs_tree(int argc, char** argv) {
 
 int fs_stat(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs stat",
-                                           .summary = "Shows what is known of files and directories.",
+                                           .summary = "Show the attributes of files and directories.",
                                            .usage = "sandstore fs stat PATH...",
                                            .positionals_min = 1,
                                            .positionals_max = kAnyNumber,
@@ -196,26 +196,25 @@ int fs_stat(int argc, char** argv) {
 }
 
 int fs_df(int argc, char** argv) {
-    const CommandSpec spec =
-        command_spec({.name = "fs df",
-                      .summary = "Shows how full the cluster is.",
-                      .usage = "sandstore fs df",
-                      .notes = "Total, used and available count the disks of all nodes; a file takes "
-                               "its size times the copies.\n"});
+    const CommandSpec spec = command_spec({.name = "fs df",
+                                           .summary = "Show the cluster's used and free space.",
+                                           .usage = "sandstore fs df",
+                                           .notes = "Total, used and available space cover the disks of all nodes. A "
+                                                    "file uses its size times its replication factor.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>&, FsErrors& errors) {
         const Result<pb::QueryResult> result = client.stat_file_system();
         if (!result.ok()) return errors.say("df", result.status());
         const uint64_t total = result->disk_total_bytes();
         const uint64_t free = std::min(result->disk_free_bytes(), total);
         const double used_share = total == 0 ? 0 : static_cast<double>(total - free) / static_cast<double>(total);
-        std::printf("%12s %12s %12s %5s %12s %10s %10s %7s\n", "Total", "Used", "Available", "Use%", "Files hold",
+        std::printf("%12s %12s %12s %5s %12s %10s %10s %7s\n", "Total", "Used", "Available", "Use%", "File data",
                     "Inodes", "Chunks", "Copies");
         std::printf("%12s %12s %12s %4.0f%% %12s %10" PRIu64 " %10" PRIu64 " %7u\n", format_bytes(total).c_str(),
                     format_bytes(total - free).c_str(), format_bytes(free).c_str(), used_share * 100,
                     format_bytes(result->file_bytes()).c_str(), result->inode_count(), result->chunk_count(),
                     result->copies());
         if (result->coded_bytes() == 0) return;
-        std::printf("\n%s are coded, with %s of parity.\n", format_bytes(result->coded_bytes()).c_str(),
+        std::printf("\n%s are erasure coded, with %s of parity.\n", format_bytes(result->coded_bytes()).c_str(),
                     format_bytes(result->parity_bytes()).c_str());
     });
 }

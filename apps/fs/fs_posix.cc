@@ -9,10 +9,10 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 
-DEFINE_bool(symbolic, false, "a symbolic link, which leads to whatever has that name");
-DEFINE_string(attribute_name, "", "with its namespace: user.origin");
-DEFINE_string(attribute_value, "", "as it is, without quotes of its own");
-DEFINE_bool(attribute_remove, false, "remove it");
+DEFINE_bool(symbolic, false, "create a symbolic link instead of a hard link");
+DEFINE_string(attribute_name, "", "attribute name including its namespace, such as user.origin");
+DEFINE_string(attribute_value, "", "attribute value, taken literally");
+DEFINE_bool(attribute_remove, false, "remove the attribute");
 
 namespace sandstore {
 
@@ -50,7 +50,7 @@ int change_attributes(int argc, char** argv, const CommandSpec& spec,
 
 int fs_ln(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs ln",
-                                           .summary = "Gives a file one more name, or makes a symbolic link.",
+                                           .summary = "Create a hard link or a symbolic link.",
                                            .usage = "sandstore fs ln [-s] TARGET PATH",
                                            .flags = {"symbolic"},
                                            .letters = {{'s', "symbolic"}},
@@ -66,7 +66,7 @@ int fs_ln(int argc, char** argv) {
 
 int fs_chmod(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs chmod",
-                                           .summary = "Changes the permissions of files and directories.",
+                                           .summary = "Change the permissions of files and directories.",
                                            .usage = "sandstore fs chmod MODE PATH...",
                                            .positionals_min = 2,
                                            .positionals_max = kAnyNumber,
@@ -81,14 +81,13 @@ int fs_chmod(int argc, char** argv) {
 }
 
 int fs_chown(int argc, char** argv) {
-    const CommandSpec spec =
-        command_spec({.name = "fs chown",
-                      .summary = "Changes owner and group of files and directories.",
-                      .usage = "sandstore fs chown UID[:GID] PATH...",
-                      .positionals_min = 2,
-                      .positionals_max = kAnyNumber,
-                      .positionals_name = "UID[:GID] PATH",
-                      .notes = "By number: the cluster knows no names. :GID changes the group alone.\n"});
+    const CommandSpec spec = command_spec({.name = "fs chown",
+                                           .summary = "Change the owner and group of files and directories.",
+                                           .usage = "sandstore fs chown UID[:GID] PATH...",
+                                           .positionals_min = 2,
+                                           .positionals_max = kAnyNumber,
+                                           .positionals_name = "UID[:GID] PATH",
+                                           .notes = "IDs are numeric. :GID changes only the group.\n"});
     return change_attributes(argc, argv, spec, [](const std::string& word, pb::SetAttributes* set) -> std::string {
         const size_t colon = std::min(word.find(':'), word.size());
         const std::string_view owner = std::string_view(word).substr(0, colon);
@@ -104,12 +103,13 @@ int fs_chown(int argc, char** argv) {
 }
 
 int fs_touch(int argc, char** argv) {
-    const CommandSpec spec = command_spec({.name = "fs touch",
-                                           .summary = "Makes files that are not there; others have changed now.",
-                                           .usage = "sandstore fs touch PATH...",
-                                           .positionals_min = 1,
-                                           .positionals_max = kAnyNumber,
-                                           .positionals_name = "PATH"});
+    const CommandSpec spec =
+        command_spec({.name = "fs touch",
+                      .summary = "Update the timestamps of files, and create those that do not exist.",
+                      .usage = "sandstore fs touch PATH...",
+                      .positionals_min = 1,
+                      .positionals_max = kAnyNumber,
+                      .positionals_name = "PATH"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         for (const std::string& path : paths) {
             pb::SetAttributes now;
@@ -125,7 +125,7 @@ int fs_touch(int argc, char** argv) {
 
 int fs_getfattr(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs getfattr",
-                                           .summary = "Shows extended attributes and their values.",
+                                           .summary = "Show extended attributes and their values.",
                                            .usage = "sandstore fs getfattr PATH...",
                                            .positionals_min = 1,
                                            .positionals_max = kAnyNumber,
@@ -149,7 +149,7 @@ int fs_getfattr(int argc, char** argv) {
 int fs_setfattr(int argc, char** argv) {
     const CommandSpec spec =
         command_spec({.name = "fs setfattr",
-                      .summary = "Sets an extended attribute, or removes it.",
+                      .summary = "Set or remove an extended attribute.",
                       .usage = "sandstore fs setfattr -n NAME [-v VALUE|-x] PATH...",
                       .flags = {"name=attribute_name", "value=attribute_value", "remove=attribute_remove"},
                       .letters = {{'n', "name"}, {'v', "value"}, {'x', "remove"}},
@@ -157,7 +157,7 @@ int fs_setfattr(int argc, char** argv) {
                       .positionals_max = kAnyNumber,
                       .positionals_name = "PATH"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
-        if (FLAGS_attribute_name.empty()) return errors.say("-n", "the attribute's name is missing");
+        if (FLAGS_attribute_name.empty()) return errors.say("-n", "missing attribute name");
         for (const std::string& path : paths) {
             const std::optional<std::string> value =
                 FLAGS_attribute_remove ? std::nullopt : std::optional<std::string>(FLAGS_attribute_value);

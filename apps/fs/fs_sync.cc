@@ -16,10 +16,10 @@
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 
-DEFINE_bool(sync_delete, false, "remove what only the target has");
-DEFINE_bool(sync_checksum, false, "compare the content of files of the same size, not their times");
-DEFINE_bool(sync_dry_run, false, "only say what would be done");
-DEFINE_bool(sync_verbose, false, "tell of each file");
+DEFINE_bool(sync_delete, false, "delete files that exist only in the destination");
+DEFINE_bool(sync_checksum, false, "compare files of equal size by content instead of modification time");
+DEFINE_bool(sync_dry_run, false, "only show what would be done");
+DEFINE_bool(sync_verbose, false, "print each file as it is processed");
 
 namespace sandstore {
 
@@ -169,9 +169,9 @@ void sync(Client& client, const std::vector<std::string>& paths, FsErrors& error
                   hands);
     const SyncCounts counts = sync.run(from, to, exists);
     std::string sum = str_cat(counts.copied, " copied (", format_bytes(counts.bytes), "), ", counts.same,
-                              " as they were, ", counts.removed, " removed");
-    if (counts.left_out != 0) str_append(&sum, ", ", counts.left_out, " left out (devices, pipes, sockets)");
-    std::printf("%s%s\n", FLAGS_sync_dry_run ? "would be: " : "", sum.c_str());
+                              " unchanged, ", counts.removed, " removed");
+    if (counts.left_out != 0) str_append(&sum, ", ", counts.left_out, " skipped (devices, pipes, sockets)");
+    std::printf("%s%s\n", FLAGS_sync_dry_run ? "dry run: " : "", sum.c_str());
 }
 
 }  // namespace
@@ -179,7 +179,7 @@ void sync(Client& client, const std::vector<std::string>& paths, FsErrors& error
 int fs_sync(int argc, char** argv) {
     const CommandSpec spec = command_spec(
         {.name = "fs sync",
-         .summary = "Makes one directory like another one: of this machine, or, with a colon, of the cluster.",
+         .summary = "Synchronize a directory into or out of the cluster. A leading colon marks a cluster path.",
          .usage = "sandstore fs sync [-cnv] [--delete] LOCAL :REMOTE, or :REMOTE LOCAL",
          .flags = {"delete=sync_delete", "checksum=sync_checksum", "dry-run=sync_dry_run", "verbose=sync_verbose",
                    "acknowledge"},
@@ -187,18 +187,19 @@ int fs_sync(int argc, char** argv) {
          .positionals_min = 2,
          .positionals_max = 2,
          .positionals_name = "FROM TO",
-         .notes = "What the first directory holds is what the second one holds afterwards. A file of the same size and "
-                  "time of change\n"
-                  "is taken for the same, so a synchronisation that was broken off goes on where it was. Modes, times "
-                  "and symbolic\n"
-                  "links come along; owners, extended attributes and devices do not. Each file is replaced in one "
-                  "step.\n"});
+         .notes = "Copies the contents of the first directory to the second. Files with the same size and modification "
+                  "time are\n"
+                  "skipped, so an interrupted run can be resumed. Modes, timestamps and symbolic links are preserved; "
+                  "owners,\n"
+                  "extended attributes and devices are not. Each file is replaced atomically.\n"});
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         if (paths[0].starts_with(':') == paths[1].starts_with(':')) {
-            return errors.say(paths[1], "one of the two has to be in the cluster, and begin with a colon: :/site");
+            return errors.say(paths[1],
+                              "one of the two paths must be a cluster path, which starts with a colon, such as :/site");
         }
         // ":$DIR" of a script where DIR is not set: with --delete that would be everything.
-        if (paths[0] == ":" || paths[1] == ":") return errors.say(":", "the path is empty; all of the cluster is :/");
+        if (paths[0] == ":" || paths[1] == ":")
+            return errors.say(":", "the path is empty; use :/ for the cluster's root directory");
         sync(client, paths, errors);
     });
 }

@@ -23,7 +23,8 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 
-DEFINE_string(acknowledge, "quorum", "nodes that must have the data on disk before a file is done: one, quorum, all");
+DEFINE_string(acknowledge, "quorum",
+              "replicas that must have the data on disk before the write completes: one, quorum or all");
 
 namespace sandstore {
 
@@ -158,9 +159,10 @@ void put_file(Client& client, const std::string& local, const std::string& remot
     // Stopped for longer than the cluster waits (^Z, a machine asleep): a file has a beginning to go back to.
     for (int puts = 1; puts < kPutsMax && mode && written.status().is_of_a_given_up_upload(); puts++) {
         if (interrupted != 0 || ::lseek(file.get(), 0, SEEK_SET) != 0) break;
-        std::fprintf(stderr,
-                     "sandstore: %s: not heard of for a minute, the cluster gave the upload up; it begins again\n",
-                     one_line(remote).c_str());
+        std::fprintf(
+            stderr,
+            "sandstore: %s: the upload expired after a minute without contact with the cluster; restarting it\n",
+            one_line(remote).c_str());
         written = put();
     }
     if (!written.ok()) say_failure(local, remote, written.status(), errors);
@@ -210,21 +212,20 @@ int run_transfer(int argc, char** argv, const CommandSpec& spec, const FsWork& w
 }
 
 int fs_put(int argc, char** argv) {
-    const CommandSpec spec = command_spec(
-        {.name = "fs put",
-         .summary = "Copies files into the cluster.",
-         .usage = "sandstore fs put [--acknowledge=one|quorum|all] LOCAL... REMOTE",
-         .flags = {"acknowledge"},
-         .positionals_min = 2,
-         .positionals_max = kAnyNumber,
-         .positionals_name = "LOCAL... REMOTE",
-         .notes =
-             "LOCAL - is standard input. When REMOTE is a directory, the files keep their names. A file that is there\n"
-             "is replaced in one step: readers see the old content or the new. --acknowledge=one is done as soon as "
-             "one\n"
-             "node has the data: it is lost with that node's disk when that breaks before the others have it. "
-             "--acknowledge=all\n"
-             "waits for every node that is to keep it, and fails when one of them stays away.\n"});
+    const CommandSpec spec = command_spec({.name = "fs put",
+                                           .summary = "Copy files into the cluster.",
+                                           .usage = "sandstore fs put [--acknowledge=one|quorum|all] LOCAL... REMOTE",
+                                           .flags = {"acknowledge"},
+                                           .positionals_min = 2,
+                                           .positionals_max = kAnyNumber,
+                                           .positionals_name = "LOCAL... REMOTE",
+                                           .notes = "LOCAL may be - for standard input. If REMOTE is a directory, the "
+                                                    "files keep their names. An existing file is\n"
+                                                    "replaced atomically: readers see the old content or the new. "
+                                                    "--acknowledge=one returns as soon as one node has\n"
+                                                    "the data, which is lost if that disk fails before the data is "
+                                                    "replicated. --acknowledge=all waits for every\n"
+                                                    "replica, and fails if one of their nodes stays down.\n"});
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         const std::string& to = paths.back();
         const std::optional<bool> into = is_into(client, to, paths.size() > 2 || to.ends_with('/'), errors);
@@ -233,7 +234,7 @@ int fs_put(int argc, char** argv) {
         for (size_t i = 0; i + 1 < paths.size() && interrupted == 0; ++i) {
             const std::string& local = paths[i];
             if (*into && local == "-") {
-                errors.say(to, "Is a directory (standard input has no name to keep)");
+                errors.say(to, "Is a directory (give a file name when copying from standard input)");
                 continue;
             }
             const std::string place = *into ? join_path(to, local_name(local)) : to;
@@ -243,18 +244,18 @@ int fs_put(int argc, char** argv) {
 }
 
 int fs_get(int argc, char** argv) {
-    const CommandSpec spec = command_spec(
-        {.name = "fs get",
-         .summary = "Copies files out of the cluster.",
-         .usage = "sandstore fs get REMOTE... [LOCAL]",
-         .positionals_min = 1,
-         .positionals_max = kAnyNumber,
-         .positionals_name = "REMOTE... [LOCAL]",
-         .notes =
-             "LOCAL - is standard output. When LOCAL is a directory, or not given (the current one), the files keep\n"
-             "their names. A file appears under its name when it is complete. As cp does, what is there keeps its "
-             "mode, a\n"
-             "symbolic link is followed, and devices, pipes and files with several links are written in place.\n"});
+    const CommandSpec spec = command_spec({.name = "fs get",
+                                           .summary = "Copy files out of the cluster.",
+                                           .usage = "sandstore fs get REMOTE... [LOCAL]",
+                                           .positionals_min = 1,
+                                           .positionals_max = kAnyNumber,
+                                           .positionals_name = "REMOTE... [LOCAL]",
+                                           .notes = "LOCAL may be - for standard output. If LOCAL is a directory (by "
+                                                    "default the current one), the files keep their\n"
+                                                    "names. A file appears under its name only when it is complete. As "
+                                                    "with cp, an existing file keeps its mode,\n"
+                                                    "symbolic links are followed, and devices, pipes and files with "
+                                                    "several hard links are written in place.\n"});
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         std::vector<std::string> remotes = paths;
         std::string to = ".";
@@ -282,7 +283,7 @@ int fs_get(int argc, char** argv) {
 
 int fs_cat(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs cat",
-                                           .summary = "Writes files to standard output, one after the other.",
+                                           .summary = "Concatenate files to standard output.",
                                            .usage = "sandstore fs cat PATH...",
                                            .positionals_min = 1,
                                            .positionals_max = kAnyNumber,

@@ -11,8 +11,8 @@
 #include "apps/terminal/units.h"
 #include "runtime/text.h"
 
-DEFINE_bool(remove_snapshot, false, "remove the snapshot of this name");
-DEFINE_bool(empty_trash, false, "remove it for good");
+DEFINE_bool(remove_snapshot, false, "remove the snapshot NAME");
+DEFINE_bool(empty_trash, false, "permanently delete the contents of the trash");
 
 namespace sandstore {
 
@@ -57,7 +57,7 @@ void restore(Client& client, const std::string& path, FsErrors& errors) {
         if (kept && kept->name == name) newest = entry.name();
     }
     if (errors.count() != errors_before) return;
-    if (newest.empty()) return errors.say(path, "nothing of this name is in its directory's trash");
+    if (newest.empty()) return errors.say(path, "not found in its directory's trash");
     const ClientStatus status = client.rename(join_path(join_path(directory, kTrash), newest), place, true);
     if (!status.ok()) errors.say(path, status);
 }
@@ -65,16 +65,16 @@ void restore(Client& client, const std::string& path, FsErrors& errors) {
 }  // namespace
 
 int fs_trash(int argc, char** argv) {
-    const CommandSpec spec = command_spec(
-        {.name = "fs trash",
-         .summary = "Shows what was removed from a directory and is still kept, with the time when that ends.",
-         .usage = "sandstore fs trash [--empty] [DIRECTORY...]",
-         .flags = {"empty=empty_trash"},
-         .positionals_max = kAnyNumber,
-         .positionals_name = "DIRECTORY",
-         .notes =
-             "What `fs rm` or a mount removes with --trash=TIME is kept for that long, in the directory's `.trash`, "
-             "which lists do\nnot show. `fs restore PATH` brings the last one of a name back.\n"});
+    const CommandSpec spec =
+        command_spec({.name = "fs trash",
+                      .summary = "List the contents of a directory's trash, with their expiry times.",
+                      .usage = "sandstore fs trash [--empty] [DIRECTORY...]",
+                      .flags = {"empty=empty_trash"},
+                      .positionals_max = kAnyNumber,
+                      .positionals_name = "DIRECTORY",
+                      .notes = "Files removed by `fs rm` or a mount with --trash=TIME are kept for that long in the "
+                               "directory's hidden `.trash`.\n"
+                               "`fs restore PATH` restores the most recently removed file of that name.\n"});
     return run_fs(argc, argv, spec, [](Client& client, std::vector<std::string> paths, FsErrors& errors) {
         if (paths.empty()) paths.push_back("/");
         for (const std::string& directory : paths) {
@@ -98,31 +98,30 @@ int fs_trash(int argc, char** argv) {
 }
 
 int fs_restore(int argc, char** argv) {
-    const CommandSpec spec =
-        command_spec({.name = "fs restore",
-                      .summary = "Brings back what was removed and is still in the trash.",
-                      .usage = "sandstore fs restore PATH...",
-                      .positionals_min = 1,
-                      .positionals_max = kAnyNumber,
-                      .positionals_name = "PATH",
-                      .notes = "PATH is where it was. Of several that had this name, the one that was "
-                               "removed last comes back.\n"});
+    const CommandSpec spec = command_spec({.name = "fs restore",
+                                           .summary = "Restore files and directories from the trash.",
+                                           .usage = "sandstore fs restore PATH...",
+                                           .positionals_min = 1,
+                                           .positionals_max = kAnyNumber,
+                                           .positionals_name = "PATH",
+                                           .notes = "PATH is the original path. If several entries had that name, the "
+                                                    "most recently removed one is restored.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         for (const std::string& path : paths) restore(client, path, errors);
     });
 }
 
 int fs_clone(int argc, char** argv) {
-    const CommandSpec spec = command_spec(
-        {.name = "fs clone",
-         .summary = "Copies a file, or a directory with all below it, at once and without copying its bytes.",
-         .usage = "sandstore fs clone FROM TO",
-         .positionals_min = 2,
-         .positionals_max = 2,
-         .positionals_name = "FROM TO",
-         .notes = "The copy is that of one moment. Each of the two may change afterwards without the other. FROM may "
-                  "be in a\n"
-                  "snapshot: that is how it is brought back.\n"});
+    const CommandSpec spec =
+        command_spec({.name = "fs clone",
+                      .summary = "Create a copy-on-write clone of a file or directory tree, without copying its data.",
+                      .usage = "sandstore fs clone FROM TO",
+                      .positionals_min = 2,
+                      .positionals_max = 2,
+                      .positionals_name = "FROM TO",
+                      .notes = "The clone is a point-in-time copy; later changes to either side do not affect the "
+                               "other. To restore from a\n"
+                               "snapshot, give a path inside the snapshot as FROM.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         const std::optional<bool> into = is_into(client, paths[1], false, errors);
         if (!into) return;
@@ -133,17 +132,17 @@ int fs_clone(int argc, char** argv) {
 }
 
 int fs_snapshot(int argc, char** argv) {
-    const CommandSpec spec = command_spec(
-        {.name = "fs snapshot",
-         .summary = "Keeps a directory with all below it as it is now, read-only; or shows what is kept.",
-         .usage = "sandstore fs snapshot [--remove] DIRECTORY [NAME]",
-         .flags = {"remove=remove_snapshot"},
-         .positionals_min = 1,
-         .positionals_max = 2,
-         .positionals_name = "DIRECTORY NAME",
-         .notes =
-             "A snapshot is read under DIRECTORY/.snapshots/NAME, also on a mount; lists do not show that directory.\n"
-             "It takes room only for what changes afterwards.\n"});
+    const CommandSpec spec =
+        command_spec({.name = "fs snapshot",
+                      .summary = "Create a read-only snapshot of a directory tree, or list or remove snapshots.",
+                      .usage = "sandstore fs snapshot [--remove] DIRECTORY [NAME]",
+                      .flags = {"remove=remove_snapshot"},
+                      .positionals_min = 1,
+                      .positionals_max = 2,
+                      .positionals_name = "DIRECTORY NAME",
+                      .notes = "A snapshot is available under the hidden directory DIRECTORY/.snapshots/NAME, also on "
+                               "a mount. It uses space\n"
+                               "only for data that changes afterwards.\n"});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     if (FLAGS_remove_snapshot && parsed.positionals.size() < 2) return usage_error(spec, "missing NAME");

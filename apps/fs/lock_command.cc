@@ -21,9 +21,10 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 
-DEFINE_uint32(lock_slots, 1, "how many may hold it at a time; all that use the name have to say the same");
-DEFINE_uint32(lock_meet, 0, "no lock: the program runs when so many have come, all at the same time");
-DEFINE_string(lock_wait, "", "how long to wait for it (none: as long as it takes)");
+DEFINE_uint32(lock_slots, 1, "number of concurrent holders (a semaphore); all users of NAME must give the same number");
+DEFINE_uint32(lock_meet, 0,
+              "act as a barrier: run the program once this many participants have arrived; 0: act as a lock");
+DEFINE_string(lock_wait, "", "how long to wait for the lock; empty: no timeout");
 
 namespace sandstore {
 
@@ -128,7 +129,7 @@ int run_under(ClusterLock& lock, const std::string& name, const std::vector<std:
     const pid_t child = fork();
     if (child == 0) begin_under_lock(words, signals, parent);
     if (child < 0) {
-        std::fprintf(stderr, "sandstore lock: no new process: %s\n", strerror(errno));
+        std::fprintf(stderr, "sandstore lock: cannot start a process: %s\n", strerror(errno));
         return kCannotRun;
     }
     if (gets_group()) setpgid(child, child);  // Whichever of the two comes first.
@@ -154,7 +155,7 @@ int run_under(ClusterLock& lock, const std::string& name, const std::vector<std:
             signal_all(child, SIGKILL);
         } else if (!lock.keep()) {
             lost = told = true;
-            std::fprintf(stderr, "sandstore lock: %s is lost, or would be soon: %s is told to end\n",
+            std::fprintf(stderr, "sandstore lock: the lock %s is lost or about to expire; terminating %s\n",
                          one_line(name).c_str(), one_line(words.front()).c_str());
             signal_all(child, SIGTERM);
         }
@@ -165,20 +166,19 @@ int run_under(ClusterLock& lock, const std::string& name, const std::vector<std:
 CommandSpec lock_spec() {
     CommandSpec spec;
     spec.name = "lock";
-    spec.summary = "Runs a program while it holds a lock that all clients of the cluster share.";
+    spec.summary = "Run a program while holding a distributed lock.";
     spec.usage = "sandstore lock [--wait=TIME] [--slots=N | --meet=N] NAME -- PROGRAM [ARGUMENT...]";
     spec.groups = {{"Options", {"wait=lock_wait", "slots=lock_slots", "meet=lock_meet"}}, cluster_flags()};
     spec.positionals_min = 2;
     spec.positionals_max = kArgumentsMax;
     spec.positionals_name = "NAME -- PROGRAM";
     spec.notes =
-        "NAME is the path of a file of the cluster, made when it is not there. Whoever comes first gets the lock "
-        "first.\n"
-        "It ends with the program, or a minute after this machine was last heard of; the program is told to end "
-        "before\n"
-        "that. SANDSTORE_LOCK_TOKEN in its environment is a number greater than that of everybody who had the lock\n"
-        "before: what refuses smaller ones is safe from those who come late. The exit status is the program's, or 125\n"
-        "when there was no lock to be had or it was lost.\n";
+        "NAME is the path of a file in the cluster, which is created if necessary. Waiters get the lock in order of\n"
+        "arrival. The lock is released when the program exits, or a minute after the cluster last heard from this\n"
+        "machine; the program is terminated before that. SANDSTORE_LOCK_TOKEN in its environment is a fencing token,\n"
+        "greater than that of every earlier holder: a resource that rejects smaller tokens is safe from stale "
+        "holders.\n"
+        "The exit status is the program's, or 125 if the lock was not acquired or was lost.\n";
     return spec;
 }
 
@@ -205,7 +205,8 @@ int lock_command(int argc, char** argv) {
                                                     : lock.take(*wait_us, stop);
     if (interrupted != 0) return kChildSignalStatus + interrupted;
     if (!status.ok()) {
-        const std::string_view taken = FLAGS_lock_meet > 0 ? "not all have come" : "others have the lock";
+        const std::string_view taken =
+            FLAGS_lock_meet > 0 ? "not all participants arrived within --wait" : "the lock is held by another client";
         const std::string why = status.code == pb::STATUS_EAGAIN ? std::string(taken) : one_line(status.text());
         std::fprintf(stderr, "sandstore lock: %s: %s\n", one_line(name).c_str(), why.c_str());
         return kNoLock;

@@ -12,8 +12,8 @@
 #include "apps/terminal/units.h"
 #include "runtime/text.h"
 
-DEFINE_string(quota_bytes, "", "the files below it take no more than this together, as in 10GiB; none: no bound");
-DEFINE_string(quota_inodes, "", "no more files and directories than this are below it; none: no bound");
+DEFINE_string(quota_bytes, "", "maximum total size of the files below the directory, such as 10GiB; none: no limit");
+DEFINE_string(quota_inodes, "", "maximum number of files and directories below the directory; none: no limit");
 
 namespace sandstore {
 
@@ -38,28 +38,29 @@ void set_bound(Client& client, const std::string& path, std::string_view name, c
 }
 
 int quota_set(int argc, char** argv) {
-    const CommandSpec spec = command_spec(
-        {.name = "quota set",
-         .summary = "Bounds what a directory and all below it may take.",
-         .usage = "sandstore quota set [--bytes=SIZE|none] [--inodes=N|none] DIR...",
-         .flags = {"bytes=quota_bytes", "inodes=quota_inodes"},
-         .positionals_min = 1,
-         .positionals_max = kAnyNumber,
-         .positionals_name = "DIR",
-         .notes = "What would go beyond is refused with `Disk quota exceeded`. What is there already stays, "
-                  "also when it is\nmore.\n"});
+    const CommandSpec spec = command_spec({.name = "quota set",
+                                           .summary = "Set the quota of a directory tree.",
+                                           .usage = "sandstore quota set [--bytes=SIZE|none] [--inodes=N|none] DIR...",
+                                           .flags = {"bytes=quota_bytes", "inodes=quota_inodes"},
+                                           .positionals_min = 1,
+                                           .positionals_max = kAnyNumber,
+                                           .positionals_name = "DIR",
+                                           .notes = "Writes that would exceed the quota fail with `Disk quota "
+                                                    "exceeded`. Existing data is kept even if it is over quota.\n"});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     if (FLAGS_quota_bytes.empty() && FLAGS_quota_inodes.empty()) {
-        return usage_error(spec, "nothing to set: --bytes or --inodes says what");
+        return usage_error(spec, "nothing to set: use --bytes or --inodes");
     }
     std::optional<std::string> bytes;
     std::optional<std::string> inodes;
     if (!FLAGS_quota_bytes.empty() && !read_bound(FLAGS_quota_bytes, &bytes)) {
-        return usage_error(spec, str_cat("bad size \"", FLAGS_quota_bytes, "\": expected one like 10GiB, or none"));
+        return usage_error(spec,
+                           str_cat("bad size \"", FLAGS_quota_bytes, "\": expected a size such as 10GiB, or none"));
     }
     if (!FLAGS_quota_inodes.empty() && !read_bound(FLAGS_quota_inodes, &inodes)) {
-        return usage_error(spec, str_cat("bad number \"", FLAGS_quota_inodes, "\": expected one from 1 on, or none"));
+        return usage_error(spec,
+                           str_cat("bad number \"", FLAGS_quota_inodes, "\": expected a positive integer, or none"));
     }
     Client client(client_options_from_flags());
     FsErrors errors;
@@ -87,13 +88,13 @@ std::string of_bound(uint64_t used, uint64_t bound, bool as_bytes) {
 }
 
 int quota_show(int argc, char** argv) {
-    const CommandSpec spec =
-        command_spec({.name = "quota show",
-                      .summary = "Shows what a directory and all below it take, and the bounds that hold there.",
-                      .usage = "sandstore quota show [DIR...]",
-                      .positionals_max = kAnyNumber,
-                      .positionals_name = "DIR",
-                      .notes = "Without DIR: of the root. Directories above are shown when they have bounds.\n"});
+    const CommandSpec spec = command_spec(
+        {.name = "quota show",
+         .summary = "Show the usage of a directory tree and the quotas that apply to it.",
+         .usage = "sandstore quota show [DIR...]",
+         .positionals_max = kAnyNumber,
+         .positionals_name = "DIR",
+         .notes = "DIR defaults to the root directory. Ancestor directories are shown if they have a quota.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         const std::vector<std::string> root = {"/"};
         std::printf("%12s %18s %12s %18s  %s\n", "Bytes", "of", "Inodes", "of", "Directory");
@@ -116,17 +117,17 @@ int quota_show(int argc, char** argv) {
 }
 
 constexpr Command kQuotaCommands[] = {
-    {"set", quota_set, "bound what a directory and all below it may take", "set [--bytes=SIZE] [--inodes=N] DIR"},
-    {"show", quota_show, "what directories take, and the bounds that hold there", "show [DIR]"},
+    {"set", quota_set, "set the quota of a directory tree", "set [--bytes=SIZE] [--inodes=N] DIR"},
+    {"show", quota_show, "show usage and the quotas that apply", "show [DIR]"},
 };
 
 }  // namespace
 
 int quota_command(int argc, char** argv) {
-    constexpr CommandFamily kFamily = {"quota", "how much directories take, and may take.", "[flags]",
-                                       "They talk to any node: --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and "
-                                       "--timeout. `sandstore quota COMMAND\n"
-                                       "--help` tells more."};
+    constexpr CommandFamily kFamily = {
+        "quota", "show or set directory quotas.", "[flags]",
+        "These commands connect to any node; see --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and --timeout. Run\n"
+        "`sandstore quota COMMAND --help` for details."};
     return run_subcommand(kFamily, kQuotaCommands, argc, argv);
 }
 

@@ -58,18 +58,18 @@ void TreeSync::entry(const std::string& from, const std::string& to, const TreeE
         is_directory(source) || source.type == pb::FILE_TYPE_REGULAR || source.type == pb::FILE_TYPE_SYMBOLIC_LINK;
     if (!is_known) {
         ++counts_.left_out;
-        return hands_.tell(from, "left out");
+        return hands_.tell(from, "skipped");
     }
     if (target != nullptr && target->type != source.type) {
         if (is_directory(*target) && !options_.removes) {
-            return hands_.fail(to, "a directory is in its place (--delete removes it with all below)");
+            return hands_.fail(to, "the destination is a directory (--delete removes it and its contents)");
         }
         if (!remove(to, is_directory(*target))) return;
         target = nullptr;
     }
     if (source.type == pb::FILE_TYPE_REGULAR) return file(from, to, source, target);
     if (source.type == pb::FILE_TYPE_SYMBOLIC_LINK) return link(from, to, target);
-    if (depth >= kSyncDepthMax) return hands_.fail(from, "too deep");
+    if (depth >= kSyncDepthMax) return hands_.fail(from, "directories are nested too deeply");
     directory(from, to, target != nullptr, depth + 1);
     // Last: what was done below has changed its time, and its mode may forbid to write.
     if (options_.dry_run || hands_.is_interrupted()) return;

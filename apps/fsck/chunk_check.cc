@@ -168,7 +168,7 @@ bool ChunkCheck::look(const Range& range, Looked* looked) {
     looked->at_end = !result.more();
     looked->last = key_of(result.last_chunk());
     if (!looked->at_end && looked->last <= range.after) {
-        report_.problem = "the namespace cannot be read: a page of it ends where it begins";
+        report_.problem = "the namespace cannot be read: pagination made no progress";
         return false;
     }
     Page page;
@@ -209,7 +209,7 @@ void ChunkCheck::read_lists(const Range& range, ChunkKey until, bool at_end, Pag
             const bool odd = list.more() && last <= at->second;
             if (!answer->has_chunk_list_reply() || odd) {
                 const std::string& why = status_of(answer).message();
-                report_.silent[node] = odd || why.empty() ? "its answer cannot be understood" : why;
+                report_.silent[node] = odd || why.empty() ? "invalid response" : why;
                 at = open.erase(at);
                 continue;
             }

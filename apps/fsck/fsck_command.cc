@@ -16,8 +16,9 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 
-DEFINE_bool(repair, false, "have the nodes concerned mend what was found, and look again");
-DEFINE_string(settle, "30s", "what is out of order for so long is a finding; less may be work under way");
+DEFINE_bool(repair, false, "repair the problems found, then check again");
+DEFINE_string(settle, "30s",
+              "how long an inconsistency must persist to be reported; shorter ones may be operations in progress");
 
 namespace sandstore {
 
@@ -32,14 +33,15 @@ const FlagRule kSettleRule("settle", duration_between(0, 3'600'000'000));
 const CommandSpec& spec() {
     static const CommandSpec kSpec = {
         .name = "fsck",
-        .summary = "Compares the namespace with the chunks of all nodes, while the cluster is used.",
+        .summary = "Check the namespace against the chunks on all nodes, while the cluster is online.",
         .usage = "sandstore fsck [flags]",
         .groups = {with_security({"Cluster", {"servers", "timeout"}}),
                    {"Check", {"repair", "settle"}},
                    {"Output", {"json"}}},
         .notes =
-            "Exit status: 0 when all is in order, 1 when something was found, 2 for a wrong command line, 3 when "
-            "not all nodes could be looked at and nothing was found on the others.",
+            "Exit status: 0 no problems, 1 problems found, 2 usage error, 3 some nodes could not be checked and the "
+            "others\n"
+            "have no problems.",
     };
     return kSpec;
 }
@@ -65,13 +67,13 @@ std::string sentence_of(const ChunkFinding& finding) {
     const std::string nodes = listed(finding.nodes);
     switch (finding.fault) {
         case ChunkFault::kMissing:
-            return str_cat(chunk, ": missing, no node has an intact copy; it belongs on ", nodes);
+            return str_cat(chunk, ": missing, no node has an intact replica; expected on ", nodes);
         case ChunkFault::kDamaged:
             return str_cat(chunk, ": damaged on ", nodes);
         case ChunkFault::kShort:
-            return str_cat(chunk, nodes.empty() ? ": has fewer places than it should" : ": lacks its copy on ", nodes);
+            return str_cat(chunk, nodes.empty() ? ": is assigned to too few nodes" : ": replica missing on ", nodes);
         case ChunkFault::kExtra:
-            return str_cat(chunk, ": on ", nodes, ", where nothing needs it");
+            return str_cat(chunk, ": stored on ", nodes, " but not referenced there");
     }
     return chunk;
 }
@@ -104,12 +106,13 @@ Outcome look(RunningCluster& cluster) {
 
 std::string summary(const ChunkReport& report) {
     if (!report.any()) {
-        const std::string_view verdict = report.complete() ? ", all in order" : ", none found out of order";
+        const std::string_view verdict =
+            report.complete() ? ", no problems found" : ", no problems found in what was checked";
         return str_cat(counted(report.chunks, "chunk"), verdict);
     }
     return str_cat(counted(report.chunks, "chunk"), ": ", report.count(ChunkFault::kMissing), " missing, ",
                    report.count(ChunkFault::kDamaged), " damaged, ", report.count(ChunkFault::kShort),
-                   " short of copies, ", report.count(ChunkFault::kExtra), " on nodes where nothing needs them");
+                   " under-replicated, ", report.count(ChunkFault::kExtra), " unreferenced");
 }
 
 void print(const Outcome& outcome) {
@@ -126,10 +129,10 @@ void print(const Outcome& outcome) {
     }
     const size_t left = outcome.files.size() - files;
     if (left > 0) std::printf("and %s\n", counted(left, "more file").c_str());
-    if (outcome.more_files) std::puts("and perhaps more files: not all were looked through");
+    if (outcome.more_files) std::puts("and possibly more files: the search was incomplete");
     std::printf("%s\n", summary(report).c_str());
     for (const auto& [node, why] : report.silent) {
-        std::fprintf(stderr, "sandstore fsck: %s was not looked at: %s\n", node.c_str(), one_line(why).c_str());
+        std::fprintf(stderr, "sandstore fsck: %s was not checked: %s\n", node.c_str(), one_line(why).c_str());
     }
     if (!report.problem.empty()) std::fprintf(stderr, "sandstore fsck: %s\n", one_line(report.problem).c_str());
 }
@@ -171,10 +174,11 @@ void print_json(const Outcome& outcome) {
 
 void repair(RunningCluster& cluster, const ChunkReport& report) {
     const std::vector<std::string> nodes(report.nodes.begin(), report.nodes.end());
-    std::fprintf(stderr, "sandstore fsck: %s; %s mend that, then all is looked at again\n", summary(report).c_str(),
+    std::fprintf(stderr, "sandstore fsck: %s; repairing on %s, then checking again\n", summary(report).c_str(),
                  listed(nodes).c_str());
     for (const auto& [node, why] : cluster.repair(nodes)) {
-        std::fprintf(stderr, "sandstore fsck: %s could not mend everything: %s\n", node.c_str(), one_line(why).c_str());
+        std::fprintf(stderr, "sandstore fsck: %s could not repair everything: %s\n", node.c_str(),
+                     one_line(why).c_str());
     }
 }
 

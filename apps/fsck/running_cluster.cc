@@ -16,7 +16,7 @@ std::string RunningCluster::look() {
     if (!status) return why_no_status(error);
     calls_.learn(*status);
     const pb::NodeStatus* informed = best_informed(*status);
-    if (informed == nullptr || status->leader_id().empty()) return "the cluster has no leader: `sandstore status`";
+    if (informed == nullptr || status->leader_id().empty()) return "the cluster has no leader; see `sandstore status`";
     const pb::RaftConfiguration& configuration = informed->raft().configuration();
     std::set<std::string> members = members_of(configuration);
     if (members.empty()) members.insert(informed->id());  // A node without consensus.
@@ -37,7 +37,7 @@ std::vector<Message> RunningCluster::ask(std::vector<Question> questions) {
         const std::string& node = of_leader ? leader_ : questions[i].node;
         const auto address = addresses_.find(node);
         if (address == addresses_.end() || address->second.empty()) {
-            answers[i] = request_failed(pb::STATUS_INVALID_ARGUMENT, str_cat("no address of ", node, " is known"));
+            answers[i] = request_failed(pb::STATUS_INVALID_ARGUMENT, str_cat("the address of ", node, " is unknown"));
             continue;
         }
         known.push_back(

@@ -18,16 +18,14 @@ const CommandSpec& scrub_spec() {
     static const CommandSpec kSpec = {
         .name = "scrub",
         .summary =
-            "Reads all chunks of a disk and compares them with their checksums. Needs no node and no key, and changes "
-            "nothing.",
+            "Verify the checksums of all chunks on a disk. Read-only; needs no running node and no encryption key.",
         .usage = "sandstore scrub DIRECTORY",
         .positionals_min = 1,
         .positionals_max = 1,
         .positionals_name = "DIRECTORY",
         .notes =
-            "DIRECTORY is a node's --data-dir, or one of its --chunk-dirs. The node may run. Exit status: 0 when all "
-            "is intact, 1 "
-            "when something is damaged, 2 for a wrong command line, 3 when not all could be looked at.",
+            "DIRECTORY is a node's --data-dir or one of its --chunk-dirs. The node may be running.\n"
+            "Exit status: 0 intact, 1 damage found, 2 usage error, 3 some data could not be checked.",
     };
     return kSpec;
 }
@@ -50,7 +48,7 @@ int scrub_command(int argc, char** argv) {
         total += bytes;
     }
     if (failed) {
-        std::fprintf(stderr, "sandstore scrub: no chunks of a node in %s: %s\n", directory.c_str(),
+        std::fprintf(stderr, "sandstore scrub: no chunk store in %s: %s\n", directory.c_str(),
                      failed.message().c_str());
         return kScrubIncomplete;
     }
@@ -67,9 +65,8 @@ int scrub_command(int argc, char** argv) {
                            " is damaged\n");
             }
             if (report.unfinished > 0) {
-                str_append(
-                    &findings, path,
-                    ": records that its index does not know are not whole: a write under way, a crash, or damage\n");
+                str_append(&findings, path,
+                           ": incomplete records that are not in the index: a write in progress, a crash, or damage\n");
             }
             chunks += report.chunks;
             bytes += report.bytes;
@@ -78,7 +75,7 @@ int scrub_command(int argc, char** argv) {
         }
     }
     std::puts(str_cat(findings, "Chunks: ", chunks, ", with ", format_bytes(bytes), ". Damaged: ", damaged, ".",
-                      damaged > 0 ? " Their node mends them when its own scrub, or a reader, comes to them." : "")
+                      damaged > 0 ? " The node repairs them when its own scrub or a read reaches them." : "")
                   .c_str());
     return damaged > 0 ? 1 : skipped > 0 ? kScrubIncomplete : 0;
 }

@@ -53,7 +53,8 @@ class Check {
         const std::string first = read(0, kVolumeHeaderBytes);
         const DecodedVolumeHeader decoded = decode_volume_header(first, number_);
         if (first.starts_with(DiskCipher::kMagic))
-            return {.problem = "it is encrypted as a whole, until its node has rewritten it", .damaged = {}};
+            return {.problem = "the whole volume is encrypted and cannot be checked until its node rewrites it",
+                    .damaged = {}};
         if (decoded.problem != HeadProblem::kNone) return {.problem = decoded.why, .damaged = {}};
         volume_ = decoded.header;
         const Index index = read_index(directory_, volume_);

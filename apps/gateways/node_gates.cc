@@ -14,15 +14,18 @@
 DECLARE_string(cluster_key_file);
 DECLARE_string(s3_listen);
 DEFINE_string(identities, "required",
-              "with --cluster-key-file; optional, while they are turned on: who shows no key is believed as before");
-DEFINE_string(root_access_key, "", "one more access key for root, of your own choice");
-DEFINE_string(root_secret_key, "", "its secret, of at least 16 letters; better in the environment than here");
-DEFINE_string(root_secret_key_file, "", "the same, in a file");
-DEFINE_bool(open_metrics, true, "/metrics needs no key, though there are identities");
-DEFINE_string(audit_file, "", "gets a line for each change that this node is asked for, and for each refusal");
-DEFINE_string(audit_file_size, "64MiB", "it is rotated at this size; 0: never");
-DEFINE_uint32(audit_files, 20, "so many are kept");
-DEFINE_string(audit_webhook, "", "a URL to which the same lines are posted, as JSON arrays");
+              "authentication mode with --cluster-key-file: required, or optional to accept clients without a key "
+              "during rollout");
+DEFINE_string(root_access_key, "", "additional access key ID for root, chosen by you");
+DEFINE_string(root_secret_key, "",
+              "secret for --root-access-key, at least 16 characters; prefer the environment variable");
+DEFINE_string(root_secret_key_file, "", "file that contains the secret for --root-access-key");
+DEFINE_bool(open_metrics, true, "serve /metrics without authentication");
+DEFINE_string(audit_file, "",
+              "audit log file, with one line for each requested change and each denied request; empty: no file");
+DEFINE_string(audit_file_size, "64MiB", "rotate the audit log at this size; 0: never rotate");
+DEFINE_uint32(audit_files, 20, "number of audit log files to keep");
+DEFINE_string(audit_webhook, "", "URL to which audit records are posted as JSON arrays; empty: no webhook");
 
 namespace sandstore {
 
@@ -42,7 +45,7 @@ const FlagRule kWebhookRule("audit_webhook", {"http://... or https://...", [](st
 std::string post(const std::string& url, const std::string& json) {
     const HttpAnswer answer = http_call(url, json, kWebhookTimeoutMs);
     if (answer.code / 100 == 2) return "";
-    return str_cat("the webhook: ", answer.code == 0 ? answer.error : str_cat("it answers ", answer.code));
+    return str_cat("audit webhook: ", answer.code == 0 ? answer.error : str_cat("HTTP status ", answer.code));
 }
 
 }  // namespace
@@ -70,15 +73,16 @@ std::string problem_with_gate_flags() {
                 if (flag == "cluster_key_file" || flag_source(flag) == "default") continue;
                 if (flag.starts_with("root_") && !FLAGS_s3_listen.empty()) continue;  // It is for that port alone.
                 return str_cat(flag_with_source(flag),
-                               " needs --cluster-key-file: `sandstore key cluster FILE` makes one");
+                               " needs --cluster-key-file; create one with `sandstore key cluster FILE`");
             }
         }
         const std::optional<AccessKey> root = root_key_from_flags();
         if (root && root->secret == "everybody-knows-this" && !FLAGS_cluster_key_file.empty()) {
-            return "--root-secret-key is that of docker-compose.yaml, which is no secret: leave it out, or choose "
+            return "--root-secret-key is the publicly known secret from docker-compose.yaml; remove it or choose "
                    "another";
         }
-        return root && root->secret.size() < kSecretBytesMin ? "--root-secret-key needs at least 16 letters" : "";
+        return root && root->secret.size() < kSecretBytesMin ? "--root-secret-key must have at least 16 characters"
+                                                             : "";
     } catch (const std::runtime_error& problem) {
         return problem.what();
     }
@@ -91,7 +95,7 @@ NodeGates make_gates(EventRuntime& runtime, const NodeOptions& node) {
     options.audit.file = {FLAGS_audit_file, parse_size(FLAGS_audit_file_size).value(), FLAGS_audit_files};
     if (FLAGS_audit_webhook.starts_with("https://") && !program_security()) {
         throw std::runtime_error(
-            "--audit-webhook with https:// needs --tls-ca, the authority that signed its certificate");
+            "--audit-webhook with https:// needs --tls-ca, the CA that signed the webhook's certificate");
     }
     if (!FLAGS_audit_webhook.empty()) options.audit.webhook = std::bind_front(post, FLAGS_audit_webhook);
     const auto keeper = std::make_shared<Gatekeeper>(runtime.base(), runtime.dispatcher(), std::move(options));

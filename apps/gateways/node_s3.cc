@@ -17,15 +17,22 @@ DECLARE_string(cluster_key_file);
 DECLARE_string(root_access_key);
 DECLARE_string(encryption_key_file);
 DECLARE_string(encryption_key_command);
-DEFINE_string(s3_listen, "", "where S3 clients reach this node; needs --cluster-key-file or --root-access-key");
-DEFINE_string(s3_advertise, "", "where browsers reach that port, if not at the host of the page: host:port or :port");
-DEFINE_string(s3_cache, "64MiB", "for the content of objects up to 1 MiB that were read last");
-DEFINE_string(s3_region, "us-east-1", "that clients sign for");
-DEFINE_string(s3_domain, "", "a host BUCKET.DOMAIN names a bucket; paths always do");
-DEFINE_string(s3_inline_size, "4KiB", "objects up to this size take one round and one sync, and stay in memory");
-DEFINE_string(s3_inline_memory, "256MiB", "no more do once the rows of the buckets in use take about so much");
-DEFINE_string(s3_reclaim_delay, "10m", "overwritten and deleted content stays so long, for downloads under way");
-DEFINE_string(s3_day, "24h", "for tests only: how long a day of lifecycle rules is");
+DEFINE_string(s3_listen, "",
+              "listen address for the S3 API; needs --cluster-key-file or --root-access-key; empty: no S3");
+DEFINE_string(
+    s3_advertise, "",
+    "S3 address for browsers, as host:port or :port; empty: the web console's host with the --s3-listen port");
+DEFINE_string(s3_cache, "64MiB", "size of the cache for recently read objects of up to 1 MiB");
+DEFINE_string(s3_region, "us-east-1", "region that S3 clients use in request signatures");
+DEFINE_string(s3_domain, "",
+              "domain for virtual-hosted-style requests (BUCKET.DOMAIN); path-style requests always work");
+DEFINE_string(s3_inline_size, "4KiB",
+              "objects up to this size are stored inline: one round trip and one fsync, and kept in memory");
+DEFINE_string(
+    s3_inline_memory, "256MiB",
+    "once the rows of the buckets in use take about this much memory, inline only objects of up to 256 bytes");
+DEFINE_string(s3_reclaim_delay, "10m", "how long overwritten and deleted content is kept for downloads in progress");
+DEFINE_string(s3_day, "24h", "for tests only: length of a day in lifecycle rules");
 
 namespace sandstore {
 namespace {
@@ -98,7 +105,8 @@ struct Doors {
         if (!FLAGS_s3_listen.empty()) {
             Listener& listener = objects.emplace(node, store).door.listener();
             const std::string problem = listener.listen(FLAGS_s3_listen);
-            if (!problem.empty()) throw std::runtime_error(str_cat(problem, " (--s3-listen chooses another address)"));
+            if (!problem.empty())
+                throw std::runtime_error(str_cat(problem, " (use --s3-listen to choose another address)"));
             address = FLAGS_s3_advertise.empty() ? str_cat(":", listener.port()) : FLAGS_s3_advertise;
         }
         node.http.set_api(&api.emplace(store, gateway_options(node), address));
@@ -118,7 +126,7 @@ std::vector<std::string_view> s3_flags() {
 
 std::string problem_with_s3_flags() {
     if (FLAGS_s3_listen.empty() || !FLAGS_cluster_key_file.empty() || !FLAGS_root_access_key.empty()) return "";
-    return "--s3-listen needs a key for clients to sign with: --cluster-key-file, or --root-access-key and "
+    return "--s3-listen needs credentials for clients: set --cluster-key-file, or --root-access-key and "
            "--root-secret-key";
 }
 

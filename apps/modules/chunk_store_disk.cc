@@ -15,7 +15,7 @@
 #include "runtime/text.h"
 
 DEFINE_string(chunk_dirs, "",
-              "directories for file data, one for each disk, comma separated; without them it stands in --data-dir");
+              "absolute directories for file data, one per disk, comma separated; empty: use --data-dir");
 
 namespace sandstore {
 
@@ -38,17 +38,16 @@ std::string check(const NodeOptions& options) {
     const std::vector<std::string>& directories = options.chunk_directories;
     if (directories.size() > DiskSet::kDisksMax) {
         return str_cat("--chunk-dirs names ", directories.size(), " directories; ", DiskSet::kDisksMax,
-                       " are the most");
+                       " is the maximum");
     }
     for (const std::string& directory : directories) {
         if (!directory.starts_with('/')) {
-            return str_cat("bad value \"", directory,
-                           "\" in --chunk-dirs: expected directories from the root on: /disk1");
+            return str_cat("bad value \"", directory, "\" in --chunk-dirs: expected an absolute path such as /disk1");
         }
         if (std::ranges::count(directories, directory) > 1) return str_cat("--chunk-dirs names ", directory, " twice");
         if (directory == std::filesystem::absolute(options.data_directory).lexically_normal()) {
             return str_cat("--chunk-dirs names ", directory,
-                           ", which is --data-dir: each disk has a directory of its own");
+                           ", which is also --data-dir; each disk needs its own directory");
         }
     }
     return "";
@@ -69,7 +68,7 @@ void add_disk(EventRuntime& runtime, LocalAddress port, const std::string& direc
             port, std::make_unique<ThreadDisk>(runtime.base(), dispatcher, port, directory, kThreads, options.faults, 0,
                                                cipher_for_directory(directory, dispatcher.logger())));
     } catch (const std::runtime_error& problem) {  // As of its keys. The others go on without it.
-        dispatcher.logger().write(LogLevel::kError, dispatcher.wall_us(), "chunks", "a disk is left out",
+        dispatcher.logger().write(LogLevel::kError, dispatcher.wall_us(), "chunks", "Skipping an unusable disk",
                                   {{"error", problem.what()}});
         runtime.own_port(port, std::make_unique<AbsentDisk>(runtime.base(), dispatcher, port, EACCES));
     }

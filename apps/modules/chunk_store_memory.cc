@@ -6,7 +6,7 @@
 #include "runtime/disk/memory_port.h"
 #include "runtime/event_runtime.h"
 
-DEFINE_string(chunk_memory, "1GiB", "memory for this node's copies of file data; what does not fit is refused");
+DEFINE_string(chunk_memory, "1GiB", "memory limit for this node's replicas of file data; writes beyond it fail");
 
 namespace sandstore {
 
@@ -27,11 +27,12 @@ void read_flags(NodeOptions* options) {
 
 // Nobody shall find out from lost files.
 void start(Dispatcher& dispatcher, const NodeOptions& options) {
-    dispatcher.logger().write(
-        LogLevel::kWarning, dispatcher.wall_us(), "main",
-        options.single_node ? "File data is in memory only: a restart loses it, and no other node has a copy"
-                            : "File data is in memory only: a restart of this node loses its copies, of all nodes all",
-        {{"chunk_memory", FLAGS_chunk_memory}});
+    dispatcher.logger().write(LogLevel::kWarning, dispatcher.wall_us(), "main",
+                              options.single_node
+                                  ? "File data is in memory only and has no other replica: a restart loses it"
+                                  : "File data is in memory only: restarting this node loses its replicas, and "
+                                    "restarting all nodes loses the data",
+                              {{"chunk_memory", FLAGS_chunk_memory}});
 }
 
 }  // namespace

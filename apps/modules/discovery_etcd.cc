@@ -14,13 +14,13 @@
 #include "runtime/metrics.h"
 #include "runtime/text.h"
 
-DEFINE_string(etcd_endpoints, "127.0.0.1:2379", "where etcd answers, with https:// in front or without; all are tried");
-DEFINE_string(etcd_ca, "",
-              "for https: the authority that signed etcd's certificate; none: those that this machine trusts");
-DEFINE_string(etcd_cert, "", "for https: the certificate to show to an etcd that asks for one");
-DEFINE_string(etcd_key, "", "the key of --etcd-cert, without a passphrase");
-DEFINE_uint64(poll_interval, 2000, "how often etcd is asked for the members");
-DEFINE_bool(auto_join, false, "while it leads, this node adds nodes that appear in etcd, without a vote");
+DEFINE_string(etcd_endpoints, "127.0.0.1:2379",
+              "etcd addresses, comma separated, each optionally prefixed with https://");
+DEFINE_string(etcd_ca, "", "PEM file of the CA that signed etcd's certificate; empty: use the system trust store");
+DEFINE_string(etcd_cert, "", "PEM file of the client certificate for mTLS with etcd");
+DEFINE_string(etcd_key, "", "PEM file of the private key for --etcd-cert, without a passphrase");
+DEFINE_uint64(poll_interval, 2000, "interval between polls of etcd for the member list, in milliseconds");
+DEFINE_bool(auto_join, false, "when this node is the leader, add nodes that appear in etcd as learners");
 
 namespace sandstore {
 
@@ -35,7 +35,7 @@ constexpr std::string_view kHttps = "https://";
 
 // As everywhere else, and with https:// too.
 ValueRule endpoint_list() {
-    return {"host:port,... (with http:// or https:// in front, or without)", [](std::string_view text) {
+    return {"host:port,... (optionally prefixed with http:// or https://)", [](std::string_view text) {
                 std::string plain = str_cat(",", text);
                 for (size_t at = 0; (at = plain.find(",https://", at)) != std::string::npos;) plain.erase(at + 5, 1);
                 return host_and_port_list().accepts(std::string_view(plain).substr(1));
@@ -44,7 +44,7 @@ ValueRule endpoint_list() {
 
 // Whether the file can be read and has such a part. Whose it is shows when etcd is asked.
 ValueRule pem_file(std::string_view what, std::string_view heading) {
-    return {str_cat("a PEM file that can be read, with ", what), [heading](std::string_view path) {
+    return {str_cat("a readable PEM file containing ", what), [heading](std::string_view path) {
                 if (path.empty()) return true;
                 std::ifstream file{std::string(path), std::ios::binary};
                 const std::string text{std::istreambuf_iterator<char>(file), {}};
@@ -74,14 +74,14 @@ HttpClientOptions https_options() {
 
 std::string check(const NodeOptions& options) {
     if (asks_etcd(options) && options.etcd_endpoints.empty()) {
-        return "no way to find the members: give --etcd-endpoints or --peers";
+        return "cannot discover the cluster members: set --etcd-endpoints or --peers";
     }
     if (options.auto_join && !asks_etcd(options)) {
-        return "--auto-join adds the nodes that appear in etcd: it needs etcd, not --peers or --replicator=noop";
+        return "--auto-join needs etcd discovery and cannot be used with --peers or --replicator=noop";
     }
     if (options.poll_interval_ms < kPollIntervalMinMs) {
         return str_cat("--poll-interval=", options.poll_interval_ms, " is less than ", kPollIntervalMinMs,
-                       " ms: etcd would have little else to do");
+                       " ms, the minimum that avoids overloading etcd");
     }
     return asks_etcd(options) ? etcd_flags_problem() : "";
 }
@@ -108,12 +108,12 @@ void start(Dispatcher& dispatcher, const NodeOptions& options) {
 }  // namespace
 
 std::string etcd_flags_problem() {
-    if (FLAGS_etcd_cert.empty() != FLAGS_etcd_key.empty()) return "--etcd-cert and --etcd-key go together";
+    if (FLAGS_etcd_cert.empty() != FLAGS_etcd_key.empty()) return "--etcd-cert and --etcd-key must be set together";
     const bool encrypted = FLAGS_etcd_endpoints.find(kHttps) != std::string::npos;
     if (encrypted && !HttpClient::speaks_https())
         return "https:// in --etcd-endpoints needs TLS=on; this build has off";
     if (!encrypted && !(FLAGS_etcd_ca.empty() && FLAGS_etcd_cert.empty())) {
-        return "--etcd-ca and --etcd-cert are for https, and no address in --etcd-endpoints begins with https://";
+        return "--etcd-ca and --etcd-cert need an https:// address in --etcd-endpoints";
     }
     return "";
 }
@@ -135,7 +135,7 @@ HttpAnswer etcd_call(const std::string& endpoint, const std::string& path, std::
     runtime.dispatcher().ask(pb::PORT_HTTP_CLIENT, message_of(std::move(request), Payload(std::string(json_body))),
                              2'000 * timeout_ms, [&answer](Message reply) { answer = std::move(reply); });
     runtime.run_until([&] { return answer.has_value(); }, 2'000 * timeout_ms + 1'000'000);
-    if (!answer || !(*answer)->has_http_reply()) return {0, "no answer", ""};
+    if (!answer || !(*answer)->has_http_reply()) return {0, "no response", ""};
     const pb::HttpReply& reply = (*answer)->http_reply();
     return {reply.code(), reply.error(), answer->payload.to_string()};
 }
@@ -149,7 +149,7 @@ const Module& discovery_module() {
         .check = check,
         .add_to_node = add_to_node,
         .start = start,
-        .cluster_commands = {{"init", cluster_init, "write the member records of a new cluster into etcd",
+        .cluster_commands = {{"init", cluster_init, "register the members of a new cluster in etcd",
                               "init --nodes=ID=HOST:PORT,..."}},
         .replayable = {{"EtcdPoller", pb::ACTOR_ETCD_POLLER, [] { return std::make_unique<EtcdPoller>(); }}},
     };

@@ -6,7 +6,7 @@ namespace sandstore {
 namespace {
 
 std::string check(const NodeOptions& options) {
-    return options.peers.empty() && !options.single_node ? "no way to find the members: give --peers" : "";
+    return options.peers.empty() && !options.single_node ? "cannot discover the cluster members: set --peers" : "";
 }
 
 }  // namespace
@@ -17,7 +17,7 @@ const Module& discovery_module() {
 }
 
 HttpAnswer etcd_call(const std::string&, const std::string&, std::string_view, uint64_t) {
-    return {0, "this build knows no etcd", ""};
+    return {0, "this build has no etcd support", ""};
 }
 
 }  // namespace sandstore

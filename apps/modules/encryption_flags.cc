@@ -14,12 +14,14 @@
 #include "services/crypto/crypto.h"
 #include "services/crypto/disk_keys.h"
 
-DEFINE_string(encryption, "auto", "on: nothing is done without a key; off: nor with one; auto: on when a key is given");
+DEFINE_string(encryption, "auto",
+              "encryption at rest; on: require a key; off: reject a key; auto: encrypt if a key is given");
 DEFINE_string(encryption_key_file, "",
-              "encrypts disks, or backups, under the key in this file: at least 16 bytes, not on the same "
-              "disk");
-DEFINE_string(encryption_key_command, "", "the same, of a program that prints the key, as of a key service");
-DEFINE_string(encryption_former_key_file, "", "the key before, while it changes: given once, with the new one");
+              "file with the master key that encrypts disks or backups; at least 16 bytes, kept on a different disk");
+DEFINE_string(encryption_key_command, "",
+              "command that prints the master key, such as a KMS client; alternative to --encryption-key-file");
+DEFINE_string(encryption_former_key_file, "",
+              "file with the previous master key, given once together with the new key during key rotation");
 
 namespace sandstore {
 
@@ -32,10 +34,11 @@ const FlagRule kEncryptionRule("encryption", one_of({"auto", "on", "off"}));
 std::optional<std::string> master_key() {
     const bool is_given = !FLAGS_encryption_key_file.empty() || !FLAGS_encryption_key_command.empty();
     if (FLAGS_encryption == "on" && !is_given) {
-        throw std::runtime_error("--encryption=on needs a key: give --encryption-key-file or --encryption-key-command");
+        throw std::runtime_error("--encryption=on needs a key: set --encryption-key-file or --encryption-key-command");
     }
     if (FLAGS_encryption == "off" && is_given)
-        throw std::runtime_error("--encryption=off, yet a key is given: leave one of them out");
+        throw std::runtime_error(
+            "--encryption=off conflicts with the encryption key that was given; remove one of them");
     if (!FLAGS_encryption_key_file.empty()) return key_in_file(FLAGS_encryption_key_file);
     if (!FLAGS_encryption_key_command.empty()) return key_from_command(FLAGS_encryption_key_command);
     return std::nullopt;
@@ -103,7 +106,7 @@ std::unique_ptr<BackupCipher> program_backup_cipher(std::string* sealed_key) {
     constexpr std::string_view kPurpose = "key of backups";
     std::optional<std::string> master = master_key();
     if (!master) return nullptr;
-    if (master->size() < kMasterBytesMin) throw std::runtime_error("the key has fewer than 16 bytes");
+    if (master->size() < kMasterBytesMin) throw std::runtime_error("the encryption key is shorter than 16 bytes");
     if (sealed_key->empty()) {
         const std::string salt = random_bytes(kKeyBytes);
         *sealed_key = base64_encode(salt + seal(stretch_key(*master, salt), kPurpose, random_bytes(kKeyBytes)));
@@ -116,7 +119,7 @@ std::unique_ptr<BackupCipher> program_backup_cipher(std::string* sealed_key) {
     std::optional<std::string> key = open_with(*master);
     if (!key && !FLAGS_encryption_former_key_file.empty())
         key = open_with(key_in_file(FLAGS_encryption_former_key_file));
-    if (!key) throw std::runtime_error("these backups are encrypted with another key");
+    if (!key) throw std::runtime_error("these backups are encrypted with a different key");
     return std::make_unique<SealedBackups>(*key);
 }
 

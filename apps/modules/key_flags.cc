@@ -11,11 +11,13 @@
 
 #include "runtime/text.h"
 
-DEFINE_string(access_key, "", "who you are, where the cluster has identities; `sandstore key add` makes one");
-DEFINE_string(secret_key, "", "its secret; better in the environment than here, where others on this machine see it");
-DEFINE_string(secret_key_file, "", "the same, in a file");
-DEFINE_string(cluster_key_file, "",
-              "the key that all nodes share, and with it identities; a client that has it is root");
+DEFINE_string(access_key, "", "access key ID for authentication; create one with `sandstore key add`");
+DEFINE_string(secret_key, "",
+              "secret key; prefer the environment variable, because other local users can see command lines");
+DEFINE_string(secret_key_file, "", "file that contains the secret key");
+DEFINE_string(
+    cluster_key_file, "",
+    "file with the cluster key that all nodes share; enables authentication, and a client that has it is root");
 
 namespace sandstore {
 
@@ -48,7 +50,7 @@ ClusterKey cluster_key_in(const std::string& path) {
     const std::string bytes = key_in_file(path);
     if (bytes.size() >= ClusterKey::kBytesMin) return ClusterKey(bytes);
     throw std::runtime_error(
-        str_cat(path, " has fewer than 32 bytes: `sandstore key cluster FILE` makes a cluster's key"));
+        str_cat(path, " is shorter than 32 bytes; create a cluster key with `sandstore key cluster FILE`"));
 }
 
 std::optional<ClusterKey> cluster_key_from_flags() {
@@ -66,12 +68,12 @@ std::optional<AccessKey> access_key_of(const std::string& id, const std::string&
     AccessKey key{id, secret};
     if (!secret_file.empty()) key.secret = key_in_file(secret_file);
     if (key.id.empty() || key.secret.empty()) {
-        throw std::runtime_error(
-            str_cat(prefix, "access-key and ", prefix, "secret-key (or ", prefix, "secret-key-file) belong together"));
+        throw std::runtime_error(str_cat(prefix, "access-key and ", prefix, "secret-key (or ", prefix,
+                                         "secret-key-file) must be set together"));
     }
     if (id.size() > kIdBytesMax || !std::ranges::all_of(id, [](char c) { return c > ' ' && c <= '~' && c != ':'; })) {
         throw std::runtime_error(
-            str_cat(prefix, "access-key has at most 128 letters of ASCII, without blanks and colons"));
+            str_cat(prefix, "access-key must be at most 128 ASCII characters, without spaces or colons"));
     }
     return key;
 }

@@ -9,8 +9,8 @@ const Module& mount_module() {
     static const Module kModule = {
         .option = "MOUNT",
         .value = "fuse",
-        .commands = {{"mount", mount_command, "the cluster's files as a directory of this machine"},
-                     {"umount", umount_command, "end a mount"}},
+        .commands = {{"mount", mount_command, "mount the cluster's file system with FUSE"},
+                     {"umount", umount_command, "unmount the cluster's file system"}},
         .replayable = {{"MountActor", pb::ACTOR_MOUNT, [] { return std::make_unique<MountActor>(); }}},
     };
     return kModule;

@@ -13,7 +13,7 @@ std::unique_ptr<BackupCipher> program_backup_cipher(std::string*) {
 }
 
 std::string take_new_disk_key() {
-    return "this build has no encryption";
+    return "this build has no encryption support";
 }
 
 }  // namespace sandstore

@@ -6,7 +6,8 @@
 #include "apps/common/modules.h"
 #include "runtime/event_runtime.h"
 
-DEFINE_string(replicator, "noop", "a single node without replication: this build has nothing else");
+DEFINE_string(replicator, "noop",
+              "replication mode; this build supports only noop (a single node without replication)");
 
 namespace sandstore {
 

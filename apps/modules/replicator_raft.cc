@@ -9,26 +9,27 @@
 #include "apps/common/modules.h"
 #include "runtime/event_runtime.h"
 
-DEFINE_string(replicator, "raft", "Raft, or for a single node without replication noop");
-DEFINE_bool(join, false, "this new node comes to a cluster that runs already, and waits to be added");
+DEFINE_string(replicator, "raft", "replication mode: raft, or noop for a single node without replication");
+DEFINE_bool(join, false, "start as a new node of an existing cluster and wait to be added");
 DEFINE_string(rejoin, "auto",
-              "a voter whose disk comes back empty is taken back as a learner and votes again when it has caught up: "
-              "auto, or ask: after `sandstore cluster rejoin`");
-DEFINE_uint64(election_timeout, 300,
-              "a follower without news from a leader stands for election after this to twice this");
-DEFINE_uint64(heartbeat_interval, 50, "how often a leader shows that it is there");
+              "how a voter that lost its disk rejoins (as a learner until it has caught up); auto: automatically; ask: "
+              "after `sandstore cluster rejoin`");
+DEFINE_uint64(
+    election_timeout, 300,
+    "election timeout in milliseconds; a follower starts an election after 1 to 2 times this without a heartbeat");
+DEFINE_uint64(heartbeat_interval, 50, "interval between the leader's heartbeats, in milliseconds");
 DEFINE_uint32(election_priority, 50,
-              "of two nodes that could lead, the one with the higher number does; 0: this one never leads");
+              "election priority, 0 to 100; the eligible node with the highest value becomes leader; 0: never lead");
 DEFINE_bool(lease_reads, false,
-            "a leader reads without asking the others first; clocks must run equally fast (to 10 %)");
+            "serve reads under a leader lease, without a quorum round trip; clock rates must agree within 10%");
 DEFINE_uint32(
     voters, 5,
-    "so many nodes vote, and have the log of the files; those that come later have chunks and tables: 3, 5 or 7");
+    "number of voters in the root Raft group (3, 5 or 7); further nodes become non-voting data nodes (hosts)");
 DEFINE_uint32(copies, 3,
-              "nodes that keep each chunk of a file; a majority of them must have it for a write to be done");
+              "default replication factor of file data; a write completes when a majority of the replicas have it");
 
 DEFINE_string(placement, "load",
-              "how the nodes of a chunk are chosen: load, ring, modulo, or zone: in different zones, then racks");
+              "replica placement policy: load, ring, modulo, or zone (spread over zones, then racks)");
 
 namespace sandstore {
 
@@ -76,7 +77,8 @@ const Module& replicator_module() {
                        "lease_reads", "voters", "copies", "placement"},
         .read_flags = read_flags,
         .add_to_node = add_to_node,
-        .cluster_commands = {{"recover", cluster_recover, "offline: one node goes on when a majority is lost for good",
+        .cluster_commands = {{"recover", cluster_recover,
+                              "restart from one stopped node after permanent loss of quorum",
                               "recover --data-dir=DIR"}},
         .replayable = {{"RaftNode", pb::ACTOR_RAFT, [] { return std::make_unique<RaftNode>(); }},
                        {"NoOpReplicator", pb::ACTOR_RAFT, [] { return std::make_unique<NoOpReplicator>(); }}},

@@ -11,19 +11,19 @@
 #include "runtime/flags.h"
 #include "runtime/text.h"
 
-DEFINE_string(tls, "",
-              "who speaks TLS: off, optional (plain connections are taken too) or required; when it is not given: "
-              "required where one of the files below is given, else off");
-DEFINE_string(tls_ca, "", "the certificate of the cluster's own authority, a PEM file: whom it signed is believed");
-DEFINE_string(tls_cert, "", "this program's certificate, a PEM file; `sandstore cert` makes it");
-DEFINE_string(tls_key, "", "the private key that belongs to it, a PEM file");
+DEFINE_string(
+    tls, "",
+    "TLS mode: off, optional (also accept plaintext) or required; empty: required if a TLS file is set, otherwise off");
+DEFINE_string(tls_ca, "", "PEM file of the cluster's certificate authority (CA), used to verify peers");
+DEFINE_string(tls_cert, "", "PEM file of this program's certificate for TLS and mTLS; create it with `sandstore cert`");
+DEFINE_string(tls_key, "", "PEM file of the private key for --tls-cert");
 
 namespace sandstore {
 
 namespace {
 
 ValueRule pem_file() {
-    return {"a PEM file that can be read",
+    return {"a readable PEM file",
             [](std::string_view path) { return path.empty() || ::access(std::string(path).c_str(), R_OK) == 0; }};
 }
 
@@ -44,9 +44,9 @@ bool wanted() {
 std::shared_ptr<Security> security_from_flags(std::string* error) {
     if (!wanted()) return nullptr;
     if (FLAGS_tls_ca.empty()) {
-        *error = "TLS needs --tls-ca, the certificate of the cluster's authority (`sandstore cert ca` makes one)";
+        *error = "TLS needs --tls-ca, the cluster's CA certificate; create one with `sandstore cert ca`";
     } else if (FLAGS_tls_cert.empty() != FLAGS_tls_key.empty()) {
-        *error = "--tls-cert and --tls-key belong together";
+        *error = "--tls-cert and --tls-key must be set together";
     }
     if (!error->empty()) return nullptr;
     const Security::Use use = FLAGS_tls == "optional" ? Security::Use::kOptional : Security::Use::kRequired;

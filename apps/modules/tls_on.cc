@@ -26,15 +26,15 @@ std::string check_node(const NodeOptions& options) {
     if (error.empty()) error = problem_with_s3_flags();
     if (!error.empty() || !security_from_flags(&error)) return error;
     if (certificate_file().empty())
-        return "a node with TLS needs --tls-cert and --tls-key: `sandstore cert node` makes them";
+        return "a node with TLS needs --tls-cert and --tls-key; create them with `sandstore cert node`";
     std::ostringstream pem;
     pem << std::ifstream(certificate_file()).rdbuf();
     const std::vector<CertificateFacts> certificates = read_certificate_facts(pem.str());
     const std::vector<std::string>& names = certificates.front().hosts;
     if (std::ranges::find(names, options.node_id) != names.end()) return "";
-    return str_cat("the certificate ", certificate_file(), " does not prove node ", options.node_id,
-                   ": its DNS names must have the node id (`sandstore cert node --node-id=", options.node_id,
-                   "` makes such a one)");
+    return str_cat("the certificate ", certificate_file(), " is not valid for node ", options.node_id,
+                   ": its DNS names must include the node ID (run `sandstore cert node --node-id=", options.node_id,
+                   "` to create one)");
 }
 
 std::string secure(const std::string& directory, std::span<const std::string> node_ids, const std::string& client) {
@@ -55,10 +55,10 @@ std::vector<std::string_view> node_flags() {
 
 std::vector<Command> commands() {
     std::vector<Command> all = record_commands();
-    all.push_back({"audit", audit_command, "whether an audit log is whole"});
-    all.push_back({"cert", cert_command, "certificates: make an authority, nodes' and clients'; show them"});
-    all.push_back({"s3", s3_command, "buckets and objects, as `aws s3` has them"});
-    all.push_back({"migrate", migrate_command, "copy a bucket from any S3 service to any other"});
+    all.push_back({"audit", audit_command, "verify the integrity of an audit log"});
+    all.push_back({"cert", cert_command, "create, inspect and revoke TLS certificates"});
+    all.push_back({"s3", s3_command, "manage S3 buckets and objects, like `aws s3`"});
+    all.push_back({"migrate", migrate_command, "copy a bucket between S3 services"});
     return all;
 }
 

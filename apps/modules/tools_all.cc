@@ -8,15 +8,15 @@ const Module& tools_module() {
     static const Module kModule = {
         .option = "TOOLS",
         .value = "all",
-        .commands = {{"demo", demo_command, "a throw-away cluster on this machine, until Ctrl-C"},
-                     {"top", top_command, "what `status` shows, live: a terminal with curves and events"},
-                     {"doctor", doctor_command, "whether this machine is fit for a node, and what to change"},
-                     {"fsck", fsck_command, "whether all chunks are there, with all their copies; mends them"},
-                     {"scrub", scrub_command,
-                      "whether the chunks on a disk match their checksums; needs no node and no key"},
-                     {"backup", backup_command, "create, list, verify, restore, delete, prune"},
-                     {"lock", lock_command, "run a program that at most one node, or N, may run at a time"},
-                     {"bench", bench_command, "load generator: raft, meta, io"}},
+        .commands = {{"demo", demo_command, "run a temporary cluster on this machine until Ctrl-C"},
+                     {"top", top_command, "show live cluster status, graphs and events in the terminal"},
+                     {"doctor", doctor_command, "check whether this machine is suitable for a node"},
+                     {"fsck", fsck_command, "check that all chunks have all their replicas, and repair them"},
+                     {"scrub", scrub_command, "verify the chunk checksums on a disk, without a node or a key"},
+                     {"backup", backup_command,
+                      "back up and restore a cluster: create, list, verify, restore, delete, prune"},
+                     {"lock", lock_command, "run a program under a distributed lock, semaphore or barrier"},
+                     {"bench", bench_command, "measure throughput and latency: raft, kv, meta, io"}},
     };
     return kModule;
 }

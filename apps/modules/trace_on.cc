@@ -10,8 +10,8 @@
 #include "runtime/trace/trace_file.h"
 #include "runtime/trace/trace_writer.h"
 
-DEFINE_string(trace_file, "", "record every message of this node's actors in this file");
-DEFINE_bool(trace_content, false, "record file data too, not only its length and checksum");
+DEFINE_string(trace_file, "", "file in which to record every actor message; empty: no trace");
+DEFINE_bool(trace_content, false, "include file data in the trace, not only its length and checksum");
 
 namespace sandstore {
 
@@ -60,7 +60,7 @@ const Module& trace_module() {
         .value = "on",
         .node_flags = {"trace_file", "trace_content"},
         .read_flags = read_flags,
-        .commands = {{"trace", trace_command, "look at a recorded trace: print, stat, diff, replay, sequence"}},
+        .commands = {{"trace", trace_command, "inspect a recorded trace: print, stat, diff, replay, sequence"}},
     };
     return kModule;
 }

@@ -18,13 +18,14 @@
 #include "apps/terminal/units.h"
 #include "runtime/text.h"
 
-DEFINE_string(mount_options, "", "comma separated, as mount(8) takes them: ro, allow_other, noatime, ...");
-DEFINE_bool(foreground, false, "stay in the foreground and log there");
-DEFINE_string(cache_time, "60s", "how long names and attributes are remembered that nobody else has changed");
-DEFINE_string(cache_write, "64MiB", "written and not yet stored at most; then programs wait");
-DEFINE_string(cache_read, "8MiB", "read ahead of a program that reads a file from front to back");
-DEFINE_string(mount_http_listen, "", "where /metrics is answered: host:port (none: nowhere)");
-DEFINE_string(mount_log_dir, "", "directory for mount.log, for a mount in the background");
+DEFINE_string(mount_options, "", "mount options as for mount(8), comma separated: ro, allow_other, noatime, ...");
+DEFINE_bool(foreground, false, "stay in the foreground and log to standard output");
+DEFINE_string(cache_time, "60s",
+              "how long directory entries and attributes are cached, unless another client changes them");
+DEFINE_string(cache_write, "64MiB", "size of the write-back cache; writers block when it is full");
+DEFINE_string(cache_read, "8MiB", "read-ahead size for sequential reads");
+DEFINE_string(mount_http_listen, "", "listen address (host:port) for /metrics; empty: no listener");
+DEFINE_string(mount_log_dir, "", "directory for mount.log when running in the background; empty: no log file");
 
 namespace sandstore {
 
@@ -37,13 +38,13 @@ const FlagRule kCacheReadRule("cache_read", size_between(0, 64 << 20));
 CommandSpec mount_spec() {
     CommandSpec spec;
     spec.name = "mount";
-    spec.summary = "Makes the cluster's files a directory of this machine.";
+    spec.summary = "Mount the cluster's file system with FUSE.";
     spec.usage = "sandstore mount [SERVER:PORT,...] DIRECTORY [-o OPTIONS] [flags]";
     spec.groups = {
         {"Mount", {"options=mount_options", "foreground", "log_dir=mount_log_dir", "log_level", "log_format"}},
         {"Caches", {"cache_time", "cache_write", "cache_read"}},
         {"Files", {"trash"}},
-        {"Looking inside", {"http_listen=mount_http_listen"}},
+        {"Diagnostics", {"http_listen=mount_http_listen"}},
         with_security({"Cluster", {"servers", "timeout"}})};
     for (const std::string_view flag : trace_module().node_flags) spec.groups[3].names.push_back(flag);
     spec.positionals_min = 1;
@@ -51,9 +52,10 @@ CommandSpec mount_spec() {
     spec.positionals_name = "DIRECTORY";
     spec.letters = {{'o', "options"}, {'f', "foreground"}};
     spec.notes =
-        "It returns when the directory is there. `sandstore umount DIRECTORY`, umount(8) or SIGTERM end it, with all "
-        "that\n"
-        "was written stored. In /etc/fstab: SERVER:PORT /mnt fuse.sandstore allow_other 0 0 (docs/posix.md).\n";
+        "Returns when the file system is mounted. `sandstore umount DIRECTORY`, umount(8) or SIGTERM unmount it and "
+        "flush\n"
+        "all written data.\n"
+        "In /etc/fstab: SERVER:PORT /mnt fuse.sandstore allow_other 0 0 (docs/posix.md).\n";
     return spec;
 }
 
@@ -94,7 +96,7 @@ std::unique_ptr<Recording> record(Dispatcher& dispatcher, std::string* error) {
 // The first process waits until the directory is there, or for the reason why it is not.
 std::string run_in_background(const MountSettings& settings) {
     int channel[2];
-    if (pipe(channel) != 0) return str_cat("cannot make a pipe: ", std::strerror(errno));
+    if (pipe(channel) != 0) return str_cat("cannot create a pipe: ", std::strerror(errno));
     const pid_t child = fork();
     if (child < 0) return str_cat("cannot start a process: ", std::strerror(errno));
     if (child > 0) {
@@ -104,7 +106,7 @@ std::string run_in_background(const MountSettings& settings) {
         for (ssize_t bytes = 0; (bytes = ::read(channel[0], buffer, sizeof(buffer))) > 0;)
             said.append(buffer, static_cast<size_t>(bytes));
         if (said == "ready") return "";
-        return said.empty() ? "the mount ended before the directory was there" : said;
+        return said.empty() ? "the mount process exited before the file system was mounted" : said;
     }
     ::close(channel[0]);
     setsid();
@@ -164,7 +166,7 @@ int mount_command(int argc, char** argv) {
 int umount_command(int argc, char** argv) {
     CommandSpec spec;
     spec.name = "umount";
-    spec.summary = "Ends a mount; all that was written is stored.";
+    spec.summary = "Unmount the file system and flush all written data.";
     spec.usage = "sandstore umount DIRECTORY";
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIRECTORY";
@@ -177,7 +179,7 @@ int umount_command(int argc, char** argv) {
         return 1;
     }
     execlp("fusermount3", "fusermount3", "-u", directory.c_str(), nullptr);
-    std::fprintf(stderr, "sandstore umount: there is no fusermount3: %s\n", std::strerror(errno));
+    std::fprintf(stderr, "sandstore umount: cannot run fusermount3: %s\n", std::strerror(errno));
     return 1;
 }
 

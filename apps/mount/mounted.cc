@@ -10,6 +10,7 @@
 #include "actors/mount/mount_actor.h"
 #include "apps/common/add_bucket_view.h"
 #include "client/client_actor.h"
+#include "client/result.h"
 #include "net/event_handle.h"
 #include "net/fuse/kernel_door.h"
 #include "net/transport.h"
@@ -64,7 +65,8 @@ class Mounted {
         // The file system is gone; what was written to it is not.
         const pb::Status stored = wait_for(pb::ACTOR_MOUNT, message_of(pb::Drain()), kDrainUs);
         wait_for(pb::ACTOR_CLIENT, message_of(pb::Drain()), kDrainUs);
-        return stored.code() == pb::STATUS_OK ? "" : str_cat("not all that was written is stored: ", stored.message());
+        return stored.code() == pb::STATUS_OK ? ""
+                                              : str_cat("some written data could not be stored: ", stored.message());
     }
 
  private:
@@ -76,11 +78,11 @@ class Mounted {
         http_ = std::make_unique<HttpServer>(
             runtime_.base(), runtime_.dispatcher(), "mount",
             [](const pb::ClusterStatusRequest&, const StatusDone& done) {
-                done(nullptr, "this is a mount, which has /metrics: ask a node, or `sandstore status`");
+                done(nullptr, "a mount serves only /metrics; query a node or run `sandstore status`");
             },
             HttpServerOptions{.security = nullptr});  // A client's certificate does not prove a server.
         const std::string problem = http_->listen(settings_.http_listen);
-        return problem.empty() ? "" : str_cat(problem, " (--http-listen chooses another address)");
+        return problem.empty() ? "" : str_cat(problem, " (use --http-listen to choose another address)");
     }
 
     void add_actors() {
@@ -113,7 +115,14 @@ class Mounted {
             // A cluster that has just begun raises its feature level as soon as all have answered.
             runtime_.run_until([] { return false; }, kAskAgainUs);
         } while (runtime_.dispatcher().now_us() < until_us);
-        return status.code() == pb::STATUS_OK ? "" : str_cat("the cluster does not answer: ", status.message());
+        return status.code() == pb::STATUS_OK ? "" : start_failure(status);
+    }
+
+    std::string start_failure(const pb::Status& status) const {
+        const std::string what = str_cat("cannot mount ", settings_.directory, ": ", ClientStatus(status).text());
+        const bool is_unreachable =
+            status.code() == pb::STATUS_UNAVAILABLE || status.code() == pb::STATUS_DEADLINE_EXCEEDED;
+        return is_unreachable ? str_cat(what, "; check --servers and `sandstore status`") : what;
     }
 
     pb::Status wait_for(pb::ActorKind actor, Message request, uint64_t timeout_us) {
@@ -122,7 +131,8 @@ class Mounted {
             *status = reply->has_request_failed() ? reply->request_failed().status() : reply->status_reply().status();
         });
         runtime_.run_until([&status] { return status->has_value(); }, timeout_us + 1'000'000);
-        return status->value_or(make_status(pb::STATUS_INTERNAL, "the mount did not answer itself"));
+        return status->value_or(
+            make_status(pb::STATUS_INTERNAL, "the request did not complete within the mount's timeout"));
     }
 
     EventPointer watch_signal(int number, KernelDoor* door) {

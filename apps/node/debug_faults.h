@@ -11,8 +11,8 @@
 namespace sandstore {
 
 constexpr std::string_view kDebugFaultsWarning =
-    "FAULTS ON REQUEST: --debug-faults is for tests; whoever reaches the HTTP port can stall the disk and set the "
-    "clock";
+    "FAULT INJECTION ENABLED: --debug-faults is for tests; anyone who can reach the HTTP port can stall the disk and "
+    "set the clock";
 
 // `faults` outlives the handler.
 HttpHandler debug_faults_handler(FaultPoints& faults);

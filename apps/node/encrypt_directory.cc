@@ -141,11 +141,11 @@ void encrypt_what_is_there(const fs::path& directory, DiskCipher& cipher, Logger
         encrypted++;
         if (clock.monotonic_us() < said_us + kSayEveryUs) continue;
         said_us = clock.monotonic_us();
-        logger.write(LogLevel::kInfo, clock.wall_us(), "main", "Encrypting what was there before",
+        logger.write(LogLevel::kInfo, clock.wall_us(), "main", "Encrypting existing data",
                      {{"directory", directory.string()}, {"files", str_cat(i + 1, " of ", files.size())}});
     }
     if (encrypted == 0) return;
-    logger.write(LogLevel::kInfo, clock.wall_us(), "main", "Encrypted what was there before",
+    logger.write(LogLevel::kInfo, clock.wall_us(), "main", "Encrypted existing data",
                  {{"directory", directory.string()}, {"files", std::to_string(encrypted)}});
 }
 

@@ -256,7 +256,8 @@ std::string keep_closed(const NodeOptions& options) {
         if (!exists(mark)) error = write_file_durably(mark, "");
     } else if (options.identities == IdentityUse::kOff && exists(mark)) {
         if (!options.insecure)
-            return "this node ran with identities: give --cluster-key-file again, or --insecure to let everybody in";
+            return "this node last ran with authentication; set --cluster-key-file again, or --insecure to allow "
+                   "unauthenticated access";
         if (::unlink(mark.c_str()) != 0) error = errno;
     }
     return error == 0 ? "" : str_cat("cannot change ", mark, ": ", std::strerror(error));
@@ -330,7 +331,7 @@ std::string Node::listen() {
     parts_->transport = &runtime.own_port(
         {pb::PORT_TRANSPORT}, std::make_unique<Transport>(runtime.base(), dispatcher, std::move(transport_options)));
     if (const std::string problem = parts_->transport->listen(options_.listen); !problem.empty()) {
-        return str_cat(problem, " (--listen chooses another address)");
+        return str_cat(problem, " (use --listen to choose another address)");
     }
     parts_->http = std::make_unique<HttpServer>(runtime.base(), dispatcher, options_.node_id, ask_status(dispatcher),
                                                 HttpServerOptions{.connections_max = descriptors.http_connections,
@@ -345,7 +346,7 @@ std::string Node::listen() {
         logger_.write(LogLevel::kWarning, dispatcher.wall_us(), "main", kDebugFaultsWarning, {});
     }
     if (const std::string problem = parts_->http->listen(options_.http_listen); !problem.empty()) {
-        return str_cat(problem, " (--http-listen chooses another address)");
+        return str_cat(problem, " (use --http-listen to choose another address)");
     }
     if (tls_module().open_doors)
         parts_->s3 = tls_module().open_doors({runtime, descriptors, *parts_->transport, *parts_->http, gates.keeper});
@@ -392,10 +393,8 @@ void Node::stop() {
 
 void Node::look_at_directory() {
     if (is_locked_directory(options_.data_directory)) return;
-    parts_->problem =
-        str_cat("the data directory ", options_.data_directory,
-                " is gone: it was removed, or something else is mounted there. Nothing that is written now would be "
-                "found again");
+    parts_->problem = str_cat("the data directory ", options_.data_directory,
+                              " was removed or hidden by another mount; stopping, because new writes would be lost");
     parts_->runtime.stop();
 }
 
@@ -403,8 +402,8 @@ void Node::change_disk_key() {
     look_at_disk_key();
     const bool is_busy = parts_->key_change.valid();
     logger_.write(is_busy ? LogLevel::kWarning : LogLevel::kInfo, parts_->runtime.dispatcher().wall_us(), "main",
-                  is_busy ? "The key of the disks is still being changed: send the signal again afterwards"
-                          : "Reading the key of the disks anew",
+                  is_busy ? "Disk key rotation is still in progress; send the signal again when it has finished"
+                          : "Reloading the disk encryption key",
                   {});
     if (!is_busy) parts_->key_change = std::async(std::launch::async, take_new_disk_key);
 }
@@ -415,8 +414,8 @@ void Node::look_at_disk_key() {
     const uint64_t wall_us = parts_->runtime.dispatcher().wall_us();
     const std::string problem = change.get();
     if (problem.empty())
-        return logger_.write(LogLevel::kInfo, wall_us, "main", "The disks in use have the new key", {});
-    logger_.write(LogLevel::kError, wall_us, "main", "Not all disks have the new key: keep the former one",
+        return logger_.write(LogLevel::kInfo, wall_us, "main", "Key rotation finished on all active disks", {});
+    logger_.write(LogLevel::kError, wall_us, "main", "Key rotation failed on some disks; keep the previous key",
                   {{"error", problem}});
 }
 

@@ -58,67 +58,68 @@ void check_discovery(const NodeOptions& options, Problems* problems) {
     const auto others = std::count_if(options.peers.begin(), options.peers.end(),
                                       [&](const pb::Member& peer) { return peer.id() != options.node_id; });
     problems->when(options.single_node && others > 0,
-                   "--replicator=noop does not replicate: it takes no --peers besides the node itself");
+                   "--replicator=noop does not replicate, so --peers may name only this node");
     problems->when(options.single_node && options.join,
-                   "--join with --replicator=noop: a node without consensus has no cluster to join");
+                   "--join cannot be used with --replicator=noop, which runs a single node");
     problems->when(from_peers && options.join && others == 0,
-                   "--join with --peers that name no other node: the running cluster cannot be found");
+                   "--join needs --peers to name at least one other node of the running cluster");
 }
 
 void check_elections(const NodeOptions& options, Problems* problems) {
     problems->when(options.heartbeat_interval_ms == 0,
-                   "--heartbeat-interval=0: followers could not tell a leader from none");
+                   "--heartbeat-interval=0: followers need heartbeats to detect a leader; use at least 1 ms");
     problems->when(options.election_timeout_ms < kHeartbeatsPerElection * options.heartbeat_interval_ms,
                    "--election-timeout=", options.election_timeout_ms, " is less than ", kHeartbeatsPerElection,
                    " times --heartbeat-interval=", options.heartbeat_interval_ms,
-                   ": a heartbeat that comes a little late would cause an election");
+                   ": a slightly late heartbeat would cause an election");
     problems->when(options.election_timeout_max_ms <= options.election_timeout_ms, "the longest election timeout (",
                    options.election_timeout_max_ms, " ms) is not above the shortest (", options.election_timeout_ms,
-                   " ms): candidates would stand at the same moment again and again");
+                   " ms): elections would repeatedly end in split votes");
     problems->when(options.election_priority > kPriorityMax, "--election-priority=", options.election_priority,
                    " is not in 0..", kPriorityMax);
     const bool only_voter = options.peers.size() == 1 && options.peers[0].id() == options.node_id && !options.join;
-    problems->when(options.election_priority == 0 && (only_voter || options.single_node),
-                   "--election-priority=0 on the only node: it never stands for election, so nobody would lead");
+    problems->when(
+        options.election_priority == 0 && (only_voter || options.single_node),
+        "--election-priority=0 on the only node: it would never start an election, so there would be no leader");
 }
 
 void check_replication(const NodeOptions& options, Problems* problems) {
-    problems->when(options.append_window == 0, "an append window of 0 messages: nothing would ever be sent");
-    problems->when(options.append_bytes_max == 0, "appends of 0 bytes: nothing would ever be sent");
+    problems->when(options.append_window == 0, "an append window of 0 messages prevents replication");
+    problems->when(options.append_bytes_max == 0, "an append limit of 0 bytes prevents replication");
     problems->when(options.append_bytes_max > options.append_window_bytes, "one append of ", options.append_bytes_max,
                    " bytes is larger than the window of ", options.append_window_bytes,
-                   " bytes: a full one would never be sent");
+                   " bytes and could never be sent");
     problems->when(
         std::max<uint64_t>(options.append_bytes_max, kRecordHeaderBytes + kRecordDataBytesMax) > kFramePayloadBytesMax,
         "one append of ", options.append_bytes_max, " bytes does not fit into a frame (", kFramePayloadBytesMax,
-        " bytes): followers would never get it");
-    problems->when(options.uncommitted_bytes_max < kCommandBytesMax, "room for ", options.uncommitted_bytes_max,
+        " bytes) and could never be sent");
+    problems->when(options.uncommitted_bytes_max < kCommandBytesMax, "the limit of ", options.uncommitted_bytes_max,
                    " uncommitted bytes is less than the largest command (", kCommandBytesMax,
-                   " bytes): such a command would be refused for ever");
+                   " bytes), which would always be rejected");
     problems->when(options.log_cache_bytes < options.append_window_bytes, "a log cache of ", options.log_cache_bytes,
                    " bytes is smaller than the window to one follower (", options.append_window_bytes,
-                   " bytes): followers that keep up would be served from the disk");
+                   " bytes): even up-to-date followers would be served from disk");
 }
 
 void check_storage(const NodeOptions& options, Problems* problems) {
     constexpr uint64_t kRecordMax = kSegmentHeaderBytes + kBlockHeaderBytes + kRecordHeaderBytes + kCommandBytesMax;
     problems->when(options.segment_bytes < kRecordMax || options.segment_bytes > kSegmentBytesMax, "log segments of ",
                    options.segment_bytes, " bytes: the largest command with its headers needs ", kRecordMax, ", and ",
-                   kSegmentBytesMax, " is the most that offsets in a segment can hold");
+                   kSegmentBytesMax, " is the maximum segment size");
     problems->when(
         options.snapshot_log_bytes != 0 && options.snapshot_log_bytes < options.segment_bytes,
         "--snapshot-log-size=", options.snapshot_log_bytes, " is less than a log segment (", options.segment_bytes,
-        " bytes): the log goes away by whole segments, so a snapshot would free nothing (0: on request only)");
+        " bytes): the log is compacted in whole segments, so a snapshot would free nothing (0: on request only)");
     problems->when(
         options.snapshot_piece_bytes < kSnapshotPieceMin || options.snapshot_piece_bytes > kFramePayloadBytesMax,
-        "snapshot pieces of ", options.snapshot_piece_bytes, " bytes: at least ", kSnapshotPieceMin,
-        ", and no more than a frame holds (", kFramePayloadBytesMax, ")");
+        "snapshot transfer blocks of ", options.snapshot_piece_bytes, " bytes: the minimum is ", kSnapshotPieceMin,
+        ", and the maximum is the frame size (", kFramePayloadBytesMax, ")");
     problems->when(options.copies == 0 || options.copies > kChunkReplicasMax, "--copies=", options.copies,
-                   " is not in 1..", kChunkReplicasMax, ": that many replicas fit into a chunk's record");
+                   " is not in 1..", kChunkReplicasMax, ", the supported range of the replication factor");
     problems->when(options.single_node && options.copies > 1, "--copies=", options.copies,
-                   " with --replicator=noop: there is only this node to keep them");
+                   " with --replicator=noop: a single node stores only one replica");
     problems->when(options.chunk_bytes_max == 0 || options.chunk_bytes_max > kFramePayloadBytesMax,
-                   "--chunk-size=", options.chunk_bytes_max, ": a chunk travels in one frame, which holds ",
+                   "--chunk-size=", options.chunk_bytes_max, ": a chunk must fit into one frame of ",
                    kFramePayloadBytesMax, " bytes");
 }
 

@@ -22,48 +22,48 @@
 #include "runtime/text.h"
 #include "runtime/version.h"
 
-DEFINE_string(node_id, "", "name of this node, as the member list has it");
-DEFINE_string(cluster_id, "", "name of the cluster; from discovery when it is not given");
-DEFINE_string(listen, ":8080", "address for peers and clients");
-DEFINE_string(http_listen, ":9400", "address for /livez, /readyz, /status and /metrics");
-DEFINE_string(data_dir, "/var/lib/sandstore", "where this node keeps its data; one directory for each node");
-DEFINE_string(peers, "", "all members as id=host:port,...: a fixed list");
-DEFINE_string(zones, "", "where the members are, as id=zone,...: copies of a chunk are spread over zones");
-DEFINE_string(racks, "", "the same within a zone, as id=rack,...");
+DEFINE_string(node_id, "", "ID of this node in the member list");
+DEFINE_string(cluster_id, "", "name of the cluster; empty: take it from discovery");
+DEFINE_string(listen, ":8080", "listen address for peers and clients");
+DEFINE_string(http_listen, ":9400",
+              "listen address for the web console, the REST API, /livez, /readyz, /status and /metrics");
+DEFINE_string(data_dir, "/var/lib/sandstore", "directory for this node's data; each node needs its own");
+DEFINE_string(peers, "", "static list of all members: id=host:port,...");
+DEFINE_string(zones, "", "zone of each member: id=zone,...; replicas of a chunk are spread over zones");
+DEFINE_string(racks, "", "rack of each member within its zone: id=rack,...");
 DEFINE_string(snapshot_log_size, "256MiB",
-              "a snapshot is taken when the log has grown by this since the last one; 0: only on request");
+              "take a Raft snapshot when the log has grown by this size; 0: only on request");
 DEFINE_string(disk_reserve, "256MiB",
-              "what file data leave free on the disk for the log and snapshots; at most an eighth of it. 0: none");
-DEFINE_string(volume_size, "1GiB", "chunks are stored one behind the other in files of this size");
+              "disk space reserved for the log and snapshots, capped at an eighth of the disk; 0: no reserve");
+DEFINE_string(volume_size, "1GiB", "size of the volume files in which chunks are stored");
 DEFINE_uint32(vacuum_garbage, 30,
-              "percent of a volume that deleted chunks may take before the rest is moved and the volume goes; 0: any");
-DEFINE_string(vacuum_rate, "64MiB", "bytes a second that are moved out of such volumes at most; 0: no limit");
+              "percentage of deleted data above which a volume is compacted; 0: compact on any deleted data");
+DEFINE_string(vacuum_rate, "64MiB", "rate limit for volume compaction, in bytes per second; 0: no limit");
 DEFINE_string(scrub_rate, "1MiB",
-              "bytes a second of chunks that are read from the disk and verified in the background; 0: none");
-DEFINE_string(chunk_size, "8MiB", "the longest run of a file's bytes that is stored as one piece");
+              "rate of background checksum verification (scrubbing), in bytes per second; 0: no scrubbing");
+DEFINE_string(chunk_size, "8MiB", "maximum size of a chunk of file data");
 DEFINE_string(inline_size, "4KiB",
-              "writes up to this go into the log itself instead of into chunks: one round for a small file. 0: none");
+              "writes up to this size are stored inline in the Raft log, which saves a round trip; 0: never inline");
 DEFINE_string(memory_budget, "256MiB",
-              "memory that clients may make this node hold: half-received requests, writes under way, unread answers");
+              "memory limit for client traffic: partly received requests, writes in flight and unread responses");
 DEFINE_string(code_after, "1h",
-              "files that have not changed for so long are cut into parts with parity, where `fs setcoding` says so");
-DEFINE_string(range_size, "512MiB", "a table's range of keys is split when its rows take more; 0: it is not");
-DEFINE_uint64(range_rows, 0, "the same when it has more rows; 0: however many");
-DEFINE_string(repair_delay, "10m",
-              "a node that is away for longer gets copies of its chunks made on other nodes, where there are any");
+              "how long a file must be unmodified before erasure coding is applied (see `fs setcoding`)");
+DEFINE_string(range_size, "512MiB", "split a table's key range when its rows exceed this size; 0: no size limit");
+DEFINE_uint64(range_rows, 0, "split a table's key range when it exceeds this number of rows; 0: no row limit");
+DEFINE_string(repair_delay, "10m", "how long a node may be down before its chunks are re-replicated on other nodes");
 // Half of what a hard disk or a network of 1 Gbit/s does: the rest is left to clients.
 DEFINE_string(repair_rate, "64MiB",
-              "bytes a second that each node gets at most when copies of chunks are made or moved; 0: no limit");
-DEFINE_string(
-    spin, "0",
-    "after work, look for more for so long before sleeping: quicker answers where processors are idle anyway");
-DEFINE_string(log_dir, "", "also write the log to <node-id>.log in this directory");
-DEFINE_string(log_file_size, "64MiB", "a log file of --log-dir is not continued beyond this; 0: it grows");
-DEFINE_uint32(log_files, 5, "log files that are kept in --log-dir, the one being written included");
-DEFINE_bool(insecure, false, "it is meant that nobody is asked who they are, though other machines reach this node");
-DEFINE_string(http_hosts, "", "names with dots under which browsers reach the HTTP port, comma separated");
+              "rate limit for repair and rebalancing traffic into each node, in bytes per second; 0: no limit");
+DEFINE_string(spin, "0",
+              "how long to busy-poll for work before sleeping, at most 1ms; lowers latency only if CPUs are idle; 0: "
+              "do not poll");
+DEFINE_string(log_dir, "", "also write the log to <node-id>.log in this directory; empty: no log file");
+DEFINE_string(log_file_size, "64MiB", "rotate the log file in --log-dir at this size; 0: never rotate");
+DEFINE_uint32(log_files, 5, "number of log files to keep in --log-dir, including the current one");
+DEFINE_bool(insecure, false, "confirm that this node may accept unauthenticated clients from other machines");
+DEFINE_string(http_hosts, "", "domain names (with dots) that browsers may use to reach the HTTP port, comma separated");
 DEFINE_bool(debug_faults, false,
-            "for tests only: whoever reaches the HTTP port can make disk and clock misbehave (POST /debug/faults)");
+            "for tests only: let anyone who can reach the HTTP port inject disk and clock faults (POST /debug/faults)");
 
 namespace sandstore {
 
@@ -113,7 +113,7 @@ FlagGroup group(std::string_view title, std::vector<const Module*> brought, std:
 const CommandSpec& spec() {
     static const CommandSpec kSpec = {
         .name = "node",
-        .summary = "Runs one node of a cluster.",
+        .summary = "Run one node of a cluster.",
         .usage = "sandstore node --node-id=ID [flags]",
         .groups = {{"Node", {"node_id", "cluster_id", "data_dir", "listen", "http_listen"}},
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
@@ -128,7 +128,7 @@ const CommandSpec& spec() {
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},
         .required = {"node_id"},
-        .notes = "SIGTERM ends it cleanly, within a second: a leader hands leadership over first.",
+        .notes = "SIGTERM shuts the node down gracefully within a second; a leader transfers leadership first.",
         .absent = absent_node_flags(),
     };
     return kSpec;
@@ -228,8 +228,8 @@ int node_command(int argc, char** argv) {
                   {"replicator", options.single_node ? "noop" : "raft"}});
     if (options.open_to_all) {
         logger.write(LogLevel::kWarning, SystemClock().wall_us(), "main",
-                     "Whoever can connect to this node can read and change everything: identities are not required "
-                     "(docs/identities.md; --insecure says that it is meant)",
+                     "Authentication is not required: anyone who can connect to this node can read and change all data "
+                     "(see docs/identities.md, or confirm with --insecure)",
                      {});
     }
     keep_freed_memory();

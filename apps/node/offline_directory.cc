@@ -71,7 +71,7 @@ std::string OfflineDirectory::open(const std::string& path) {
     path_ = path;
     std::error_code unreadable;
     if (!std::filesystem::exists(std::filesystem::path(path) / kIdentityFile, unreadable)) {
-        return str_cat("there is no ", kIdentityFile, " in ", path, ": --data-dir is the directory of a node");
+        return str_cat("cannot find ", kIdentityFile, " in ", path, "; --data-dir must be a node's data directory");
     }
     if (const std::optional<std::string> problem = lock_directory(path)) {
         return str_cat(*problem, ": stop the node first");

@@ -36,11 +36,12 @@ bool is_away(const Message& reply) {
 Json::Value value_of(const Message& reply, bool was_change) {
     if (!reply->has_access_reply()) {
         throw std::runtime_error(
-            one_line(str_cat(was_change && is_away(reply) ? "it may or may not have happened: " : "",
+            one_line(str_cat(was_change && is_away(reply) ? "the change may or may not have been applied: " : "",
                              reply->request_failed().status().message())));
     }
     Json::Value value;  // A list may be longer than parse_json() takes.
-    if (!Json::Reader().parse(reply->access_reply().json(), value)) throw std::runtime_error("the answer is no JSON");
+    if (!Json::Reader().parse(reply->access_reply().json(), value))
+        throw std::runtime_error("the response is not valid JSON");
     if (reply->access_reply().code() / 100 != 2) throw std::runtime_error(one_line(value["error"].asString()));
     return value;
 }

@@ -77,10 +77,10 @@ void ClusterOperator::note(std::string text) {
 }
 
 std::string ClusterOperator::out_of_time(std::string_view doing) const {
-    return str_cat("not done in time: ", doing, last_problem_.empty() ? "" : " (last: ", last_problem_,
+    return str_cat("timed out: ", doing, last_problem_.empty() ? "" : " (last error: ", last_problem_,
                    last_problem_.empty() ? "" : ")",
-                   "; `sandstore cluster members` shows where it stands, and the same "
-                   "command again goes on from there (--timeout gives it longer)");
+                   "; check the progress with `sandstore cluster members`, and repeat the command to resume (--timeout "
+                   "allows more time)");
 }
 
 // --- Looking --------------------------------------------------------------------------------------------------------
@@ -107,7 +107,7 @@ std::string ClusterOperator::look_with_leader() {
         if (problem.empty()) {
             const pb::NodeStatus* line = best_informed(status_);
             if (line != nullptr && !status_.leader_id().empty() && line->id() == status_.leader_id()) return "";
-            problem = "no leader: is a majority of the voters up? `sandstore status` shows the nodes";
+            problem = "no leader; check with `sandstore status` that a majority of the voters are up";
         }
         last_problem_ = problem;
         if (time_is_over()) return problem;
@@ -134,7 +134,7 @@ std::string ClusterOperator::change(const pb::ChangeMembership& request, const I
         const pb::RaftConfiguration& now = leader().configuration();
         const bool settled = now.old_voters().empty() && leader().commit_index() >= leader().configuration_index();
         if (settled && is_done(now)) return "";
-        if (time_is_over()) return out_of_time("the change is not in force");
+        if (time_is_over()) return out_of_time("the membership change has not taken effect");
         if (settled) {
             const Message reply =
                 calls_.ask(message_of(pb::ChangeMembership(request)), std::min(kRequestTimeoutUs, time_left_us()));
@@ -161,9 +161,10 @@ std::string ClusterOperator::add_host(const std::string& node, const std::string
             return standing_of(now, node) != Standing::kNone;
         });
         if (!problem.empty()) return problem;
-        note(str_cat(node, " is a host now: it gets chunks and tables, and no vote, since ",
-                     leader().configuration().voters_size(), " nodes vote; `sandstore cluster promote ", node,
-                     "` would give it one"));
+        note(str_cat(node,
+                     " is now a non-voting data node (host) that stores chunks and tables, because there are already ",
+                     leader().configuration().voters_size(), " voters; run `sandstore cluster promote ", node,
+                     "` to make it a voter"));
     }
     if (std::string problem = take_back(node); !problem.empty()) return problem;
     while (true) {
@@ -171,9 +172,10 @@ std::string ClusterOperator::add_host(const std::string& node, const std::string
         const auto& nodes = status_.nodes();
         const auto line = std::ranges::find(nodes, node, &pb::NodeStatus::id);
         if (line != nodes.end() && line->up() && !line->raft().leader_id().empty()) return "";
-        note(str_cat(node, " cannot be reached yet: is it running (a new node with --join), at the right address?"));
+        note(
+            str_cat(node, " is not reachable yet; check its address and that it is running (a new node needs --join)"));
         last_problem_ = said_;
-        if (time_is_over()) return out_of_time(str_cat(node, " does not answer"));
+        if (time_is_over()) return out_of_time(str_cat(node, " is not responding"));
         calls_.pause(kPauseUs);
     }
 }
@@ -184,7 +186,7 @@ std::string ClusterOperator::add_learner(const std::string& node, const std::str
         return standing_of(now, node) != Standing::kNone && standing_of(now, node) != Standing::kHost;
     };
     if (has_log(leader().configuration())) {
-        note(str_cat(node, " is a member already: ", standing_name(standing_of(leader().configuration(), node))));
+        note(str_cat(node, " is already a member: ", standing_name(standing_of(leader().configuration(), node))));
         return take_back(node);
     }
     std::string problem = change({{Change::ADD_LEARNER, node, address}}, has_log);
@@ -201,32 +203,33 @@ std::string ClusterOperator::await_caught_up(const std::string& node) {
                                        [&](const pb::RaftPeerStatus& line) { return line.node_id() == node; });
         if (standing_of(raft.configuration(), node) == Standing::kVoter) return "";
         if (peer == raft.peers().end())
-            return str_cat(node, " is no member: `sandstore cluster add ", node, "` adds it");
+            return str_cat(node, " is not a member; run `sandstore cluster add ", node, "` to add it");
         const uint32_t level = feature_level_of(raft.configuration().feature_level());
         if (peer->feature_level() != 0 && peer->feature_level() < level) {
-            return str_cat(node, " runs a version that knows feature level ", peer->feature_level(),
-                           ", and the log is of level ", level, ": update it, then run this again");
+            return str_cat(node, " runs a version that supports feature level ", peer->feature_level(),
+                           ", but the cluster is at level ", level, "; upgrade the node and try again");
         }
         const bool close = peer->match_index() != 0 && peer->match_index() + kCaughtUpEntries >= raft.last_index();
         if (peer->reachable() && close) {
-            note(str_cat(node, " has caught up: it holds entry ", peer->match_index(), " of ", raft.last_index()));
+            note(str_cat(node, " has caught up: at entry ", peer->match_index(), " of ", raft.last_index()));
             return "";
         }
         if (!peer->reachable()) {
-            note(
-                str_cat(node, " cannot be reached yet: is it running (a new node with --join), at the right address?"));
+            note(str_cat(node,
+                         " is not reachable yet; check its address and that it is running (a new node needs --join)"));
         } else if (peer->state() == pb::RaftPeerStatus::SNAPSHOT) {
             const uint64_t percent =
                 peer->snapshot_bytes() == 0 ? 0 : 100 * peer->snapshot_sent_bytes() / peer->snapshot_bytes();
-            note(str_cat(node, " gets a snapshot: ", format_bytes(peer->snapshot_sent_bytes()), " of ",
+            note(str_cat(node, " is receiving a snapshot: ", format_bytes(peer->snapshot_sent_bytes()), " of ",
                          format_bytes(peer->snapshot_bytes()), " (", percent, " %)"));
         } else {
-            note(str_cat(node, " catches up: entry ", peer->match_index(), " of ", raft.last_index()));
+            note(str_cat(node, " is catching up: entry ", peer->match_index(), " of ", raft.last_index()));
         }
         last_problem_ = said_;
         if (time_is_over()) {
-            return str_cat(out_of_time(str_cat(node, " has not caught up")), ". It stays a learner and goes on; ",
-                           "`sandstore cluster promote ", node, "` gives it its vote then");
+            return str_cat(out_of_time(str_cat(node, " has not caught up")),
+                           ". It remains a learner and continues to catch up; ", "run `sandstore cluster promote ",
+                           node, "` later to make it a voter");
         }
         calls_.pause(kPauseUs);
     }
@@ -236,7 +239,7 @@ std::string ClusterOperator::await_caught_up(const std::string& node) {
 std::string ClusterOperator::give_up_leadership_of(const std::string& node) {
     if (std::string problem = look_with_leader(); !problem.empty()) return problem;
     if (status_.leader_id() != node || leader().configuration().voters_size() < 2) return "";
-    note(str_cat(node, " leads: it hands leadership over first"));
+    note(str_cat(node, " is the leader; transferring leadership first"));
     return transfer("");
 }
 
@@ -271,11 +274,11 @@ std::string ClusterOperator::remove(const std::string& node, bool force) {
         return standing_of(now, node) == Standing::kNone;
     });
     if (!problem.empty()) return problem;
-    note(str_cat(node, " is no member any more"));
+    note(str_cat(node, " is no longer a member"));
     const pb::RaftConfiguration& now = leader().configuration();
     if (static_cast<uint32_t>(now.voters_size()) < status_.voters() && !now.hosts().empty()) {
-        note(str_cat(now.voters_size(), " nodes vote now, of ", status_.voters(),
-                     " that shall: `sandstore cluster promote ", now.hosts(0), "` gives a host the vote"));
+        note(str_cat(now.voters_size(), " voters remain, of a target of ", status_.voters(),
+                     "; run `sandstore cluster promote ", now.hosts(0), "` to make that non-voting data node a voter"));
     }
     return "";
 }
@@ -297,7 +300,8 @@ std::string ClusterOperator::rejoin(const std::string& node) {
     };
     if (std::string problem = look_with_leader(); !problem.empty()) return problem;
     if (standing_of(leader().configuration(), node) == Standing::kVoter && !has_forgotten()) {
-        return str_cat(node, " has not lost its storage, or was not heard since: there is nothing to take back");
+        return str_cat(
+            node, " has not reported lost storage, so there is nothing to rejoin; if it lost its disk, start it first");
     }
     std::string problem = change({{Change::REJOIN, node, ""}}, [&](const pb::RaftConfiguration& now) {
         return standing_of(now, node) == Standing::kLearner || !has_forgotten();
@@ -310,15 +314,16 @@ std::string ClusterOperator::replace(const std::string& old_node, const std::str
     if (std::string problem = look_with_leader(); !problem.empty()) return problem;
     if (standing_of(leader().configuration(), old_node) == Standing::kNone &&
         standing_of(leader().configuration(), new_node) == Standing::kNone) {
-        return str_cat(old_node, " is no member: `sandstore cluster members` lists them");
+        return str_cat(old_node, " is not a member; see `sandstore cluster members`");
     }
     const bool is_done = standing_of(leader().configuration(), old_node) == Standing::kNone &&
                          standing_of(leader().configuration(), new_node) == Standing::kHost;
     if (is_done || standing_of(leader().configuration(), old_node) == Standing::kHost) {
         if (std::string problem = add_host(new_node, new_address); !problem.empty()) return problem;
         if (!is_done) return remove(old_node, force);
-        note(str_cat(old_node, " is no member; ", new_node, " is a host, and `sandstore cluster promote ", new_node,
-                     "` would give it a vote"));
+        note(str_cat(old_node, " is not a member; ", new_node,
+                     " is a non-voting data node (host); run `sandstore cluster promote ", new_node,
+                     "` to make it a voter"));
         return "";
     }
     if (std::string problem = add_learner(new_node, new_address); !problem.empty()) return problem;
@@ -336,7 +341,7 @@ std::string ClusterOperator::replace(const std::string& old_node, const std::str
     std::string problem = change(steps, [&](const pb::RaftConfiguration& now) {
         return standing_of(now, new_node) == Standing::kVoter && standing_of(now, old_node) == Standing::kNone;
     });
-    if (problem.empty()) note(str_cat(new_node, " is a voter in the place of ", old_node));
+    if (problem.empty()) note(str_cat(new_node, " is a voter in place of ", old_node));
     return problem;
 }
 
@@ -349,14 +354,14 @@ std::string ClusterOperator::raise_features() {
         const auto line = std::ranges::find(status_.nodes(), host, &pb::NodeStatus::id);
         const bool knows = line != status_.nodes().end() && line->up() && line->raft().feature_level() >= level;
         if (knows) continue;
-        return str_cat(host, " is not known to understand feature level ", level,
-                       ": start it, update it first, or remove it if it is gone for good");
+        return str_cat(host, " is not known to support feature level ", level,
+                       "; start it, upgrade it, or remove it if it is permanently lost");
     }
     pb::ChangeMembership request;
     request.set_raise_feature_level(level);
     std::string problem = change(
         request, [&](const pb::RaftConfiguration& now) { return feature_level_of(now.feature_level()) >= level; });
-    if (problem.empty()) note(str_cat("the log is of feature level ", level));
+    if (problem.empty()) note(str_cat("the cluster is at feature level ", level));
     return problem;
 }
 
@@ -367,10 +372,10 @@ std::string ClusterOperator::transfer(const std::string& node) {
         if (first_leader.empty()) first_leader = status_.leader_id();
         const bool done = node.empty() ? status_.leader_id() != first_leader : status_.leader_id() == node;
         if (done) {
-            note(str_cat(status_.leader_id(), " leads"));
+            note(str_cat(status_.leader_id(), " is the leader"));
             return "";
         }
-        if (time_is_over()) return out_of_time("leadership was not handed over");
+        if (time_is_over()) return out_of_time("leadership was not transferred");
         pb::TransferLeadership request;
         request.set_node_id(node);
         const Message reply = calls_.ask(message_of(std::move(request)), std::min(kRequestTimeoutUs, time_left_us()));
@@ -393,7 +398,7 @@ std::string ClusterOperator::snapshot(const std::string& node, pb::SnapshotSaved
     const pb::Status& status =
         reply->has_snapshot_saved() ? reply->snapshot_saved().status() : reply->request_failed().status();
     if (status.code() == pb::STATUS_OK) return "";
-    return status.message().empty() ? str_cat("it failed with code ", status.code()) : status.message();
+    return status.message().empty() ? str_cat("failed with code ", status.code()) : status.message();
 }
 
 std::string ClusterOperator::allow_deletions(const std::string& node) {

@@ -35,12 +35,13 @@ std::string chunks(uint64_t count) {
 // Of removing the node now.
 std::string loss(const pb::CopiesReport& report, const std::string& node) {
     const pb::CopiesReport::Node count = count_of(report, node);
-    if (count.last() > 0) return str_cat(chunks(count.last()), " would be lost, since only ", node, " has them intact");
+    if (count.last() > 0)
+        return str_cat(chunks(count.last()), " would be lost, because only ", node, " has an intact replica");
     if (report.none() > 0 && count.places() > 0 && !count.counted()) {
         return str_cat("up to ", chunks(std::min(report.none(), count.places())),
-                       " would be lost, since no other node has them intact");
+                       " would be lost, because no other node has an intact replica");
     }
-    return "nothing would be lost at once, but copies would be fewer than promised";
+    return "no data would be lost immediately, but chunks would be under-replicated";
 }
 
 }  // namespace
@@ -61,15 +62,15 @@ std::string ClusterOperator::move_chunks_off(const std::string& node, bool force
     if (stuck.empty()) return await_tables_moved(node);
     const std::string problem = take_back(node);
     return str_cat(node, " was not removed: ", stuck,
-                   ". Bring back the nodes that are down or add one; --force does it anyway",
-                   problem.empty() ? "" : str_cat(". It still gets no new chunks: ", problem));
+                   ". Start the nodes that are down or add a node, or use --force to remove it anyway",
+                   problem.empty() ? "" : str_cat(". It still receives no new chunks: ", problem));
 }
 
 std::string ClusterOperator::begin_leaving(const std::string& node) {
     if (is_leaving(leader().configuration(), node)) return "";
     std::string problem =
         change({{Change::LEAVE, node, ""}}, [&](const pb::RaftConfiguration& now) { return is_leaving(now, node); });
-    if (problem.empty()) note(str_cat(node, " gets no new chunks, and those that it has are moved to other nodes"));
+    if (problem.empty()) note(str_cat(node, " receives no new chunks; its chunks are being moved to other nodes"));
     return problem;
 }
 
@@ -77,19 +78,20 @@ std::string ClusterOperator::drain(const std::string& node) {
     if (std::string problem = look_with_leader(); !problem.empty()) return problem;
     const pb::RaftConfiguration& members = leader().configuration();
     if (standing_of(members, node) == Standing::kNone) {
-        return str_cat(node, " is no member: `sandstore cluster members` lists them");
+        return str_cat(node, " is not a member; see `sandstore cluster members`");
     }
     const int drained = members.leaving_size() + (is_leaving(members, node) ? 0 : 1);
     if (members_of(members).size() <= static_cast<size_t>(drained)) {
-        return str_cat("no other node takes chunks: those of ", node, " have nowhere to go");
+        return str_cat("no other node accepts chunks, so the chunks on ", node, " cannot be moved; add a node first");
     }
     if (std::string problem = begin_leaving(node); !problem.empty()) return problem;
     std::string stuck;
     if (std::string problem = await_moved(node, &stuck); !problem.empty()) return problem;
     if (stuck.empty()) return await_tables_moved(node);
-    return str_cat(node, " is not empty: ", stuck,
-                   ". Bring back the nodes that are down or add one, and it goes on; `sandstore cluster drain ", node,
-                   " --undo` takes it back");
+    return str_cat(
+        node, " is not empty: ", stuck,
+        ". The drain continues once you start the nodes that are down or add a node; `sandstore cluster drain ", node,
+        " --undo` cancels it");
 }
 
 std::string ClusterOperator::undrain(const std::string& node) {
@@ -116,10 +118,10 @@ std::string ClusterOperator::await_moved(const std::string& node, std::string* s
         if (counted && places == 0) {
             if (bar) bar->update(first);
             bar.reset();
-            note(str_cat("no chunk is on ", node, " any more"));
+            note(str_cat("no chunks remain on ", node));
             return "";
         }
-        if (counted && !bar) bar.emplace(str_cat("chunks off ", node), first = places, ProgressUnit::kChunks);
+        if (counted && !bar) bar.emplace(str_cat("draining ", node), first = places, ProgressUnit::kChunks);
         if (counted) bar->update(first - std::min(first, places));
         if (counted && report.rounds() != round) {
             stuck = places < fewest ? 0 : stuck + 1;
@@ -134,8 +136,8 @@ std::string ClusterOperator::await_moved(const std::string& node, std::string* s
         }
         last_problem_ = report.problem();
         if (time_is_over()) {
-            return str_cat(out_of_time(str_cat(chunks(places), " are still on ", node)), ". Moving goes on; ",
-                           "`sandstore cluster drain ", node, " --undo` takes it back");
+            return str_cat(out_of_time(str_cat(chunks(places), " are still on ", node)), ". The drain continues; ",
+                           "`sandstore cluster drain ", node, " --undo` cancels it");
         }
         calls_.pause(kDrainPauseUs);
     }
@@ -149,10 +151,10 @@ std::string ClusterOperator::await_tables_moved(const std::string& node) {
             if (line.id() == node && line.up()) hosted = line.groups().hosted();
         }
         if (hosted == 0) return "";
-        note(str_cat("replicas of tables move off ", node));
+        note(str_cat("moving table replicas off ", node));
         if (time_is_over()) {
             return str_cat(out_of_time(str_cat("replicas of ", hosted, " tables are still on ", node)),
-                           ". Moving goes on; `sandstore cluster drain ", node, " --undo` takes it back");
+                           ". The drain continues; `sandstore cluster drain ", node, " --undo` cancels it");
         }
         calls_.pause(kDrainPauseUs);
         if (std::string problem = look_with_leader(); !problem.empty()) return problem;
@@ -164,7 +166,7 @@ std::string ClusterOperator::say_what_is_lost(const std::string& node) {
         calls_.pause(kDrainPauseUs);
         if (std::string problem = look_with_leader(); !problem.empty()) return problem;
     }
-    note(str_cat("--force: no chunk is moved; ", loss(copies(), node)));
+    note(str_cat("--force: no chunks are moved; ", loss(copies(), node)));
     return "";
 }
 
@@ -173,7 +175,7 @@ std::string ClusterOperator::take_back(const std::string& node) {
     if (!is_leaving(leader().configuration(), node)) return "";
     std::string problem =
         change({{Change::STAY, node, ""}}, [&](const pb::RaftConfiguration& now) { return !is_leaving(now, node); });
-    if (problem.empty()) note(str_cat(node, " stays"));
+    if (problem.empty()) note(str_cat(node, " remains a member"));
     return problem;
 }
 

@@ -40,7 +40,7 @@ struct Place {
 // Empty when it is of the form http[s]://host[:port][/path].
 std::string parse_url(std::string_view url, Place* place) {
     place->secure = url.starts_with("https://");
-    if (!place->secure && !url.starts_with("http://")) return "only http:// and https:// are spoken";
+    if (!place->secure && !url.starts_with("http://")) return "only http:// and https:// are supported";
     if (place->secure && !program_security()) return "https:// needs --tls-ca";
     url.remove_prefix(url.find("//") + 2);
     const size_t slash = url.find('/');
@@ -54,7 +54,7 @@ std::string parse_url(std::string_view url, Place* place) {
         host = host.substr(0, colon);
     }
     if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-    if (host.empty()) return "no host";
+    if (host.empty()) return "the URL has no host";
     place->host = host;
     return "";
 }
@@ -63,16 +63,16 @@ void on_error(evhttp_request_error error, void* self) {
     Call& call = *static_cast<Call*>(self);
     switch (error) {
         case EVREQ_HTTP_TIMEOUT:
-            call.answer.error = "no answer in time";
+            call.answer.error = "timed out waiting for a response";
             break;
         case EVREQ_HTTP_EOF:
-            call.answer.error = "the connection was closed before the answer";
+            call.answer.error = "the connection was closed before a response arrived";
             break;
         case EVREQ_HTTP_DATA_TOO_LONG:
-            call.answer.error = "the answer is too long";
+            call.answer.error = "the response is too long";
             break;
         default:
-            call.answer.error = "the answer is not HTTP";
+            call.answer.error = "the response is not valid HTTP";
     }
 }
 
@@ -98,7 +98,7 @@ HttpAnswer ask(const addrinfo& address, const Place& place, std::string_view jso
     char port[NI_MAXSERV];
     if (getnameinfo(address.ai_addr, address.ai_addrlen, host, sizeof(host), port, sizeof(port),
                     NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
-        return {0, "an address that is none", ""};
+        return {0, "invalid address", ""};
     }
     Call call;
     const Loop loop(event_base_new());
@@ -125,7 +125,7 @@ HttpAnswer ask(const addrinfo& address, const Place& place, std::string_view jso
     // Each step has the timeout; all of them together have it too.
     event_base_loopexit(loop.get(), &timeout);
     event_base_dispatch(loop.get());
-    if (!call.done) return {0, "no answer in time", ""};
+    if (!call.done) return {0, "timed out waiting for a response", ""};
     return std::move(call.answer);
 }
 

@@ -65,7 +65,7 @@ std::vector<Message> NodeCalls::ask_all(std::vector<Question> questions, uint64_
     inside_->runtime.run_until([&] { return answers->outstanding == 0; }, 2 * timeout_us + 1'000'000);
     std::vector<Message> result;
     for (std::optional<Message>& answer : answers->all) {
-        result.push_back(answer ? std::move(*answer) : request_failed(pb::STATUS_DEADLINE_EXCEEDED, "no answer"));
+        result.push_back(answer ? std::move(*answer) : request_failed(pb::STATUS_DEADLINE_EXCEEDED, "no response"));
     }
     return result;
 }
@@ -110,7 +110,9 @@ void NodeCalls::learn(const pb::ClusterStatus& status) {
 }
 
 std::string why_no_status(const std::string& error) {
-    return error.starts_with(kDenied) ? error : str_cat("no node answers (", error, "); --servers says where they are");
+    return error.starts_with(kDenied)
+               ? error
+               : str_cat("no node answers or accepts the connection (", error, "); check --servers");
 }
 
 }  // namespace sandstore

@@ -14,23 +14,24 @@
 #include "runtime/one_line.h"
 #include "services/s3/protocol/words.h"
 
-DEFINE_bool(s3_recursive, false, "all that is below it");
-DEFINE_bool(dryrun, false, "only say what would be done");
-DEFINE_bool(quiet, false, "say only what fails");
-DEFINE_bool(s3_delete, false, "then delete what the source does not have");
-DEFINE_string(exclude, "", "leave alone what matches one of these: '*.tmp,logs/*'");
-DEFINE_string(include, "", "but not what matches one of these");
-DEFINE_string(content_type, "", "of new objects; else by the ending of a file's name");
-DEFINE_uint32(parallel, 8, "so many requests at once");
-DEFINE_string(migrate_from, "", "s3://BUCKET[/PREFIX] that is read");
-DEFINE_string(migrate_to, "", "s3://BUCKET[/PREFIX] of --endpoint-url; the bucket is made if it is missing");
-DEFINE_string(from_endpoint_url, "", "else it is the same service");
-DEFINE_string(from_region, "", "else the same region");
-DEFINE_string(from_access_key, "", "else the same key");
-DEFINE_string(from_secret_key, "", "its secret; better in the environment than here");
-DEFINE_string(from_session_token, "", "of a key that is only good for a while");
-DEFINE_bool(overwrite, false, "also replace objects that differ and are newer at the target");
-DEFINE_bool(read_back, false, "compare all bytes, also where the ETags are the same");
+DEFINE_bool(s3_recursive, false, "operate on everything below the prefix or directory");
+DEFINE_bool(dryrun, false, "only show what would be done");
+DEFINE_bool(quiet, false, "print only errors");
+DEFINE_bool(s3_delete, false, "after copying, delete what exists only in the destination");
+DEFINE_string(exclude, "", "skip paths that match these patterns, comma separated: '*.tmp,logs/*'");
+DEFINE_string(include, "", "do not skip paths that match these patterns, comma separated");
+DEFINE_string(content_type, "", "Content-Type of new objects; empty: guess from the file extension");
+DEFINE_uint32(parallel, 8, "number of concurrent requests");
+DEFINE_string(migrate_from, "", "source: s3://BUCKET[/PREFIX]");
+DEFINE_string(migrate_to, "",
+              "destination at --endpoint-url: s3://BUCKET[/PREFIX]; the bucket is created if necessary");
+DEFINE_string(from_endpoint_url, "", "endpoint URL of the source; empty: same as the destination");
+DEFINE_string(from_region, "", "region of the source; empty: same as the destination");
+DEFINE_string(from_access_key, "", "access key ID for the source; empty: same as the destination");
+DEFINE_string(from_secret_key, "", "secret key for the source; prefer the environment variable");
+DEFINE_string(from_session_token, "", "session token for the source, with temporary credentials");
+DEFINE_bool(overwrite, false, "also replace objects that differ and are newer at the destination");
+DEFINE_bool(read_back, false, "compare the full content even if the ETags match");
 
 namespace sandstore::s3 {
 namespace {
@@ -106,7 +107,7 @@ std::string copy_one(const Place& from, const Place& to, bool moves, TransferOpt
         if (!moves || end->endpoint != nullptr) continue;
         const std::filesystem::file_status found = std::filesystem::symlink_status(end->path);
         if (exists(found) && !is_regular_file(found))
-            throw std::runtime_error("only regular files are moved, or moved onto");
+            throw std::runtime_error("mv supports only regular files as source or destination");
     }
     if (!FLAGS_dryrun) {
         const Transferred done = transfer(from, to, options);
@@ -134,8 +135,8 @@ struct Ends {
     Ends(Place source, Place target, bool are_directories)
         : from(are_directories ? source.as_directory() : source), to(are_directories ? target.as_directory() : target) {
         if (from.endpoint == nullptr && to.endpoint == nullptr)
-            throw std::invalid_argument("one of the two must begin with s3://");
-        if (are_directories && from.overlaps(to)) throw std::invalid_argument("one of the two is within the other");
+            throw std::invalid_argument("the source or the destination must start with s3://");
+        if (are_directories && from.overlaps(to)) throw std::invalid_argument("the source and the destination overlap");
     }
     Ends(Endpoint& endpoint, const Arguments& given, bool are_directories)
         : Ends(Place::parse(given[0], &endpoint), Place::parse(given[1], &endpoint), are_directories) {}
@@ -160,10 +161,10 @@ void copy(bool moves, Endpoint& endpoint, const Arguments& given) {
     const bool is_into =
         to.path.empty() || to.path.ends_with('/') || (to.endpoint == nullptr && std::filesystem::is_directory(to.path));
     if (from.path.empty() || from.path.ends_with('/')) throw std::invalid_argument("a directory needs --recursive");
-    if (is_into && from.is_stream()) throw std::invalid_argument("what comes from - needs a key");
+    if (is_into && from.is_stream()) throw std::invalid_argument("copying from standard input needs a destination key");
     if (is_into) to = to.below(from.path.substr(from.path.rfind('/') + 1));
     if (moves && (from.text() == to.text() || from.is_stream() || to.is_stream()))
-        throw std::invalid_argument("nothing is moved onto itself, or from or to -");
+        throw std::invalid_argument("cannot move an object onto itself, or from or to -");
     Entries one;
     try {
         one[from.text()] = from.look();
@@ -194,7 +195,8 @@ void sync(Endpoint& endpoint, const Arguments& given) {
     Entries there =
         ends.to.endpoint != nullptr || std::filesystem::exists(ends.to.path) ? chosen_in(ends.to, false) : Entries();
     if (FLAGS_s3_delete && wanted.empty() && !there.empty())
-        throw std::runtime_error("the source has nothing, and --delete would take all: `rm` does that");
+        throw std::runtime_error(
+            "the source is empty, so --delete would delete everything in the destination; use `rm` if you intend that");
     std::erase_if(wanted, [&](const auto& entry) {
         const auto found = there.extract(entry.first);
         return found && is_current(ends, entry.first, entry.second, found.mapped());
@@ -209,7 +211,7 @@ void sync(Endpoint& endpoint, const Arguments& given) {
 Endpoint::Options source_from_flags() {
     Endpoint::Options options = endpoint_from_flags();
     if (FLAGS_from_access_key.empty() != FLAGS_from_secret_key.empty())
-        throw std::invalid_argument("--from-access-key and --from-secret-key go together");
+        throw std::invalid_argument("--from-access-key and --from-secret-key must be set together");
     if (!FLAGS_from_endpoint_url.empty()) options.url = FLAGS_from_endpoint_url;
     if (!FLAGS_from_region.empty()) options.who.region = FLAGS_from_region;
     if (!FLAGS_from_endpoint_url.empty()) options.session_token = FLAGS_from_session_token;
@@ -258,7 +260,8 @@ void migrate(Endpoint& target, const Arguments&) {
             return "";
         }
         if (found != there.end() && found->second.modified_us >= entry.modified_us && !FLAGS_overwrite) {
-            throw std::runtime_error("the target has another one, which is no older: see --overwrite");
+            throw std::runtime_error(
+                "the destination has a different object that is not older; use --overwrite to replace it");
         }
         if (!FLAGS_dryrun) {
             if (entry.size > kPartBytes || entry.etag.find('-') != std::string::npos) abort_leftovers(to);
@@ -271,7 +274,7 @@ void migrate(Endpoint& target, const Arguments&) {
     });
     std::puts(str_cat(copied.load(), " objects (", format_bytes(bytes),
                       FLAGS_dryrun ? ") would be copied, " : ") copied and verified, ", wanted.size() - copied,
-                      " were there already")
+                      " already present")
                   .c_str());
 }
 
@@ -286,7 +289,7 @@ int run_filtered(CommandSpec spec, int argc, char** argv,
     if (std::ranges::adjacent_find(filters, std::greater_equal()) != filters.end()) {
         return usage_error(spec, "give --exclude once and then --include once, with commas between their patterns");
     }
-    spec.groups.push_back({"Which, and how", {"exclude", "include", "dryrun", "quiet", "parallel"}});
+    spec.groups.push_back({"Filters and options", {"exclude", "include", "dryrun", "quiet", "parallel"}});
     return run_command(std::move(spec), argc, argv, work);
 }
 
@@ -303,19 +306,20 @@ CommandSpec spec_of(std::string_view name, std::string_view summary, std::string
 }  // namespace
 
 int copy_command(int argc, char** argv) {
-    return run_filtered(spec_of("s3 cp", "Copies. Each of the two is s3://BUCKET/KEY, a path, or - for a pipe.",
-                                "sandstore s3 cp FROM TO [flags]", "recursive=s3_recursive"),
-                        argc, argv, std::bind_front(copy, false));
+    return run_filtered(
+        spec_of("s3 cp", "Copy files and objects. FROM and TO are s3://BUCKET/KEY, a local path, or - for a pipe.",
+                "sandstore s3 cp FROM TO [flags]", "recursive=s3_recursive"),
+        argc, argv, std::bind_front(copy, false));
 }
 
 int move_command(int argc, char** argv) {
-    return run_filtered(spec_of("s3 mv", "Copies, and then deletes the source unless it has changed.",
+    return run_filtered(spec_of("s3 mv", "Move files and objects: copy, then delete the source unless it has changed.",
                                 "sandstore s3 mv FROM TO [flags]", "recursive=s3_recursive"),
                         argc, argv, std::bind_front(copy, true));
 }
 
 int sync_command(int argc, char** argv) {
-    return run_filtered(spec_of("s3 sync", "Copies what is missing, or differs by size or time.",
+    return run_filtered(spec_of("s3 sync", "Copy files and objects that are missing or differ in size or time.",
                                 "sandstore s3 sync FROM TO [flags]", "delete=s3_delete"),
                         argc, argv, sync);
 }
@@ -326,7 +330,7 @@ void remove_all(const Place& directory) {
 
 int remove_command(int argc, char** argv) {
     const CommandSpec spec{.name = "s3 rm",
-                           .summary = "Deletes objects.",
+                           .summary = "Delete objects.",
                            .usage = "sandstore s3 rm s3://BUCKET/KEY [flags]",
                            .groups = {{"Options", {"recursive=s3_recursive"}}},
                            .positionals_min = 1,
@@ -346,11 +350,11 @@ int sandstore::migrate_command(int argc, char** argv) {
     const CommandSpec spec{
         .name = "migrate",
         .summary =
-            "Copies the current objects of a bucket, with metadata and tags, from any S3 service to any other, and "
-            "verifies each. Run again, it goes on where it was stopped. It deletes no object.",
+            "Copy the current objects of a bucket between S3 services, with metadata and tags, and verify each. Run it "
+            "again to resume. No object is deleted.",
         .usage = "sandstore migrate --from s3://BUCKET --to s3://BUCKET [--from-endpoint-url URL] [flags]",
         .groups = {{"What", {"from=migrate_from", "to=migrate_to", "read_back", "overwrite"}},
-                   {"The source",
+                   {"Source",
                     {"from_endpoint_url", "from_region", "from_access_key", "from_secret_key", "from_session_token"}}},
         .required = {"from", "to"}};
     return s3::run_filtered(spec, argc, argv, s3::migrate);

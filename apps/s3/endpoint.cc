@@ -110,7 +110,7 @@ class Endpoint::Connection {
         if (const long result = ssl_ == nullptr ? X509_V_OK : SSL_get_verify_result(ssl_); result != X509_V_OK) {
             throw std::runtime_error(str_cat(url_, ": ", X509_verify_cert_error_string(result), " (see --ca-bundle)"));
         }
-        return {0, {}, url_ + " does not answer"};
+        return {0, {}, url_ + " is not responding"};
     }
 
     bool has_sent_all() const {
@@ -150,7 +150,7 @@ Endpoint::Endpoint(Options options) : options_(std::move(options)) {
     const Owned<evhttp_uri> uri(evhttp_uri_parse(url().c_str()), evhttp_uri_free);
     if (uri && (is_secure || url().starts_with("http://"))) authority_ = url().substr(url().find("//") + 2);
     if (authority_.empty() || authority_.find_first_of("/?#@") != std::string::npos) {
-        throw std::invalid_argument("an endpoint is http://HOST[:PORT] or https://HOST[:PORT]");
+        throw std::invalid_argument("the endpoint must be http://HOST[:PORT] or https://HOST[:PORT]");
     }
     host_ = trimmed(evhttp_uri_get_host(uri.get()), "[]");
     const int port = evhttp_uri_get_port(uri.get());
@@ -161,7 +161,7 @@ Endpoint::Endpoint(Options options) : options_(std::move(options)) {
     SSL_CTX_set_verify(tls_.get(), SSL_VERIFY_PEER, nullptr);
     SSL_CTX_set_default_verify_paths(tls_.get());
     if (!options_.ca_file.empty() && SSL_CTX_load_verify_file(tls_.get(), options_.ca_file.c_str()) != 1) {
-        throw std::runtime_error(options_.ca_file + " is no file of certificates");
+        throw std::runtime_error(options_.ca_file + " is not a readable PEM certificate file");
     }
 }
 

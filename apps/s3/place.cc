@@ -20,7 +20,7 @@ std::string key_in(const Element& page, std::string text) {
 }  // namespace
 
 Place Place::parse(std::string_view text, Endpoint* endpoint) {
-    if (text.empty()) throw std::invalid_argument("a path is empty");
+    if (text.empty()) throw std::invalid_argument("the path is empty");
     if (!text.starts_with("s3://")) return {nullptr, "", std::string(text)};
     take_until(&text, "//");
     const std::string bucket(take_until(&text, "/"));
@@ -33,7 +33,7 @@ std::string Place::text() const {
 }
 
 Place Place::as_directory() const {
-    if (is_stream()) throw std::invalid_argument("- is one file, no directory");
+    if (is_stream()) throw std::invalid_argument("- is a single stream and cannot be used as a directory");
     return {endpoint, bucket, str_cat(path, path.empty() || path.ends_with('/') ? "" : "/")};
 }
 
@@ -41,9 +41,9 @@ Place Place::below(const std::string& name) const {
     const std::string all = str_cat("/", name, "/");
     const auto has = [&all](std::string_view part) { return all.find(part) != std::string::npos; };
     if (endpoint == nullptr && (has("//") || has("/./") || has("/../") || name.find('\0') != std::string::npos)) {
-        throw std::runtime_error("no file can have this name: copy it alone, to another one");
+        throw std::runtime_error("the key is not a valid file name; copy this object separately under another name");
     }
-    if (path.empty() && name.empty()) throw std::runtime_error("no object can have an empty name");
+    if (path.empty() && name.empty()) throw std::runtime_error("an object key must not be empty");
     return {endpoint, bucket, str_cat(as_directory().path, name)};
 }
 
@@ -56,7 +56,7 @@ void Place::list(bool recursive, const std::function<void(const std::string& key
     Ask ask{"GET", {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", path}}};
     if (!recursive) ask.query.emplace("delimiter", "/");
     const auto give = [&](const std::string& key, const Entry& entry) {
-        if (!key.starts_with(path)) throw std::runtime_error("the endpoint lists what was not asked for");
+        if (!key.starts_with(path)) throw std::runtime_error("the endpoint listed a key outside the requested prefix");
         each(key, entry);
     };
     while (true) {
@@ -97,7 +97,7 @@ Entry Place::look(Fields* headers) const {
     struct stat facts {};
     if (!is_stream() && ::stat(path.c_str(), &facts) != 0) throw std::system_error(errno, std::generic_category());
     if (S_ISDIR(facts.st_mode))
-        throw std::runtime_error("it is a directory (see --recursive), or a link to one (see --exclude)");
+        throw std::runtime_error("is a directory (see --recursive) or a link to one (see --exclude)");
     if (!S_ISREG(facts.st_mode)) return {};
     return {static_cast<uint64_t>(facts.st_size),
             static_cast<uint64_t>(facts.st_mtim.tv_sec * 1'000'000 + facts.st_mtim.tv_nsec / 1000)};
@@ -107,7 +107,7 @@ void Place::remove(const Entry* if_still) const {
     if (endpoint != nullptr) {
         call({"DELETE", {}, if_still != nullptr ? Fields{{"if-match", if_still->etag}} : Fields()});
     } else if (if_still != nullptr && look().modified_us != if_still->modified_us) {
-        throw std::runtime_error("it has changed meanwhile, and stays");
+        throw std::runtime_error("changed during the operation, so it was not deleted");
     } else if (::unlink(path.c_str()) != 0) {
         throw std::system_error(errno, std::generic_category());
     }

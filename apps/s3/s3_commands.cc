@@ -18,16 +18,16 @@ DECLARE_string(access_key);
 DECLARE_string(secret_key);
 DECLARE_string(secret_key_file);
 DECLARE_bool(s3_recursive);
-DEFINE_string(endpoint_url, "", "of the S3 service; else AWS_ENDPOINT_URL");
-DEFINE_string(region, "", "else AWS_REGION, AWS_DEFAULT_REGION, or us-east-1");
-DEFINE_string(ca_bundle, "", "certificates of authorities to trust; else AWS_CA_BUNDLE");
-DEFINE_bool(no_sign_request, false, "be anonymous");
-DEFINE_bool(s3_force, false, "delete its objects and uploads first; not earlier versions");
-DEFINE_bool(human_readable, false, "sizes with units");
-DEFINE_bool(summarize, false, "end with how many objects and bytes these are");
-DEFINE_bool(s3_unset, false, "take it away");
-DEFINE_uint32(expires_in, 3600, "how long the URL is good");
-DEFINE_string(s3_method, "GET", "that it is good for");
+DEFINE_string(endpoint_url, "", "URL of the S3 service; empty: AWS_ENDPOINT_URL");
+DEFINE_string(region, "", "region for request signatures; empty: AWS_REGION, AWS_DEFAULT_REGION or us-east-1");
+DEFINE_string(ca_bundle, "", "PEM file of trusted CA certificates; empty: AWS_CA_BUNDLE");
+DEFINE_bool(no_sign_request, false, "send anonymous, unsigned requests");
+DEFINE_bool(s3_force, false, "first delete the bucket's objects and multipart uploads, but not noncurrent versions");
+DEFINE_bool(human_readable, false, "print sizes with units");
+DEFINE_bool(summarize, false, "print the total number and size of the objects");
+DEFINE_bool(s3_unset, false, "delete the setting");
+DEFINE_uint32(expires_in, 3600, "validity of the URL, in seconds");
+DEFINE_string(s3_method, "GET", "HTTP method that the URL allows");
 
 namespace sandstore::s3 {
 namespace {
@@ -51,12 +51,12 @@ CommandSpec spec_of(std::string_view name, std::string_view summary, std::string
 
 Place bucket_place(const std::string& text, Endpoint& endpoint) {
     const Place place = remote_place(text, endpoint);
-    if (!place.path.empty()) throw std::invalid_argument("this takes a bucket, without a key");
+    if (!place.path.empty()) throw std::invalid_argument("expected a bucket without a key");
     return place;
 }
 
 int make(int argc, char** argv) {
-    return run_command(spec_of("s3 mb", "Makes a bucket.", "sandstore s3 mb s3://BUCKET [flags]"), argc, argv,
+    return run_command(spec_of("s3 mb", "Create a bucket.", "sandstore s3 mb s3://BUCKET [flags]"), argc, argv,
                        [](Endpoint& endpoint, const Arguments& given) {
                            const Place place = bucket_place(given[0], endpoint);
                            make_bucket(place);
@@ -66,7 +66,7 @@ int make(int argc, char** argv) {
 
 int remove_bucket(int argc, char** argv) {
     const CommandSpec spec =
-        spec_of("s3 rb", "Removes an empty bucket.", "sandstore s3 rb s3://BUCKET [flags]", {"force=s3_force"});
+        spec_of("s3 rb", "Remove an empty bucket.", "sandstore s3 rb s3://BUCKET [flags]", {"force=s3_force"});
     return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
         const Place place = bucket_place(given[0], endpoint);
         if (FLAGS_s3_force) {
@@ -97,12 +97,12 @@ void print_objects(const Place& place) {
         objects += !entry.is_prefix;
         bytes += entry.size;
     });
-    if (lines == 0 && !place.path.empty()) throw std::runtime_error("no key begins so");
+    if (lines == 0 && !place.path.empty()) throw std::runtime_error("no key has this prefix");
     if (FLAGS_summarize) std::printf("\nTotal Objects: %zu\n   Total Size: %s\n", objects, size_text(bytes).c_str());
 }
 
 int list(int argc, char** argv) {
-    CommandSpec spec = spec_of("s3 ls", "Lists buckets, or objects.", "sandstore s3 ls [s3://BUCKET/PREFIX] [flags]",
+    CommandSpec spec = spec_of("s3 ls", "List buckets or objects.", "sandstore s3 ls [s3://BUCKET/PREFIX] [flags]",
                                {"recursive=s3_recursive", "human_readable", "summarize"});
     spec.positionals_min = 0;
     return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
@@ -112,7 +112,7 @@ int list(int argc, char** argv) {
 }
 
 int show(int argc, char** argv) {
-    const CommandSpec spec = spec_of("s3 stat", "Shows size, checksums and metadata of an object.",
+    const CommandSpec spec = spec_of("s3 stat", "Show the size, checksums and metadata of an object.",
                                      "sandstore s3 stat s3://BUCKET/KEY [flags]");
     return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
         Fields headers =
@@ -125,7 +125,7 @@ int show(int argc, char** argv) {
 
 int print_url(int argc, char** argv) {
     const CommandSpec spec =
-        spec_of("s3 presign", "Prints a URL that anybody can use for a while.",
+        spec_of("s3 presign", "Print a presigned URL that grants temporary access to an object.",
                 "sandstore s3 presign s3://BUCKET/KEY [flags]", {"expires_in", "method=s3_method"});
     return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
         const Place place = object_place(given[0], endpoint);
@@ -159,8 +159,8 @@ int configure(int argc, char** argv) {
     const std::string usage = str_cat("sandstore ", name, " s3://BUCKET [", value, "] [flags]");
     CommandSpec spec = spec_of(
         name,
-        is_words ? "Shows this setting of a bucket, or sets it."
-                 : "Shows this setting of a bucket, or sets it. FILE is as S3 has it: JSON for a policy, else XML.",
+        is_words ? "Show or change this bucket setting."
+                 : "Show or change this bucket setting. FILE is in the S3 format: JSON for a policy, otherwise XML.",
         usage);
     if (!is_words) spec.groups.push_back({"Options", {"delete=s3_unset"}});
     spec.positionals_max = 2;
@@ -181,20 +181,20 @@ int configure(int argc, char** argv) {
 }
 
 constexpr Command kCommands[] = {
-    {"mb", make, "make a bucket"},
+    {"mb", make, "create a bucket"},
     {"rb", remove_bucket, "remove a bucket"},
-    {"ls", list, "list buckets, or objects"},
+    {"ls", list, "list buckets or objects"},
     {"cp", copy_command, "copy files and objects"},
-    {"mv", move_command, "move them"},
-    {"sync", sync_command, "copy what is new or has changed"},
+    {"mv", move_command, "move files and objects"},
+    {"sync", sync_command, "copy new and changed files and objects"},
     {"rm", remove_command, "delete objects"},
-    {"stat", show, "size, checksums and metadata of an object"},
-    {"presign", print_url, "a URL that anybody can use for a while"},
-    {"versioning", configure, "whether a bucket keeps earlier versions"},
-    {"policy", configure, "who may do what with it"},
-    {"cors", configure, "which sites may use it"},
-    {"lifecycle", configure, "what expires when"},
-    {"consistency", configure, "how many copies its reads and writes take: one, quorum or all"},
+    {"stat", show, "show the size, checksums and metadata of an object"},
+    {"presign", print_url, "print a presigned URL"},
+    {"versioning", configure, "show or set a bucket's versioning state"},
+    {"policy", configure, "show or set a bucket policy"},
+    {"cors", configure, "show or set a bucket's CORS rules"},
+    {"lifecycle", configure, "show or set a bucket's lifecycle rules"},
+    {"consistency", configure, "show or set a bucket's consistency level: one, quorum or all"},
 };
 
 }  // namespace
@@ -210,7 +210,7 @@ Endpoint::Options endpoint_from_flags() {
         {"", "", first({FLAGS_region, aws["AWS_REGION"], aws["AWS_DEFAULT_REGION"], kFirstRegion})},
         "",
         first({FLAGS_ca_bundle, aws["AWS_CA_BUNDLE"]})};
-    if (options.url.empty()) throw std::invalid_argument("which service? Give --endpoint-url, or set AWS_ENDPOINT_URL");
+    if (options.url.empty()) throw std::invalid_argument("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL");
     if (FLAGS_no_sign_request) return options;
     AccessKey key{aws["AWS_ACCESS_KEY_ID"], aws["AWS_SECRET_ACCESS_KEY"]};
     if (key.id.empty() || flag_source("access_key") == "command line") {
@@ -219,7 +219,8 @@ Endpoint::Options endpoint_from_flags() {
         options.session_token = aws["AWS_SESSION_TOKEN"];
     }
     if (key.secret.empty())
-        throw std::invalid_argument("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give --no-sign-request");
+        throw std::invalid_argument(
+            "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --no-sign-request");
     options.who.access_key = key.id;
     options.who.secret = key.secret;
     return options;
@@ -227,11 +228,11 @@ Endpoint::Options endpoint_from_flags() {
 
 int run_command(CommandSpec spec, int argc, char** argv, const std::function<void(Endpoint&, const Arguments&)>& work) {
     spec.groups.push_back(
-        {"Service (the key: else AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
+        {"Service (credentials default to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
          {"endpoint_url", "region", "access_key", "secret_key", "secret_key_file", "no_sign_request", "ca_bundle"}});
     spec.notes =
-        "--force, --delete and --recursive count only on the command line.\nExit status: 0 done, 1 not all of it, 2 "
-        "bad command line.";
+        "--force, --delete and --recursive are not read from the environment.\n"
+        "Exit status: 0 success, 1 partial or complete failure, 2 usage error.";
     // Set for `sandstore fs`, these would have a command delete what it was only to show.
     for (const char* name : {"SANDSTORE_FORCE", "SANDSTORE_DELETE", "SANDSTORE_RECURSIVE"}) unsetenv(name);
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
@@ -257,7 +258,7 @@ Place remote_place(const std::string& text, Endpoint& endpoint) {
 Place object_place(const std::string& text, Endpoint& endpoint) {
     const Place place = remote_place(text, endpoint);
     if (place.path.empty())
-        throw std::invalid_argument(str_cat(one_line(text), " is a bucket: name a key, or see --help"));
+        throw std::invalid_argument(str_cat(one_line(text), " is a bucket; add a key, or see --help"));
     return place;
 }
 
@@ -270,7 +271,8 @@ void make_bucket(const Place& place) {
 }  // namespace sandstore::s3
 
 int sandstore::s3_command(int argc, char** argv) {
-    return run_subcommand({"s3", "buckets and objects, of this or any other S3 service.", "[arguments] [flags]",
-                           "`sandstore demo --env-file=F` writes what they need: `. F`."},
-                          s3::kCommands, argc, argv);
+    return run_subcommand(
+        {"s3", "manage buckets and objects in Sandstore or any other S3 service.", "[arguments] [flags]",
+         "`sandstore demo --env-file=F` writes an endpoint and credentials to F; load them with `. F`."},
+        s3::kCommands, argc, argv);
 }

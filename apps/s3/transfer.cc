@@ -101,7 +101,7 @@ class Source {
         }
         const Entry now = place_.look();
         if (now.size != entry_.size || now.modified_us != entry_.modified_us)
-            throw std::runtime_error("it has changed while it was read");
+            throw std::runtime_error("the source changed while it was being read");
         // Ctrl-C has ended who writes to the pipe, too: that is no end of the content.
         if (interrupted) check(EINTR);
         return parts;
@@ -115,7 +115,8 @@ class Source {
             Ask ask{"GET", {}, {{"if-match", entry_.etag}}};
             if (length != entry_.size) ask.headers["range"] = str_cat("bytes=", from, "-", from + length - 1);
             Reply reply = place_.call(ask);
-            if (reply.body.size() != length) throw std::runtime_error("the endpoint has sent another range");
+            if (reply.body.size() != length)
+                throw std::runtime_error("the endpoint returned a different range than requested");
             if (from == 0) has_tags_ = reply.headers.contains("x-amz-tagging-count");
             parts[i] = std::move(reply.body);
         });
@@ -128,7 +129,7 @@ class Source {
         is_done_ = offset_ == entry_.size;
         if (is_done_ && is_md5 &&
             strcasecmp(to_hex(md5_.finish()).c_str(), std::string(unquoted(entry_.etag)).c_str()) != 0) {
-            throw std::runtime_error("what was read does not match its ETag");
+            throw std::runtime_error("the downloaded data does not match its ETag");
         }
         return parts;
     }
@@ -206,7 +207,7 @@ std::string upload(Source& source, const Place& to, const TransferOptions& optio
         try {
             to.call({"DELETE", {{"uploadId", id}}});
         } catch (const Refused&) {
-            throw std::runtime_error(str_cat(why.what(), "; its parts may still be there, as upload ", id));
+            throw std::runtime_error(str_cat(why.what(), "; uploaded parts may remain in multipart upload ", id));
         }
         throw;
     }

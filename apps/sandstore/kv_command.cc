@@ -7,20 +7,22 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/subcommands.h"
+#include "apps/common/table_errors.h"
 #include "apps/fs/fs_tools.h"
 #include "apps/terminal/units.h"
 #include "client/table.h"
 #include "runtime/text.h"
 
-DEFINE_string(kv_table, "default", "the table");
-DEFINE_string(kv_if, "", "only if the value is this one now");
-DEFINE_bool(kv_if_absent, false, "only if there is no such key");
-DEFINE_uint64(kv_if_version, 0, "only if the row is of this version");
-DEFINE_uint64(kv_lease, 0, "the row goes when this lease ends");
-DEFINE_bool(kv_prefix, false, "KEY is what the keys begin with");
-DEFINE_bool(kv_keys_only, false, "without the values");
-DEFINE_uint64(kv_since, 0, "with the changes after this version; 0: from now on");
-DEFINE_string(kv_ttl, "60s", "how long it lasts unless it is prolonged");
+DEFINE_string(kv_table, "default", "name of the key-value table");
+DEFINE_string(kv_if, "",
+              "compare-and-swap: apply the change only if the current value equals this; empty: no condition");
+DEFINE_bool(kv_if_absent, false, "write only if the key does not exist");
+DEFINE_uint64(kv_if_version, 0, "compare-and-swap: apply the change only if the row has this version; 0: no condition");
+DEFINE_uint64(kv_lease, 0, "ID of a lease whose expiry deletes the row; 0: no lease");
+DEFINE_bool(kv_prefix, false, "treat KEY as a prefix");
+DEFINE_bool(kv_keys_only, false, "print keys without their values");
+DEFINE_uint64(kv_since, 0, "start with the changes after this version; 0: new changes only");
+DEFINE_string(kv_ttl, "60s", "time to live of the lease unless it is renewed; 0s revokes the lease");
 
 namespace sandstore {
 
@@ -49,12 +51,30 @@ void add_conditions(const std::string& key, pb::ChangeRows* changes) {
     for (pb::ChangeRows::Condition& condition : *changes->mutable_conditions()) condition.set_key(key);
 }
 
+// A missing table or lease is reported against the table; any other failure against `subject`.
+void report_failure(std::string_view table, std::string_view subject, const ClientStatus& status, FsErrors& errors) {
+    if (status.code != pb::STATUS_ENOENT) return errors.say(subject, status);
+    errors.say(str_cat("table ", table), status.message.empty() ? "the table does not exist" : status.message);
+}
+
+// The server checks conditions in the order of add_conditions() and returns the row that failed one.
+std::string condition_failure(const pb::RowsChanged& result) {
+    const uint64_t version = result.found().version();
+    if (FLAGS_kv_if_absent && result.has_found()) {
+        return str_cat("expected no key (--if-absent), but it exists at version ", version);
+    }
+    const std::string actual = result.has_found() ? str_cat("found version ", version) : "found no such key";
+    if (FLAGS_kv_if_version != 0 && FLAGS_kv_if_version != version) {
+        return str_cat("expected version ", FLAGS_kv_if_version, ", ", actual);
+    }
+    return str_cat("expected the value given by --if, ", actual, result.has_found() ? " with a different value" : "");
+}
+
 // Nothing, or why it was not done.
 void report(const std::string& key, const Result<pb::RowsChanged>& result, FsErrors& errors) {
-    if (!result.ok()) return errors.say(key, result.status());
+    if (!result.ok()) return report_failure(FLAGS_kv_table, key, result.status(), errors);
     if (!result->refused()) return;
-    errors.say(key, result->has_found() ? str_cat("it is of version ", result->found().version(), " and another value")
-                                        : std::string("there is no such key"));
+    errors.say(key, str_cat("compare-and-swap failed: ", condition_failure(*result)));
 }
 
 // The first change makes the table: nobody has to plan for a few settings.
@@ -74,13 +94,13 @@ CommandSpec kv_spec(FsSpec spec) {
 int kv_put(int argc, char** argv) {
     const CommandSpec spec = kv_spec(
         {.name = "kv put",
-         .summary = "Writes a value.",
+         .summary = "Set the value of a key, optionally with compare-and-swap.",
          .usage = "sandstore kv put [--table=NAME] [--if=VALUE|--if-absent|--if-version=N] [--lease=ID] KEY VALUE",
          .flags = {"if=kv_if", "if_absent=kv_if_absent", "if_version=kv_if_version", "lease=kv_lease"},
          .positionals_min = 2,
          .positionals_max = 2,
          .positionals_name = "KEY VALUE",
-         .notes = "With a condition that does not hold, nothing is changed and the exit status is 1.\n"});
+         .notes = "If a condition is not met, nothing is changed and the exit status is 1.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         Table table(client, FLAGS_kv_table);
         pb::ChangeRows changes;
@@ -95,7 +115,7 @@ int kv_put(int argc, char** argv) {
 
 int kv_get(int argc, char** argv) {
     const CommandSpec spec = kv_spec({.name = "kv get",
-                                      .summary = "Prints a value.",
+                                      .summary = "Print the value of a key.",
                                       .usage = "sandstore kv get [--table=NAME] KEY",
                                       .positionals_min = 1,
                                       .positionals_max = 1,
@@ -103,22 +123,23 @@ int kv_get(int argc, char** argv) {
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         Table table(client, FLAGS_kv_table);
         const Result<std::optional<pb::TableRow>> row = table.get(words[0]);
-        if (!row.ok()) return errors.say(words[0], row.status());
-        if (!row->has_value()) return errors.say(words[0], "there is no such key");
+        if (!row.ok()) return report_failure(FLAGS_kv_table, words[0], row.status(), errors);
+        if (!row->has_value()) return errors.say(words[0], str_cat("no such key in table ", FLAGS_kv_table));
         std::printf("%s\n", shown((*row)->value()).c_str());
     });
 }
 
 int kv_delete(int argc, char** argv) {
-    const CommandSpec spec = kv_spec(
-        {.name = "kv del",
-         .summary = "Removes a key, or all of a range.",
-         .usage = "sandstore kv del [--table=NAME] [--prefix] [--if=VALUE|--if-version=N] KEY [END]",
-         .flags = {"prefix=kv_prefix", "if=kv_if", "if_version=kv_if_version"},
-         .positionals_min = 1,
-         .positionals_max = 2,
-         .positionals_name = "KEY [END]",
-         .notes = "With END: the keys from KEY up to, but without, END. A long range goes in portions of 1000.\n"});
+    const CommandSpec spec =
+        kv_spec({.name = "kv del",
+                 .summary = "Delete a key or a range of keys.",
+                 .usage = "sandstore kv del [--table=NAME] [--prefix] [--if=VALUE|--if-version=N] KEY [END]",
+                 .flags = {"prefix=kv_prefix", "if=kv_if", "if_version=kv_if_version"},
+                 .positionals_min = 1,
+                 .positionals_max = 2,
+                 .positionals_name = "KEY [END]",
+                 .notes = "With END, deletes the keys from KEY up to but excluding END. A large range is deleted in "
+                          "batches of 1000 rows.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         Table table(client, FLAGS_kv_table);
         const pb::KeyRange range = range_of(words);
@@ -126,7 +147,7 @@ int kv_delete(int argc, char** argv) {
         while (true) {
             const Result<pb::KeyRange> here = table.first_part(rest);
             const Result<pb::RowsRead> found = here.ok() ? table.read(*here, 1000, true) : here.status();
-            if (!found.ok()) return errors.say(words[0], found.status());
+            if (!found.ok()) return report_failure(FLAGS_kv_table, words[0], found.status(), errors);
             pb::ChangeRows changes;
             add_conditions(words[0], &changes);
             pb::KeyRange* removed = changes.add_changes()->mutable_remove();
@@ -145,7 +166,7 @@ int kv_delete(int argc, char** argv) {
 
 int kv_list(int argc, char** argv) {
     const CommandSpec spec = kv_spec({.name = "kv list",
-                                      .summary = "Prints keys and values, a line each, in the order of the keys.",
+                                      .summary = "List keys and values in key order, each on its own line.",
                                       .usage = "sandstore kv list [--table=NAME] [--prefix] [--keys-only] [KEY [END]]",
                                       .flags = {"prefix=kv_prefix", "keys_only=kv_keys_only"},
                                       .positionals_max = 2,
@@ -155,7 +176,7 @@ int kv_list(int argc, char** argv) {
         pb::KeyRange range = range_of(words);
         while (true) {
             const Result<pb::RowsRead> found = table.read(range, 0, FLAGS_kv_keys_only);
-            if (!found.ok()) return errors.say(FLAGS_kv_table, found.status());
+            if (!found.ok()) return report_failure(FLAGS_kv_table, FLAGS_kv_table, found.status(), errors);
             for (const pb::TableRow& row : found->rows()) print_row(row);
             if (!found->more()) return;
             range.set_from(found->rows().rbegin()->key() + '\0');
@@ -166,21 +187,22 @@ int kv_list(int argc, char** argv) {
 int kv_watch(int argc, char** argv) {
     const CommandSpec spec =
         kv_spec({.name = "kv watch",
-                 .summary = "Prints what changes, as it happens, until it is stopped.",
+                 .summary = "Print changes to keys as they happen, until interrupted.",
                  .usage = "sandstore kv watch [--table=NAME] [--prefix] [--since=VERSION] [KEY [END]]",
                  .flags = {"prefix=kv_prefix", "since=kv_since"},
                  .positionals_max = 2,
                  .positionals_name = "[KEY [END]]",
-                 .notes = "A line each: the version, PUT or DELETE, the key, and the value.\n"});
+                 .notes = "Each line has the version, PUT or DELETE, the key and the value.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         Table table(client, FLAGS_kv_table);
         TableWatch watch(table, range_of(words), FLAGS_kv_since);
         while (true) {
             const Result<pb::RowChanges> changes = watch.next(kWatchUs);
-            if (!changes.ok()) return errors.say(FLAGS_kv_table, changes.status());
+            if (!changes.ok()) return report_failure(FLAGS_kv_table, FLAGS_kv_table, changes.status(), errors);
             if (changes->lost()) {
-                return errors.say(FLAGS_kv_table,
-                                  "more has changed than is remembered: list the rows, and watch from there");
+                return errors.say(
+                    FLAGS_kv_table,
+                    "the requested changes are no longer in the watch history; list the rows and start a new watch");
             }
             for (const pb::RowChanges::Change& change : changes->changes()) {
                 std::printf("%" PRIu64 " %s %s%s%s\n", change.row().version(), change.removed() ? "DELETE" : "PUT",
@@ -193,30 +215,31 @@ int kv_watch(int argc, char** argv) {
 }
 
 int kv_lease(int argc, char** argv) {
-    const CommandSpec spec =
-        kv_spec({.name = "kv lease",
-                 .summary = "Prints the number of a new lease, prolongs one, or ends it with --ttl=0s.",
-                 .usage = "sandstore kv lease [--table=NAME] [--ttl=60s] [ID]",
-                 .flags = {"ttl=kv_ttl"},
-                 .positionals_max = 1,
-                 .positionals_name = "[ID]",
-                 .notes = "Rows that were put with --lease=ID go when it is over.\n"});
+    const CommandSpec spec = kv_spec({.name = "kv lease",
+                                      .summary = "Create, renew or revoke a lease, and print its ID.",
+                                      .usage = "sandstore kv lease [--table=NAME] [--ttl=60s] [ID]",
+                                      .flags = {"ttl=kv_ttl"},
+                                      .positionals_max = 1,
+                                      .positionals_name = "[ID]",
+                                      .notes = "Without ID, creates a lease. With ID, renews that lease, or revokes it "
+                                               "if --ttl=0s. Rows written with --lease=ID\n"
+                                               "are deleted when the lease expires or is revoked.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         Table table(client, FLAGS_kv_table);
         const std::optional<uint64_t> lifetime_us = parse_duration_us(FLAGS_kv_ttl);
-        if (!lifetime_us) return errors.say("--ttl", "expected a time like 60s");
+        if (!lifetime_us) return errors.say("--ttl", "expected a duration such as 60s");
         const uint64_t id = words.empty() ? 0 : std::strtoull(words[0].c_str(), nullptr, 10);
-        if (!words.empty() && id == 0) return errors.say(words[0], "the number of a lease is expected");
+        if (!words.empty() && id == 0) return errors.say(words[0], "expected a numeric lease ID");
         Result<uint64_t> lease = table.lease(id, *lifetime_us);
         if (lease.code() == pb::STATUS_ENOENT && id == 0 && table.make().ok()) lease = table.lease(id, *lifetime_us);
-        if (!lease.ok()) return errors.say(words.empty() ? FLAGS_kv_table : words[0], lease.status());
+        if (!lease.ok()) return errors.say(words.empty() ? FLAGS_kv_table : words[0], table_error_text(lease.status()));
         std::printf("%" PRIu64 "\n", *lease);
     });
 }
 
 int kv_tables(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "kv tables",
-                                           .summary = "Prints which tables there are, and on which nodes.",
+                                           .summary = "List the key-value tables and the nodes that store them.",
                                            .usage = "sandstore kv tables"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>&, FsErrors& errors) {
         const Result<std::vector<pb::Group>> groups = Table::list(client);
@@ -236,7 +259,7 @@ int kv_tables(int argc, char** argv) {
 
 int kv_drop(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "kv drop",
-                                           .summary = "Removes tables with all their rows.",
+                                           .summary = "Delete tables and all their rows.",
                                            .usage = "sandstore kv drop TABLE...",
                                            .positionals_min = 1,
                                            .positionals_max = kAnyNumber,
@@ -244,30 +267,30 @@ int kv_drop(int argc, char** argv) {
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& names, FsErrors& errors) {
         for (const std::string& name : names) {
             const ClientStatus status = Table(client, name).remove();
-            if (!status.ok()) errors.say(name, status);
+            if (!status.ok()) report_failure(name, name, status, errors);
         }
     });
 }
 
 constexpr Command kCommands[] = {
-    {"get", kv_get, "print a value", "get KEY"},
-    {"put", kv_put, "write a value, also only if it is still the old one", "put [--if=VALUE] KEY VALUE"},
-    {"del", kv_delete, "remove a key, or all of a range", "del [--prefix] KEY [END]"},
-    {"list", kv_list, "print keys and values in order", "list [--prefix] [KEY [END]]"},
-    {"watch", kv_watch, "print what changes, as it happens", "watch [--prefix] [--since=VERSION] [KEY [END]]"},
-    {"lease", kv_lease, "make or prolong a lease, on which rows may hang", "lease [--ttl=60s] [ID]"},
-    {"tables", kv_tables, "which tables there are", "tables"},
-    {"drop", kv_drop, "remove a table with all its rows", "drop TABLE"},
+    {"get", kv_get, "print the value of a key", "get KEY"},
+    {"put", kv_put, "set a value, optionally with compare-and-swap", "put [--if=VALUE] KEY VALUE"},
+    {"del", kv_delete, "delete a key or a range of keys", "del [--prefix] KEY [END]"},
+    {"list", kv_list, "list keys and values in key order", "list [--prefix] [KEY [END]]"},
+    {"watch", kv_watch, "print changes as they happen", "watch [--prefix] [--since=VERSION] [KEY [END]]"},
+    {"lease", kv_lease, "create, renew or revoke a lease", "lease [--ttl=60s] [ID]"},
+    {"tables", kv_tables, "list the tables", "tables"},
+    {"drop", kv_drop, "delete a table and all its rows", "drop TABLE"},
 };
 
 }  // namespace
 
 int kv_command(int argc, char** argv) {
-    constexpr CommandFamily kFamily = {"kv", "tables of keys and values, for what programs have to agree on.",
-                                       "[flags]",
-                                       "They talk to any node: --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and "
-                                       "--timeout. Without --table the table\nis called `default`, and made when it is "
-                                       "needed. `sandstore kv COMMAND --help` tells more."};
+    constexpr CommandFamily kFamily = {
+        "kv", "read and write key-value tables.", "[flags]",
+        "These commands connect to any node; see --servers (SANDSTORE_SERVERS, SANDSTORE_ADDR) and --timeout. Without\n"
+        "--table they use the table `default`. The first write creates a table. Run `sandstore kv COMMAND --help` for\n"
+        "details."};
     return run_subcommand(kFamily, kCommands, argc, argv);
 }
 

@@ -17,17 +17,17 @@ namespace sandstore {
 namespace {
 
 constexpr Command kCommands[] = {
-    {"node", node_command, "run a node (`sandstore --server node ...` is the same)"},
-    {"status", status_command, "what the cluster is doing, as a table or --json"},
-    {"health", health_command, "whether one node serves: exit status 0 or 1"},
-    {"smoke", smoke_command, "check a cluster from end to end; also the program `smoke`"},
-    {"fs", fs_command, "ls, tree, stat, mkdir, put, get, cat, rm, mv, truncate, df"},
-    {"cluster", cluster_command, "who belongs, and who leads: init, members, add, remove, transfer, ..."},
-    {"quota", quota_command, "how much directories take, and may take"},
-    {"kv", kv_command, "tables of keys and values: get, put, del, list, watch, ..."},
-    {"repair", repair_command, "whether all chunks have their copies, and what is done about it"},
-    {"policy", policy_command, "documents that say who may do what"},
-    {"version", version_command, "which software this is, and what it was made of"},
+    {"node", node_command, "run a node (same as `sandstore --server node ...`)"},
+    {"status", status_command, "show the state of the cluster, as a table or as JSON"},
+    {"health", health_command, "check whether one node is ready (exit status 0 or 1)"},
+    {"smoke", smoke_command, "run an end-to-end test of a cluster (same as the program `smoke`)"},
+    {"fs", fs_command, "manage files and directories: ls, put, get, cp, rm, sync, snapshot, ..."},
+    {"cluster", cluster_command, "manage membership and leadership: init, members, add, remove, transfer, ..."},
+    {"quota", quota_command, "show or set directory quotas"},
+    {"kv", kv_command, "use key-value tables: get, put, del, list, watch, ..."},
+    {"repair", repair_command, "show replica health and repair progress"},
+    {"policy", policy_command, "manage and check access policies"},
+    {"version", version_command, "show the version and build configuration"},
 };
 
 // Those of this build: its modules' last.
@@ -48,15 +48,18 @@ const Command* find_command(std::string_view name) {
 }
 
 std::string general_help() {
-    std::string text = "Sandstore, a distributed file store.\n\nUsage: sandstore COMMAND [flags]\n\n";
+    std::string text =
+        "Sandstore is a distributed store that serves files, S3 and key-value tables.\n\n"
+        "Usage: sandstore COMMAND [flags]\n\n";
     for (const Command& command : commands()) {
         text += str_format("  %-8s  %.*s\n", std::string(command.name).c_str(),
                            static_cast<int>(command.summary.size()), command.summary.data());
     }
     text +=
-        "\n`sandstore COMMAND --help` shows the flags of a command. Every flag can be given in the environment too: "
-        "--data-dir as\nSANDSTORE_DATA_DIR. The command line goes before the environment.\n\n"
-        "To begin: `sandstore demo`.\n";
+        "\n"
+        "`sandstore COMMAND --help` lists a command's flags. Flags can also be set in the environment: --data-dir as\n"
+        "SANDSTORE_DATA_DIR. The command line takes precedence over the environment.\n\n"
+        "To start a local cluster, run `sandstore demo`.\n";
     return text;
 }
 
@@ -68,10 +71,10 @@ int unknown_command(std::string_view name) {
     std::vector<std::string_view> names;
     for (const Command& command : commands()) names.push_back(command.name);
     const std::string_view match = nearest_match(name, names);
-    const std::string line =
-        name.starts_with('-') ? str_cat("sandstore: unknown flag ", name, ": the command comes first, then its flags")
-                              : str_cat("sandstore: unknown command \"", name, "\"",
-                                        match.empty() ? "" : ": did you mean ", match, match.empty() ? "" : "?");
+    const std::string line = name.starts_with('-')
+                                 ? str_cat("sandstore: unknown flag ", name, ": flags must follow the command")
+                                 : str_cat("sandstore: unknown command \"", name, "\"",
+                                           match.empty() ? "" : ": did you mean ", match, match.empty() ? "" : "?");
     std::fprintf(stderr, "%s (sandstore --help lists the commands)\n", line.c_str());
     return 2;
 }

@@ -14,10 +14,10 @@
 #include "runtime/text.h"
 #include "services/policy/decision.h"
 
-DEFINE_string(policy_action, "", "an action like s3:GetObject: whether the document allows it");
-DEFINE_string(policy_resource, "*", "what the action is for, like arn:aws:s3:::photos/a.jpg");
-DEFINE_string(policy_principal, "", "who asks: a user's name, or an ARN; none: somebody unknown");
-DEFINE_string(policy_context, "", "what else the request says: aws:SourceIp=10.0.0.7,s3:prefix=home/,...");
+DEFINE_string(policy_action, "", "action to evaluate, such as s3:GetObject; empty: only validate the document");
+DEFINE_string(policy_resource, "*", "resource of the request, such as arn:aws:s3:::photos/a.jpg");
+DEFINE_string(policy_principal, "", "user name or ARN of the caller; empty: anonymous");
+DEFINE_string(policy_context, "", "condition keys of the request: aws:SourceIp=10.0.0.7,s3:prefix=home/,...");
 
 namespace sandstore {
 
@@ -30,7 +30,7 @@ constexpr int kBadInput = 2;
 const CommandSpec& check_spec() {
     static const CommandSpec kSpec = {
         .name = "policy check",
-        .summary = "Reads a policy document as the cluster does, and says what it makes of a request.",
+        .summary = "Validate a policy document and evaluate a request against it.",
         .usage =
             "sandstore policy check FILE [--action=ACTION --resource=ARN --principal=USER --context=KEY=VALUE,...]",
         .groups = {{"Request",
@@ -41,8 +41,9 @@ const CommandSpec& check_spec() {
         .positionals_max = 1,
         .positionals_name = "FILE",
         .notes =
-            "FILE may be - for standard input. It needs no cluster. Without --action the document alone is checked."
-            "\nExit status: 0 allowed, or a good document; 1 denied; 2 a bad document or command line.",
+            "FILE may be - for standard input. No cluster is needed. Without --action, the document is only "
+            "validated.\n"
+            "Exit status: 0 allowed or valid; 1 denied; 2 invalid document or usage error.",
     };
     return kSpec;
 }
@@ -96,7 +97,7 @@ int policy_check(int argc, char** argv) {
     }
     if (FLAGS_policy_action.empty()) {
         json["statements"] = static_cast<Json::UInt64>(policy->statements.size());
-        return tell(json, str_cat("a good document; statements: ", policy->statements.size()), kAllowed);
+        return tell(json, str_cat("valid document; statements: ", policy->statements.size()), kAllowed);
     }
     const bool is_name = !FLAGS_policy_principal.empty() && !FLAGS_policy_principal.starts_with("arn:");
     AccessRequest request = access_request(str_cat(is_name ? "arn:aws:iam:::user/" : "", FLAGS_policy_principal),
@@ -120,11 +121,11 @@ std::optional<std::string> read_policy_document(const std::string& path) {
 }
 
 int policy_command(int argc, char** argv) {
-    constexpr CommandFamily kFamily = {"policy", "documents that say who may do what.", "[flags]",
-                                       "`sandstore policy COMMAND --help` tells more."};
+    constexpr CommandFamily kFamily = {"policy", "manage and check access policies.", "[flags]",
+                                       "Run `sandstore policy COMMAND --help` for details."};
     std::vector<Command> commands = tls_module().policy_commands;
-    commands.push_back(
-        {"check", policy_check, "whether a document is good, and what it allows", "check FILE [--action=ACTION]"});
+    commands.push_back({"check", policy_check, "validate a document and evaluate a request against it",
+                        "check FILE [--action=ACTION]"});
     return run_subcommand(kFamily, commands, argc, argv);
 }
 

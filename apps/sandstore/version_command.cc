@@ -16,7 +16,7 @@ namespace {
 const CommandSpec& spec() {
     static const CommandSpec kSpec = {
         .name = "version",
-        .summary = "Which software this is, and what it was made of (docs/builds.md).",
+        .summary = "Show the version and build configuration (docs/builds.md).",
         .usage = "sandstore version [flags]",
         .groups = {{"Output", {"json"}}},
     };

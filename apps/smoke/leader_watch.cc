@@ -71,11 +71,12 @@ LeaderFound await_leader(Client& client, const std::string& log_directory, uint6
                 client.cluster_status(std::max<uint64_t>(1, std::min(kConfirmTimeoutUs, left_us)));
             if (status.ok() && !status->leader_id().empty()) {
                 result.found = true;
-                result.how = str_cat(status->leader_id(), " leads in term ", status->term(),
-                                     seen_in_log.empty() ? ", as the nodes say" : ", as the logs and the nodes say");
+                result.how =
+                    str_cat(status->leader_id(), " is the leader in term ", status->term(),
+                            seen_in_log.empty() ? ", according to the nodes" : ", according to the logs and the nodes");
                 return result;
             }
-            result.how = status.ok() ? "the nodes answer, but know no leader" : status.text();
+            result.how = status.ok() ? "the nodes respond but know no leader" : status.text();
         }
         client.run_until([] { return false; }, kLookIntervalUs);
     }

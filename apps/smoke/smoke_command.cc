@@ -15,10 +15,10 @@
 
 // Under other names than they have on the command line: `sandstore node` has a --log-dir and a --chunk-size too.
 DEFINE_string(smoke_log_dir, "",
-              "directory with the nodes' log files, watched for Became Leader (also read: SMOKE_LOG_DIR)");
+              "directory with the nodes' log files, watched for Became Leader (also set by SMOKE_LOG_DIR)");
 DEFINE_string(smoke_wait, "90s", "how long to wait for a leader");
 DEFINE_string(smoke_chunk_size, "1MiB", "chunk size of this client, so that a few MiB span several chunks");
-DEFINE_string(hint, "", "printed when all has passed, before the last line: what to try next");
+DEFINE_string(hint, "", "text to print before the last line when all steps pass, such as what to try next");
 
 namespace sandstore {
 
@@ -33,12 +33,12 @@ constexpr const char* kPrefix = "smoke-";
 
 CommandSpec smoke_spec() {
     CommandSpec spec;
-    spec.summary = "Checks a cluster from end to end.";
+    spec.summary = "Run an end-to-end test of a cluster.";
     spec.usage = "smoke [flags]";
     spec.groups = {{"Waiting", {"log_dir=smoke_log_dir", "wait=smoke_wait"}},
                    {"Checking", {"chunk_size=smoke_chunk_size", "hint"}},
                    cluster_flags()};
-    spec.notes = "Exit status: 0 all steps passed, 1 a step failed, 2 the command line was not understood.\n";
+    spec.notes = "Exit status: 0 all steps passed, 1 a step failed, 2 usage error.\n";
     spec.program = "smoke";
     return spec;
 }

@@ -62,7 +62,7 @@ std::vector<std::string> lost_disk_lines(const pb::ClusterStatus& status) {
     for (const pb::NodeStatus& node : status.nodes()) {
         for (const pb::ChunkDiskStats& disk : node.chunks().disks()) {
             if (disk.problem().empty()) continue;
-            lines.push_back(str_cat(node.id(), " has taken out ", disk.directory(), ": ", disk.problem()));
+            lines.push_back(str_cat(node.id(), " has stopped using ", disk.directory(), ": ", disk.problem()));
         }
     }
     return lines;
@@ -78,7 +78,7 @@ std::string drain_remark(const pb::ClusterStatus& status, const std::string& nod
     }
     const bool counted = report.current() && report.configuration_index() >= leader->raft().configuration_index();
     if (!counted) return "being drained";
-    if (places == 0) return "drained: no chunk is on it";
+    if (places == 0) return "drained: no chunks remain";
     return str_cat("being drained: ", places, places == 1 ? " chunk is" : " chunks are", " still on it");
 }
 
@@ -89,18 +89,18 @@ std::vector<std::string> repair_lines(const pb::ClusterStatus& status) {
     const pb::CopiesReport& report = leader->copies_report();
     const uint64_t rate = report.copied_bytes_per_s();
     if (report.copies_to_make() > 0) {
-        lines.push_back(str_cat("copies to make: ", report.copies_to_make(), " (", format_bytes(report.bytes_to_copy()),
-                                ")", time_left(report.bytes_to_copy(), rate)));
+        lines.push_back(str_cat("replicas to create: ", report.copies_to_make(), " (",
+                                format_bytes(report.bytes_to_copy()), ")", time_left(report.bytes_to_copy(), rate)));
     }
     for (const std::string& node : leader->raft().configuration().leaving()) {
         lines.push_back(str_cat(node, " is ", drain_remark(status, node)));
     }
     for (const pb::JobProgress& job : report.jobs()) {
-        lines.push_back(str_cat("chunks are moved from fuller to emptier nodes: ", format_bytes(job.moved_bytes()),
-                                " moved, ", format_bytes(job.left_bytes()), " left",
+        lines.push_back(str_cat("rebalancing: ", format_bytes(job.moved_bytes()), " moved, ",
+                                format_bytes(job.left_bytes()), " left",
                                 time_left(job.left_bytes(), job.left_bytes() == 0 ? 0 : rate)));
     }
-    if (!report.problem().empty()) lines.push_back(str_cat("last problem: ", report.problem()));
+    if (!report.problem().empty()) lines.push_back(str_cat("last error: ", report.problem()));
     return lines;
 }
 

@@ -110,7 +110,7 @@ std::string head_line(const pb::ClusterStatus& status, const TopView& view) {
 
 std::string verdict_line(const pb::ClusterStatus& status, const TopView& view) {
     if (!view.problem.empty()) {
-        return Line(view).add(str_cat("No node answers: ", harmless(view.problem)), Style::kBad).text();
+        return Line(view).add(str_cat("Cannot get the cluster status: ", harmless(view.problem)), Style::kBad).text();
     }
     Verdict verdict = cluster_serves(status);
     if (const Verdict intact = copies_are_intact(status); verdict.yes && !intact.yes) verdict = intact;

@@ -20,21 +20,21 @@
 #include "runtime/trace/replay.h"
 #include "runtime/trace/trace_reader.h"
 
-DEFINE_string(actor, "", "only this actor: RaftNode, StateMachine, ...; with several of a kind RaftNode#1");
-DEFINE_string(peer, "", "only deliveries from this node, or with something sent to it");
-DEFINE_string(type, "", "only these messages, comma separated, delivered or sent: append_entries,append_reply");
-DEFINE_string(from, "", "from this delivery, or from so long after the first one");
-DEFINE_string(to, "", "to this delivery, or to so long after the first one");
-DEFINE_string(grep, "", "only deliveries with a line that this regular expression matches");
-DEFINE_string(mode, "semantic", "how effects are compared");
-DEFINE_string(by, "actor", "what takes part in the diagram");
-DEFINE_uint64(limit, 100, "messages shown at most");
+DEFINE_string(actor, "", "select this actor: RaftNode, StateMachine, ...; RaftNode#1 selects one of several instances");
+DEFINE_string(peer, "", "select deliveries that come from this node or send a message to it");
+DEFINE_string(type, "", "select these delivered or sent message types, comma separated: append_entries,append_reply");
+DEFINE_string(from, "", "start at this delivery number, or this duration after the first delivery");
+DEFINE_string(to, "", "stop at this delivery number, or this duration after the first delivery");
+DEFINE_string(grep, "", "select deliveries with a line that matches this regular expression");
+DEFINE_string(mode, "semantic", "how effects are compared: field by field (semantic) or byte by byte (strict)");
+DEFINE_string(by, "actor", "what the participants of the diagram represent");
+DEFINE_uint64(limit, 100, "maximum number of messages to show");
 
 namespace sandstore {
 
 namespace {
 
-const ValueRule kPlaceRule = {"a number of a delivery or a duration such as 1500ms or 2.5s", [](std::string_view text) {
+const ValueRule kPlaceRule = {"a delivery number or a duration such as 1500ms or 2.5s", [](std::string_view text) {
                                   return text.empty() || parse_trace_place(text).has_value();
                               }};
 const FlagRule kFromRule("from", kPlaceRule);
@@ -57,7 +57,7 @@ CommandSpec base_spec() {
 CommandSpec print_spec() {
     CommandSpec spec = base_spec();
     spec.name = "trace print";
-    spec.summary = "Prints each delivery of a trace and below it what the actor did.";
+    spec.summary = "Print each message delivery in a trace, followed by its effects.";
     spec.usage = "sandstore trace print FILE [flags]";
     return spec;
 }
@@ -65,7 +65,7 @@ CommandSpec print_spec() {
 CommandSpec stat_spec() {
     CommandSpec spec = base_spec();
     spec.name = "trace stat";
-    spec.summary = "Counts the messages of a trace by actor and type.";
+    spec.summary = "Count the messages in a trace by actor and type.";
     spec.usage = "sandstore trace stat FILE [flags]";
     return spec;
 }
@@ -73,33 +73,34 @@ CommandSpec stat_spec() {
 CommandSpec diff_spec() {
     CommandSpec spec = base_spec();
     spec.name = "trace diff";
-    spec.summary = "Shows where two traces of a node part.";
+    spec.summary = "Show where two traces of a node diverge.";
     spec.usage = "sandstore trace diff LEFT RIGHT [flags]";
     spec.positionals_min = spec.positionals_max = 2;
     spec.positionals_name = "LEFT RIGHT";
     spec.notes =
-        "Deliveries are matched by what caused them. Times and deadlines do not count; request numbers count only\n"
-        "when both traces have the same seed. Exit status: 0 the same, 1 different or a damaged file.";
+        "Deliveries are matched by cause. Times and deadlines are ignored; request numbers are compared only if both\n"
+        "traces have the same seed.\n"
+        "Exit status: 0 identical, 1 different or a damaged file.";
     return spec;
 }
 
 CommandSpec replay_spec() {
     CommandSpec spec = base_spec();
     spec.name = "trace replay";
-    spec.summary = "Runs one actor again from its recorded inbox and compares what it does.";
+    spec.summary = "Replay one actor from its recorded inbox and compare the effects.";
     spec.usage = "sandstore trace replay FILE --actor=NAME [flags]";
     spec.groups = {{"Selection", {"actor"}}, {"Comparison", {"mode"}}};
     spec.required = {"actor"};
     spec.notes =
-        "semantic compares field by field; strict compares bytes, for traces of the same build. Exit status: 0 the\n"
-        "same effects, 1 a difference, a damaged file, or a life that began before the trace.";
+        "semantic compares field by field; strict compares bytes, for traces of the same build.\n"
+        "Exit status: 0 identical effects, 1 a difference, a damaged file, or an actor that started before the trace.";
     return spec;
 }
 
 CommandSpec sequence_spec() {
     CommandSpec spec = base_spec();
     spec.name = "trace sequence";
-    spec.summary = "Draws a slice of one or several traces as a sequence diagram, in Mermaid's language.";
+    spec.summary = "Draw part of one or more traces as a Mermaid sequence diagram.";
     spec.usage = "sandstore trace sequence FILE... [flags]";
     spec.positionals_max = kFilesMax;
     spec.positionals_name = "FILE...";
@@ -144,7 +145,7 @@ std::string actor_names() {
 // False, with the problem, when the flags make no sense.
 bool parse_selection(TurnSelection* selection, std::string* problem) {
     if (!FLAGS_actor.empty() && !(selection->actor = parse_actor(FLAGS_actor))) {
-        *problem = str_cat("no actor \"", FLAGS_actor, "\"; there are ", actor_names());
+        *problem = str_cat("no actor \"", FLAGS_actor, "\"; available: ", actor_names());
         return false;
     }
     selection->peer = FLAGS_peer;
@@ -232,7 +233,7 @@ int replay_command(int argc, char** argv) {
     const auto found = replayable_actors().find(FLAGS_actor.substr(0, FLAGS_actor.find('#')));
     const std::optional<LocalAddress> address = parse_actor(FLAGS_actor);
     if (found == replayable_actors().end() || !address) {
-        return usage_error(spec, str_cat("no actor \"", FLAGS_actor, "\" to run; there are ", actor_names()));
+        return usage_error(spec, str_cat("no actor \"", FLAGS_actor, "\" to replay; available: ", actor_names()));
     }
     std::string error;
     const std::unique_ptr<TraceReader> trace = TraceReader::open(parsed.positionals[0], &error);
@@ -246,29 +247,30 @@ int replay_command(int argc, char** argv) {
         std::printf("DIFFERENT after %llu deliveries: %s\n", deliveries, result.difference.c_str());
         return 1;
     }
-    if (result.deliveries == 0) std::printf("note: the trace holds nothing for %s\n", FLAGS_actor.c_str());
+    if (result.deliveries == 0) std::printf("note: the trace has no deliveries for %s\n", FLAGS_actor.c_str());
     std::printf("%s: %s %llu deliveries, %llu effects\n", result.damaged ? "DAMAGED" : "SAME", FLAGS_actor.c_str(),
                 deliveries, static_cast<unsigned long long>(result.effects));
-    if (!result.ending.empty()) std::printf("it ends as it did: %s\n", result.ending.c_str());
+    if (!result.ending.empty()) std::printf("the replay stops as recorded: %s\n", result.ending.c_str());
     return result.damaged || result.lacks_data ? 1 : 0;
 }
 
 constexpr Command kCommands[] = {
-    {"print", print_command, "show each delivery and what it caused", "print FILE"},
+    {"print", print_command, "print each delivery and its effects", "print FILE"},
     {"stat", stat_command, "count messages by actor and type", "stat FILE"},
-    {"diff", diff_command, "show where two traces part", "diff LEFT RIGHT"},
-    {"replay", replay_command, "run an actor again and compare", "replay FILE --actor=NAME"},
-    {"sequence", sequence_command, "draw a slice as a sequence diagram", "sequence FILE..."},
+    {"diff", diff_command, "show where two traces diverge", "diff LEFT RIGHT"},
+    {"replay", replay_command, "replay an actor and compare its effects", "replay FILE --actor=NAME"},
+    {"sequence", sequence_command, "draw part of a trace as a sequence diagram", "sequence FILE..."},
 };
 
 }  // namespace
 
 int trace_command(int argc, char** argv) {
-    constexpr CommandFamily kFamily = {
-        "trace", "what the actors of a node heard and did.", "FILE [flags]",
-        "A trace is written by `sandstore node --trace-file=FILE`. Without that flag a node that dies of a "
-        "broken\ninvariant leaves a flight recording in its data directory, which all these commands read as "
-        "well.\n`sandstore trace COMMAND --help` tells more."};
+    constexpr CommandFamily kFamily = {"trace", "inspect the recorded messages of a node's actors.", "FILE [flags]",
+                                       "`sandstore node --trace-file=FILE` writes a trace. Without that flag, a node "
+                                       "that stops on a failed invariant\n"
+                                       "leaves a flight recording in its data directory, which these commands also "
+                                       "read. Run `sandstore trace COMMAND\n"
+                                       "--help` for details."};
     return run_subcommand(kFamily, kCommands, argc, argv);
 }
 

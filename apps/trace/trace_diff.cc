@@ -146,7 +146,7 @@ class TurnComparison {
         std::string fields;
         if (!equal(left.envelope(), right.envelope(), &fields) ||
             !equal(left.delivery().payload(), right.delivery().payload(), &fields)) {
-            return str_cat("what was delivered differs\n  left:  ", of_left.delivery(left.delivery()),
+            return str_cat("the delivered message differs\n  left:  ", of_left.delivery(left.delivery()),
                            "\n  right: ", of_right.delivery(right.delivery()), "\n", indented(fields));
         }
         for (size_t i = 0; i < std::max(left.effects.size(), right.effects.size()); i++) {
@@ -185,7 +185,7 @@ void print_chain(const CauseChains& chains, const CauseChains::Link& last, Trace
         chain.push_back(link);
         if (link->cause == kNone) break;
     }
-    std::fprintf(out, "led to by\n");
+    std::fprintf(out, "caused by\n");
     for (auto link = chain.rbegin(); link != chain.rend(); ++link) {
         std::fprintf(out, "  %-8llu %s\n", printable((*link)->turn.delivery().sequence()),
                      text.delivery((*link)->turn.delivery()).c_str());

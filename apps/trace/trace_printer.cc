@@ -26,7 +26,7 @@ void print_title(const pb::TraceHeader& header, std::FILE* out) {
     for (const pb::TraceActor& actor : header.whole_lives()) {
         str_append(&whole, whole.empty() ? "" : ", ", to_string(Address(actor.actor(), actor.instance())));
     }
-    std::fprintf(out, "from their start: %s; of the other actors the last deliveries\n",
+    std::fprintf(out, "recorded from their start: %s; for other actors, only the last deliveries\n",
                  whole.empty() ? "none" : whole.c_str());
 }
 

@@ -22,7 +22,7 @@ bool TurnReader::read() {
         case TraceReader::Outcome::kEnd:
             break;
         case TraceReader::Outcome::kCutOff:
-            note_ = str_cat(path_, " is cut off at offset ", trace_->offset());
+            note_ = str_cat(path_, " is truncated at offset ", trace_->offset());
             break;
         case TraceReader::Outcome::kDamaged:
             problem_ = str_cat(path_, " is damaged at offset ", trace_->offset());

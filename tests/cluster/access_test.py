@@ -141,7 +141,7 @@ class Access(AccessTest):
         second.kill()
         third.kill()
         third.flags = {}
-        self.assertRefused(third.start(), "this node ran with identities")
+        self.assertRefused(third.start(), "this node last ran with authentication")
         third.flags = {"insecure": "true"}
         second.flags["cluster-key-file"] = f"{self.key_file}.other"
         self.ok({}, "key", "cluster", second.flags["cluster-key-file"])
@@ -171,8 +171,8 @@ class Access(AccessTest):
         self.assertEqual(node.terminate()[0], 0)
         self.assertNowhere(folder, *(who["SANDSTORE_SECRET_KEY"].encode() for who in (ada, chosen, self.root)))
         verify = ("audit", "verify", f"--cluster-key-file={self.key_file}", f"{folder}/audit")
-        self.assertRegex(self.ok({}, *verify).decode(), r"lines 1 to \d+ are whole")
-        self.refused("before 1000", {}, *verify, "--reaches=1000")
+        self.assertRegex(self.ok({}, *verify).decode(), r"lines 1 to \d+ are intact")
+        self.refused("but --reaches is 1000", {}, *verify, "--reaches=1000")
         os.remove(f"{folder}/audit.1")
         self.refused("lines are missing", {}, *verify)
 
@@ -320,9 +320,9 @@ class Access(AccessTest):
         for _ in range(2):
             self.ok(self.root, "backup", "create", key, backups)
         self.assertNowhere(backups, b"telling")
-        self.refused("are encrypted: give", self.root, "backup", "create", backups)
-        self.refused("another key", {}, "backup", "list", "--encryption-key-command=echo 0123456789abcdef", backups)
-        self.refused("plain tar", self.root, "backup", "create", key, "-")
+        self.refused("are encrypted: set", self.root, "backup", "create", backups)
+        self.refused("a different key", {}, "backup", "list", "--encryption-key-command=echo 0123456789abcdef", backups)
+        self.refused("tar stream cannot be encrypted", self.root, "backup", "create", key, "-")
         self.ok({}, "backup", "prune", "--keep=1", key, backups)
         self.ok({}, "backup", "verify", key, backups)
         self.start(size=1)
@@ -333,7 +333,7 @@ class Access(AccessTest):
         with open(max(chunks, key=os.path.getsize), "r+b") as chunk:
             chunk.seek(1000)
             chunk.write(b"changed here")
-        self.refused("its bytes were changed", {}, "backup", "verify", key, backups)
+        self.refused("the chunk failed authentication", {}, "backup", "verify", key, backups)
 
     @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
     def test_a_mount_is_one_user_unless_its_host_is_trusted(self):
@@ -347,6 +347,8 @@ class Access(AccessTest):
             place = f"{self.nodes.folder}/{name}"
             os.mkdir(place)
             self.addCleanup(unmount, place)
+            self.refused(r"cannot mount \S+: Permission denied \(.*\)\n$",
+                         {**who, "SANDSTORE_SECRET_KEY": "guessed"}, "mount", place)
             self.ok(who, "mount", place, "-o", "allow_other")
             done = run(["sh", "-exc", f"cd {place}/users/ada; {script}"], user=1000, group=1000, extra_groups=[])
             self.assertEqual(done.returncode, 0, done.stderr.decode())

@@ -241,7 +241,7 @@ class Backup(ClusterTest):
         flip(biggest, 5000)
         said = self.backup(cluster, "verify", self.directory, status=1).stdout.decode()
         self.assertIn(biggest, said)
-        self.assertIn("do not match their checksum", said)
+        self.assertIn("does not match its checksum", said)
         self.assertIn("/a/big: 1048576 of 1048576 bytes are lost", said)
         refused = self.backup(cluster, "restore", self.directory, "--into=/bad", status=1).stderr.decode()
         self.assertIn(biggest, refused)
@@ -253,7 +253,7 @@ class Backup(ClusterTest):
         os.rename(smallest, f"{self.folder}/kept")
         report = json.loads(self.backup(cluster, "verify", "--json", self.directory, status=1).stdout)
         self.assertFalse(report["good"])
-        self.assertTrue(any("it is missing" in line["problem"] for line in report["problems"]), report)
+        self.assertTrue(any("the chunk is missing" in line["problem"] for line in report["problems"]), report)
         # The next backup needs that chunk as well, and copies it again.
         self.assertEqual(self.create(cluster)["new_chunks"], 1)
         self.backup(cluster, "verify", self.directory)
@@ -265,7 +265,7 @@ class Backup(ClusterTest):
         # What the damaged manifest needs is not known any more, so nothing goes.
         kept = self.chunk_files()
         said = self.backup(cluster, "prune", self.directory, "--keep=5", status=1).stderr.decode()
-        self.assertIn("no chunk is removed while a manifest cannot be read", said)
+        self.assertIn("no chunks are removed while a manifest is unreadable", said)
         self.assertEqual(self.chunk_files(), kept)
 
     def start_create(self, cluster):
@@ -332,7 +332,8 @@ class Backup(ClusterTest):
         fresh.await_feature_level(5)
         self.kv(fresh, "put", "--table=settings", "colour", "mine")
         refused = self.backup(fresh, "restore", self.directory, status=1).stderr.decode()
-        self.assertIn("there is a table settings already", refused)
+        self.assertIn("table settings already exists", refused)
+        self.assertNotIn("File exists", refused)
         self.assertEqual(fresh.fs("ls", "/"), b"")
         self.assertNotIn(b"default", self.kv(fresh, "tables"))
         self.kv(fresh, "drop", "settings")

@@ -72,7 +72,7 @@ class Certificates(unittest.TestCase):
         for name in ("alice.crt", "node-1.crt"):
             self.assertIn("certificate revoked", verify(name).stderr)
         self.assertEqual(verify("bob.crt").returncode, 0, verify("bob.crt").stderr)
-        self.assertIn("there is no certificate in it",
+        self.assertIn("the file contains no certificate",
                       self.cert("revoke", f"--dir={self.folder}", self.path("bob.key"), expected=1))
 
     def test_openssl_believes_them_for_what_they_are_for(self):
@@ -136,7 +136,7 @@ class Certificates(unittest.TestCase):
         self.assertIn('"a b" is neither a host name',
                       self.cert("node", f"--dir={self.folder}", "--node-id=n", "--hosts=a b", expected=1))
         self.assertIn("expected", self.cert("client", f"--dir={self.folder}", "--name=a/b", expected=2))
-        self.assertIn("there is no certificate in it", self.cert("show", self.path("ca.key"), expected=1))
+        self.assertIn("the file contains no certificate", self.cert("show", self.path("ca.key"), expected=1))
         self.assertIn("No such file", self.cert("show", self.path("nothing"), expected=1))
 
     def test_show_tells_whose_they_are_and_warns_in_time(self):
@@ -146,7 +146,7 @@ class Certificates(unittest.TestCase):
         self.assertEqual(shown.returncode, 0)
         self.assertIn("node-1, node-1.example.com, 10.0.0.1, localhost", shown.stdout.decode())
         self.assertEqual(shown.stderr.decode().count("warning"), 1)
-        self.assertRegex(shown.stderr.decode(), r"\(bob\) ends in (19|20) days")
+        self.assertRegex(shown.stderr.decode(), r"\(bob\) expires in (19|20) days")
         found = json.loads(self.cert("show", "--json", self.path("ca.crt"), self.path("bob.crt")))
         self.assertEqual([(one["kind"], one["name"], one["signed_by"]) for one in found],
                          [("authority", "Sandstore CA", "Sandstore CA"), ("client", "bob", "Sandstore CA")])

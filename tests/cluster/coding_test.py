@@ -9,7 +9,7 @@ MIB = 1 << 20
 class Coding(ClusterTest):
     def coded_bytes(self, cluster):
         text = cluster.fs("df").decode()
-        return text.split("\n")[3] if "are coded" in text else ""
+        return text.split("\n")[3] if "are erasure coded" in text else ""
 
     def test_files_at_rest_become_parts_and_survive_what_copies_would(self):
         cluster = self.cluster(size=4, **{"code-after": "0s", "repair-delay": "2s"}).start()
@@ -22,7 +22,7 @@ class Coding(ClusterTest):
                  "/cold/short": os.urandom(1000), "/warm/f": os.urandom(MIB)}
         for path, content in files.items():
             cluster.put(path, content)
-        wait_until("both are coded", lambda: self.coded_bytes(cluster).startswith("23.0 MiB are coded"))
+        wait_until("both are coded", lambda: self.coded_bytes(cluster).startswith("23.0 MiB are erasure coded"))
         for path, content in files.items():
             self.assertEqual(cluster.cat(path), content, path)
 
@@ -52,7 +52,7 @@ class Coding(ClusterTest):
         cluster.await_leader()
         refused = cluster.sandstore("fs", "setcoding", "9+1", "/")
         self.assertEqual(refused.returncode, 2)
-        self.assertIn(b'bad coding "9+1": expected 2+1 to 8+4, off or inherit', refused.stderr)
+        self.assertIn(b'bad erasure coding scheme "9+1": expected 2+1 to 8+4, off or inherit', refused.stderr)
 
 
 if __name__ == "__main__":

@@ -134,6 +134,9 @@ class LocalTargets(ClusterTest):
         fcntl.ioctl(pipe, termios.FIONREAD, waiting)
         return waiting[0] == 0
 
+    def test_help_names_the_three_interfaces(self):
+        self.assertIn(b"serves files, S3 and key-value tables", run([SANDSTORE, "--help"]).stdout)
+
     def test_output_that_cannot_be_written_is_an_error(self):
         env = clean_environment(SANDSTORE_SERVERS=self.nodes.servers())
         for words in ("fs ls /", "fs stat /file", "fs tree /", "fs df", "fs cat /file", "fs get /file -", "status",
@@ -163,7 +166,7 @@ class Policies(unittest.TestCase):
             {"Sid": "Home", "Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::home/${aws:username}/*"},
             {"Sid": "Plain", "Effect": "Deny", "Action": "*", "Resource": "*",
              "Condition": {"Bool": {"aws:SecureTransport": "false"}}}]})
-        self.assertEqual(self.check(document), (0, "a good document; statements: 2\n", ""))
+        self.assertEqual(self.check(document), (0, "valid document; statements: 2\n", ""))
         request = ["--principal=ada", "--action=s3:GetObject", "--resource=arn:aws:s3:::home/ada/x"]
         self.assertEqual(self.check(document, *request), (0, 'allowed by statement 1 ("Home")\n', ""))
         plain = "--context=s3:prefix=home/,aws:SecureTransport=false"
@@ -232,7 +235,7 @@ class Directories(ClusterTest):
         # The node makes and removes files there meanwhile.
         wait_until("its directory is gone", lambda: subprocess.run(["rm", "-rf", gone.data_dir]).returncode == 0)
         # Whatever notices first: the look at the directory, or a file that the log was to make there.
-        self.assertRefused(gone, "data directory .* is gone|No such file or directory")
+        self.assertRefused(gone, "data directory .* was removed|No such file or directory")
         cluster.put("/file", b"written by the two that are left")
 
     def test_the_trace_of_an_earlier_run_is_kept(self):

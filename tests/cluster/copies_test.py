@@ -29,7 +29,7 @@ class Copies(ClusterTest):
         self.assertEqual(said, "/a: 2 files, 4 chunks will have 2 copies\n")
         self.await_places(cluster, 2 * (1 + 3) + 3)
         self.assertEqual(cluster.fs("setcopies", "2", "/a").decode(), "/a: 2 files, 0 chunks will have 2 copies\n")
-        self.assertIn(b"Copies: 2 (set above)", cluster.fs("stat", "/a/b/long"))
+        self.assertIn(b"Copies: 2 (inherited)", cluster.fs("stat", "/a/b/long"))
         self.assertIn(b"Copies: 3\n", cluster.fs("stat", "/usual/f"))
         # A new file, in one piece and in several.
         for path, length in (("/a/b/new", 100 * KIB), ("/a/longer", 20 * MIB)):
@@ -41,14 +41,14 @@ class Copies(ClusterTest):
         cluster.put("/usual/g", files["/usual/g"])
         self.await_places(cluster, 2 * 8 + 3 + 4)
         self.assertEqual(cluster.fs("setcopies", "inherit", "/a", "/usual").decode(),
-                         "/a: 4 files, 8 chunks will have the usual number of copies\n"
-                         "/usual: 2 files, 1 chunk will have the usual number of copies\n")
+                         "/a: 4 files, 8 chunks will have the default number of copies\n"
+                         "/usual: 2 files, 1 chunk will have the default number of copies\n")
         self.await_places(cluster, 3 * 10)
         for path, content in files.items():
             self.assertEqual(cluster.cat(path), content, path)
         refused = cluster.sandstore("fs", "setcopies", "9", "/a")
         self.assertEqual(refused.returncode, 2)
-        self.assertIn(b'bad number of copies "9": expected 1..5 or inherit', refused.stderr)
+        self.assertIn(b'bad replication factor "9": expected 1..5 or inherit', refused.stderr)
 
     def test_a_write_waits_for_as_many_copies_as_it_is_told_to(self):
         cluster = self.cluster().start()

@@ -82,6 +82,7 @@ class Demo(ClusterTest):
         for i in range(3):
             self.assertIn(f"127.0.0.1:{self.port + i}", block)
             self.assertIn(f"http://127.0.0.1:{self.http_port + i}", block)
+        self.assertRegex(block, rf"web console +http://127\.0\.0\.1:{self.http_port}/\n")
         self.assertRegex(block, r"leader +node-[123]")
         self.assertRegex(block, r"data +" + re.escape(self.place.name))
         self.assertTrue(os.listdir(f"{self.place.name}/tmp"))
@@ -95,6 +96,8 @@ class Demo(ClusterTest):
         self.assertEqual(self.fs("mkdir", "/a").returncode, 0)
         self.assertEqual(self.fs("put", "-", "/a/b", input=b"text").returncode, 0)
         self.assertEqual(self.fs("cat", "/a/b").stdout, b"text")
+        # A slow turn reflects the load on this machine, not the start.
+        self.assertEqual(lines_with(demo.log(), r"^node-[123] \| \S+ (warning|error) (?!.* slow turn )"), [])
 
         self.stop(demo)
         self.assertEqual(os.listdir(f"{self.place.name}/tmp"), [])
@@ -129,7 +132,7 @@ class Demo(ClusterTest):
                 taken.bind(("127.0.0.1", port))
                 taken.listen()
                 demo = self.start()
-                self.assertRefused(demo, rf"\b{port}\b.*taken.*{flag}\b")
+                self.assertRefused(demo, rf"\b{port}\b.*in use.*{flag}\b")
         self.assertEqual(os.listdir(f"{self.place.name}/tmp"), [])
 
     def test_a_killed_demo_takes_its_nodes_along(self):

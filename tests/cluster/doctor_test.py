@@ -46,12 +46,12 @@ class Doctor(ClusterTest):
                  f"--listen={node.address}", f"--http-listen=127.0.0.1:{node.http_port}"]
         found = self.examine(*flags, status=0)
         self.assertEqual(names(), before)
-        self.assertIn("held by node-1, which runs", found["port"][0]["text"])
+        self.assertIn("held by node-1, which is running", found["port"][0]["text"])
         self.assertIn("belongs to node-1", found["identity"][0]["text"])
         self.assertEqual([line["health"] for line in found["peer"]], ["ok"] * 3)
         self.assertEqual([line["health"] for line in found["clock_offset"]], ["ok"] * 2)
         self.assertEqual(found["versions"][0]["health"], "ok")
-        self.assertIn("leads in term", found["cluster"][0]["text"])
+        self.assertIn("is the leader in term", found["cluster"][0]["text"])
         self.assertIn("fsync", found)
 
         other = self.examine("--node-id=node-9", *flags[1:], status=1)

@@ -147,7 +147,7 @@ class Encryption(ClusterTest):
 
     def test_running_nodes_take_a_new_key_and_no_bad_one(self):
         cluster, load = self.filled_under_load()
-        for key, said in (("short", "keep the former one"), ("another key, long enough", "in use have the new key")):
+        for key, said in (("short", "keep the previous key"), ("another key, long enough", "Key rotation finished")):
             pathlib.Path(self.key).write_text(key)
             for node in cluster.nodes:
                 node.child.send_signal(signal.SIGUSR1)

@@ -55,7 +55,7 @@ class EtcdOverHttps(ClusterTest):
         found = run([harness.SANDSTORE, "doctor", "--node-id=node-1", f"--data-dir={self.secure.nodes[0].data_dir}",
                      f"--etcd-endpoints={self.secure.etcd.endpoint}",
                      *(f"--{name}={value}" for name, value in self.flags.items())]).stdout.decode()
-        self.assertRegex(found, r"ok +etcd +https://\S+ answers")
+        self.assertRegex(found, r"ok +etcd +https://\S+ responds")
         self.assertRegex(found, r"ok +peer +node-2")
 
     def test_who_does_not_trust_it_gets_no_answer(self):
@@ -66,7 +66,7 @@ class EtcdOverHttps(ClusterTest):
     def test_who_shows_no_certificate_gets_no_answer(self):
         done = self.init({"etcd-ca": self.flags["etcd-ca"]})
         self.assertEqual(done.returncode, 1)
-        self.assertIn("etcd does not answer", done.stderr.decode())
+        self.assertIn("etcd request failed", done.stderr.decode())
         # The connection may be gone before the reason has been read: etcd knows it.
         wait_until("etcd says why", lambda: "didn't provide a certificate" in self.secure.etcd.log())
 
@@ -75,10 +75,10 @@ class EtcdOverHttps(ClusterTest):
         encrypted = f"{self.secure.folder}/encrypted.key"
         subprocess.run(["openssl", "pkey", "-in", self.flags["etcd-key"], "-aes128", "-passout", "pass:x", "-out",
                         encrypted], check=True)
-        for flags, reason in [([endpoint, "--etcd-ca=/nowhere"], "--etcd-ca: expected a PEM file that can be read"),
+        for flags, reason in [([endpoint, "--etcd-ca=/nowhere"], "--etcd-ca: expected a readable PEM file"),
                               ([endpoint, f"--etcd-key={encrypted}"], "without a passphrase"),
-                              ([endpoint, f"--etcd-cert={self.flags['etcd-cert']}"], "go together"),
-                              ([f"--etcd-ca={self.flags['etcd-ca']}"], "begins with https://")]:
+                              ([endpoint, f"--etcd-cert={self.flags['etcd-cert']}"], "must be set together"),
+                              ([f"--etcd-ca={self.flags['etcd-ca']}"], "need an https:// address")]:
             for command in (["node", "--node-id=node-1"], ["cluster", "init", "--nodes=node-1=a:1"]):
                 done = run([harness.SANDSTORE, *command, *flags])
                 self.assertEqual(done.returncode, 2, done.stderr)

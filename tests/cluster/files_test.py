@@ -125,7 +125,7 @@ class Files(ClusterTest):
         cluster.fs("restore", "/site/pages", "/draft/pages/two")
         self.assertEqual(cluster.cat("/site/pages/one"), b"later")
         self.assertEqual(cluster.cat("/draft/pages/two"), b"new")
-        self.assertIn(b"nothing of this name", cluster.sandstore("fs", "restore", "/site/pages").stderr)
+        self.assertIn(b"not found in its directory's trash", cluster.sandstore("fs", "restore", "/site/pages").stderr)
         cluster.fs("rm", "-r", "/site", "/draft")
         wait_until("all that was removed is gone", lambda: self.counts()[0] == b"1")
 
@@ -141,11 +141,11 @@ class Files(ClusterTest):
         os.chmod(f"{source}/d/large", 0o640)
         os.utime(f"{source}/small", ns=(1, 1_234_567_890_123_456_789))
 
-        self.assertIn(b"would be: 4 copied", cluster.fs("sync", "--dry-run", source, ":/site"))
+        self.assertIn(b"dry run: 4 copied", cluster.fs("sync", "--dry-run", source, ":/site"))
         self.assertEqual(cluster.sandstore("fs", "stat", "/site").returncode, 1, "nothing was done")
-        self.assertIn(b"4 copied (2.9 MiB), 0 as", cluster.fs("sync", source, ":/site"))
-        self.assertIn(b"0 copied (0 B), 4 as", cluster.fs("sync", source, ":/site"))
-        self.assertIn(b"0 copied (0 B), 4 as", cluster.fs("sync", "--checksum", source, ":/site"))
+        self.assertIn(b"4 copied (2.9 MiB), 0 unchanged", cluster.fs("sync", source, ":/site"))
+        self.assertIn(b"0 copied (0 B), 4 unchanged", cluster.fs("sync", source, ":/site"))
+        self.assertIn(b"0 copied (0 B), 4 unchanged", cluster.fs("sync", "--checksum", source, ":/site"))
         cluster.fs("sync", ":/site", copy)
         for name in ("small", "d/large", "d/nothing", "d/empty"):
             was, now = os.lstat(f"{source}/{name}"), os.lstat(f"{copy}/{name}")
@@ -157,8 +157,8 @@ class Files(ClusterTest):
             file.write(b"0123456789")
         os.utime(f"{source}/small", ns=(1, 1_234_567_890_123_456_789))
         shutil.rmtree(f"{source}/d")
-        self.assertIn(b"0 copied (0 B), 1 as", cluster.fs("sync", source, ":/site"))
-        self.assertIn(b"1 copied (10 B), 0 as they were, 1 removed",
+        self.assertIn(b"0 copied (0 B), 1 unchanged", cluster.fs("sync", source, ":/site"))
+        self.assertIn(b"1 copied (10 B), 0 unchanged, 1 removed",
                       cluster.fs("sync", "--checksum", "--delete", source, ":/site"))
         self.assertEqual(cluster.sandstore("fs", "sync", "--delete", source, ":").returncode, 1, "an empty path")
         self.assertEqual(cluster.cat("/site/small"), b"0123456789")
@@ -303,12 +303,12 @@ class Files(ClusterTest):
 
     def test_a_put_that_was_stopped_for_longer_than_the_cluster_waits_begins_again(self):
         said = self.put_stopped("the upload was given up", lambda empty: self.counts() == empty)
-        self.assertIn(b"it begins again", said)
+        self.assertIn(b"restarting it", said)
 
     def test_a_put_that_was_stopped_for_longer_than_its_timeout_goes_on(self):
         since = time.monotonic()
         said = self.put_stopped("time passes", lambda _: time.monotonic() > since + 30, "--timeout=10s")
-        self.assertNotIn(b"it begins again", said)
+        self.assertNotIn(b"restarting it", said)
 
     def test_a_reader_gets_the_content_that_it_began_with_to_its_end(self):
         old = os.urandom(40 * MIB)

@@ -46,9 +46,15 @@ class Tables(ClusterTest):
     def test_a_change_is_made_only_if_nobody_was_faster(self):
         cluster = self.tables()
         self.kv(cluster, "put", "--if-absent", "leader", "a")
-        self.assertIn("another value", self.kv(cluster, "put", "--if-absent", "leader", "b", code=1))
+        exists = self.kv(cluster, "put", "--if-absent", "leader", "b", code=1)
+        self.assertRegex(exists, r"leader: compare-and-swap failed: expected no key .* exists at version \d+\n")
+        version = int(exists.split()[-1])
+        self.assertIn(f"expected version {version + 7}, found version {version}\n",
+                      self.kv(cluster, "put", f"--if-version={version + 7}", "leader", "b", code=1))
+        self.assertIn(f"expected version {version}, found no such key",
+                      self.kv(cluster, "put", f"--if-version={version}", "other", "b", code=1))
         self.kv(cluster, "put", "--if=a", "leader", "b")
-        self.assertIn("another value", self.kv(cluster, "del", "--if=a", "leader", code=1))
+        self.assertIn("a different value", self.kv(cluster, "del", "--if=a", "leader", code=1))
         self.kv(cluster, "del", "--if=b", "leader")
         self.assertIn("no such key", self.kv(cluster, "get", "leader", code=1))
 
@@ -195,7 +201,8 @@ class Tables(ClusterTest):
         self.assertNotEqual(files(), [])
         self.kv(cluster, "drop", "gone")
         wait_until("the group's files are removed", lambda: not files())
-        self.assertIn("no such", self.kv(cluster, "get", "--table=gone", "a", code=1).lower())
+        for words in (("get", "--table=gone", "a"), ("list", "--table=gone"), ("drop", "gone")):
+            self.assertEqual(self.kv(cluster, *words, code=1), "sandstore: table gone: the table does not exist\n")
 
 
 if __name__ == "__main__":

@@ -27,7 +27,7 @@ class Lock(ClusterTest):
     def is_free(self, *arguments):
         done = self.nodes.sandstore("lock", "--wait=0", *arguments, "--", "true")
         if done.returncode != 0:
-            self.assertEqual((done.returncode, b"others have the lock" in done.stderr), (NO_LOCK, True), done.stderr)
+            self.assertEqual((done.returncode, b"held by another client" in done.stderr), (NO_LOCK, True), done.stderr)
         return done.returncode == 0
 
     def test_one_at_a_time_and_the_tokens_rise(self):
@@ -57,7 +57,8 @@ class Lock(ClusterTest):
             for child in early + [last]:
                 self.assertEqual(child.communicate(timeout=PATIENCE_S)[0], b"go\n")
         alone = self.nodes.sandstore("lock", "--meet=3", "--wait=100ms", "/start", "--", "true")
-        self.assertEqual((alone.returncode, b"not all have come" in alone.stderr), (NO_LOCK, True), alone.stderr)
+        self.assertEqual((alone.returncode, b"not all participants arrived" in alone.stderr), (NO_LOCK, True),
+                         alone.stderr)
 
     def test_it_is_kept_through_a_change_of_leader(self):
         holder = self.hold("/job")

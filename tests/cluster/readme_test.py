@@ -28,7 +28,7 @@ if not os.access("/dev/fuse", os.R_OK | os.W_OK):
 # What is run smaller than it is written.
 SMALLER = [(r"(tests/sim .*)--seeds \d+", r"\1--seeds 5"), (r"(sandstore bench .*)", r"\1 --duration=1s")]
 # What goes on until Ctrl-C, and what it says when it is ready.
-LASTING = [(r"make run\b|sandstore demo\b", "Ctrl-C ends it"), (r"sandstore node\b", "Became Leader")]
+LASTING = [(r"make run\b|sandstore demo\b", "Press Ctrl-C to stop"), (r"sandstore node\b", "Became Leader")]
 
 
 class Shell:

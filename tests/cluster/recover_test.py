@@ -52,12 +52,12 @@ class Recover(ClusterTest):
         before = self.identity(survivor)
         said = self.recover(survivor)
         self.assertEqual(self.identity(survivor), before)
-        self.assertIn("voters    node-1 (this one), node-2, node-3", said)
+        self.assertIn("voters    node-1 (this node), node-2, node-3", said)
         self.assertRegex(said, r"last entry [1-9]\d* of term \d+")
         self.assertIn("Nothing was changed", said)
         self.assertEqual(self.recover(survivor), said)
         nobodys = run([SANDSTORE, "cluster", "recover", f"--data-dir={cluster.folder}"])
-        self.assertIn(b"there is no identity.json", nobodys.stderr)
+        self.assertIn(b"cannot find identity.json", nobodys.stderr)
         cluster.start()  # It was only a question.
         cluster.await_leader()
         self.assertEqual(cluster.cat("/before"), b"kept" * 50_000)
@@ -97,12 +97,14 @@ class Recover(ClusterTest):
         cluster, founding = self.recovered_cluster()
         survivor, other, _ = cluster.nodes
         shutil.rmtree(f"{survivor.data_dir}/chunks")
-        self.assertIn("recovered itself", self.recover(survivor, "--force", f"--founding={founding}", status=1))
+        self.assertIn("is the recovered node itself",
+                      self.recover(survivor, "--force", f"--founding={founding}", status=1))
         self.recover(other, f"--founding={founding}", status=2)  # Not without --force.
         said = self.recover(other, "--force", f"--founding={founding}")
         self.assertIn("log.before-recover", said)
         self.assertFalse(os.path.exists(f"{other.data_dir}/log"))
-        self.assertIn("belongs to that founding already", self.recover(other, "--force", f"--founding={founding}"))
+        self.assertIn("already belongs to that cluster incarnation",
+                      self.recover(other, "--force", f"--founding={founding}"))
         survivor.start()
         cluster.await_leader()
         self.assertNotEqual(cluster.sandstore("fs", "cat", "/before", "--timeout=1s").returncode, 0)

@@ -184,7 +184,7 @@ class Scaling(ClusterTest):
         files = self.put_files(cluster, 24)
         self.change(cluster, "drain", "node-2")
         self.assertEqual(self.places(cluster).get("node-2", 0), 0)
-        self.assertIn("drained: no chunk is on it", cluster.sandstore("cluster", "members").stdout.decode())
+        self.assertIn("drained: no chunks remain", cluster.sandstore("cluster", "members").stdout.decode())
         self.assertEqual(len(self.configuration(cluster)[0]), 4, "it stays a member")
         self.assertFiles(cluster, files)
 
@@ -202,7 +202,7 @@ class Scaling(ClusterTest):
         self.assertEqual(cluster.sandstore("repair", "status").returncode, 0)
         self.assertFiles(cluster, files)
         self.assertEqual(cluster.sandstore("cluster", "rebalance", "--cancel").stdout.decode(),
-                         "no rebalancing is under way\n")
+                         "no rebalancing is in progress\n")
 
     def test_nobody_who_holds_a_last_copy_may_be_stopped_or_removed(self):
         cluster = self.cluster(**{"repair-delay": "1s"}).start()
@@ -375,9 +375,9 @@ class Scaling(ClusterTest):
         for arguments, reason in {
             ("add", "node-9"): "no address of node-9 is known here: give it as host:port",
             ("remove", "node-1"): "the last voter cannot go",
-            ("promote", "node-9"): "node-9 is no member",
+            ("promote", "node-9"): "node-9 is not a member",
             ("demote", "node-9"): "node-9 is no voter",
-            ("replace", "node-8", "node-9"): "node-8 is no member",
+            ("replace", "node-8", "node-9"): "node-8 is not a member",
             ("transfer", "node-9"): "node-9",
         }.items():
             done = cluster.sandstore("cluster", *arguments, "--timeout=5s")

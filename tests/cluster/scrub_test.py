@@ -61,7 +61,7 @@ class Scrub(ClusterTest):
         wait_until("the others go on", cluster.await_leader)
         done = cluster.sandstore("fsck", "--settle=0s")
         self.assertEqual(done.returncode, 3, done)
-        self.assertIn(b"node-3 was not looked at", done.stderr)
+        self.assertIn(b"node-3 was not checked", done.stderr)
         self.assertEqual(cluster.sandstore("fsck", "--settle=soon").returncode, 2)
 
 

@@ -114,7 +114,7 @@ class Tls(ClusterTest):
         thief = cluster.join("node-4")
         thief.flags.update(self.files("node-3"))
         thief.start()
-        self.assertRefused(thief, "does not prove node node-4: its DNS names must have the node id")
+        self.assertRefused(thief, "is not valid for node node-4: its DNS names must include the node ID")
 
         # No old versions, no weak ciphers, on neither port.
         for port, versions in ((node.port, ["-tls1_3"]), (node.http_port, ["-tls1_2", "-tls1_3"])):

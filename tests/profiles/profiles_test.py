@@ -27,7 +27,7 @@ SYMBOLS = {
     "TLS=on": ["sandstore::cert_command(", "sandstore::make_authority(", "X509_sign"],
 }
 STRINGS = {
-    "DISCOVERY=etcd": [b"etcd would have little else to do"],
+    "DISCOVERY=etcd": [b"the minimum that avoids overloading etcd"],
     "COMMUNICATOR=http": [b"/v1/envelopes"],
     "CHUNK_STORE=memory": [b"File data is in memory only"],
     "TRACE=on": [b"flight recording: "],
@@ -113,7 +113,7 @@ class Flags(unittest.TestCase):
 
     def test_without_etcd_a_missing_member_list_says_nothing_of_it(self):
         said = output(binary("static"), "node", "--node-id=n", expected=2)
-        self.assertIn("give --peers", said)
+        self.assertIn("set --peers", said)
         self.assertNotIn("etcd", said)
 
     def test_a_variable_for_a_module_left_out_is_a_warning(self):
@@ -203,7 +203,7 @@ class Running(ClusterTest):
         self.assertEqual(done.returncode, 1)
         self.assertIn(b"No space left", done.stderr)
         self.assertEqual(cluster.cat("/small"), b"s" * 500_000)
-        self.assertTrue(lines_with(cluster.nodes[0].log(), "warning.*no other node has a copy"))
+        self.assertTrue(lines_with(cluster.nodes[0].log(), "warning.*has no other replica"))
 
 
 if __name__ == "__main__":

@@ -59,7 +59,7 @@ class TraceCommandTest(unittest.TestCase):
         self.assertTrue(out.startswith("first difference: delivery "))
         self.assertIn("  left:  ", out)
         self.assertIn("  right: ", out)
-        self.assertIn("led to by", out)
+        self.assertIn("caused by", out)
         self.assertIn("DIFFERENT: ", out)
 
     def test_replay_needs_an_actor_that_exists(self):
@@ -91,7 +91,7 @@ class TraceCommandTest(unittest.TestCase):
                 status, out, error = trace(command, cut.name)
                 self.assertEqual(status, 0, error)
                 self.assertTrue(out)
-                self.assertIn("cut off at offset", error)
+                self.assertIn("truncated at offset", error)
 
     def test_a_damaged_file_is_an_error(self):
         with tempfile.NamedTemporaryFile() as damaged, open(golden("election"), "rb") as whole:
@@ -107,7 +107,7 @@ class TraceCommandTest(unittest.TestCase):
         mistakes = ((["prnt"], 2, "did you mean print?"), ([], 2, "Usage:"), (["print"], 2, "FILE"),
                     (["print", "/nonexistent"], 1, "/nonexistent"),
                     (["print", golden("writes"), "--grep=("], 2, "--grep"),
-                    (["print", golden("writes"), "--from=soon"], 2, "expected a number"),
+                    (["print", golden("writes"), "--from=soon"], 2, "expected a delivery number"),
                     (["replay", golden("writes"), "--actor=RaftNode", "--mode=fast"], 2, "strict"))
         for arguments, status, words in mistakes:
             got, _, error = trace(*arguments)

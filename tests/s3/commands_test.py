@@ -50,18 +50,18 @@ class Commands(InShell):
         for key in ("key", "../escaped"):
             self.s3.put(f"{self.bucket}/{key}", b"x")
         self.shell("""
-            fails 1 'no file can have' s3 cp --recursive s3://$B out; [ -e out/key ]; [ ! -e escaped ]
+            fails 1 'not a valid file name' s3 cp --recursive s3://$B out; [ -e out/key ]; [ ! -e escaped ]
             fails 2 'onto itself' s3 mv s3://$B/key s3://$B/
-            fails 2 within s3 mv --recursive s3://$B s3://$B/below
+            fails 2 overlap s3 mv --recursive s3://$B s3://$B/below
             fails 1 'No such file' s3 sync --delete misspelt s3://$B
-            fails 1 'has nothing' s3 sync --delete s3://$B/misspelt in
+            fails 1 'source is empty' s3 sync --delete s3://$B/misspelt in
             fails 2 commas s3 rm --recursive --exclude=key --exclude=other s3://$B
             ln -s deep in/link; fails 1 'a link to one' s3 sync --delete --exclude='*' --include=link,key in s3://$B
             echo kept >out/key; ln out/key other; s3 sync --exclude='../*' s3://$B out; grep kept other
             SANDSTORE_RECURSIVE=1 fails 2 'is a bucket' s3 rm s3://$B
             fails 1 NoSuchBucket s3 mv in/empty s3://misspelt; [ -e in/empty ]
             AWS_SECRET_ACCESS_KEY=wrong fails 1 SignatureDoesNotMatch s3 cp out/key s3://$B
-            fails 2 'an endpoint is' s3 ls --endpoint-url=ftp://a""")
+            fails 2 'the endpoint must be' s3 ls --endpoint-url=ftp://a""")
         self.assertEqual(len(self.s3.keys(self.bucket)), 2)
 
     def test_migrate_keeps_etags_and_metadata_and_goes_on_where_it_was(self):
@@ -77,7 +77,7 @@ class Commands(InShell):
         self.s3.put("new/a//../b c+", b"ODD")
         self.s3.ok("DELETE", "new/parts")
         self.s3.begin_upload("new/parts", [b"of a run that was killed"])
-        self.shell(f"""fails 1 'no older' {migrate}; {migrate} --overwrite | grep '^1 objects.*3 were there'
+        self.shell(f"""fails 1 'not older' {migrate}; {migrate} --overwrite | grep '^1 objects.*3 already present'
                        {migrate} --read-back | grep '^0 objects'""")
         for key in source.keys("old"):
             old, new = source.get(f"old/{key}"), self.s3.get(f"new/{key}")

@@ -142,19 +142,20 @@ TEST_F(BackupFormatsTest, what_contradicts_itself_is_refused_though_its_checksum
         EXPECT_NE(said.find(why), std::string::npos) << "said: " << said;
     };
     refused("of format 3", [](Records all) { (*all)[0].mutable_header()->set_format(3); });
-    refused("there is no header", [](Records all) { all->erase(all->begin()); });
-    refused("other chunks than", [](Records all) { all->erase(all->begin() + 1); });
+    refused("the header is missing", [](Records all) { all->erase(all->begin()); });
+    refused("chunks do not match the header", [](Records all) { all->erase(all->begin() + 1); });
     refused("the counts in the header", [](Records all) { all->pop_back(); });
     refused("not the root", [](Records all) { all->erase(all->begin() + 3); });
     refused("before its directory", [](Records all) { all->erase(all->begin() + 4); });
-    refused("not allowed", [](Records all) { (*all)[5].mutable_entry()->set_name("../f"); });
-    refused("not allowed", [](Records all) { (*all)[4].mutable_entry()->set_name(".."); });
-    refused("names no chunk", [](Records all) { (*all)[5].mutable_entry()->mutable_extents(1)->set_chunk(2); });
+    refused("invalid name", [](Records all) { (*all)[5].mutable_entry()->set_name("../f"); });
+    refused("invalid name", [](Records all) { (*all)[4].mutable_entry()->set_name(".."); });
+    refused("refers to an unknown chunk",
+            [](Records all) { (*all)[5].mutable_entry()->mutable_extents(1)->set_chunk(2); });
     refused("outside of its chunk",
             [](Records all) { (*all)[5].mutable_entry()->mutable_extents(0)->set_length(101); });
     refused("outside of its file", [](Records all) { (*all)[5].mutable_entry()->set_size(549); });
     refused("overlaps", [](Records all) { (*all)[5].mutable_entry()->mutable_extents(1)->set_offset(99); });
-    refused("out of bounds", [](Records all) { (*all)[4].mutable_entry()->set_mode(010000); });
+    refused("invalid mode", [](Records all) { (*all)[4].mutable_entry()->set_mode(010000); });
     refused("out of order", [](Records all) { (*all)[4] = (*all)[1]; });
 }
 
@@ -218,7 +219,7 @@ TEST_F(BackupFormatsTest, a_chunk_is_told_apart_from_damage_and_from_another_one
     EXPECT_NE(error.find("holds backups of cluster cluster"), std::string::npos) << error;
     replace(folder_ + "/backups/sandstore-backup.json", "{\"format\":9,\"cluster_id\":\"cluster\"}");
     EXPECT_EQ(BackupDirectory::open(folder_ + "/backups", BackupDirectory::Use::kRead, "", &error), nullptr);
-    EXPECT_NE(error.find("of format 9"), std::string::npos) << error;
+    EXPECT_NE(error.find("has format 9"), std::string::npos) << error;
 }
 
 // --- Tables ----------------------------------------------------------------------------------------------------------

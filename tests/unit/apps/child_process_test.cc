@@ -48,7 +48,7 @@ TEST(ChildProcess, says_which_signal_ended_it) {
     std::string how;
     EXPECT_FALSE(child.reap(&how));
     child.signal(SIGKILL);
-    EXPECT_EQ(await_end(child), "by signal 9");
+    EXPECT_EQ(await_end(child), "on signal 9");
     lines_until_end(child);
 }
 

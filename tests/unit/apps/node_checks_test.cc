@@ -51,7 +51,7 @@ TEST_F(NodeChecksTest, an_election_needs_at_least_five_heartbeats) {
 
 TEST_F(NodeChecksTest, the_longest_election_timeout_is_above_the_shortest) {
     options.election_timeout_max_ms = options.election_timeout_ms;
-    expect_problem("candidates would stand at the same moment");
+    expect_problem("would repeatedly end in split votes");
 }
 
 TEST_F(NodeChecksTest, heartbeats_have_an_interval) {
@@ -61,14 +61,14 @@ TEST_F(NodeChecksTest, heartbeats_have_an_interval) {
 
 TEST_F(NodeChecksTest, an_append_fits_into_its_window_and_into_a_frame) {
     options.append_bytes_max = options.append_window_bytes + 1;
-    expect_problem("a full one would never be sent");
+    expect_problem("is larger than the window of");
     options.append_bytes_max = options.append_window_bytes = 17 << 20;
     expect_problem("does not fit into a frame");
 }
 
 TEST_F(NodeChecksTest, the_largest_command_may_be_uncommitted) {
     options.uncommitted_bytes_max = (2 << 20) - 1;
-    expect_problem("would be refused for ever");
+    expect_problem("would always be rejected");
 }
 
 TEST_F(NodeChecksTest, the_cache_holds_what_is_under_way_to_a_follower) {
@@ -96,7 +96,7 @@ TEST_F(NodeChecksTest, a_snapshot_frees_at_least_a_segment_or_is_taken_on_reques
 
 TEST_F(NodeChecksTest, snapshot_pieces_and_chunks_fit_into_a_frame) {
     options.snapshot_piece_bytes = (16 << 20) + 1;
-    expect_problem("snapshot pieces of");
+    expect_problem("snapshot transfer blocks of");
     options.snapshot_piece_bytes = 1 << 20;
     options.chunk_bytes_max = (16 << 20) + 1;
     expect_problem("--chunk-size=");
@@ -128,12 +128,12 @@ TEST_F(NodeChecksTest, priorities_have_a_range_and_somebody_must_be_able_to_lead
     options.election_priority = 0;
     expect_fine();
     use_peers("node-1=a:1");
-    expect_problem("nobody would lead");
+    expect_problem("there would be no leader");
 }
 
 TEST_F(NodeChecksTest, there_is_a_way_to_find_the_members) {
     options.etcd_endpoints.clear();
-    expect_problem("no way to find the members");
+    expect_problem("cannot discover the cluster members");
     use_peers("node-1=a:1,node-2=b:1");
     expect_fine();
 }
@@ -155,13 +155,13 @@ TEST_F(NodeChecksTest, a_node_without_consensus_is_alone) {
     options.copies = 1;
     options.join = true;
     options.peers.clear();
-    expect_problem("--join with --replicator=noop");
+    expect_problem("--join cannot be used with --replicator=noop");
 }
 
 TEST_F(NodeChecksTest, joining_needs_somebody_to_join) {
     options.join = true;
     use_peers("node-1=a:1");
-    expect_problem("--join with --peers that name no other node");
+    expect_problem("--join needs --peers to name at least one other node");
 }
 
 TEST_F(NodeChecksTest, auto_join_needs_etcd) {
@@ -178,12 +178,12 @@ TEST_F(NodeChecksTest, each_chunk_disk_has_a_directory_of_its_own) {
     options.chunk_directories = {"/disk1", "/disk1"};
     expect_problem("--chunk-dirs names /disk1 twice");
     options.chunk_directories = {"/disk1", "/data"};
-    expect_problem("--chunk-dirs names /data, which is --data-dir");
+    expect_problem("--chunk-dirs names /data, which is also --data-dir");
     options.chunk_directories = {"disk1"};
     expect_problem("bad value \"disk1\" in --chunk-dirs");
     options.chunk_directories.clear();
     for (int i = 0; i < 17; i++) options.chunk_directories.push_back("/disk" + std::to_string(i));
-    expect_problem("--chunk-dirs names 17 directories; 16 are the most");
+    expect_problem("--chunk-dirs names 17 directories; 16 is the maximum");
 }
 
 TEST_F(NodeChecksTest, names_are_names) {

@@ -34,14 +34,14 @@ TEST_F(RepairViewTest, nothing_is_said_when_nothing_is_to_be_done) {
 TEST_F(RepairViewTest, copies_that_are_made_with_the_time_that_is_left) {
     report().set_copies_to_make(3);
     report().set_bytes_to_copy(30 << 20);
-    EXPECT_EQ(repair_lines(status), Lines{"copies to make: 3 (30.0 MiB)"});
+    EXPECT_EQ(repair_lines(status), Lines{"replicas to create: 3 (30.0 MiB)"});
     report().set_copied_bytes_per_s(1 << 20);
-    EXPECT_EQ(repair_lines(status), Lines{"copies to make: 3 (30.0 MiB), at 1.0 MiB/s: about 31.0 s left"});
+    EXPECT_EQ(repair_lines(status), Lines{"replicas to create: 3 (30.0 MiB), at 1.0 MiB/s: about 31.0 s left"});
 }
 
 TEST_F(RepairViewTest, a_node_that_is_drained_and_what_is_left_on_it) {
     status.mutable_nodes(0)->mutable_raft()->mutable_configuration()->add_leaving("node-2");
-    EXPECT_EQ(repair_lines(status), Lines{"node-2 is drained: no chunk is on it"});
+    EXPECT_EQ(repair_lines(status), Lines{"node-2 is drained: no chunks remain"});
     pb::CopiesReport::Node& line = *report().add_nodes();
     line.set_node_id("node-2");
     line.set_places(1);
@@ -55,8 +55,8 @@ TEST_F(RepairViewTest, a_job_and_what_went_wrong) {
     job.set_moved_bytes(1 << 20);
     job.set_left_bytes(2 << 20);
     report().set_problem("node-3: its disk is full");
-    EXPECT_EQ(repair_lines(status), (Lines{"chunks are moved from fuller to emptier nodes: 1.0 MiB moved, 2.0 MiB left",
-                                           "last problem: node-3: its disk is full"}));
+    EXPECT_EQ(repair_lines(status),
+              (Lines{"rebalancing: 1.0 MiB moved, 2.0 MiB left", "last error: node-3: its disk is full"}));
 }
 
 TEST_F(RepairViewTest, what_is_stored_is_verified_when_the_last_node_has_been_through_it) {

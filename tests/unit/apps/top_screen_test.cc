@@ -122,8 +122,9 @@ TEST(TopScreen, what_is_stored_what_is_done_about_it_and_lost_disks_are_lines_of
     status.mutable_nodes(1)->mutable_raft()->add_voters("node-2");  // So it is the one that knows.
     status.mutable_nodes(1)->mutable_copies_report()->set_copies_to_make(3);
     const std::string text = joined(top_frame(status, plain_view(80, 24)));
-    for (const char* line : {"\nchunks      96.0 MiB in 3 volumes, 4 % garbage; verified 2h00m ago, 2 damaged\n",
-                             "\ndisk        node-1 has taken out /mnt/b: EIO\n", "\nrepair      copies to make: 3 "}) {
+    for (const char* line :
+         {"\nchunks      96.0 MiB in 3 volumes, 4 % garbage; verified 2h00m ago, 2 damaged\n",
+          "\ndisk        node-1 has stopped using /mnt/b: EIO\n", "\nrepair      replicas to create: 3 "}) {
         EXPECT_NE(text.find(line), std::string::npos) << line << "\n" << text;
     }
 }
@@ -155,7 +156,7 @@ TEST(TopScreen, a_node_that_is_down_is_a_line_with_the_reason) {
 TEST(TopScreen, an_old_status_is_said_to_be_old) {
     TopView view = plain_view(80, 24);
     view.problem = "node-1:8080: connection refused";
-    EXPECT_NE(joined(top_frame(cluster(), view)).find("No node answers: node-1:8080: connection refused"),
+    EXPECT_NE(joined(top_frame(cluster(), view)).find("Cannot get the cluster status: node-1:8080: connection refused"),
               std::string::npos);
 }
 

@@ -82,7 +82,7 @@ TEST(RemotePath, two_sources_of_one_place_are_told_apart_from_one_that_is_named_
     Made made;
     bool harmless = false;
     EXPECT_EQ(made.add("/a/x", "/d/x", &harmless), "");
-    EXPECT_EQ(made.add("/b/x", "/d/x", &harmless), "will not overwrite what was just made of /a/x");
+    EXPECT_EQ(made.add("/b/x", "/d/x", &harmless), "will not overwrite the file just created from /a/x");
     EXPECT_FALSE(harmless);
     EXPECT_EQ(made.add("/a/x", "/d/x", &harmless), "named more than once");
     EXPECT_TRUE(harmless);
