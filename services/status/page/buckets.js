@@ -30,12 +30,12 @@ async function askCluster(path, options) {
   const answer = await fetch(`/cluster/${path}`, { ...options, cache: "no-store" });
   const told = await answer.json();
   if (answer.status === 401 && !session?.user) byId("s3-login").hidden = false;
-  if (!answer.ok) throw new Error(answer.status === 401 ? "Not let in: the key or its secret is wrong." : told.error);
+  if (!answer.ok) throw new Error(answer.status === 401 ? "Invalid access key or secret key." : told.error);
   return told;
 }
 
 async function presign(wanted) {
-  if (/(^|\/)\.\.?(\/|$)/.test(wanted.key || "")) throw new Error("A browser cannot name a key with . or .. in it.");
+  if (/(^|\/)\.\.?(\/|$)/.test(wanted.key || "")) throw new Error("Browsers cannot access keys with . or .. segments.");
   const headers = { "X-CSRF-Token": session?.csrf_token || "none" };
   if (bearer) headers.Authorization = `Bearer ${bearer}`;
   const body = JSON.stringify({ expires_s: 60, ...wanted });
@@ -54,7 +54,7 @@ async function askS3(wanted, file) {
     request.onloadend = done;
     request.send(file);
   });
-  if (request.status === 0) throw new Error(`${new URL(url).origin} does not answer: see --s3-advertise.`);
+  if (request.status === 0) throw new Error(`${new URL(url).origin} is unreachable: check --s3-advertise.`);
   if (request.status >= 300) throw new Error(textOf(request.responseXML, "Message") || request.statusText);
   return request.responseXML;
 }
@@ -64,14 +64,14 @@ async function askS3(wanted, file) {
 async function showBuckets(here) {
   const buckets = await askCluster("buckets");
   if (here !== place) return;
-  if (!buckets.length) tell("There are none yet: sandstore s3 mb s3://NAME makes one.");
+  if (!buckets.length) tell("No buckets yet. Create one with: sandstore s3 mb s3://NAME");
   const counts = buckets.map(({ name }) => {
     const size = make("span", "fact");
     const count = async () => {
       const told = await askCluster(`buckets/${name}`);
       size.textContent = `${told.complete ? "" : "more than "}${whole.format(told.objects)} ` +
         `object${told.objects === 1 ? "" : "s"}, ${bytes(told.bytes)}` +
-        (told.noncurrent_bytes ? `, and ${bytes(told.noncurrent_bytes)} in earlier versions` : "");
+        (told.noncurrent_bytes ? `, and ${bytes(told.noncurrent_bytes)} in noncurrent versions` : "");
     };
     size.append(action("quiet", "Count", count));
     addEntry(action("place", name, () => go(name, "")), size);
@@ -88,7 +88,7 @@ function addObject({ bucket, prefix }, key, facts) {
   };
   const share = async () => {
     byId("shared").value = await presign({ bucket, key, expires_s: kSharedS });
-    tell(`For an hour, whoever has this link can read ${name} as you can:`);
+    tell(`Anyone with this link can read ${name} with your permissions for one hour:`);
     byId("shared").hidden = false;
     byId("shared").select();
   };
@@ -111,7 +111,7 @@ async function showObjects(here) {
     const key = decodeURIComponent(textOf(found, "Key"));
     if (key !== here.prefix) addObject(here, key, found);
   }
-  if (!byId("entries").children.length) tell("Nothing is here yet.");
+  if (!byId("entries").children.length) tell("No objects.");
   here.token = textOf(page, "NextContinuationToken");
   byId("more").hidden = !here.token;
   byId("upload").hidden = false;

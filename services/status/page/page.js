@@ -7,59 +7,58 @@ const kSvg = "http://www.w3.org/2000/svg";
 
 const kTerms = {
   log:
-    "The log is the list of all changes, in order. Each node keeps a copy on its disk, and all copies become " +
-    "equal. The squares are its newest entries.",
+    "The Raft log is the ordered list of all changes. Each node stores a replica of it on disk. The squares are " +
+    "the most recent entries.",
   term:
-    "A term is Raft's unit of time: a number that rises with each election. A term has one leader at most, so " +
-    "an order from an earlier term can be told from a current one.",
+    "A term is Raft's logical clock: a number that increases with each election. Each term has at most one " +
+    "leader, so nodes can detect messages from a stale leader.",
   last:
-    "The last index is the number of the newest entry in this node's log, whether it is committed or not.",
+    "The last index is the index of the newest entry in this node's log, committed or not.",
   commit:
-    "The commit index: entries up to here are on the disks of a majority of the voters. They are never lost, " +
-    "and only they are shown to clients.",
+    "The commit index: entries up to this index are on the disks of a majority of the voters. They are durable, " +
+    "and only they are visible to clients.",
   applied:
-    "The applied index: entries up to here have been carried out on this node's copy of the namespace.",
+    "The applied index: entries up to this index have been applied to this node's replica of the metadata.",
   lag:
-    "Lag is how many entries this node still has to get to where the leader is. A small one that comes and " +
-    "goes is normal; one that grows means a slow disk or network.",
+    "Lag is the number of entries by which this node is behind the leader. Brief, small lag is normal; growing " +
+    "lag indicates a slow disk or network.",
   role:
-    "The leader orders all changes; followers copy its log and vote. Who hears nothing from a leader for an " +
-    "election timeout becomes a candidate and asks for votes.",
+    "The leader orders all changes; followers replicate its log and vote. A follower that has no contact from a " +
+    "leader for an election timeout becomes a candidate and requests votes.",
   learner:
-    "A learner gets everything a voter gets, but has no vote: it counts for no majority. New nodes begin as " +
-    "learners, until they have caught up.",
+    "A learner replicates the log but does not vote or count towards a majority. New nodes are learners until " +
+    "they have caught up.",
   voters:
-    "Voters elect the leader and acknowledge changes. More than half of them, a majority, must be up: two of " +
-    "three, three of five.",
+    "Voters elect the leader and acknowledge changes. A majority of them must be up: two of three, or three of " +
+    "five.",
   election:
-    "When followers hear nothing from a leader, one of them stands for election. Who gets the votes of a " +
-    "majority leads in the new term. A colour is a node that leads; a ring, one that stands for election; " +
-    "red, one that is away.",
+    "When followers lose contact with the leader, one of them starts an election. The candidate that gets a " +
+    "majority of the votes is the leader for the new term. A coloured bar marks the leader, a ring a candidate, " +
+    "and red an unreachable node.",
   throughput:
-    "Requests of clients to the namespace that a node took in, each second. The leader takes all changes.",
+    "Metadata requests per second that each node received from clients. The leader handles all writes.",
   latency:
-    "How long a change (mkdir, rename, the end of a write) took, from its arrival at the leader until it was " +
-    "on the disks of a majority and applied. Half of them were faster than p50, all but one in a hundred " +
-    "faster than p99.",
+    "Latency of a metadata write (mkdir, rename, the commit of a file write), from its arrival at the leader " +
+    "until it is durable on a majority and applied. p50 is the median and p99 the 99th percentile.",
   fsync:
-    "fsync tells the disk to put everything it was given where a power cut cannot take it. No change is " +
-    "acknowledged before that, so a slow fsync makes all changes slow.",
+    "fsync flushes the log to stable storage. No write is acknowledged before that, so a slow fsync slows down " +
+    "all writes.",
   p99:
-    "p99: 99 of 100 were faster than this. It shows the rare slow ones, which an average hides.",
+    "p99 is the 99th percentile: 99 of 100 operations were faster. It shows tail latency that an average hides.",
   traffic:
-    "Bytes that a node sent to other nodes and to clients, each second: log entries, chunks of files, " +
-    "heartbeats.",
+    "Bytes per second that each node sent to other nodes and to clients: log entries, file chunks and heartbeats.",
   chunk:
-    "File content is stored in chunks of up to 8 MiB, each on several nodes. They never change: an " +
-    "overwritten file gets new chunks.",
+    "File content is stored in chunks of up to 8 MiB, each replicated on several nodes. Chunks are immutable: " +
+    "overwriting a file creates new chunks.",
   repair:
-    "Each node compares what it holds with what it should hold, and fetches missing or damaged chunks from " +
-    "the other nodes. Chunks that no file uses are collected.",
+    "Each node compares the chunks it has with those assigned to it, and fetches missing or corrupt chunks from " +
+    "other nodes. Chunks that no file references are garbage-collected.",
   stop:
-    "Yes, when without the node a majority of the voters is up and caught up, and no chunk loses its only " +
-    "healthy copy, as far as the nodes know. Programs ask /health?maintenance on the node.",
+    "A node is safe to stop if a majority of the voters is up and caught up without it, and no chunk would lose " +
+    "its only healthy replica, as far as the nodes know. Scripts can query /health?maintenance on the node.",
   snapshot:
-    "A snapshot is the whole state at one index, in one file. What it holds may leave the log.",
+    "A snapshot is the complete state at one log index, in one file. The log entries that it covers can be " +
+    "discarded.",
 };
 
 const byId = (id) => document.getElementById(id);
@@ -184,39 +183,39 @@ const inkOf = (id) => `ink-${Math.max(0, nodeIds().indexOf(id)) % 7}`;
 
 function headline() {
   if (!known.status) {
-    if (!known.problem) return ["wait", "Asking the node", "The first answer comes in a moment."];
-    return ["bad", "This page does not reach its node", `${known.problem} It keeps trying.`];
+    if (!known.problem) return ["wait", "Loading", "Waiting for the node to respond."];
+    return ["bad", "Cannot reach the node", `${known.problem} Retrying.`];
   }
   if (known.problem) {
     const seconds = Math.round((Date.now() - known.heardAt) / 1000);
-    return ["bad", `This page has lost ${known.self}`,
-      `${known.problem} What is shown here is ${duration(seconds)} old. It keeps trying; the page of another node ` +
-      "shows how the cluster is."];
+    return ["bad", `Lost connection to ${known.self}`,
+      `${known.problem} The data shown is ${duration(seconds)} old. Retrying; open another node's web console ` +
+      "for the current state."];
   }
   const { nodes, leader, term, serves, copies, intact } = known.status;
   const own = nodes.find((node) => node.id === known.self);
   const down = nodes.filter((node) => !node.up).map((node) => node.id);
   if (!leader) {
     const why = own && own.detail ? `${known.self}: ${own.detail}.` :
-      "Nothing can be written or read until a majority of the voters reach each other and elect one.";
+      "Reads and writes are unavailable until a majority of the voters can connect and elect a leader.";
     return ["bad", "The cluster has no leader",
-      `${why}${down.length ? ` ${listed(down)} ${down.length > 1 ? "do" : "does"} not answer.` : ""}`];
+      `${why}${down.length ? ` ${listed(down)} ${down.length > 1 ? "are" : "is"} not responding.` : ""}`];
   }
-  const leads = `${leader} leads in term ${term}`;
+  const leads = `${leader} is the leader in term ${term}`;
   if (!serves.yes) return ["bad", "The cluster cannot commit", `${leads}, but ${serves.why}.`];
   if (copies?.none > 0) return ["bad", "Some files cannot be read", `${leads}; ${intact.why}.`];
   if (down.length) {
-    return ["warn", `The cluster serves, without ${listed(down)}`,
+    return ["warn", `The cluster is available without ${listed(down)}`,
       `${leads}; ${nodes.length - down.length} of ${nodes.length} nodes are up.`];
   }
   const ill = nodes.filter((node) => node.disk_full || node.disk_slow).map((node) => node.id);
-  if (ill.length) return ["warn", `The cluster serves; the disk of ${listed(ill)} does not`, `${leads}.`];
+  if (ill.length) return ["warn", `The cluster is available; full or slow disk on ${listed(ill)}`, `${leads}.`];
   const poorer = nodes.filter((node) => (node.disks || []).some((disk) => disk.problem)).map((node) => node.id);
   if (poorer.length) {
-    return ["warn", `The cluster serves; ${listed(poorer)} has lost a disk`,
-      `${leads}. What was on it is fetched from other nodes; the disk is to be replaced.`];
+    return ["warn", `The cluster is available; failed disk on ${listed(poorer)}`,
+      `${leads}. The disk's chunks are being restored from other nodes. Replace the disk.`];
   }
-  return ["good", "The cluster serves", nodes.length === 1 ? `${leads}; it is the only node.` :
+  return ["good", "The cluster is available", nodes.length === 1 ? `${leads}; it is the only node.` :
     `${leads}; all ${nodes.length} nodes are up.`];
 }
 
@@ -277,8 +276,8 @@ function remarkOf(node) {
   if (node.detail) remarks.push(node.detail);
   if (node.up && node.not_ready && node.not_ready !== node.detail) remarks.push(`not ready: ${node.not_ready}`);
   if (node.repair_problem) remarks.push(node.repair_problem);
-  if (node.transferring_to) remarks.push(`hands leadership over to ${node.transferring_to}`);
-  if (node.figures && node.figures.etcd === "lost") remarks.push("etcd does not answer; the last member list is used");
+  if (node.transferring_to) remarks.push(`transferring leadership to ${node.transferring_to}`);
+  if (node.figures && node.figures.etcd === "lost") remarks.push("etcd is unreachable; using the last member list");
   return remarks.join("; ");
 }
 
@@ -323,7 +322,7 @@ function showNodes() {
     }
     showNode(row, node, scale);
   });
-  if (!scale) return say(byId("axis"), "No node tells what is in its log.");
+  if (!scale) return say(byId("axis"), "No node reports its log.");
   const end = scale.first + kCells * scale.step - 1;
   say(byId("axis"), `from index ${whole.format(scale.first)} to ${whole.format(end)}; a square is ` +
     (scale.step === 1 ? "one entry" : `${whole.format(scale.step)} entries`));
@@ -479,13 +478,13 @@ function latencyLines() {
 const charts = {};
 
 function makeCharts() {
-  charts.throughput = new Chart("throughput", "Requests a second", shortNumber, (value) => niceTop(Math.max(value, 10)),
+  charts.throughput = new Chart("throughput", "Requests/s", shortNumber, (value) => niceTop(Math.max(value, 10)),
     lineOfEach("requests_per_second"));
-  charts.latency = new Chart("latency", "Latency of changes", micros, (value) => niceTop(Math.max(value, 1000)),
+  charts.latency = new Chart("latency", "Latency of writes", micros, (value) => niceTop(Math.max(value, 1000)),
     latencyLines);
   charts.fsync = new Chart("fsync", "fsync of the log, p99", micros, (value) => niceTop(Math.max(value, 1000)),
     syncLines);
-  charts.traffic = new Chart("traffic", "Bytes sent a second", bytes, niceBytes, lineOfEach("sent_bytes_per_second"));
+  charts.traffic = new Chart("traffic", "Bytes sent/s", bytes, niceBytes, lineOfEach("sent_bytes_per_second"));
 }
 
 function showFigure(id, value, words) {
@@ -500,7 +499,7 @@ function showFigures() {
   showFigure("throughput-now", shortNumber(sum("requests_per_second")), "requests/s");
   showFigure("latency-now", most("mutation_p50_us") ? micros(most("mutation_p50_us")) : "–", "median now");
   showFigure("fsync-now", most("sync_p50_us") ? micros(most("sync_p50_us")) : "–", "slowest median now");
-  showFigure("traffic-now", `${bytes(sum("sent_bytes_per_second"))}/s`, "in all");
+  showFigure("traffic-now", `${bytes(sum("sent_bytes_per_second"))}/s`, "total");
 }
 
 // --- Elections -----------------------------------------------------------------------------------------------------
@@ -564,7 +563,7 @@ function showElections() {
   svg.setAttribute("height", bottom);
   const won = changes === 1 ? "One election was" : `${changes} elections were`;
   svg.setAttribute("aria-label", `${won} won in the last ` +
-    `${duration(known.shownMs / 1000)}; ${known.status.leader || "nobody"} leads now.`);
+    `${duration(known.shownMs / 1000)}; ${known.status.leader || "no node"} is the leader.`);
   svg.replaceChildren(...parts);
 }
 
@@ -582,12 +581,12 @@ function showMembers() {
   if (configuration) {
     add("voters", "Voters", listed(configuration.voters));
     if (configuration.learners.length) add("learner", "Learners", listed(configuration.learners));
-    if (configuration.joint) add("voters", "Before the change under way", listed(configuration.old_voters));
+    if (configuration.joint) add("voters", "Old voters (change in progress)", listed(configuration.old_voters));
     const able = configuration.voters.filter((id) => nodes.some((node) => node.id === id && node.up)).length;
     const needed = Math.floor(configuration.voters.length / 2) + 1;
     showFigure("quorum", `${able} of ${configuration.voters.length}`, `voters up, ${needed} needed`);
   } else {
-    add("voters", "Voters", "not known: no node that answers knows them");
+    add("voters", "Voters", "unknown: no reachable node reports them");
     byId("quorum").replaceChildren();
   }
   keepFocus(list, () => list.replaceChildren(...rows));
@@ -600,7 +599,7 @@ function showMembers() {
 }
 
 function sentenceOf(node, kind) {
-  if (kind === "moot") return `${node.id}: is down`;
+  if (kind === "moot") return `${node.id} is down`;
   const why = node.may_be_stopped.why.replace(/`/g, "");
   return kind === "yes" ? why : `${node.id}: no, ${why}`;
 }
@@ -626,7 +625,7 @@ function scrubbed(scrub) {
   const share = scrub.total_bytes > 0 ? Math.floor((100 * scrub.checked_bytes) / scrub.total_bytes) : 0;
   const last = scrub.last_ended_at_ms ? duration(Math.max(0, Date.now() - scrub.last_ended_at_ms) / 1000) : "";
   const found = scrub.damaged > 0 ? `; ${chunkCount(scrub.damaged)} found damaged` : "";
-  return `${last ? `all verified ${last} ago` : "never all verified yet"}, now ${share} %${found}`;
+  return `${last ? `last full scrub ${last} ago` : "no full scrub yet"}, current pass ${share} %${found}`;
 }
 
 // What is copied and moved, as the leader tells.
@@ -636,7 +635,7 @@ function mending() {
   const left = (what) => (what.seconds_left > 0 ?
     `, at ${bytes(copies.copied_bytes_per_second)}/s about ${duration(what.seconds_left)} left` : "");
   if (copies.to_make > 0) {
-    doing.push(`copies to make: ${shortNumber(copies.to_make)} (${bytes(copies.bytes_to_copy)})${left(copies)}`);
+    doing.push(`replicas to create: ${shortNumber(copies.to_make)} (${bytes(copies.bytes_to_copy)})${left(copies)}`);
   }
   for (const node of known.status.configuration?.leaving ?? []) {
     const places = copies.nodes.find((line) => line.id === node)?.places ?? 0;
@@ -657,7 +656,7 @@ function showStores() {
     line.append(name);
     item.append(line);
     if (!node.up) {
-      line.append(make("span", "soft", "down: what it holds is not known"));
+      line.append(make("span", "soft", "down: contents unknown"));
       return item;
     }
     line.append(make("span", "", `${chunkCount(node.chunks)}, ${bytes(node.chunk_bytes)}`),
@@ -666,23 +665,23 @@ function showStores() {
       const used = 1 - node.disk_free_bytes / node.disk_total_bytes;
       const bar = make("div", used > 0.9 ? "bar tight" : "bar"), fill = make("i");
       bar.setAttribute("role", "img");
-      bar.setAttribute("aria-label", `its disk is ${Math.round(used * 100)} % full`);
+      bar.setAttribute("aria-label", `disk is ${Math.round(used * 100)} % full`);
       fill.style.width = `${(used * 100).toFixed(1)}%`;
       bar.append(fill);
       item.append(bar);
     }
     for (const disk of node.disks || []) {
-      const what = disk.problem ? `taken out: ${disk.problem}` :
+      const what = disk.problem ? `out of service: ${disk.problem}` :
         `${chunkCount(disk.chunks)}, ${bytes(disk.chunk_bytes)}; ${bytes(disk.free_bytes)} free`;
       item.append(make("div", disk.problem ? "mending" : "soft", `${disk.directory}: ${what}`));
     }
     if (figures.chunks_missing > 0) {
-      item.append(make("div", "mending", `missing, and being fetched: ${chunkCount(figures.chunks_missing)}`));
+      item.append(make("div", "mending", `missing, repair in progress: ${chunkCount(figures.chunks_missing)}`));
     }
     const done = [];
     if (figures.chunks_repaired > 0) done.push(`${shortNumber(figures.chunks_repaired)} fetched`);
     if (figures.chunks_collected > 0) done.push(`${shortNumber(figures.chunks_collected)} collected`);
-    if (done.length) item.append(make("div", "soft", `repaired since its start: ${done.join(", ")}`));
+    if (done.length) item.append(make("div", "soft", `repair since node start: ${done.join(", ")}`));
     if (node.scrub && node.chunks > 0) {
       item.append(make("div", node.scrub.damaged > 0 ? "mending" : "soft", scrubbed(node.scrub)));
     }
@@ -714,13 +713,13 @@ function showEvents() {
     item.append(time, mark, what, make("span", "ago", `${duration((known.heardAt - event.at) / 1000)} ago`));
     return item;
   });
-  byId("events").replaceChildren(...(items.length ? items : [make("li", "none", "Nothing has happened yet.")]));
+  byId("events").replaceChildren(...(items.length ? items : [make("li", "none", "No events yet.")]));
 }
 
 function showFrame() {
   const own = known.status.nodes.find((node) => node.id === known.self);
   say(byId("cluster"), known.status.cluster_id);
-  say(byId("seen"), `as ${known.self} sees it`);
+  say(byId("seen"), `as seen by ${known.self}`);
   const build = own ? [own.version, own.commit, own.profile].filter(Boolean).join(" · ") : "";
   say(byId("build"), `Sandstore ${build}`);
 }
@@ -741,7 +740,7 @@ async function showGroups() {
     const row = make("li");
     const nodes = group.replicas.map(({ node, phase }) => (phase === "stays" ? node : `${node} (${phase})`));
     row.append(make("span", "", `${group.id}: ${group.table || "files"}`), make("span", "fact", `on ${listed(nodes)}`),
-      make("span", "fact", group.leader ? `${group.leader} leads` : "no leader"));
+      make("span", "fact", group.leader ? `leader ${group.leader}` : "no leader"));
     return row;
   }));
 }
@@ -808,7 +807,7 @@ const kThemes = ["system", "light", "dark"];
 function setTheme(theme) {
   if (theme === "system") delete document.documentElement.dataset.theme;
   else document.documentElement.dataset.theme = theme;
-  say(byId("theme"), `Colours: ${theme}`);
+  say(byId("theme"), `Theme: ${theme}`);
   try {
     localStorage.setItem("theme", theme);
   } catch (error) {
@@ -851,7 +850,7 @@ async function askSession(options) {
   const refused = answer.status === 401 || answer.status === 403;
   if (!answer.ok && !refused) throw new Error(told.error);
   session = refused ? { identities: "required" } : told;
-  byId("login-problem").textContent = refused ? `Not let in: ${told.error}.` : "";
+  byId("login-problem").textContent = refused ? `Login failed: ${told.error}.` : "";
   byId("login").hidden = !mustLogIn();
   byId("main").hidden = mustLogIn();
   byId("open-to-all").hidden = !session.open_to_all;
@@ -867,7 +866,7 @@ async function logIn(event) {
   try {
     await askSession({ method: "POST", body });
   } catch (error) {
-    byId("login-problem").textContent = `The node cannot say: ${error.message}.`;
+    byId("login-problem").textContent = `Cannot log in: ${error.message}.`;
   }
 }
 
@@ -882,12 +881,12 @@ async function ask() {
     const answer = await fetch(`/overview?seconds=${seconds}&events=100`, { signal: hurry.signal, cache: "no-store" });
     const told = await answer.json();
     if (answer.status === 401 || answer.status === 403) session = null;
-    if (!answer.ok) throw new Error(told.error || `it answers ${answer.status}`);
+    if (!answer.ok) throw new Error(told.error || `HTTP ${answer.status}`);
     learn(told);
     if (answer.headers.has("X-Sandstore-S3")) document.dispatchEvent(new Event("serves-s3"));
   } catch (error) {
-    known.problem = error.name === "AbortError" ? "It does not answer in time." :
-      error instanceof TypeError ? "It does not answer." : `It says: ${error.message}.`;
+    known.problem = error.name === "AbortError" ? "The request timed out." :
+      error instanceof TypeError ? "The node is not responding." : `The node reports: ${error.message}.`;
   } finally {
     clearTimeout(timer);
   }
