@@ -31,14 +31,14 @@ bool split(std::string_view text, std::string_view* host, std::string_view* port
     if (text.starts_with('[')) {
         const size_t end = text.find(']');
         if (end == std::string_view::npos || end + 1 >= text.size() || text[end + 1] != ':') {
-            *problem = "an IPv6 address is written as [::1]:8080";
+            *problem = "write an IPv6 address as [::1]:8080";
             return false;
         }
         *host = text.substr(1, end - 1);
         *port = text.substr(end + 2);
         in6_addr ignored;
         if (inet_pton(AF_INET6, std::string(*host).c_str(), &ignored) == 1) return true;
-        *problem = "what stands in brackets is not an IPv6 address";
+        *problem = "the text in brackets is not an IPv6 address";
         return false;
     }
     const size_t colon = text.find(':');
@@ -47,13 +47,13 @@ bool split(std::string_view text, std::string_view* host, std::string_view* port
         return false;
     }
     if (text.find(':', colon + 1) != std::string_view::npos) {
-        *problem = "more than one colon; an IPv6 address is written as [::1]:8080";
+        *problem = "more than one colon; write an IPv6 address as [::1]:8080";
         return false;
     }
     *host = text.substr(0, colon);
     *port = text.substr(colon + 1);
     if (host->size() > kHostBytesMax || !std::all_of(host->begin(), host->end(), is_host_letter)) {
-        *problem = "the host name has characters that host names cannot have, or is too long";
+        *problem = "the host name contains invalid characters or is too long";
         return false;
     }
     return true;

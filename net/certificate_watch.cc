@@ -15,16 +15,16 @@ CertificateWatch::CertificateWatch(NetContext& net, std::shared_ptr<Security> se
     : net_(net),
       security_(std::move(security)),
       expiry_(net.host.metrics().gauge("sandstore_tls_certificate_expires_seconds",
-                                       "When this program's own certificate ends, in seconds since 1970.")),
+                                       "Expiry time of this process's TLS certificate, as a Unix timestamp.")),
       timer_(net.base, [this] { look(); }) {
     look();
 }
 
 void CertificateWatch::look() {
     const Security::Files files = security_->look_at_files();
-    if (files.changed) net_.log(LogLevel::kInfo, "certificates have changed and are in use");
+    if (files.changed) net_.log(LogLevel::kInfo, "reloaded the changed TLS certificates");
     if (!files.problem.empty()) {
-        net_.log(LogLevel::kError, "certificates have changed and cannot be used: those before stay in use",
+        net_.log(LogLevel::kError, "cannot load the changed TLS certificates; the previous ones stay in use",
                  {{"error", files.problem}});
     }
     expiry_.set(static_cast<double>(files.expires_us / 1'000'000));
@@ -37,7 +37,7 @@ void CertificateWatch::warn_of_end(uint64_t expires_us) {
     if (expires_us == 0 || expires_us == warned_of_us_ || expires_us > now_us + kWarnDays * kDayUs) return;
     warned_of_us_ = expires_us;
     const uint64_t days = expires_us > now_us ? (expires_us - now_us) / kDayUs : 0;
-    net_.log(LogLevel::kWarning, "this program's certificate ends soon: put a new one in its place, no restart needed",
+    net_.log(LogLevel::kWarning, "the TLS certificate expires soon; replace the file (no restart is needed)",
              {{"days", std::to_string(days)}});
 }
 

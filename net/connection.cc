@@ -112,7 +112,7 @@ void Connection::open(int socket, Security::Side side) {
 void Connection::start_connecting(const SocketAddress& address) {
     const int socket = ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (socket < 0) {
-        start_failure_ = str_cat("cannot make a socket: ", std::strerror(errno));
+        start_failure_ = str_cat("cannot create a socket: ", std::strerror(errno));
         event_active(flush_event_.get(), EV_TIMEOUT, 0);
         return;
     }
@@ -223,6 +223,7 @@ void Connection::fail(const std::string& why) {
 
 void Connection::fail_with_errno() {
     const int error = errno;
+    closed_by_peer_ = error == ECONNRESET || error == EPIPE;
     fail(error == EPROTO ? str_cat("TLS: ", channel_->problem()) : std::strerror(error));
 }
 
@@ -260,7 +261,10 @@ void Connection::read_some() {
     while (!drained && !waiting_for_memory_ && may_go_on()) {
         const ssize_t n =
             read_once(std::max(kReadBytesPerTurn - std::min(bytes, kReadBytesPerTurn), kReadBytesMin), &drained);
-        if (n == 0) return fail("closed by the other side");
+        if (n == 0) {
+            closed_by_peer_ = true;
+            return fail("closed by the peer");
+        }
         if (n < 0 && errno == EINTR) continue;
         if (n < 0 && errno == EAGAIN) break;
         if (n < 0) return fail_with_errno();
@@ -500,13 +504,14 @@ void Connection::check_timeouts() {
         if (awaited) options_.frame_limits.memory->count_refusal();
         fail(why);
     };
-    if (!queue_.empty() && passed(last_write_us_, stall_us)) return refuse("the other side does not read");
+    if (!queue_.empty() && passed(last_write_us_, stall_us)) return refuse("the peer is not reading");
     const uint64_t frame_us = awaited ? kFrameWhileAwaitedUs : options_.stall_timeout_us * kFrameStallsMax;
     if (frame_began_us_ != 0 && !reading_paused_ &&
         (passed(last_read_us_, stall_us) || passed(frame_began_us_, frame_us))) {
         return refuse("stalled in the middle of a frame");
     }
-    if (waiting_for_memory_ && passed(waiting_since_us_, kMemoryWaitMaxUs)) return refuse("no memory for it in time");
+    if (waiting_for_memory_ && passed(waiting_since_us_, kMemoryWaitMaxUs))
+        return refuse("timeout waiting for the memory budget");
     const uint64_t last_us = std::max(last_read_us_, last_write_us_);
     const bool idle = queue_.empty() && !waiting_for_memory_;
     if (options_.idle_timeout_us != 0 && idle && passed(last_us, options_.idle_timeout_us)) return fail("idle");

@@ -79,6 +79,7 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     bool secure() const { return channel_ != nullptr && channel_->secure(); }
     const PeerIdentity& peer() const { return peer_; }                     // Once connected.
     std::string binding() const { return channel_->binding(); }            // Likewise, and not closed.
+    bool closed_by_peer() const { return closed_by_peer_; }                // By end of file or a reset.
     bool failed_at_greeting() const { return greeting_ && !connecting_; }  // Closed: TLS had not been agreed upon.
     size_t queued_bytes() const { return queued_bytes_; }
     size_t queued_messages() const { return queue_.size(); }
@@ -123,6 +124,7 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     ConnectionOwner* owner_;
     int socket_ = -1;
     bool connecting_ = false;
+    bool closed_by_peer_ = false;
     bool greeting_ = false;  // TLS is being agreed upon.
     bool closed_ = false;
     bool closing_when_flushed_ = false;

@@ -53,20 +53,22 @@ void Dialer::on_connected(Connection& connection) {
         hello_.set_nonce(options_.credentials->draw_nonce());
     }
     Message message = message_of(hello_);
-    if (connection.send(message) != Connection::SendResult::kQueued) fail(str_cat("cannot say hello to ", address_));
+    if (connection.send(message) != Connection::SendResult::kQueued)
+        fail(str_cat("cannot send the handshake to ", address_));
 }
 
 void Dialer::on_message(Connection&, Message message) {
-    if (!message->has_hello_reply()) return fail(str_cat(address_, " did not answer the hello"));
+    if (!message->has_hello_reply()) return fail(str_cat(address_, " sent an unexpected response to the handshake"));
     Result result;
     result.reply = std::move(*message->mutable_hello_reply());
     if (const std::string problem = problem_with(result.reply); !problem.empty()) {
         result.error = str_cat(address_, ": ", problem);
+        result.peer_absent = result.reply.status().code() == pb::STATUS_UNAVAILABLE;
     } else if (connection_->secure() && !problem_with_server(result.reply, connection_->peer()).empty()) {
         result.error = str_cat(address_, ": ", problem_with_server(result.reply, connection_->peer()));
     } else if (!options_.expected_node_id.empty() && result.reply.node_id() != options_.expected_node_id) {
         // Before any proof, which whoever is there could pass on to the node that it names.
-        result.error = str_cat("at ", address_, " answers node ", result.reply.node_id(), ", not ",
+        result.error = str_cat("the node at ", address_, " is ", result.reply.node_id(), ", not ",
                                options_.expected_node_id, "; check the member list");
     } else if (options_.credentials && challenge_.challenge().empty() && !result.reply.challenge().empty()) {
         return answer_challenge(result.reply);
@@ -88,7 +90,8 @@ void Dialer::answer_challenge(pb::HelloReply challenge) {
     answer.set_proof(
         options_.credentials->prove(transcript_of(Prover::kCaller, hello_, challenge_, connection_->binding())));
     Message message = message_of(std::move(answer));
-    if (connection_->send(message) != Connection::SendResult::kQueued) fail(str_cat("cannot answer ", address_));
+    if (connection_->send(message) != Connection::SendResult::kQueued)
+        fail(str_cat("cannot send the authentication response to ", address_));
 }
 
 bool Dialer::is_proven(const pb::HelloReply& reply) const {
@@ -112,18 +115,19 @@ void Dialer::on_closed(Connection&, const std::string& why) {
     plain_ = false;
     if (!connected_ && next_address_ < addresses_.size()) return try_next_address();
     if (connected_ && why == str_cat("bad frame: ", to_string(FrameError::kHttp))) {
-        return fail(str_cat(address_, " speaks HTTP: what is wanted is the port of --listen, not of --http-listen"));
+        return fail(str_cat(address_, " is an HTTP port: use the node's --listen port, not its --http-listen port"));
     }
-    fail(connected_ ? str_cat(address_, " ended the connection during the hello: ", why) : why);
+    fail(connected_ ? str_cat(address_, " closed the connection during the handshake: ", why) : why);
 }
 
 void Dialer::on_timeout() {
     if (!start_failure_.empty()) return fail(std::move(start_failure_));
-    if (!connection_) return fail(str_cat("cannot resolve ", address_, ": no answer in time"));
+    if (!connection_) return fail(str_cat("cannot resolve ", address_, ": timeout"));
     connection_->close();
     if (connected_)
-        return fail(str_cat(address_, " did not answer the hello in time: is it the --listen port of a node?"));
-    on_closed(*connection_, str_cat("cannot connect to ", address_, ": no answer in time"));
+        return fail(str_cat(
+            address_, " did not complete the handshake before the timeout; check that it is a node's --listen port"));
+    on_closed(*connection_, str_cat("cannot connect to ", address_, ": timeout"));
 }
 
 void Dialer::finish(Result result) {
@@ -134,8 +138,9 @@ void Dialer::finish(Result result) {
 }
 
 void Dialer::fail(std::string why) {
-    if (connection_) connection_->close();
     Result result;
+    result.peer_absent = !connected_ && !(connection_ && connection_->failed_at_greeting());
+    if (connection_) connection_->close();
     result.error = std::move(why);
     if (!tls_problem_.empty()) str_append(&result.error, " (and with TLS: ", tls_problem_, ")");
     finish(std::move(result));

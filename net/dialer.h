@@ -29,6 +29,7 @@ class Dialer : private ConnectionOwner {
         pb::HelloReply reply;                    // Also of a refusal.
         std::string tls_problem;                 // Why it had to be without TLS, where that is optional.
         std::string error;
+        bool peer_absent = false;  // The failure is that of a peer that is not running, or is still starting.
     };
     // Called once, from the loop; the dialer may be destroyed in it.
     using Done = std::function<void(Result)>;

@@ -16,19 +16,20 @@ std::string software(const std::string& version) {
 }
 
 Refusal refuse_peer(const pb::Hello& hello, const LocalNames& names) {
-    if (!is_valid_node_id(hello.node_id())) return {pb::STATUS_INVALID_ARGUMENT, "the hello has no valid node id"};
+    if (!is_valid_node_id(hello.node_id())) return {pb::STATUS_INVALID_ARGUMENT, "the handshake has no valid node id"};
     if (hello.cluster_id() != names.cluster_id) {
         return {pb::STATUS_INVALID_ARGUMENT,
                 str_cat("node ", names.node_id, " belongs to cluster ", names.cluster_id, ", and ", hello.node_id(),
                         " to cluster ", hello.cluster_id(), "; check the addresses and the data directories")};
     }
     if (!hello.founding().empty() && !names.founding.empty() && hello.founding() != names.founding) {
-        return {pb::STATUS_INVALID_ARGUMENT,
-                str_cat("node ", names.node_id, " and ", hello.node_id(), " belong to two clusters of the same name ",
-                        names.cluster_id,
-                        ", begun at different times, or parted by `sandstore cluster recover`: empty the data "
-                        "directory of the one that shall come to the other and start it again, or see cluster recover "
-                        "--help for how its file data is kept")};
+        return {
+            pb::STATUS_INVALID_ARGUMENT,
+            str_cat(
+                "node ", names.node_id, " and ", hello.node_id(), " belong to different incarnations of cluster ",
+                names.cluster_id,
+                " (created separately, or split by `sandstore cluster recover`): empty the data directory of the node "
+                "that should join and restart it, or see `sandstore cluster recover --help` to keep its file data")};
     }
     if (hello.node_id() == names.node_id) {
         return {pb::STATUS_INVALID_ARGUMENT,
@@ -39,10 +40,11 @@ Refusal refuse_peer(const pb::Hello& hello, const LocalNames& names) {
 
 Refusal refusal(const pb::Hello& hello, const LocalNames& names) {
     if (hello.protocol_version() != kProtocolVersion) {
-        return {pb::STATUS_INVALID_ARGUMENT,
-                str_cat("this node (", software(names.software_version), ") speaks protocol version ", kProtocolVersion,
-                        ", the caller (", software(hello.software_version()), ") version ", hello.protocol_version(),
-                        "; all nodes and clients of a cluster must speak the same")};
+        return {
+            pb::STATUS_INVALID_ARGUMENT,
+            str_cat("this node (", software(names.software_version), ") uses protocol version ", kProtocolVersion,
+                    ", the caller (", software(hello.software_version()), ") uses version ", hello.protocol_version(),
+                    "; all nodes and clients of a cluster must use the same protocol version")};
     }
     switch (hello.kind()) {
         case pb::Hello::CLIENT:
@@ -54,7 +56,7 @@ Refusal refusal(const pb::Hello& hello, const LocalNames& names) {
             if (!names.started()) return {pb::STATUS_UNAVAILABLE, "the node is still starting"};
             return hello.kind() == pb::Hello::PROBE ? Refusal{} : refuse_peer(hello, names);
         default:
-            return {pb::STATUS_INVALID_ARGUMENT, "the hello is of an unknown kind"};
+            return {pb::STATUS_INVALID_ARGUMENT, "unknown connection kind in the handshake"};
     }
 }
 
@@ -76,9 +78,9 @@ pb::Hello make_hello(pb::Hello::Kind kind, const LocalNames& names) {
 std::string problem_with(const pb::HelloReply& reply) {
     if (reply.status().code() != pb::STATUS_OK) return str_cat("refused: ", reply.status().message());
     if (reply.protocol_version() == kProtocolVersion) return "";
-    return str_cat("it (", software(reply.software_version()), ") speaks protocol version ", reply.protocol_version(),
-                   ", this program version ", kProtocolVersion,
-                   "; all nodes and clients of a cluster must speak the same");
+    return str_cat("the server (", software(reply.software_version()), ") uses protocol version ",
+                   reply.protocol_version(), ", this program uses version ", kProtocolVersion,
+                   "; all nodes and clients of a cluster must use the same protocol version");
 }
 
 pb::HelloReply answer_hello(const pb::Hello& hello, const LocalNames& names) {
@@ -97,23 +99,26 @@ pb::HelloReply answer_hello(const pb::Hello& hello, const LocalNames& names) {
 std::string problem_with_caller(const pb::Hello& hello, bool secure, const PeerIdentity& caller, Security::Use use) {
     if (!secure) {
         if (use == Security::Use::kOptional) return "";
-        return "this node speaks TLS only: give --tls-ca, --tls-cert and --tls-key (`sandstore cert` makes them)";
+        return "this node requires TLS: set --tls-ca, --tls-cert and --tls-key (create them with `sandstore cert`)";
     }
     const bool is_peer = hello.kind() == pb::Hello::PEER_CONTROL || hello.kind() == pb::Hello::PEER_BULK;
     if (is_peer && !caller.may_be(hello.node_id())) {
-        return str_cat("the certificate of ", caller.known() ? caller.name : "nobody", " does not prove node ",
-                       hello.node_id(), ": its DNS names must have the node id");
+        return str_cat("the certificate of ", caller.known() ? caller.name : "nobody", " is not valid for node ",
+                       hello.node_id(), ": its DNS names must include the node id");
     }
     if (caller.known() || hello.kind() == pb::Hello::PROBE || use == Security::Use::kOptional) return "";
-    return "this node wants a certificate: give --tls-cert and --tls-key (`sandstore cert client` makes them)";
+    return "this node requires a client certificate: set --tls-cert and --tls-key (create them with `sandstore cert "
+           "client`)";
 }
 
 std::string problem_with_server(const pb::HelloReply& reply, const PeerIdentity& server) {
     if (reply.node_id().empty()) {  // It is still starting.
-        return server.nodes.empty() ? str_cat("its certificate, of ", server.name, ", is not a node's") : "";
+        return server.nodes.empty() ? str_cat("the server's certificate (", server.name, ") is not a node certificate")
+                                    : "";
     }
     if (server.may_be(reply.node_id())) return "";
-    return str_cat("it calls itself node ", reply.node_id(), ", and its certificate is that of ", server.name);
+    return str_cat("the server identifies as node ", reply.node_id(), ", but its certificate was issued to ",
+                   server.name);
 }
 
 std::string transcript_of(Prover prover, const pb::Hello& hello, const pb::HelloReply& challenge,

@@ -31,7 +31,7 @@ Inbound::Inbound(NetContext& net, const TransportOptions& options, uint64_t numb
       options_(options),
       number_(number),
       owner_(owner),
-      hello_timer_(net.base, [this] { end("no hello in time"); }),
+      hello_timer_(net.base, [this] { end("handshake timeout"); }),
       connection_(Connection::adopt(net, inbound_options(options), socket, std::move(remote), this)) {
     hello_timer_.start_us(options.hello_timeout_us);
 }
@@ -58,12 +58,12 @@ void Inbound::on_message(Connection&, Message message) {
 }
 
 void Inbound::on_hello(Message message) {
-    if (awaits_answer_) return end("a message before the hello was answered");
+    if (awaits_answer_) return end("received a message before the handshake completed");
     if (!message->has_hello()) {
         net_.count_bad_frame("no_hello");
         net_.log(LogLevel::kWarning, "bad frame, connection closed",
-                 {{"from", remote()}, {"reason", "the first message is not a hello"}});
-        return end("the first message is not a hello");
+                 {{"from", remote()}, {"reason", "the first message is not a handshake"}});
+        return end("the first message is not a handshake");
     }
     if (challenged()) {
         hello_.set_proof(message->hello().proof());
@@ -84,7 +84,7 @@ void Inbound::answer_hello(pb::HelloReply reply) {
     if (challenges) challenge_ = reply;
     greeted_ = !challenges && reply.status().code() == pb::STATUS_OK && hello_.kind() != pb::Hello::PROBE;
     Message answer = message_of(std::move(reply));
-    if (connection_->send(answer) != Connection::SendResult::kQueued) return end("the hello cannot be answered");
+    if (connection_->send(answer) != Connection::SendResult::kQueued) return end("cannot send the handshake response");
     if (challenges) return;
     if (!greeted_) return connection_->close_when_flushed();
     hello_timer_.stop();

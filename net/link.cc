@@ -49,6 +49,7 @@ void Link::set_address(const std::string& address) {
     if (address == address_) return;
     const bool changed = !address_.empty();
     address_ = address;
+    grace_end_us_ = net_.host.now_us() + options_.peer_start_grace_us;
     if (changed) leave(str_cat("the address changed to ", address));
     backoff_us_ = options_.retry_min_us;
     if (config_.keep_up) dial();
@@ -83,7 +84,7 @@ void Link::on_dialed(Dialer::Result result) {
             give_back(std::move(message), "not_connected", pb::STATUS_EACCES, result.reply.status().message());
         }
     }
-    if (!result.connection) return dial_failed(result.error);
+    if (!result.connection) return dial_failed(result.error, result.peer_absent);
     connection_ = std::move(result.connection);
     connection_->set_owner(this);
     connection_->set_idle_timeout_us(config_.idle_timeout_us);
@@ -103,11 +104,14 @@ void Link::on_dialed(Dialer::Result result) {
     owner_.on_link_up(*this);
 }
 
-void Link::dial_failed(const std::string& why) {
-    if (why != problem_) {
-        net_.log(config_.keep_up ? LogLevel::kWarning : LogLevel::kDebug, "cannot connect",
+void Link::dial_failed(const std::string& why, bool peer_absent) {
+    const bool warns = config_.keep_up && (!peer_absent || net_.host.now_us() >= grace_end_us_);
+    if (why != problem_ || (warns && !warned_)) {
+        const LogLevel quiet = config_.keep_up ? LogLevel::kInfo : LogLevel::kDebug;
+        net_.log(warns ? LogLevel::kWarning : quiet, config_.keep_up && !warns ? "waiting for peer" : "cannot connect",
                  {{"peer", config_.node}, {"link", kind_name(config_.kind)}, {"error", why}});
         problem_ = why;
+        warned_ = warns;
     }
     wait_and_retry();
     give_back_pending(why);
@@ -136,9 +140,12 @@ void Link::leave(const std::string& why) {
     give_back_pending(why);
 }
 
-void Link::on_closed(Connection&, const std::string& why) {
+void Link::on_closed(Connection& connection, const std::string& why) {
+    // A peer that shuts down closes its connections. If it does not come back, dial_failed() warns.
+    const LogLevel level = connection.closed_by_peer() ? LogLevel::kInfo : LogLevel::kWarning;
+    grace_end_us_ = net_.host.now_us() + options_.peer_restart_grace_us;
     connection_.reset();
-    net_.log(config_.keep_up ? LogLevel::kWarning : LogLevel::kDebug, "connection lost",
+    net_.log(config_.keep_up ? level : LogLevel::kDebug, "connection lost",
              {{"peer", config_.node}, {"link", kind_name(config_.kind)}, {"error", why}});
     wait_and_retry();
     owner_.on_link_down(*this, why);
@@ -166,7 +173,7 @@ void Link::hold(Message message) {
     const size_t bytes = message_bytes(message);
     if (pending_.size() >= options_.queue_messages_max || pending_bytes_ >= config_.queue_bytes_max) {
         return give_back(std::move(message), "queue_full", pb::STATUS_RESOURCE_EXHAUSTED,
-                         str_cat("too much is waiting for the connection to ", config_.node));
+                         str_cat("too many messages are waiting for the connection to ", config_.node));
     }
     pending_bytes_ += bytes;
     pending_.push_back(std::move(message));
@@ -180,7 +187,7 @@ void Link::send_pending() {
         const uint64_t deadline_us = message->deadline_us();
         if (deadline_us != 0 && deadline_us <= net_.host.now_us()) {
             give_back(std::move(message), "expired", pb::STATUS_DEADLINE_EXCEEDED,
-                      str_cat("no connection to ", config_.node, " in time"));
+                      str_cat("timeout waiting for a connection to ", config_.node));
         } else {
             send_now(std::move(message));
         }
@@ -196,7 +203,7 @@ void Link::send_now(Message message) {
                              str_cat("the send queue to ", config_.node, " is full"));
         case Connection::SendResult::kTooLarge:
             return give_back(std::move(message), "too_large", pb::STATUS_INVALID_ARGUMENT,
-                             "the message is larger than a frame can be");
+                             "the message exceeds the maximum frame size");
         case Connection::SendResult::kClosed:
             return give_back(std::move(message), "not_connected", pb::STATUS_UNAVAILABLE,
                              str_cat("the connection to ", config_.node, " is closed"));

@@ -62,7 +62,7 @@ class Link : private ConnectionOwner {
 
     void dial();
     void on_dialed(Dialer::Result result);
-    void dial_failed(const std::string& why);
+    void dial_failed(const std::string& why, bool peer_absent);
     void wait_and_retry();
     void hold(Message message);
     void send_pending();
@@ -88,7 +88,9 @@ class Link : private ConnectionOwner {
     LoopTimer retry_timer_;
     RandomStream jitter_;
     uint64_t backoff_us_;
-    std::string problem_;  // The last one, so that each is logged once.
+    std::string problem_;        // The last one, so that each is logged once.
+    bool warned_ = false;        // `problem_` was logged as a warning.
+    uint64_t grace_end_us_ = 0;  // Until this time an absent peer is not worth a warning.
     std::deque<Message> pending_;
     size_t pending_bytes_ = 0;
 };

@@ -91,7 +91,7 @@ int open_listening_socket(std::string_view address, std::string* error) {
     } else if (problem == EADDRINUSE) {
         *error = prefix + "the address is already in use by another process";
     } else if (problem == EADDRNOTAVAIL) {
-        *error = prefix + "this machine does not have that address";
+        *error = prefix + "the address is not assigned to this machine";
     } else {
         *error = prefix + std::strerror(problem);
     }
@@ -148,7 +148,7 @@ void Listener::accept_some() {
             ::accept4(socket_, reinterpret_cast<sockaddr*>(&address), &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (socket >= accepted_below_) {
             ::close(socket);
-            return pause("the rest of the descriptors is for the disk");
+            return pause("the remaining file descriptors are reserved for disk I/O");
         }
         if (socket >= 0) {
             on_accept_(socket, to_string(socket_address(reinterpret_cast<const sockaddr*>(&address), length)));
@@ -166,7 +166,7 @@ void Listener::pause(std::string_view why) {
     net_.count_refused("no_descriptors");
     if (pause_said_us_ == 0 || net_.host.now_us() >= pause_said_us_ + kSayAgainUs) {
         pause_said_us_ = net_.host.now_us();
-        net_.log(LogLevel::kWarning, "cannot accept connections for a moment", {{"error", why}});
+        net_.log(LogLevel::kWarning, "temporarily not accepting connections", {{"error", why}});
     }
     pause_for(kAcceptPauseUs);
 }

@@ -69,21 +69,22 @@ MemoryBudget::MemoryBudget(event_base* base, MetricsRegistry& metrics, size_t by
     : bytes_max_(std::max(bytes_max, kBytesMin)),
       receiving_max_(std::min(kReceivingMax, bytes_max_ / 2)),
       account_(std::make_shared<MemoryAccount>()),
-      waits_(
-          metrics.counter("sandstore_memory_waits_total", "Times that a client was not read from for want of budget.")),
-      refusals_(
-          metrics.counter("sandstore_memory_refusals_total",
-                          "Client connections closed because they waited, or kept others waiting, for too long.")) {
+      waits_(metrics.counter("sandstore_memory_waits_total",
+                             "Times that reading from a client was paused because the memory budget was exhausted.")),
+      refusals_(metrics.counter(
+          "sandstore_memory_refusals_total",
+          "Client connections closed because they waited for, or held, the memory budget for too long.")) {
     account_->wake = FileDescriptor(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
-    if (!account_->wake.open()) throw std::runtime_error("cannot make an eventfd for the memory budget");
+    if (!account_->wake.open()) throw std::runtime_error("cannot create an eventfd for the memory budget");
     const auto on_wake = [](evutil_socket_t, short, void* budget) { static_cast<MemoryBudget*>(budget)->serve(); };
     wake_event_.reset(event_new(base, account_->wake.number(), EV_READ | EV_PERSIST, on_wake, this));
     event_add(wake_event_.get(), nullptr);
-    metrics.gauge("sandstore_memory_budget_bytes", "Memory that clients may make this node hold.")
+    metrics.gauge("sandstore_memory_budget_bytes", "Memory budget for client requests and responses.")
         .set(static_cast<double>(bytes_max_));
     Gauge& used = metrics.gauge("sandstore_memory_used_bytes",
-                                "Of the budget: frames being received, puts under way, answers not read yet.");
-    Gauge& receiving = metrics.gauge("sandstore_memory_receiving_bytes", "Of the budget: frames being received.");
+                                "Memory budget in use: frames being received, puts in flight and unread responses.");
+    Gauge& receiving =
+        metrics.gauge("sandstore_memory_receiving_bytes", "Memory budget used by frames being received.");
     metrics.before_render([account = account_, &used, &receiving] {
         used.set(static_cast<double>(account->used));
         receiving.set(static_cast<double>(account->receiving));

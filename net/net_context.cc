@@ -4,11 +4,11 @@ namespace sandstore {
 
 namespace {
 constexpr std::string_view kBadFramesName = "sandstore_net_bad_frames_total";
-constexpr std::string_view kBadFramesHelp = "Connections closed because of a frame that is not valid.";
+constexpr std::string_view kBadFramesHelp = "Connections closed because of an invalid frame.";
 constexpr std::string_view kUndeliverableName = "sandstore_net_undeliverable_total";
 constexpr std::string_view kUndeliverableHelp = "Outgoing messages that could not be sent.";
 constexpr std::string_view kRefusedName = "sandstore_net_refused_total";
-constexpr std::string_view kRefusedHelp = "Incoming connections and messages turned away.";
+constexpr std::string_view kRefusedHelp = "Incoming connections and messages that were rejected.";
 }  // namespace
 
 NetContext::NetContext(event_base* loop, PortHost& port_host, WireMaker wire_maker)
@@ -38,7 +38,7 @@ void NetContext::count_refused(std::string_view reason) const {
 
 void NetContext::count_raft_send_failure(std::string_view peer, uint64_t messages) const {
     host.metrics()
-        .counter("sandstore_raft_peer_send_failures_total", "Messages of Raft to a peer that could not be sent.",
+        .counter("sandstore_raft_peer_send_failures_total", "Raft messages that could not be sent to a peer.",
                  {{"peer", std::string(peer)}})
         .add(messages);
 }

@@ -35,7 +35,7 @@ void SelfProbe::on_answer(Dialer::Result result) {
     if (asked_ < options_.probes_max && (!result.connection || reply.node_id().empty())) {
         return timer_.start_us(options_.probe_interval_us);
     }
-    net_.log(LogLevel::kInfo, "this node does not answer at its own address in the member list",
+    net_.log(LogLevel::kInfo, "this node is not reachable at its own address in the member list",
              {{"address", address_}, {"answer", result.error.empty() ? reply.node_id() : result.error}});
 }
 

@@ -24,7 +24,7 @@ void strip_for_wire(pb::Envelope* envelope) {
 
 // The one who asked must hear something: an answer that does not fit into a frame becomes a failure.
 Message too_large_reply(const pb::Envelope& reply) {
-    Message failure = request_failed(pb::STATUS_INTERNAL, "the reply is larger than a frame can be");
+    Message failure = request_failed(pb::STATUS_INTERNAL, "the response exceeds the maximum frame size");
     failure->set_to_actor(reply.to_actor());
     failure->set_to_instance(reply.to_instance());
     failure->set_from_actor(reply.from_actor());
@@ -47,13 +47,13 @@ Transport::Transport(event_base* base, PortHost& host, TransportOptions options)
                    [this] {
                        if (const auto done = std::exchange(drained_, nullptr)) done();
                    }),
-      inbound_gauge_(host.metrics().gauge("sandstore_net_inbound_connections", "Open connections made by others.")) {
+      inbound_gauge_(host.metrics().gauge("sandstore_net_inbound_connections", "Open inbound connections.")) {
     names_.software_version = options_.software_version;
     if (options_.security != nullptr) {
         net_.security = options_.security.get();
         certificates_ = std::make_unique<CertificateWatch>(net_, options_.security);
         plain_gauge_ = &host.metrics().gauge("sandstore_net_plain_connections",
-                                             "Open connections made by others without TLS, where it is optional.");
+                                             "Open inbound connections without TLS, when TLS is optional.");
     }
     if (options_.memory_budget_bytes == 0) return;
     memory_ = std::make_unique<MemoryBudget>(base, host.metrics(), options_.memory_budget_bytes);
@@ -82,7 +82,7 @@ void Transport::handle(Message message) {
         default:
             break;
     }
-    const std::string why = str_cat("the transport does not answer ", body_name(message.envelope()));
+    const std::string why = str_cat("the transport does not handle ", body_name(message.envelope()));
     net_.log(LogLevel::kWarning, "unexpected message", {{"message", body_name(message.envelope())}});
     undeliverable(message, "unexpected", pb::STATUS_INVALID_ARGUMENT, why);
 }
@@ -112,7 +112,7 @@ void Transport::on_cluster_view(const pb::ClusterView& view) {
 void Transport::learn_address(const std::string& id, const std::string& address) {
     std::string problem;
     if (!is_valid_node_id(id)) {
-        problem = "the node id may have letters, digits, '.', '_' and '-' only";
+        problem = "a node id may contain only letters, digits, '.', '_' and '-'";
     } else if (!parse_address(address, &problem)) {
         // parse_address has said why.
     } else if (!members_.contains(id) && members_.size() >= options_.peers_max) {
@@ -164,7 +164,7 @@ void Transport::retire_due() {
             ++entry;
             continue;
         }
-        net_.log(LogLevel::kInfo, "connections to a removed node end", {{"node", id}});
+        net_.log(LogLevel::kInfo, "closing connections to a removed node", {{"node", id}});
         std::erase_if(inbound_,
                       [&](const auto& inbound) { return inbound.second->is_peer() && inbound.second->node() == id; });
         count_inbound();
@@ -172,8 +172,8 @@ void Transport::retire_due() {
         if (peer != peers_.end()) {
             const bool was_up = peer->second.control->up();
             peers_.erase(peer);
-            if (was_up) tell_actors_down(id, "it was removed from the cluster");
-            net_.host.node_unreachable(id, "it was removed from the cluster");
+            if (was_up) tell_actors_down(id, "the node was removed from the cluster");
+            net_.host.node_unreachable(id, "the node was removed from the cluster");
         }
         entry = retiring_.erase(entry);
     }
@@ -227,7 +227,7 @@ void Transport::send_to_client(Message message) {
     if (options_.gate) options_.gate->pass_reply(number, message);
     const auto found = inbound_.find(number);
     if (found == inbound_.end() || !found->second->is_client()) {
-        return undeliverable(message, "client_gone", pb::STATUS_UNAVAILABLE, "the client has gone");
+        return undeliverable(message, "client_gone", pb::STATUS_UNAVAILABLE, "the client disconnected");
     }
     strip_for_wire(&message.envelope());
     switch (found->second->send(message)) {
@@ -235,9 +235,10 @@ void Transport::send_to_client(Message message) {
             return;
         case Connection::SendResult::kQueueFull:
             return undeliverable(message, "queue_full", pb::STATUS_RESOURCE_EXHAUSTED,
-                                 "the client does not read its answers");
+                                 "the client is not reading its responses");
         case Connection::SendResult::kTooLarge:
-            undeliverable(message, "too_large", pb::STATUS_INVALID_ARGUMENT, "the message does not fit into a frame");
+            undeliverable(message, "too_large", pb::STATUS_INVALID_ARGUMENT,
+                          "the message exceeds the maximum frame size");
             if (message->reply_to() != 0) {
                 Message failure = too_large_reply(message.envelope());
                 failure->set_to_node(std::move(node));
@@ -245,7 +246,7 @@ void Transport::send_to_client(Message message) {
             }
             return;
         case Connection::SendResult::kClosed:
-            return undeliverable(message, "client_gone", pb::STATUS_UNAVAILABLE, "the client has gone");
+            return undeliverable(message, "client_gone", pb::STATUS_UNAVAILABLE, "the client disconnected");
     }
 }
 
@@ -347,7 +348,7 @@ void Transport::start_self_probe() {
             pb::DuplicateNode duplicate;
             duplicate.set_address(address);
             duplicate.set_instance_id(instance_id);
-            net_.log(LogLevel::kError, "another process answers at this node's address with this node's id",
+            net_.log(LogLevel::kError, "another process is running with this node's id at this node's address",
                      {{"address", address}, {"instance", instance_id}});
             Message message = message_of(std::move(duplicate));
             message->set_from_actor(kSelf.actor);
@@ -398,7 +399,7 @@ void Transport::on_link_message(Link& link, Message message) {
     // Peers answer over connections of their own; only servers answer here.
     const bool from_server = link.kind() == options_.client_kind;
     const std::string refusal =
-        from_server ? refuse_from_server(message.envelope()) : "nothing is expected over this connection";
+        from_server ? refuse_from_server(message.envelope()) : "no messages are expected on this connection";
     if (!refusal.empty()) {
         net_.count_refused("message_from_server");
         return net_.log(LogLevel::kWarning, "message refused", {{"from", link.node()}, {"error", refusal}});

@@ -102,7 +102,7 @@ pb::Status Transport::admit(const pb::Hello& hello) {
         clients_ + operators_ >= options_.operators_max || (!is_operator && clients_ >= options_.clients_max);
     if (full && !evict_idle_client()) {
         status.set_code(pb::STATUS_RESOURCE_EXHAUSTED);
-        status.set_message("this node has as many clients as it can take; try another one");
+        status.set_message("this node has reached its limit of client connections; try another node");
         return status;
     }
     (is_operator ? operators_ : clients_)++;
@@ -150,9 +150,10 @@ void Transport::check_cluster_key(const Inbound& inbound, pb::HelloReply* reply)
     if (inbound.challenged() && own.verifies(inbound.transcript(Prover::kCaller), inbound.hello().proof())) {
         reply->set_proof(own.prove(inbound.transcript(Prover::kServer)));
     } else if (!is_of_client(inbound.hello()) && (inbound.challenged() || options_.gate->is_required())) {
-        *reply->mutable_status() = make_status(
-            pb::STATUS_EACCES, str_cat("node ", inbound.hello().node_id(), " does not have the key of node ",
-                                       names_.node_id, ": all nodes need the same --cluster-key-file"));
+        *reply->mutable_status() =
+            make_status(pb::STATUS_EACCES,
+                        str_cat("node ", inbound.hello().node_id(), " does not have the same cluster key as node ",
+                                names_.node_id, ": all nodes need the same --cluster-key-file"));
     }
 }
 
@@ -212,7 +213,8 @@ void Transport::on_inbound_message(Inbound& inbound, Message message) {
         inbound.is_client() ? refuse_from_client(message.envelope()) : refuse_from_peer(message.envelope());
     if (!refusal.empty()) return refuse_message(inbound, message, refusal);
     if (message->has_access_call()) {
-        return refuse_message(inbound, message, "this node has no identities: it runs without --cluster-key-file");
+        return refuse_message(inbound, message,
+                              "authentication is not enabled on this node: it runs without --cluster-key-file");
     }
     deliver_from(inbound.node(), std::move(message));
 }
@@ -240,7 +242,7 @@ void Transport::on_inbound_closed(Inbound& inbound, const std::string& why) {
         const auto found = peers_.find(node);
         if (found != peers_.end() && found->second.inbound_bulk == inbound.number()) {
             found->second.inbound_bulk = 0;
-            net_.host.node_unreachable(node, str_cat("the connection that its replies come over is lost: ", why));
+            net_.host.node_unreachable(node, str_cat("lost the connection that carries the node's responses: ", why));
         }
     }
     forget_inbound(inbound_.find(inbound.number()));

@@ -45,6 +45,9 @@ struct TransportOptions {
         options.hello_timeout_us = options.connect_timeout_us = 1'800'000;
         return options;
     }
+    // How long a peer may be absent before the log warns: nodes start one after another, and a restart takes a moment.
+    uint64_t peer_start_grace_us = 30'000'000;
+    uint64_t peer_restart_grace_us = 10'000'000;
     uint64_t retry_min_us = 50'000;
     uint64_t bulk_retry_max_us = 2'000'000;
     uint64_t control_retry_max_us = 500'000;  // Elections wait for these links.

@@ -18,6 +18,8 @@ namespace {
 
 constexpr size_t kMessagesPerActorAndTurn = 16;
 constexpr size_t kStaleDuesKept = 4096;
+// Shorter slow turns are only counted: they are normal at start-up and on a busy machine, and cause no election.
+constexpr uint64_t kSlowTurnWarningUs = 100'000;
 
 constexpr std::string_view kDroppedName = "sandstore_messages_dropped_total";
 constexpr std::string_view kDroppedHelp = "Messages that could not be delivered.";
@@ -178,8 +180,10 @@ Dispatcher::Dispatcher(Options options, const Clock& clock, Logger& logger, Metr
       metrics_of_groups_(std::make_unique<MetricsRegistry>()),
       next_outside_request_(first_request_id(options_.root_seed, {pb::ACTOR_EXTERNAL, 0})),
       delivered_counter_(metrics.counter("sandstore_messages_delivered_total", "Messages handled by actors.")),
-      slow_turns_(metrics.counter("sandstore_slow_turns_total", "Turns of an actor that took over 10 ms.")),
-      timer_lag_(metrics.histogram("sandstore_loop_lag_seconds", "How late the event loop was for actors' timers.")) {
+      slow_turns_(metrics.counter("sandstore_slow_turns_total",
+                                  "Actor turns that blocked the event loop for more than 10 ms.")),
+      timer_lag_(metrics.histogram("sandstore_loop_lag_seconds",
+                                   "Delay between an actor timer's due time and its delivery.")) {
     metrics.declare(kDroppedName, kDroppedHelp, "counter");
     metrics.declare(kRestartsName, kRestartsHelp, "counter");
     turn_now_us_ = clock_.monotonic_us();
@@ -378,7 +382,7 @@ void Dispatcher::overflow(Cell& cell, Message message) {
     if (full_policy_of(message->body_case()) == FullPolicy::kReject) {
         reply(reply_to(message), cell.spec.address,
               request_failed(pb::STATUS_RESOURCE_EXHAUSTED,
-                             str_cat("too many requests wait for ", actor_name(cell.spec.address.actor))));
+                             str_cat("too many requests are queued for ", actor_name(cell.spec.address.actor))));
     }
 }
 
@@ -443,7 +447,9 @@ bool Dispatcher::run(size_t messages_max, uint64_t budget_us) {
         if (now_us - turn_now_us_ > kSlowTurnUs) {
             slow_turns_.add();
             const auto* field = pb::Envelope::descriptor()->FindFieldByNumber(last);
-            logger_.write(LogLevel::kWarning, clock_.wall_us(), actor_name(cell.spec.address.actor), "slow turn",
+            const LogLevel level = now_us - turn_now_us_ > kSlowTurnWarningUs ? LogLevel::kWarning : LogLevel::kDebug;
+            logger_.write(level, clock_.wall_us(), actor_name(cell.spec.address.actor),
+                          "slow turn blocked the event loop",
                           {{"took_us", now_us - turn_now_us_},
                            {"messages", taken},
                            {"last", field == nullptr ? std::string("empty") : field->name()}});
@@ -467,7 +473,7 @@ void Dispatcher::flush_recorder() {
     recorder_->flush_when_due(turn_now_us_);
     const std::string problem = recorder_->problem();
     if (problem.empty()) return;
-    logger_.write(LogLevel::kError, clock_.wall_us(), "runtime", "the trace ends here", {{"reason", problem}});
+    logger_.write(LogLevel::kError, clock_.wall_us(), "runtime", "trace recording stopped", {{"reason", problem}});
     set_recorder(nullptr);
 }
 
@@ -529,7 +535,7 @@ void Dispatcher::actor_failed(Cell& cell, const std::string& reason) {
     }
     const uint64_t delay_us = std::min(kRestartDelayMaxUs, kRestartDelayMinUs << std::min<uint32_t>(cell.failures, 10));
     cell.failures++;
-    logger_.write(LogLevel::kError, clock_.wall_us(), name, "failed, will be restarted",
+    logger_.write(LogLevel::kError, clock_.wall_us(), name, "actor failed and will be restarted",
                   {{"reason", reason}, {"delay_ms", delay_us / 1000}});
     metrics_.counter(kRestartsName, kRestartsHelp, {{"actor", std::string(name)}}).add();
     clear(cell);
@@ -617,7 +623,7 @@ void Dispatcher::fire(const Due& due) {
     }
     if (due.kind == Due::Kind::kRequest) {
         reply({Address(due.owner), due.id, 0}, due.owner,
-              request_failed(pb::STATUS_DEADLINE_EXCEEDED, "no answer before the deadline"));
+              request_failed(pb::STATUS_DEADLINE_EXCEEDED, "no response before the deadline"));
         return;
     }
     const TimerFacts facts = timer_facts_[{due.owner, due.id}];

@@ -25,7 +25,7 @@ event_base* make_base() {
     event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);  // One thread; workers wake the loop through eventfds.
     event_base* base = event_base_new_with_config(config);
     event_config_free(config);
-    if (base == nullptr) throw std::runtime_error("libevent could not make an event loop");
+    if (base == nullptr) throw std::runtime_error("libevent cannot create an event loop");
     return base;
 }
 
@@ -43,7 +43,7 @@ uint64_t SystemClock::wall_us() const {
 uint64_t random_seed_of_system() {
     uint64_t seed = 0;
     if (getrandom(&seed, sizeof(seed), 0) != static_cast<ssize_t>(sizeof(seed))) {
-        throw std::runtime_error("the system gives no random numbers");
+        throw std::runtime_error("cannot get random numbers from the operating system");
     }
     return seed;
 }

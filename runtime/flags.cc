@@ -195,8 +195,8 @@ class Parser {
     void add_positional(const std::string& argument) {
         // `rm -rf "$UNSET"` means nothing, least of all the root.
         if (argument.empty())
-            return fail(str_cat(spec_.positionals_name.empty() ? "an argument" : spec_.positionals_name,
-                                ": one of these is empty, and names nothing"));
+            return fail(
+                str_cat(spec_.positionals_name.empty() ? "an argument" : spec_.positionals_name, " must not be empty"));
         if (result_.positionals.size() < spec_.positionals_max) {
             result_.positionals.push_back(argument);
         } else if (spec_.positionals_max == 0) {
@@ -349,7 +349,7 @@ class Parser {
         for (const auto& [name, value] : environment_) {
             if (!name.starts_with(kPrefix) || std::find(known.begin(), known.end(), name) != known.end()) continue;
             const std::string_view match = nearest(name, known);
-            result_.warnings.push_back(str_cat(prefix(), "warning: nothing reads the environment variable ",
+            result_.warnings.push_back(str_cat(prefix(), "warning: ignoring the unknown environment variable ",
                                                one_line(name), match.empty() ? "" : ": did you mean ", match,
                                                match.empty() ? "" : "?"));
         }
@@ -362,8 +362,8 @@ class Parser {
                 known->push_back(variable);
                 const auto found = environment_.find(variable);
                 if (found == environment_.end() || found->second.empty()) continue;
-                result_.warnings.push_back(str_cat(prefix(), "warning: nothing reads the environment variable ",
-                                                   variable, ": --", hyphened(flag.name), " ", flag.why));
+                result_.warnings.push_back(str_cat(prefix(), "warning: ignoring the environment variable ", variable,
+                                                   ": --", hyphened(flag.name), " ", flag.why));
             }
         }
     }

@@ -66,7 +66,7 @@ void LogFile::write_waiting(uint64_t now_us) {
         return;
     }
     if (!std::exchange(failing_, false)) return;
-    news_ = News{false, "Log file written again", options_.path, std::exchange(lines_lost_, 0)};
+    news_ = News{false, "Log file is writable again", options_.path, std::exchange(lines_lost_, 0)};
 }
 
 void LogFile::fail(std::string_view what, const std::string& path, int error) {
@@ -136,12 +136,12 @@ void LogFile::rotate(uint64_t now_us) {
             ::close(fresh);
         }
         if (std::exchange(rotation_failing_, true)) return;
-        news_ = News{true, "Log file cannot be rotated, and grows on", str_cat(options_.path, ": ", why), 0};
+        news_ = News{true, "Log file cannot be rotated and keeps growing", str_cat(options_.path, ": ", why), 0};
         return;
     }
     ::close(std::exchange(file_, fresh));
     size_ = 0;
-    if (std::exchange(rotation_failing_, false)) news_ = News{false, "Log file rotated again", options_.path, 0};
+    if (std::exchange(rotation_failing_, false)) news_ = News{false, "Log file rotation works again", options_.path, 0};
 }
 
 // Each name is moved at once and atomically; a process that dies in between leaves a gap in the numbers, no more.

@@ -70,17 +70,18 @@ double files_max() {
 
 void add_process_metrics(MetricsRegistry& registry, const SoftwareFacts& software, std::function<uint64_t()> wall_us) {
     registry
-        .gauge("sandstore_build_info", "Always 1; the labels say which software runs.",
+        .gauge("sandstore_build_info", "Always 1; the labels give the version, commit and build profile.",
                {{"version", software.version}, {"commit", software.commit}, {"profile", software.profile}})
         .set(1);
-    Gauge& time = registry.gauge("sandstore_time_seconds", "The node's wall clock when it was asked, since 1970.");
+    Gauge& time = registry.gauge("sandstore_time_seconds",
+                                 "The node's wall clock at the time of the scrape, as a Unix timestamp.");
     // Names and meanings are those that Prometheus' client libraries share.
-    Gauge& cpu = registry.measured_counter("process_cpu_seconds_total", "User and system time spent.");
-    Gauge& virtual_bytes = registry.gauge("process_virtual_memory_bytes", "Address space in use.");
-    Gauge& resident = registry.gauge("process_resident_memory_bytes", "Memory in use.");
+    Gauge& cpu = registry.measured_counter("process_cpu_seconds_total", "User and system CPU time.");
+    Gauge& virtual_bytes = registry.gauge("process_virtual_memory_bytes", "Virtual memory size.");
+    Gauge& resident = registry.gauge("process_resident_memory_bytes", "Resident memory size.");
     Gauge& open = registry.gauge("process_open_fds", "Open file descriptors.");
-    registry.gauge("process_max_fds", "Most file descriptors that may be open.").set(files_max());
-    Gauge& started = registry.gauge("process_start_time_seconds", "When the process was started, since 1970.");
+    registry.gauge("process_max_fds", "Limit on open file descriptors.").set(files_max());
+    Gauge& started = registry.gauge("process_start_time_seconds", "Start time of the process, as a Unix timestamp.");
     // Once: a wall clock that is set later must not look like a restart.
     if (const std::optional<ProcessFigures> figures = read_stat()) {
         const double age_seconds =

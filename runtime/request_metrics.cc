@@ -10,7 +10,7 @@ namespace sandstore {
 namespace {
 
 constexpr std::string_view kName = "sandstore_request_duration_seconds";
-constexpr std::string_view kHelp = "From a request's arrival to its answer.";
+constexpr std::string_view kHelp = "Request latency, from arrival to response.";
 constexpr std::string_view kStatusPrefix = "STATUS_";
 
 // "ok", "enoent", "not_leader".

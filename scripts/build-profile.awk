@@ -34,7 +34,7 @@ function read_line(line,    word, count, at) {
         meant[word[2]] = word[3]
         reason[word[2]] = rest(line, 3)
     } else {
-        fail("profiles.txt: a line that begins with \"" word[1] "\"")
+        fail("profiles.txt: unknown keyword \"" word[1] "\"")
     }
 }
 
@@ -198,7 +198,7 @@ function apply_rules(    at, name) {
         if (rules[at] == "needs" && is_selected(first[at]) && !is_selected(second[at])) {
             if (name in chosen) {
                 fail(name "=" chosen[name] " with " with_source(first[at]) ": " reason[at] "; " \
-                     "it goes with " second[at] " only")
+                     "it requires " second[at])
             } else {
                 additions[++addition_count] = first[at] " needs " second[at] ": chosen (" reason[at] ")"
                 selected[name] = value_of(second[at])
@@ -250,7 +250,7 @@ function print_profiles(    at, option) {
         for (option = 1; option <= option_count; option++) printf " %-12s", module_of[profiles[at], options[option]]
         printf " %s\n", sentence["PROFILE=" profiles[at]]
     }
-    printf "\nSingle options go before the profile: make build PROFILE=%s %s\n\n", profiles[3], values[2]
+    printf "\nIndividual options override the profile: make build PROFILE=%s %s\n\n", profiles[3], values[2]
     for (at = 1; at <= value_count; at++) {
         if (name_of(values[at]) != "PROFILE") printf "  %-20s %s\n", values[at], sentence[values[at]]
     }

@@ -58,12 +58,12 @@ bool is_plain(std::string_view text) {
 std::string problem_of(const pb::HttpRequest& request) {
     const std::string& url = request.url();
     if (!url.starts_with("http://") && !url.starts_with("https://"))
-        return "the URL must begin with http:// or https://";
-    if (!is_plain(url)) return "the URL has characters that URLs cannot have";
+        return "the URL must start with http:// or https://";
+    if (!is_plain(url)) return "the URL contains invalid characters";
     const std::string& method = request.method();
     const bool letters = std::all_of(method.begin(), method.end(), [](char c) { return c >= 'A' && c <= 'Z'; });
-    if (method.empty() || !letters) return "the method must be given in capital letters";
-    if (!is_plain(request.content_type())) return "the content type has characters that headers cannot have";
+    if (method.empty() || !letters) return "the HTTP method must be in upper case";
+    if (!is_plain(request.content_type())) return "the content type contains characters that are invalid in a header";
     return "";
 }
 
@@ -168,7 +168,7 @@ class HttpClient::Engine {
     void take(Message message) {
         if (transfers_.size() + waiting_.size() >= kRequestsMax) {
             host_.reply(reply_to(message), kSelf,
-                        request_failed(pb::STATUS_RESOURCE_EXHAUSTED, "too many HTTP requests at once"));
+                        request_failed(pb::STATUS_RESOURCE_EXHAUSTED, "too many concurrent HTTP requests"));
             return;
         }
         waiting_.push_back(std::move(message));
@@ -176,7 +176,7 @@ class HttpClient::Engine {
     }
 
     void refuse(const Message& message) {
-        const std::string why = str_cat("the HTTP client does not answer ", body_name(message.envelope()));
+        const std::string why = str_cat("the HTTP client does not handle ", body_name(message.envelope()));
         if (message->request_id() == 0) return;
         host_.reply(reply_to(message), kSelf, request_failed(pb::STATUS_INVALID_ARGUMENT, why));
     }
@@ -260,7 +260,7 @@ class HttpClient::Engine {
             reply.set_code(static_cast<int32_t>(code));
             body = Payload(std::move(transfer.response_body));
         } else if (transfer.too_large) {
-            reply.set_error(str_cat("the answer is larger than ", transfer.response_bytes_max, " bytes"));
+            reply.set_error(str_cat("the response is larger than ", transfer.response_bytes_max, " bytes"));
         } else {
             reply.set_error(transfer.error[0] != '\0' ? transfer.error : curl_easy_strerror(result));
         }
@@ -284,7 +284,7 @@ class HttpClient::Engine {
             return fail(reply_to(message), std::move(refusal));
         }
         std::unique_ptr<Transfer> transfer = make_transfer(message, options_);
-        if (!transfer) return fail(reply_to(message), "libcurl cannot make another transfer");
+        if (!transfer) return fail(reply_to(message), "libcurl cannot create a transfer");
         CURL* easy = transfer->easy.get();
         const CURLMcode added = curl_multi_add_handle(multi_.get(), easy);
         if (added != CURLM_OK) return fail(transfer->reply_to, curl_multi_strerror(added));

@@ -33,11 +33,12 @@ KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options
     fuse_args arguments = FUSE_ARGS_INIT(static_cast<int>(pointers.size()), pointers.data());
     session_ = fuse_session_new(&arguments, &kernel_operations(), sizeof(fuse_lowlevel_ops), this);
     fuse_opt_free_args(&arguments);
-    if (session_ == nullptr) throw std::runtime_error("the options of the mount are not understood");
+    if (session_ == nullptr) throw std::runtime_error("invalid FUSE mount options");
     if (fuse_session_mount(session_, options_.directory.c_str()) != 0) {
         fuse_session_destroy(session_);
-        throw std::runtime_error(str_cat("cannot mount on ", options_.directory,
-                                         ": is /dev/fuse there, and is this an empty directory of yours?"));
+        throw std::runtime_error(
+            str_cat("cannot mount on ", options_.directory,
+                    ": check that /dev/fuse exists and that the mount point is an empty directory that you own"));
     }
     const int descriptor = fuse_session_fd(session_);
     fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | O_NONBLOCK);

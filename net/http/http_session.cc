@@ -79,18 +79,19 @@ bool HttpSession::take(std::string_view bytes) {
             case HttpHeadParser::Result::kMore:
                 return true;
             case HttpHeadParser::Result::kTooLarge:
-                return malformed(kHeadTooLarge, "the request's head is too large");
+                return malformed(kHeadTooLarge, "the request headers are too large");
             case HttpHeadParser::Result::kBad:
-                return malformed(kBadRequest, "this is not an HTTP request");
+                return malformed(kBadRequest, "malformed HTTP request");
             case HttpHeadParser::Result::kDone:
                 break;
         }
         has_head_ = true;
         if (head().third != "HTTP/1.1" && head().third != "HTTP/1.0")
-            return malformed(kVersion, "only HTTP/1.1 is known");
-        if (head().chunked) return malformed(kLengthRequired, "a body needs a Content-Length");
+            return malformed(kVersion, "unsupported HTTP version; use HTTP/1.1");
+        if (head().chunked) return malformed(kLengthRequired, "a request body requires a Content-Length header");
         if (head().content_length.value_or(0) > limits_.body_bytes_max)
-            return malformed(kTooLarge, "the body is too large");
+            return malformed(kTooLarge,
+                             str_cat("the request body is too large (limit ", limits_.body_bytes_max, " bytes)"));
     }
     body_ += bytes.substr(0, head().content_length.value_or(0) - body_.size());  // Nobody waits for a second request.
     if (body_.size() < head().content_length.value_or(0)) return true;

@@ -97,9 +97,9 @@ Task<> HttpExchange::serve() {
         }
         co_await linger();
     } catch (const ConnectionLost& lost) {
-        door_.net_.log(LogLevel::kDebug, "HTTP connection ends", {{"from", remote_}, {"error", lost.what()}});
+        door_.net_.log(LogLevel::kDebug, "HTTP connection closed", {{"from", remote_}, {"error", lost.what()}});
     } catch (const std::exception& fault) {
-        door_.net_.log(LogLevel::kError, "HTTP connection fails", {{"from", remote_}, {"error", fault.what()}});
+        door_.net_.log(LogLevel::kError, "HTTP connection failed", {{"from", remote_}, {"error", fault.what()}});
     }
     door_.ended_.push_back(socket_);
     door_.remove_timer_.start_us(0);
@@ -145,10 +145,10 @@ Task<std::string> HttpExchange::read() {
     if (std::exchange(expects_continue_, false)) co_await write(Payload::copy_of("HTTP/1.1 100 Continue\r\n\r\n"));
     std::string body;
     while (true) {
-        if (parse(&body) != RequestParser::Result::kGood) throw ConnectionLost("the chunks of the body are malformed");
+        if (parse(&body) != RequestParser::Result::kGood) throw ConnectionLost("malformed chunked request body");
         if (!body.empty() || parser_->is_done()) co_return body;
         const bool has_more = co_await receive();
-        if (!has_more) throw ConnectionLost("the body is cut short");
+        if (!has_more) throw ConnectionLost("the request body is truncated");
     }
 }
 
@@ -193,7 +193,7 @@ Task<> HttpExchange::linger() {
 
 void HttpExchange::demand_client() const {
     pollfd ended{socket_, POLLRDHUP, 0};
-    if (poll(&ended, 1, 0) > 0) throw ConnectionLost("the client has gone");
+    if (poll(&ended, 1, 0) > 0) throw ConnectionLost("the client disconnected");
 }
 
 Task<bool> HttpExchange::receive() {
@@ -228,7 +228,7 @@ Task<> HttpExchange::write(Payload bytes) {
         } else if (errno == EAGAIN) {
             co_await wait(EV_WRITE);
         } else if (errno != EINTR) {
-            throw ConnectionLost("the client has gone");
+            throw ConnectionLost("the client disconnected");
         }
     }
 }
@@ -250,7 +250,7 @@ Task<> HttpExchange::wait(short events) {
     timer_.start_us(events == 0 ? 0 : patience_us_);
     const bool in_time = co_await woken;
     if (events == 0) co_return;
-    if (!in_time) throw ConnectionLost("the client is too slow");
+    if (!in_time) throw ConnectionLost("timeout: the client is too slow");
     patience_us_ -= std::min(patience_us_, door_.net_.host.now_us() - since_us);
 }
 

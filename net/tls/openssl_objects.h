@@ -29,7 +29,7 @@ using GeneralNamesPointer = std::unique_ptr<GENERAL_NAMES, OpensslFree<GENERAL_N
 inline std::string openssl_error() {
     const char* reason = ERR_reason_error_string(ERR_peek_error());
     ERR_clear_error();
-    return reason == nullptr ? "OpenSSL gives no reason" : reason;
+    return reason == nullptr ? "unknown OpenSSL error" : reason;
 }
 
 // For keys that want a passphrase: none is known, and nobody is asked on the terminal, as OpenSSL would by itself.

@@ -101,7 +101,7 @@ ContextPointer make_context(const TlsOptions& options, const SSL_METHOD* method,
     // A key that wants a password is an error: nobody is there to be asked.
     SSL_CTX_set_default_passwd_cb(context.get(), [](char*, int, int, void*) { return 0; });
     if (SSL_CTX_load_verify_locations(context.get(), options.ca.c_str(), nullptr) != 1) {
-        *error = str_cat("cannot use the authority's certificate ", options.ca, ": ", openssl_problem());
+        *error = str_cat("cannot use the CA certificate ", options.ca, ": ", openssl_problem());
         return nullptr;
     }
     obey_revocations(context.get());

@@ -173,7 +173,7 @@ Channel::Greeting TlsChannel::look_at_first_bytes() {
         hello_bytes = hello_bytes << 8 | static_cast<uint8_t>(byte);
     if (hello_bytes <= kHelloBytesMax) return Greeting::kDone;
     broken_ = true;
-    problem_ = "the hello is longer than any needs to be";
+    problem_ = "the TLS handshake is too large";
     return Greeting::kFailed;
 }
 
@@ -182,14 +182,13 @@ Channel::Greeting TlsChannel::fail_greeting() {
     const long verified = SSL_get_verify_result(ssl_.get());
     const int reason = ERR_GET_REASON(ERR_peek_error());
     if (verified != X509_V_OK) {
-        problem_ =
-            str_cat("the certificate of the other side is not accepted: ", X509_verify_cert_error_string(verified));
+        problem_ = str_cat("cannot verify the peer's certificate: ", X509_verify_cert_error_string(verified));
     } else if (socket_errno_ != 0) {
         problem_ = std::strerror(socket_errno_);
     } else if (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST) {
-        problem_ = "the other side does not speak TLS";
+        problem_ = "the peer does not use TLS";
     } else if (ended_) {
-        problem_ = "the other side closed the connection instead of speaking TLS";
+        problem_ = "the peer closed the connection during the TLS handshake";
     } else {
         problem_ = openssl_problem();
     }

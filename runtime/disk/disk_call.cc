@@ -87,7 +87,7 @@ std::string describe_operation(const pb::DiskOperation& operation) {
         case pb::DiskOperation::kReplace:
             return str_cat("the replacement of ", operation.replace().file());
         case pb::DiskOperation::kRename:
-            return str_cat("the renaming of ", operation.rename().from(), " to ", operation.rename().to());
+            return str_cat("the rename of ", operation.rename().from(), " to ", operation.rename().to());
         case pb::DiskOperation::kRemove:
             return str_cat("the removal of ", operation.remove().file());
         case pb::DiskOperation::kMakeDirectory:
@@ -95,9 +95,9 @@ std::string describe_operation(const pb::DiskOperation& operation) {
         case pb::DiskOperation::kList:
             return str_cat("the listing of the directory ", operation.list().directory());
         case pb::DiskOperation::kZero:
-            return str_cat("the zeros in ", operation.zero().file(), " at offset ", operation.zero().offset());
+            return str_cat("the zeroing of ", operation.zero().file(), " at offset ", operation.zero().offset());
         case pb::DiskOperation::kPunch:
-            return str_cat("the hole in ", operation.punch().file(), " at offset ", operation.punch().offset());
+            return str_cat("the hole punch in ", operation.punch().file(), " at offset ", operation.punch().offset());
         default:
             return "a disk operation";
     }

@@ -78,8 +78,7 @@ DiskFiles::DiskFiles(const std::string& directory, const FaultPoints* faults, st
             str_cat("cannot open the data directory ", directory, ": ", std::generic_category().message(errno)));
     }
     if (!cipher_ && faccessat(directory_.number(), kDiskKeysName, F_OK, 0) == 0) {
-        throw std::runtime_error(
-            str_cat(directory, " is encrypted, and its key is missing: --encryption-key-file says where it is"));
+        throw std::runtime_error(str_cat(directory, " is encrypted, but no key was given: set --encryption-key-file"));
     }
 }
 

@@ -11,7 +11,7 @@ MemoryPort::MemoryPort(event_base* base, PortHost& host, LocalAddress self, uint
     : host_(host),
       self_(self),
       files_(bytes_max),
-      used_bytes_(host.metrics().gauge("sandstore_chunk_memory_used_bytes", "Memory that this node's chunks take.")) {
+      used_bytes_(host.metrics().gauge("sandstore_chunk_memory_used_bytes", "Memory used by this node's chunks.")) {
     const auto on_answers = [](evutil_socket_t, short, void* port) {
         static_cast<MemoryPort*>(port)->deliver_answers();
     };
@@ -25,7 +25,7 @@ MemoryPort::~MemoryPort() {
 void MemoryPort::handle(Message message) {
     Message answer;
     if (message->body_case() != pb::Envelope::kDiskRequest) {
-        answer = request_failed(pb::STATUS_INVALID_ARGUMENT, "a disk takes disk requests only");
+        answer = request_failed(pb::STATUS_INVALID_ARGUMENT, "the disk port accepts only disk requests");
     } else {
         Payload read;
         pb::DiskReply reply = files_.execute(message->disk_request(), message.payload, &read);

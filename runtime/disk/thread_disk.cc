@@ -43,11 +43,12 @@ ThreadDisk::ThreadDisk(event_base* base, PortHost& host, LocalAddress self, std:
       wake_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
       queue_length_(host.metrics().gauge("sandstore_disk_queue_length", "Disk requests waiting for a worker",
                                          {{"port", label_of(self)}})),
-      requests_(
-          host.metrics().counter("sandstore_disk_requests_total", "Disk requests taken", {{"port", label_of(self)}})),
-      refused_(host.metrics().counter("sandstore_disk_refused_total", "Disk requests refused: too many were waiting",
+      requests_(host.metrics().counter("sandstore_disk_requests_total", "Disk requests accepted",
+                                       {{"port", label_of(self)}})),
+      refused_(host.metrics().counter("sandstore_disk_refused_total",
+                                      "Disk requests rejected because the queue was full",
                                       {{"port", label_of(self)}})) {
-    if (!wake_.open()) throw std::runtime_error("cannot make an eventfd for the disk");
+    if (!wake_.open()) throw std::runtime_error("cannot create an eventfd for disk I/O");
     if (self.instance > 0) files_.stay_at(data_directory);  // The node itself looks after its data directory.
     const auto on_wake = [](evutil_socket_t, short, void* disk) { static_cast<ThreadDisk*>(disk)->deliver_answers(); };
     wake_event_ = event_new(base, wake_.number(), EV_READ | EV_PERSIST, on_wake, this);
@@ -82,7 +83,8 @@ ThreadDisk::~ThreadDisk() {
 
 void ThreadDisk::handle(Message message) {
     if (message->body_case() != pb::Envelope::kDiskRequest) {
-        complete({reply_to(message), request_failed(pb::STATUS_INVALID_ARGUMENT, "a disk takes disk requests only")});
+        complete({reply_to(message),
+                  request_failed(pb::STATUS_INVALID_ARGUMENT, "the disk port accepts only disk requests")});
         return;
     }
     requests_.add();
@@ -104,7 +106,7 @@ void ThreadDisk::handle(Message message) {
     }
     lock.unlock();
     refused_.add();
-    complete({reply_to(message), request_failed(pb::STATUS_RESOURCE_EXHAUSTED, "too much waits for the disk")});
+    complete({reply_to(message), request_failed(pb::STATUS_RESOURCE_EXHAUSTED, "the disk request queue is full")});
 }
 
 // Two changes of threads cost more than the read. Requests may overtake each other here, as with several workers.
@@ -206,7 +208,7 @@ std::map<std::string, int>& locked_files() {
 std::optional<std::string> lock_directory(const std::string& directory) {
     std::error_code problem;
     std::filesystem::create_directories(directory, problem);
-    if (problem) return str_cat("cannot make the data directory ", directory, ": ", problem.message());
+    if (problem) return str_cat("cannot create the data directory ", directory, ": ", problem.message());
     int error = 0;
     std::optional<std::string> refusal = lock_disk_directory(directory, &error);
     if (error == EWOULDBLOCK) return str_cat("data directory ", directory, " is in use by another sandstore process");

@@ -227,8 +227,8 @@ class Replayer {
         if (lacks_data_) {
             result.lacks_data = true;
             result.note =
-                str_cat("from delivery ", cause_, " (", body_, ") on what this actor does depends on file data",
-                        ", which this trace has only measured: record with --trace-content");
+                str_cat("from delivery ", cause_, " (", body_, ") onwards, this actor's behaviour depends on file data",
+                        ", of which this trace has only the sizes: record with --trace-content");
             return false;
         }
         result.same = false;
@@ -266,7 +266,7 @@ ReplayResult replay_actor(TraceReader& trace, LocalAddress address, const std::f
     if (!has_whole_life(trace.header(), address)) {
         replayer.result.begins_late = true;
         replayer.result.note = str_cat("this flight recording does not go back to the start of ", to_string(address),
-                                       ": it can be printed and drawn, not run again");
+                                       ": it can be printed and drawn, but not replayed");
         return replayer.result;
     }
     pb::TraceRecord record;
@@ -281,14 +281,15 @@ ReplayResult replay_actor(TraceReader& trace, LocalAddress address, const std::f
             if (replayer.has_missing_effects()) replayer.result.note = "the trace ends inside the last delivery";
         } else if (outcome == TraceReader::Outcome::kCutOff) {
             // The effects of the last delivery may be among what was lost.
-            replayer.result.note = str_cat("the trace is cut off at offset ", trace.offset(), "; replayed up to there");
+            replayer.result.note =
+                str_cat("the trace is truncated at offset ", trace.offset(), "; replayed up to there");
         } else {
             replayer.result.damaged = true;
             replayer.result.note = str_cat("the trace is damaged at offset ", trace.offset());
         }
         if (replayer.failed()) {
             str_append(&replayer.result.note, replayer.result.note.empty() ? "" : "; ",
-                       "the last delivery fails now, and the trace does not say how it ended");
+                       "the last delivery fails in the replay, and the trace does not record its outcome");
         }
         return replayer.result;
     }

@@ -30,7 +30,7 @@ std::optional<std::string> keep_earlier_trace(const std::string& path, std::stri
         // Unlike rename() it replaces nothing.
         if (::link(path.c_str(), kept.c_str()) == 0 && ::unlink(path.c_str()) == 0) return kept;
         if (errno == EEXIST) continue;
-        *error = str_cat("cannot keep the earlier trace file ", path, ": ", std::strerror(errno));
+        *error = str_cat("cannot rotate the previous trace file ", path, ": ", std::strerror(errno));
         return std::nullopt;
     }
 }
@@ -75,7 +75,7 @@ void TraceFile::append(TraceBytes* bytes) {
     {
         const std::lock_guard lock(mutex_);
         if (queued_bytes_ + bytes->size() > kBacklogBytesMax && problem_.empty()) {
-            problem_ = str_cat("the disk takes the trace file ", path_, " too slowly");
+            problem_ = str_cat("the disk cannot keep up with the trace file ", path_);
         }
         if (!problem_.empty()) return bytes->clear();
         queued_bytes_ += bytes->size();

@@ -30,7 +30,7 @@ std::unique_ptr<TraceReader> TraceReader::open(const std::string& path, std::str
     pb::TraceRecord first;
     const Outcome outcome = reader->next(&first);
     if (outcome != Outcome::kRecord || !first.has_header()) {
-        *error = str_cat(path, ": the header is ", outcome == Outcome::kCutOff ? "cut off" : "damaged", " at offset ",
+        *error = str_cat(path, ": the header is ", outcome == Outcome::kCutOff ? "truncated" : "damaged", " at offset ",
                          reader->offset());
         return nullptr;
     }

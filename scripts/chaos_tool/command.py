@@ -16,25 +16,25 @@ LOADS = {"light": {"groups": 2, "clients": 3, "journals": 2, "pause_ms": 50},
 
 def parse(arguments):
     parser = argparse.ArgumentParser(
-        prog="scripts/chaos", description="Breaks a cluster under load, heals it, and checks what is left.",
+        prog="scripts/chaos", description="Inject faults into a cluster under load, heal it, and verify its data.",
         epilog="faults: " + "; ".join(f"{kind}: {what}" for kind, (_, _, _, what) in schedule.KINDS.items()) +
-               ". Exit status: 0 everything held, 1 something did not, 2 wrong command line or something is missing, "
+               ". Exit status: 0 all checks passed, 1 a check failed, 2 usage error or missing prerequisite, "
                "130 interrupted (and healed).")
-    parser.add_argument("--seed", type=int, help="all that goes wrong follows from it (default: drawn, and shown)")
-    parser.add_argument("--duration", default="2m", help="such as 90s, 10m (default: 2m)")
-    parser.add_argument("--dry-run", action="store_true", help="print the schedule, touch nothing")
+    parser.add_argument("--seed", type=int, help="seed of the fault schedule (default: random, and printed)")
+    parser.add_argument("--duration", default="2m", help="length of the run, such as 90s or 10m (default: 2m)")
+    parser.add_argument("--dry-run", action="store_true", help="print the fault schedule and exit")
     where = parser.add_mutually_exclusive_group()
     where.add_argument("--local", action="store_const", dest="mode", const=schedule.LOCAL,
-                       help="a cluster of its own on this machine, of the programs in build/release (default)")
+                       help="start a cluster on this machine from the programs in build/release (default)")
     where.add_argument("--compose", action="store_const", dest="mode", const=schedule.COMPOSE,
-                       help="a cluster of its own in containers, of the image SANDSTORE_IMAGE")
-    parser.add_argument("--faults", help="only these, comma separated")
-    parser.add_argument("--nodes", type=int, default=3, help="how many (default: 3; in containers always 3)")
+                       help="start a cluster in containers from the image SANDSTORE_IMAGE")
+    parser.add_argument("--faults", help="comma-separated fault kinds to inject (default: all)")
+    parser.add_argument("--nodes", type=int, default=3, help="number of nodes (default: 3; in containers always 3)")
     parser.add_argument("--node-flag", action="append", default=[], metavar="NAME=VALUE",
-                        help="a flag for every local node, such as lease-reads=true; again for more")
+                        help="a flag for every local node, such as lease-reads=true; may be repeated")
     parser.add_argument("--load", choices=LOADS, default="normal",
-                        help="few or more clients of files, or clients of S3 (default: normal)")
-    parser.add_argument("--report", metavar="DIR", help="where report, picture, events, history and logs go "
+                        help="workload: light or normal file clients, or S3 clients (default: normal)")
+    parser.add_argument("--report", metavar="DIR", help="directory for the report, chart, history and logs "
                                                         "(default: run/chaos/seed-N)")
     parser.set_defaults(mode=schedule.LOCAL)
     options = parser.parse_args(arguments)
@@ -45,7 +45,7 @@ def parse(arguments):
         if not 2 <= options.nodes <= 9:
             raise ValueError("--nodes: expected 2 to 9")
         if options.mode == schedule.COMPOSE and options.nodes != 3:
-            raise ValueError("--nodes: docker-compose.yaml has three")
+            raise ValueError("--nodes: must be 3 with --compose")
         if options.node_flag and options.mode == schedule.COMPOSE:
             raise ValueError("--node-flag: local nodes only; containers take theirs from docker-compose.yaml")
         if options.load == "s3" and options.mode == schedule.COMPOSE:
@@ -53,7 +53,7 @@ def parse(arguments):
         if any("=" not in flag for flag in options.node_flag):
             raise ValueError("--node-flag: expected NAME=VALUE")
         if options.duration_s < 10:
-            raise ValueError("--duration: at least 10s")
+            raise ValueError("--duration: must be at least 10s")
     except ValueError as problem:
         parser.error(str(problem))
     if options.seed is None:
@@ -94,7 +94,7 @@ def main(arguments):
     os.makedirs(options.report, exist_ok=True)
     with open(os.path.join(options.report, "schedule.txt"), "w") as file:
         file.write(text)
-    print(f"seed {options.seed}: {len(faults)} faults in {options.duration_s:g} s; all goes to {options.report}",
+    print(f"seed {options.seed}: {len(faults)} faults in {options.duration_s:g} s; output in {options.report}",
           flush=True)
     return execute(options, faults)
 

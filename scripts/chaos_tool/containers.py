@@ -21,7 +21,7 @@ def run(*command, check=True, seconds=COMMAND_S, env=None):
         done = subprocess.run(command, capture_output=True, text=True, timeout=seconds, env=env,
                               stdin=subprocess.DEVNULL, start_new_session=True)
     except subprocess.TimeoutExpired:
-        raise OSError(f"{' '.join(command)} takes more than {seconds} s") from None
+        raise OSError(f"{' '.join(command)} timed out after {seconds} s") from None
     if check and done.returncode != 0:
         raise OSError(f"{' '.join(command)}: {done.stderr.strip() or done.stdout.strip()}")
     return done.stdout.strip()
@@ -181,7 +181,7 @@ class ComposeCluster:
             problems.append(f"etcd: {error}")
         for node in NODES:
             try:
-                harness.wait_until(f"{node} takes its faults back",
+                harness.wait_until(f"{node} clears its injected faults",
                                    lambda: self.set_faults(node, **NO_FAULTS) or True, 20)
             except AssertionError as error:
                 problems.append(str(error))
@@ -197,7 +197,7 @@ class ComposeCluster:
         for node in NODES if self._ids else []:
             networks = json.loads(run("docker", "inspect", "-f", "{{json .NetworkSettings.Networks}}", self._ids[node]))
             if f"{PROJECT}_default" not in networks:
-                found.append(f"{node} is not plugged in")
+                found.append(f"{node} is disconnected from the network")
             pid = str(self._state(node)["Pid"])
             rules = run("nsenter", "-t", pid, "-n", "iptables", "-w", "-S", "INPUT")
             found += [f"{node} has the rule {rule}" for rule in rules.splitlines() if "DROP" in rule]

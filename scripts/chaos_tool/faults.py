@@ -32,7 +32,7 @@ def choose_node(fault, cluster, leader, active):
     taken = {node for other in active for node in other.nodes}
     free = [node for node in cluster.names() if node not in taken and cluster.healthy(node)]
     if not free:
-        raise Skipped("every node suffers already")
+        raise Skipped("every node already has a fault")
     wanted = leader if fault.target == "leader" else fault.target
     if fault.target == "follower":
         followers = [node for node in free if node != leader]
@@ -46,7 +46,7 @@ def choose_node(fault, cluster, leader, active):
 def begin(fault, cluster, leader, active):
     if fault.kind in ("restart-all", "etcd"):
         if fault.kind == "restart-all" and active:
-            raise Skipped("other faults last")
+            raise Skipped("other faults are still active")
         started = Active(fault, cluster.names() if fault.kind == "restart-all" else [])
     else:
         started = Active(fault, [choose_node(fault, cluster, leader, active)])

@@ -112,7 +112,7 @@ class LocalCluster(harness.Cluster):
         self.links.heal()
         for node in self.nodes:
             try:
-                harness.wait_until(f"{node.node_id} takes its faults back", lambda: self.set_faults(
+                harness.wait_until(f"{node.node_id} clears its injected faults", lambda: self.set_faults(
                     node.node_id, **NO_FAULTS) or True, 15)
             except AssertionError as error:
                 problems.append(str(error))
@@ -123,7 +123,7 @@ class LocalCluster(harness.Cluster):
         found = [f"the link from {source} to {target} is {state}" for source, target, state in self.links.state()]
         for node in self.nodes:
             if not node.running():
-                found.append(f"{node.node_id} does not run")
+                found.append(f"{node.node_id} is not running")
                 continue
             with open(f"/proc/{node.child.pid}/stat") as file:
                 if file.read().rpartition(")")[2].split()[0] in "Tt":
@@ -155,7 +155,7 @@ def wrong_faults(cluster, node_id):
     try:
         faults = cluster.faults_of(node_id)
     except OSError as error:
-        return [f"{node_id} does not tell its faults: {error}"]
+        return [f"{node_id} does not report its faults: {error}"]
     return [f"{node_id} has {faults}"] if faults != NO_FAULTS else []
 
 

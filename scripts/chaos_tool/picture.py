@@ -126,7 +126,7 @@ def _throughput(canvas, analysis, top):
     def place(value):
         return top + CHART - CHART * value / most
     ticks = [(i * step, f"{i * step:g}") for i in range(int(most / step) + 1)]
-    _chart(canvas, top, "operations a second: answered, and (red) not", ticks, place)
+    _chart(canvas, top, "ops/s: completed, and failed or unknown (red)", ticks, place)
     middle = [canvas.x(second + 0.5) for second in range(len(analysis.seconds))]
     canvas.path([(x, place(entry[0])) for x, entry in zip(middle, analysis.seconds)], "#2b6cb0")
     canvas.path([(x, place(min(entry[1], most))) if entry[1] else None for x, entry in zip(middle, analysis.seconds)],
@@ -134,7 +134,7 @@ def _throughput(canvas, analysis, top):
     for second, entry in enumerate(analysis.seconds):
         if entry[1]:
             canvas.rect(second + 0.2, second + 0.8, place(min(entry[1], most)), place(0) - place(min(entry[1], most)),
-                        "#d64545", f"{entry[1]} operations with another end")
+                        "#d64545", f"{entry[1]} operations failed or had an unknown outcome")
     return top + CHART
 
 
@@ -145,7 +145,7 @@ def _latency(canvas, analysis, top):
     def place(value):
         return top + CHART - CHART * (math.log10(max(value, 0.1)) - low) / max(high - low, 1)
     ticks = [(10 ** power, f"{10 ** power:g} ms") for power in range(low, high + 1)]
-    _chart(canvas, top, "latency of what was answered: median (blue) and 99th percentile (grey)", ticks, place)
+    _chart(canvas, top, "latency of completed operations: median (blue) and 99th percentile (grey)", ticks, place)
     for index, colour in ((3, "#9aa5b1"), (2, "#2b6cb0")):
         canvas.path([(canvas.x(second + 0.5), place(entry[index])) if entry[index] else None
                      for second, entry in enumerate(analysis.seconds)], colour)

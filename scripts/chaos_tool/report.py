@@ -56,7 +56,7 @@ def to_text(run, analysis, facts):
     lines = [
         f"CHAOS REPORT: seed {run.seed}, {run.duration_s:g} s, {facts['nodes']} nodes, {run.cluster.mode}",
         "",
-        f"Faults: {facts['faults']}" + (f", and {facts['faults_skipped']} left out because their time was not right"
+        f"Faults: {facts['faults']}" + (f", and {facts['faults_skipped']} skipped because of other active faults"
                                         if facts["faults_skipped"] else ""),
         table([["", "faults", "hit the leader", "saw an election", "longest without a write"]]
               + [[kind, count, hit, elected, seconds(longest)]
@@ -67,10 +67,10 @@ def to_text(run, analysis, facts):
         f"  from the loss of a leader to the next acknowledged write:  {spread([e['write_s'] for e in elections])}",
         "",
         f"Without an acknowledged write for more than 0.5 s: {len(analysis.pauses)} times, "
-        f"{facts['unavailable_s']:.1f} s of {facts['measured_s']:.0f} s together, "
+        f"{facts['unavailable_s']:.1f} s of {facts['measured_s']:.0f} s in total, "
         f"the longest {seconds(facts['unavailable_longest_s'])}",
         "",
-        f"Operations: {facts['operations']}, {facts['operations'] / max(facts['measured_s'], 1):.0f} a second",
+        f"Operations: {facts['operations']}, {facts['operations'] / max(facts['measured_s'], 1):.0f} ops/s",
         table([["", *used]] + [[kind, *(counts[name] for name in used)] for kind, counts in sorted(outcomes.items())]),
         "",
     ]
@@ -78,8 +78,8 @@ def to_text(run, analysis, facts):
         lines += [
             f"Lost writes: {verdict['lost']}   (of {verdict['journal_acknowledged']} acknowledged in "
             f"{verdict['journals']} journals)",
-            f"Double applications: {verdict['doubled']}   Never asked for: {verdict['alien']}   "
-            f"Absurd answers: {verdict['absurd']}",
+            f"Double applications: {verdict['doubled']}   Unrequested writes: {verdict['alien']}   "
+            f"Invalid responses: {verdict['absurd']}",
             f"Linearizable: {verdict['directories'] - verdict['not_linearizable'] - verdict['undecided']} of "
             f"{verdict['directories']} histories",
         ]
@@ -101,7 +101,7 @@ def write(run, options):
     try:
         analysis = Analysis(run)
     except (OSError, StopIteration):
-        return "The run ended before it began:\n" + "\n".join(run.problems)
+        return "The run failed during setup:\n" + "\n".join(run.problems)
     facts = facts_of(run, analysis)
     text = to_text(run, analysis, facts)
     for name, content in (("report.txt", text), ("report.json", json.dumps(facts, indent=2) + "\n"),

@@ -111,7 +111,7 @@ class Run:
         cluster.start()
         self.watch = LeaderWatch(cluster.log_paths(), self._on_leader)
         self._wait("every node is ready", READY_S, lambda: all(node_ready(cluster, name) for name in cluster.names()))
-        self._wait("a leader has said so", READY_S, lambda: self.watch.leader()[0])
+        self._wait("a leader is elected", READY_S, lambda: self.watch.leader()[0])
         self.journal.say(f"cluster: {cluster.describe()}")
         settings = [f"{name}={value}" for name, value in {"seed": self.seed, **self.clients}.items()]
         with open(os.path.join(self.folder, "load.log"), "wb") as log:
@@ -175,7 +175,7 @@ class Run:
             active = fault_steps.begin(fault, self.cluster, leader, self.active)
         except (fault_steps.Skipped, OSError) as reason:
             self.journal.note("skipped", began, number=fault.number, kind=fault.kind, why=str(reason))
-            self.journal.say(f"#{fault.number} {fault.kind}: left out: {reason}")
+            self.journal.say(f"#{fault.number} {fault.kind}: skipped: {reason}")
             return None
         active.began = began
         self.active.append(active)
@@ -220,12 +220,12 @@ class Run:
 
     def _check_load(self):
         if self.load.poll() is not None:
-            raise RuntimeError(f"the load ended by itself, see {self.folder}/load.log")
+            raise RuntimeError(f"the load generator exited early, see {self.folder}/load.log")
 
     def _end_load(self):
         self._check_load()
         self.load.stdin.close()
-        self._wait("every client ends the operation it is at", LOAD_END_S, lambda: self.load.poll() is not None)
+        self._wait("every client finishes its operation", LOAD_END_S, lambda: self.load.poll() is not None)
         if self.load.returncode != 0:
             self.problems.append(f"the load failed, see {self.folder}/load.log")
         self.journal.note("load_over")
@@ -247,7 +247,7 @@ class Run:
             state["equal"] = len({node["state_hash"] for node in nodes}) == 1
             return True
         try:
-            self._wait("every node has applied the same", CONVERGENCE_S, equal)
+            self._wait("every node has applied the same entries", CONVERGENCE_S, equal)
         except AssertionError as error:
             self.problems.append(f"the nodes do not converge: {error}; {state.get('seen')}")
             return
@@ -260,7 +260,7 @@ class Run:
     def _final_reads(self):
         done = self._run([*self.program, "final", self.history_path, "timeout_ms=15000"], FINAL_READS_S)
         if done.returncode != 0:
-            self.problems.append(f"not everything could be read at the end: {done.stderr.decode().strip()}")
+            self.problems.append(f"the final read failed: {done.stderr.decode().strip()}")
         self.journal.note("final_reads")
 
     def _judge(self):
@@ -304,7 +304,7 @@ class Run:
                 except subprocess.TimeoutExpired:
                     self.check_stop()
                     if time.monotonic() > deadline:
-                        raise AssertionError(f"{os.path.basename(command[0])} takes more than {seconds} s") from None
+                        raise AssertionError(f"{os.path.basename(command[0])} timed out after {seconds} s") from None
         finally:
             if child.poll() is None:
                 child.kill()

@@ -13,16 +13,16 @@ OVERLAP = 0.2        # unless it begins before that end.
 # kind: (weight, where it can be had, how long it lasts, what it does)
 LOCAL, COMPOSE = "local", "compose"
 KINDS = {
-    "kill": (20, {LOCAL, COMPOSE}, (0.5, 4.0), "SIGKILL; started again after that time"),
-    "pause": (12, {LOCAL, COMPOSE}, (0.5, 5.0), "SIGSTOP, as a virtual machine that is moved"),
-    "partition": (22, {LOCAL, COMPOSE}, (2.0, 8.0), "links between nodes carry nothing: both ways, one way, one pair"),
-    "slow-network": (10, {LOCAL}, (3.0, 10.0), "all links of a node deliver late, with jitter"),
-    "flap": (8, {LOCAL, COMPOSE}, (3.0, 8.0), "a link goes and comes several times a second, or every few"),
-    "slow-disk": (10, {LOCAL, COMPOSE}, (3.0, 8.0), "every request to the disk takes longer; at its worst it hangs"),
-    "full-disk": (6, {LOCAL, COMPOSE}, (3.0, 8.0), "what needs more room on the disk fails with ENOSPC"),
+    "kill": (20, {LOCAL, COMPOSE}, (0.5, 4.0), "SIGKILL, then a restart"),
+    "pause": (12, {LOCAL, COMPOSE}, (0.5, 5.0), "SIGSTOP, as in a virtual machine migration"),
+    "partition": (22, {LOCAL, COMPOSE}, (2.0, 8.0), "links drop all traffic: both ways, one way, or for one pair"),
+    "slow-network": (10, {LOCAL}, (3.0, 10.0), "latency and jitter on all links of a node"),
+    "flap": (8, {LOCAL, COMPOSE}, (3.0, 8.0), "a link goes down and up repeatedly"),
+    "slow-disk": (10, {LOCAL, COMPOSE}, (3.0, 8.0), "disk requests are delayed, or hang"),
+    "full-disk": (6, {LOCAL, COMPOSE}, (3.0, 8.0), "writes that need free space fail with ENOSPC"),
     "clock": (8, {LOCAL, COMPOSE}, (2.0, 8.0), "the wall clock steps forward or back, and later returns"),
-    "restart-all": (4, {LOCAL, COMPOSE}, (0.2, 1.5), "SIGKILL of all nodes at once, and all are started again"),
-    "etcd": (4, {COMPOSE}, (3.0, 10.0), "etcd is away"),
+    "restart-all": (4, {LOCAL, COMPOSE}, (0.2, 1.5), "SIGKILL of all nodes at once, then a restart"),
+    "etcd": (4, {COMPOSE}, (3.0, 10.0), "etcd is unreachable"),
 }
 
 
@@ -62,13 +62,13 @@ def parse_kinds(text, mode):
     kinds = [word.strip() for word in text.split(",") if word.strip()]
     for kind in kinds:
         if kind not in KINDS:
-            raise ValueError(f'"{kind}" is no fault; there are {", ".join(KINDS)}')
+            raise ValueError(f'unknown fault "{kind}"; expected one of {", ".join(KINDS)}')
         if mode not in KINDS[kind][1]:
-            why = {"slow-network": "containers have no delays here (the kernel would need netem); use --local",
+            why = {"slow-network": "delays are not supported in containers (they need netem); use --local",
                    "etcd": "the local cluster has no etcd; use --compose"}[kind]
             raise ValueError(f'"{kind}": {why}')
     if not kinds:
-        raise ValueError("no faults are named")
+        raise ValueError("no faults were given")
     return sorted(set(kinds), key=list(KINDS).index)
 
 

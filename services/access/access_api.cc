@@ -91,7 +91,8 @@ AccessPlan remove(const Target& target, const Directory& directory) {
     for (const auto& [path, record] : directory.records()) {
         const Json::Value& named = record.fields[collection];
         if (std::find(named.begin(), named.end(), name) != named.end()) {
-            return refusal(kConflict, str_cat(path, " has this ", target.kind->noun, ": take it away there first"));
+            return refusal(kConflict,
+                           str_cat(path, " still refers to this ", target.kind->noun, ": remove the reference first"));
         }
         const bool goes_along = record.fields["user"] == name || path == str_cat("limits/user:", target.name);
         if (collection == "users" && goes_along) add_record(path, "", &plan);
@@ -104,12 +105,12 @@ std::string problem_with_references(const Target& target, const Json::Value& rec
         if (field.type != RecordField::Type::kNames) continue;
         for (const Json::Value& name : record[field.name]) {
             if (directory.find(field.name, name.asString()) != nullptr) continue;
-            return str_cat("there is no ", find_record_kind(field.name)->noun, " ", name.asString());
+            return str_cat("no such ", find_record_kind(field.name)->noun, ": ", name.asString());
         }
     }
     std::string user = record["user"].asString();
     if (target.name.starts_with("user:")) user = target.name.substr(target.name.find(':') + 1);
-    return user.empty() || directory.find("users", user) != nullptr ? "" : str_cat("there is no user ", user);
+    return user.empty() || directory.find("users", user) != nullptr ? "" : str_cat("no such user: ", user);
 }
 
 AccessPlan put(const pb::AccessCall& call, Target target, const Directory& directory, const ClusterKey& cluster_key) {
@@ -119,7 +120,7 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
     if (body->get("name", {}) == target.name) body->removeMember("name");  // What GET gave can be put back.
     const Directory::Record* before = directory.find(target.kind->collection, target.name);
     Json::Value record = call.method() == "PATCH" ? before->fields : Json::Value(Json::objectValue);
-    if (record.isNull()) return refusal(kConflict, "this node cannot read the record: update the node");
+    if (record.isNull()) return refusal(kConflict, "this node cannot read the record: upgrade the node");
     for (const std::string& name : body->getMemberNames()) {
         record[name] = (*body)[name];
         if (record[name].isNull()) record.removeMember(name);
@@ -130,7 +131,8 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
     Json::Value told = record;
     Json::Value kept = record;
     if (target.is_key() && before != nullptr) {
-        if (record["user"] != before->fields["user"]) return refusal(kBadRequest, "a key stays with its user");
+        if (record["user"] != before->fields["user"])
+            return refusal(kBadRequest, "the user of an access key cannot be changed");
         kept["sealed"] = before->sealed;
     } else if (target.is_key()) {
         const AccessKey key = draw_access_key();
@@ -146,24 +148,26 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
 
 AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const ClusterKey& key) {
     const Target target = target_of(call.path());
-    if (target.kind == nullptr) return refusal(kNotFound, "there are whoami, users, groups, keys, policies and limits");
+    if (target.kind == nullptr)
+        return refusal(kNotFound, "unknown resource; expected whoami, users, groups, keys, policies or limits");
     const std::string& method = call.method();
     if (target.name.empty()) {
         if (method == "POST" && target.is_key()) return put(call, target, directory, key);
-        return method == "GET" ? list(target, directory) : refusal(kMethodNotAllowed, "this needs a name");
+        return method == "GET" ? list(target, directory)
+                               : refusal(kMethodNotAllowed, "this method requires a name in the path");
     }
     if (const std::string problem = problem_with_name(*target.kind, target.name); !problem.empty())
         return refusal(kBadRequest, problem);
     const Directory::Record* record = directory.find(target.kind->collection, target.name);
     const bool makes = (method == "POST" || method == "PUT") && !target.is_key();
     if (record == nullptr && !makes)
-        return refusal(kNotFound, str_cat("there is no ", target.kind->noun, " ", target.name));
+        return refusal(kNotFound, str_cat("no such ", target.kind->noun, ": ", target.name));
     if (record != nullptr && method == "POST")
-        return refusal(kConflict, str_cat("there is a ", target.kind->noun, " ", target.name, " already"));
+        return refusal(kConflict, str_cat(target.kind->noun, " ", target.name, " already exists"));
     if (method == "GET") return answer(kOk, shown(target.name, record->fields));
     if (method == "DELETE") return remove(target, directory);
     if (method == "POST" || method == "PUT" || method == "PATCH") return put(call, target, directory, key);
-    return refusal(kMethodNotAllowed, "there are GET, POST, PUT, PATCH and DELETE");
+    return refusal(kMethodNotAllowed, "method not allowed; use GET, POST, PUT, PATCH or DELETE");
 }
 
 }  // namespace

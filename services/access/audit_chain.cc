@@ -86,13 +86,13 @@ std::string AuditChain::follow(std::string_view line) {
     const std::string_view text = line.substr(0, line.rfind(kHashField));
     std::string hash = sign(text);
     if (!text.starts_with(kBegin) || line.substr(text.size()) != str_cat(kHashField, hash, "\"}")) {
-        return "the line was changed, or signed with another cluster's key";
+        return "the line was modified, or signed with another cluster's key";
     }
     uint64_t number = 0;
     std::from_chars(text.data() + kBegin.size(), text.data() + text.size(), number);
     if (number_ != 0 && number != number_ + 1)
         return str_cat("number ", number, " follows ", number_, ": lines are missing, or out of order");
-    if (number_ != 0 && !text.ends_with(link_to(hash_))) return "the line is of another log";
+    if (number_ != 0 && !text.ends_with(link_to(hash_))) return "the line belongs to another audit log";
     number_ = number;
     hash_ = std::move(hash);
     return "";

@@ -30,7 +30,8 @@ std::string last_line_of(const std::string& path) {
     if (whole < tail.size()) {
         const std::string_view rest = std::string_view(tail).substr(whole, 5);
         const bool is_ours = rest[0] == '\0' || std::string_view("{\"n\":").starts_with(rest);
-        if (!is_ours) throw std::runtime_error(str_cat(path, " is no audit log: give --audit-file another name"));
+        if (!is_ours)
+            throw std::runtime_error(str_cat(path, " is not an audit log: choose another path for --audit-file"));
         std::filesystem::resize_file(path, size - (tail.size() - whole), error);
     }
     tail.resize(whole == 0 ? 0 : whole - 1);
@@ -55,7 +56,8 @@ void AuditLog::resume() {
     std::string last = last_line_of(path);
     if (last.empty()) last = last_line_of(path + ".1");
     if (const std::string problem = last.empty() ? "" : chain_.follow(last); !problem.empty()) {
-        news_.problem = str_cat("a new chain begins in ", path, ", since at its end ", problem);
+        news_.problem =
+            str_cat("starting a new hash chain in ", path, " because its last line cannot be verified: ", problem);
     }
     news_.last_number = chain_.last_number();
     file_.emplace(options_.file);

@@ -54,7 +54,7 @@ Directory::Record read_record(const std::string& path, const std::string& text) 
     return record;
 }
 
-constexpr std::string_view kUnreadable = "depends on a record that this node cannot read: update the node";
+constexpr std::string_view kUnreadable = "depends on a record that this node cannot read: upgrade the node";
 
 }  // namespace
 
@@ -130,7 +130,8 @@ Account Directory::make_account(std::string_view name, const Json::Value& user) 
         if (fields.isMember("gid")) caller.add_groups(fields["gid"].asUInt());
     }
     if (!caller.exports().empty()) account.policies.push_back(built_in("files"));
-    if (caller.exports_size() > kCallerListMax) account.problem = "has more than 64 exports, with those of the groups";
+    if (caller.exports_size() > kCallerListMax)
+        account.problem = "has more than 64 exports, including those of its groups";
     if (user["disabled"].asBool()) account.problem = "is disabled";
     return account;
 }

@@ -71,8 +71,8 @@ void FrameGate::take_request(uint64_t connection, Message request) {
     const Guest& guest = guests_.at(connection);
     std::string problem = refuse_from_client(request.envelope());
     // What has no answer would leave no line in the audit log.
-    if (problem.empty() && request->request_id() == 0) problem = "a request needs an id";
-    if (request->to_instance() != 0 && request->to_actor() != pb::ACTOR_FILES) problem = "there is no such actor";
+    if (problem.empty() && request->request_id() == 0) problem = "the request has no id";
+    if (request->to_instance() != 0 && request->to_actor() != pb::ACTOR_FILES) problem = "no such actor";
     if (!problem.empty()) {
         const pb::Status status = make_status(pb::STATUS_INVALID_ARGUMENT, problem);
         keeper_->note(guest, body_name(request.envelope()), status);
@@ -92,7 +92,7 @@ void FrameGate::take_request(uint64_t connection, Message request) {
         return decide(connection, std::move(request), std::move(need), true);
     const size_t bytes = request->ByteSizeLong();
     if (waiting_bytes_ >= kWaitingBytesMax)
-        return refuse(reply_to(request), make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many requests wait"));
+        return refuse(reply_to(request), make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many requests are queued"));
     waiting_bytes_ += bytes;
     keeper_->cache().renew(
         [this, connection, group, bytes, kept = std::make_shared<Message>(std::move(request))](bool known) {
@@ -100,7 +100,7 @@ void FrameGate::take_request(uint64_t connection, Message request) {
             if (!guests_.contains(connection)) return;
             const std::string* name = keeper_->cache().directory().table_of(group);
             if (known && group != 0 && name == nullptr) {
-                return refuse(reply_to(*kept), make_status(pb::STATUS_UNAVAILABLE, "there is no such group"));
+                return refuse(reply_to(*kept), make_status(pb::STATUS_UNAVAILABLE, "no such Raft group"));
             }
             Need needed = need_of(kept->envelope(), name);
             decide(connection, std::move(*kept), std::move(needed), known || keeper_->is_root(guests_.at(connection)));
@@ -117,11 +117,13 @@ void FrameGate::decide(uint64_t connection, Message request, Need need, bool kno
     pass.event.subject = subject_of(request.envelope());
     pass.event.request = str_cat(request->request_id());
     const std::pair key(connection, request->request_id());
-    if (pass.ok() && open_.contains(key)) pass.status = make_status(pb::STATUS_EACCES, "this request id is in use");
+    if (pass.ok() && open_.contains(key))
+        pass.status = make_status(pb::STATUS_EACCES, "the request id is already in use");
     if (pass.ok() && open_.size() >= kOpenMax)
-        pass.status = make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many requests at once");
+        pass.status = make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many concurrent requests");
     if (pass.ok() && request->mutation().has_open_session() && pass.account && pass.account->policies.empty()) {
-        pass.status = make_status(pb::STATUS_EACCES, "you have no role, policy or export");  // And sessions are few.
+        pass.status =
+            make_status(pb::STATUS_EACCES, "the user has no role, policy or export");  // And sessions are few.
     }
     if (pass.ok()) take_tickets(&pass, request);
     if (!pass.ok()) {
@@ -143,9 +145,9 @@ void FrameGate::take_tickets(Pass* pass, Message& request) {
     if (code == pb::STATUS_OK || !is_required() || pass->account->is_root()) return;
     pass->changes = true;  // An attempt at what is somebody else's is worth a line, whatever it was.
     pass->status =
-        make_status(code, code == pb::STATUS_EACCES
-                              ? "the ticket for this chunk is not yours, or is older than an hour by this node's clock"
-                              : "this session is not yours");
+        make_status(code, code == pb::STATUS_EACCES ? "the ticket for this chunk was issued to another user, or has "
+                                                      "expired (after one hour by this node's clock)"
+                                                    : "the session belongs to another user");
 }
 
 void FrameGate::refuse(const ReplyTo& asker, pb::Status status) {
@@ -177,7 +179,8 @@ void FrameGate::give_up_on_overdue() {
             ++at;
             continue;
         }
-        keeper_->finish(std::move(at->second.pass), make_status(pb::STATUS_DEADLINE_EXCEEDED, "there was no answer"));
+        keeper_->finish(std::move(at->second.pass),
+                        make_status(pb::STATUS_DEADLINE_EXCEEDED, "no response before the deadline"));
         at = open_.erase(at);
     }
     keeper_->after(kLateUs, [this] { give_up_on_overdue(); });

@@ -13,12 +13,12 @@ constexpr size_t kDueMax = 4096;
 constexpr size_t kResourceBytesMax = 512;  // Longer than any that is there; matching takes time by the byte.
 
 // The same for a key that is not there: a stranger learns nothing by trying.
-constexpr std::string_view kWrongKey = "the access key or its secret is wrong";
+constexpr std::string_view kWrongKey = "invalid access key or secret key";
 constexpr std::string_view kCutOff =
-    "this node cannot reach a majority, so it does not know who may do what: try another one, or root's key";
+    "this node cannot reach a majority, so it cannot check permissions: try another node, or use the root key";
 
 Counter& refusals(Dispatcher& dispatcher, const char* reason) {
-    return dispatcher.metrics().counter("sandstore_access_refused_total", "Logins and requests that were refused.",
+    return dispatcher.metrics().counter("sandstore_access_refused_total", "Logins and requests that were denied.",
                                         {{"reason", reason}});
 }
 
@@ -87,9 +87,9 @@ const Account* Gatekeeper::account_of(const Guest& guest, std::string* why) cons
     const Account* account = directory.account(name);
     if (account != nullptr && account->problem.empty()) return account;
     if (name.empty()) {
-        *why = "this cluster wants to know who you are: give --access-key and --secret-key, or a user's certificate";
+        *why = "authentication required: set --access-key and --secret-key, or use a user certificate";
     } else {
-        *why = str_cat("user ", name, " ", account == nullptr ? "is not known here" : account->problem);
+        *why = str_cat("user ", name, " ", account == nullptr ? "does not exist" : account->problem);
     }
     return nullptr;
 }
@@ -103,7 +103,7 @@ std::optional<std::string> Gatekeeper::secret_of(const Guest& guest) const {
 
 std::string Gatekeeper::problem_with_login(const Guest& guest, const Proof& proof) const {
     if (failures_.is_barred(guest.source, guest.access_key, dispatcher_.now_us())) {
-        return "too many failed logins with this key from your address: try again in ten seconds";
+        return "too many failed logins with this key from your address: try again in 10 seconds";
     }
     if (!guest.access_key.empty()) {
         const std::optional<std::string> secret = secret_of(guest);
@@ -181,8 +181,7 @@ void Gatekeeper::apply_limits(const Guest& guest, const Need& need, uint64_t byt
         limiter_.admit(cache_.directory(), pass->event.user, guest.source, need.api(), bytes, dispatcher_.now_us());
     pass->buckets = std::move(admission.buckets);
     if (admission.exceeded.empty()) return;
-    pass->status = make_status(pb::STATUS_RESOURCE_EXHAUSTED,
-                               str_cat("slow down: the limit of ", admission.exceeded, " is reached"));
+    pass->status = make_status(pb::STATUS_RESOURCE_EXHAUSTED, str_cat("rate limit exceeded for ", admission.exceeded));
     pass->status.set_retry_after_ms(static_cast<uint32_t>(admission.retry_after_us / 1000 + 1));
 }
 
@@ -196,7 +195,8 @@ pb::Status Gatekeeper::check_rights(const Guest& guest, const Account& account, 
     }
     Decision decision{Decision::kAllow};
     for (const Need::Right& right : need.rights) {
-        if (right.resource.size() > kResourceBytesMax) return make_status(pb::STATUS_EACCES, "the name is too long");
+        if (right.resource.size() > kResourceBytesMax)
+            return make_status(pb::STATUS_EACCES, "the resource name is too long");
         request.action = event->action = right.action;
         request.resource = event->resource = right.resource;
         decision = decide(request, account.policies);
@@ -250,12 +250,12 @@ void Gatekeeper::look_at_audit() {
     }
     const AuditLog::News news = audit_->take_news();
     MetricsRegistry& metrics = dispatcher_.metrics();
-    metrics.gauge("sandstore_audit_last_number", "Of the newest line of the audit log.")
+    metrics.gauge("sandstore_audit_last_number", "Sequence number of the latest audit log record.")
         .set(static_cast<double>(news.last_number));
     metrics.counter("sandstore_audit_lost_total", "Events that did not reach the audit log's file or webhook.")
         .add(news.lost);
     if (!news.problem.empty()) {
-        dispatcher_.logger().write(LogLevel::kWarning, dispatcher_.wall_us(), "access", "trouble with the audit log",
+        dispatcher_.logger().write(LogLevel::kWarning, dispatcher_.wall_us(), "access", "audit log error",
                                    {{"error", news.problem}});
     }
     after(kAuditLookUs, [this] { look_at_audit(); });

@@ -36,7 +36,9 @@ struct Gatekeeper::Call {
 };
 
 void Gatekeeper::call(const Guest& guest, pb::AccessCall asked, std::string request_id, CallDone done) {
-    if (asked.ByteSizeLong() > kAccessCallBytesMax) return done({}, access_error(kBadRequest, "the call is too long"));
+    if (asked.ByteSizeLong() > kAccessCallBytesMax)
+        return done(
+            {}, access_error(kBadRequest, str_cat("the request is too large (limit ", kAccessCallBytesMax, " bytes)")));
     const auto call =
         std::make_shared<Call>(Call{guest, std::move(asked), std::move(done), dispatcher_.now_us() + kCallUs});
     cache_.renew([this, call, request_id = std::move(request_id)](bool known) {
@@ -46,9 +48,10 @@ void Gatekeeper::call(const Guest& guest, pb::AccessCall asked, std::string requ
         pass.event.operation = call->call.method().substr(0, kNamedBytesMax);
         pass.event.subject = call->call.path().substr(0, kNamedBytesMax);
         if (pass.ok() && pass.account == nullptr)
-            pass.status = make_status(pb::STATUS_EPERM, "this needs a key: --cluster-key-file is root's");
+            pass.status = make_status(pb::STATUS_EPERM,
+                                      "this request requires an access key, or --cluster-key-file to act as root");
         if (pass.ok() && calls_ >= kCallsMax)
-            pass.status = make_status(pb::STATUS_UNAVAILABLE, "too many calls at once");
+            pass.status = make_status(pb::STATUS_UNAVAILABLE, "too many concurrent requests");
         if (pass.ok()) {
             ++calls_;
             return try_call(call, known);
@@ -111,7 +114,7 @@ void Gatekeeper::try_again(const std::shared_ptr<Call>& call, const pb::Status& 
         return end_call(*call, make_status(pb::STATUS_EAGAIN, why.message()),
                         access_error(kUnavailable, why.message()));
     end_call(*call, make_status(pb::STATUS_UNAVAILABLE, why.message()),
-             access_error(kOutcomeUnknown, str_cat("it may or may not have happened: ", why.message())));
+             access_error(kOutcomeUnknown, str_cat("the change may or may not have been applied: ", why.message())));
 }
 
 void Gatekeeper::end_call(Call& call, const pb::Status& outcome, pb::AccessReply reply) {

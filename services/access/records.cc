@@ -80,7 +80,8 @@ std::string problem_with_document(const Json::Value& document) {
     if (!parse_policy(text, PolicyKind::kIdentity, &error)) return error;
     // A Deny that never applies is worse than none.
     if (text.find("\"arn:aws:fs:") == std::string::npos) return "";
-    return "files have no ARNs: exports and modes say who may use which; fs:Read and fs:Write take the resource \"*\"";
+    return "files have no ARNs: exports and file modes control access to them; use the resource \"*\" with fs:Read and "
+           "fs:Write";
 }
 
 std::string problem_with_value(Type type, const Json::Value& value) {
@@ -93,16 +94,16 @@ std::string problem_with_value(Type type, const Json::Value& value) {
         case Type::kId:
             return value.isUInt() && value.asUInt() != UINT32_MAX ? "" : "expected a number from 0 to 4294967294";
         case Type::kAmount:
-            return value.isUInt64() ? "" : "expected a whole number; 0 is no bound";
+            return value.isUInt64() ? "" : "expected a whole number; 0 means unlimited";
         case Type::kSwitch:
             return value.isBool() ? "" : "expected true or false";
         case Type::kNames:
             return is_list_of(value, is_name) ? "" : "expected a list of at most 64 names";
         case Type::kUser:
-            return value.isString() && is_name(value.asString()) ? "" : "expected the name of a user";
+            return value.isString() && is_name(value.asString()) ? "" : "expected a user name";
         case Type::kExports:
             if (is_list_of(value, [](std::string_view text) { return parse_export(text).has_value(); })) return "";
-            return "expected a list of at most 64 like /users/ada:rw, /pub:ro or /drop:rw:squash";
+            return "expected a list of at most 64 exports, such as /users/ada:rw, /pub:ro or /drop:rw:squash";
         case Type::kDocument:
             return problem_with_document(value);
     }
@@ -119,14 +120,13 @@ const RecordKind* find_record_kind(std::string_view collection) {
 std::string problem_with_name(const RecordKind& kind, std::string_view name) {
     if (kind.collection == "limits") {
         if (is_limit_name(name)) return "";
-        return "a limit is for user (each), user:NAME, source (each), source:ADDRESS, api:fs, api:kv, api:s3, "
-               "api:cluster or "
-               "api:iam";
+        return "a rate limit must be named user (each user), user:NAME, source (each address), source:ADDRESS, api:fs, "
+               "api:kv, api:s3, api:cluster or api:iam";
     }
-    if (kind.collection == "users" && name == kRootUser) return "root is there by itself, and cannot be changed";
+    if (kind.collection == "users" && name == kRootUser) return "root is a built-in user and cannot be changed";
     return is_name(name)
                ? ""
-               : "a name has 1 to 64 letters, digits, '-', '_', '.' and '@', and begins with a letter or digit";
+               : "a name must have 1 to 64 letters, digits, '-', '_', '.' or '@', and start with a letter or digit";
 }
 
 std::string problem_with_record(const RecordKind& kind, const Json::Value& record) {
@@ -137,14 +137,14 @@ std::string problem_with_record(const RecordKind& kind, const Json::Value& recor
         str_append(&known, known.empty() ? "" : ", ", field.name);
         const bool is_needed = field.type == Type::kUser || field.type == Type::kDocument;
         if (!record.isMember(field.name)) {
-            if (is_needed) return str_cat("a ", kind.noun, " needs a ", field.name);
+            if (is_needed) return str_cat("a ", kind.noun, " requires the field ", field.name);
             continue;
         }
         ++found;
         const std::string problem = problem_with_value(field.type, record[field.name]);
         if (!problem.empty()) return str_cat(field.name, ": ", one_line(problem));
     }
-    return found == record.size() ? "" : str_cat("a ", kind.noun, " has only these fields: ", known);
+    return found == record.size() ? "" : str_cat("a ", kind.noun, " accepts only these fields: ", known);
 }
 
 std::optional<pb::Export> parse_export(std::string_view text) {

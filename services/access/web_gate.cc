@@ -85,7 +85,7 @@ void WebGate::take(WebRequest asked, WebDone done) {
     if (request.path == "/session" && request.head.first == "POST") {
         // No form of another site can send a header: so none logs this browser in as somebody else.
         if (request.head.csrf_token.empty())
-            return visit->done(error_answer(403, "a login needs an X-CSRF-Token of any value"));
+            return visit->done(error_answer(403, "a login requires an X-CSRF-Token header (any value)"));
         std::string error;
         const std::optional<Json::Value> body = parse_json(request.body, &error);
         if (!body || !body->isObject())
@@ -103,15 +103,15 @@ void WebGate::take(WebRequest asked, WebDone done) {
         visit->guest.access_key = session->second.access_key;
         if (!only_reads(request) && !same_secret(request.head.csrf_token, session->second.csrf_token)) {
             const pb::Status forged =
-                make_status(pb::STATUS_EACCES, "the X-CSRF-Token of the session is missing or wrong");
+                make_status(pb::STATUS_EACCES, "the session's X-CSRF-Token is missing or invalid");
             keeper_->note(visit->guest, request.head.first, forged);
             return visit->done(refusal_of(forged));
         }
     } else if (request.path == "/session") {  // The page asks whether it has to log in: that is no attempt.
         return visit->done(answer_session(*visit, ""));
     } else if (keeper_->options().required) {
-        const pb::Status nobody =
-            make_status(pb::STATUS_EPERM, "log in at /, or send Authorization: Bearer KEY:SECRET");
+        const pb::Status nobody = make_status(
+            pb::STATUS_EPERM, "authentication required: log in at /, or send Authorization: Bearer KEY:SECRET");
         keeper_->note(visit->guest, request.head.first, nobody);
         return visit->done(refusal_of(nobody));
     }

@@ -27,7 +27,7 @@ s3::Credential credential_of(const Call& call) {
                                            str_cat("Bearer ", options.root->id, ":", options.root->secret))) {
         return {options.root->id, options.root->secret, options.region};
     }
-    s3::fail({401, "Unauthorized"}, "this needs an access key of S3: Authorization: Bearer KEY:SECRET");
+    s3::fail({401, "Unauthorized"}, "this request requires an S3 access key: send Authorization: Bearer KEY:SECRET");
 }
 
 }  // namespace
@@ -66,7 +66,7 @@ Answer get_bucket(Call& call) {
 
 Answer presign(Call& call) {
     const std::string origin = call.api.s3_origin(call.request);
-    if (origin.empty()) s3::fail(kConflict, "this node serves no S3: see --s3-listen");
+    if (origin.empty()) s3::fail(kConflict, "S3 is not enabled on this node: set --s3-listen");
     const s3::Credential who = credential_of(call);
     const s3::UrlWish wish = s3::url_wish_in(call.request.body, origin.substr(origin.find("//") + 2));
     Json::Value json;

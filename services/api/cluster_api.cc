@@ -56,11 +56,11 @@ void check_change(const Route& route, const Call& call) {
     const WebRequest& request = call.request;
     // No form or script of another site can send this header.
     if (request.head.has_origin && request.head.csrf_token.empty())
-        s3::fail(s3::kAccessDenied, "a browser must send X-CSRF-Token");
+        s3::fail(s3::kAccessDenied, "requests from a browser must include an X-CSRF-Token header");
     if (route.run == presign) return;
     // Such as dry_run: it must not be done all the same.
     if (request.head.second != request.path || request.body.find_first_not_of("{} \r\n") != std::string::npos) {
-        s3::fail(s3::kInvalidArgument, "this call takes no parameters");
+        s3::fail(s3::kInvalidArgument, "this endpoint takes no query parameters");
     }
 }
 
@@ -82,7 +82,7 @@ std::optional<WebWork> ClusterApi::work_of(const WebRequest& request) {
             }};
     }
     HttpAnswerText refusal = error_answer(allowed.empty() ? kNotFound.http : s3::kMethodNotAllowed.http,
-                                          "there is no such call: see /openapi.json");
+                                          "no such endpoint or method: see /openapi.json");
     if (!allowed.empty()) refusal.headers = str_cat("Allow: ", allowed, "\r\n");
     return WebWork{"", "", [refusal](const std::string&, const WebDone& done) { done(refusal); }};
 }
@@ -93,7 +93,7 @@ Task<> ClusterApi::serve(const Route& route, Call call, WebDone done) {
         // The other port would have asked for a certificate.
         if (options.needs_tls && call.access_key.empty() && route.action != "cluster:GetStatus" &&
             route.run != presign) {
-            s3::fail(s3::kAccessDenied, "with --tls=required this needs an access key (docs/identities.md)");
+            s3::fail(s3::kAccessDenied, "with --tls=required this request requires an access key (docs/identities.md)");
         }
         if (route.method != "GET") check_change(route, call);
         const Json::Value json = co_await route.run(call);

@@ -44,7 +44,7 @@ Answer get_jobs(Call& call) {
 
 Answer cancel_job(Call& call) {
     const bool was_there = co_await end(call.router, s3::whole_number(call.name).value_or(0));
-    if (!was_there) s3::fail(kNotFound, "there is no such job");
+    if (!was_there) s3::fail(kNotFound, "no such job");
     co_return Json::objectValue;
 }
 

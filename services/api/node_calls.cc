@@ -20,17 +20,17 @@ bool is_leaving(const pb::NodeStatus& informed, const std::string& node) {
 std::string what_keeps(const pb::ClusterStatus& status, const std::string& node) {
     const pb::NodeStatus& leader = *best_informed(status);
     const pb::CopiesReport& report = leader.copies_report();
-    if (!is_leaving(leader, node)) return "it is not drained";
+    if (!is_leaving(leader, node)) return "the node is not drained";
     if (!report.current() || report.configuration_index() < leader.raft().configuration_index())
-        return "its chunks are being counted";
+        return "the node's chunks are still being counted";
     for (const pb::CopiesReport::Node& line : report.nodes()) {
         if (line.node_id() != node || line.places() == 0) continue;
-        return str_cat(line.places(), " chunks are still on it", report.problem().empty() ? "" : ": ",
+        return str_cat(line.places(), " chunks are still on the node", report.problem().empty() ? "" : ": ",
                        report.problem());
     }
     for (const pb::NodeStatus& line : status.nodes()) {
         if (line.id() == node && line.groups().hosted() != 0)
-            return str_cat(line.groups().hosted(), " replicas of tables are still on it");
+            return str_cat(line.groups().hosted(), " table replicas are still on the node");
     }
     return "";
 }
@@ -58,7 +58,8 @@ Task<pb::ClusterStatus> look_at(s3::Router& router, std::string node) {
     const pb::NodeStatus* leader = best_informed(status);
     if (leader == nullptr || leader->id() != status.leader_id())
         s3::fail(s3::kUnavailable, "the cluster has no leader");
-    if (!members_of(leader->raft().configuration()).contains(node)) s3::fail(kNotFound, "there is no such member");
+    if (!members_of(leader->raft().configuration()).contains(node))
+        s3::fail(kNotFound, str_cat(node, " is not a member of the cluster"));
     co_return status;
 }
 
@@ -81,7 +82,7 @@ Task<> remove(s3::Router& router, std::string node) {
     const std::vector<pb::Group> groups = co_await router.groups("");
     for (const pb::Group& group : groups) {
         if (group.gone_at_us() == 0 && std::ranges::count(group.replicas(), node, &pb::GroupReplica::node) > 0) {
-            s3::fail(s3::kUnavailable, str_cat("group ", group.id(), " has yet to let it go"));
+            s3::fail(s3::kUnavailable, str_cat("Raft group ", group.id(), " has not removed the node yet"));
         }
     }
     co_await change(router, Change::REMOVE, node);
@@ -102,7 +103,7 @@ Task<> remove_when_drained(s3::Router& router, std::string node) {
             if (error.code == kNotFound) co_return;
             if (std::exchange(said, error.what()) == error.what()) continue;
             router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "api",
-                                                     "A decommission waits", {{"of", node}, {"reason", said}});
+                                                     "Decommission is waiting", {{"of", node}, {"reason", said}});
         }
     }
 }
@@ -144,7 +145,7 @@ Answer get_node(Call& call) {
     for (const Json::Value& line : nodes) {
         if (line["id"] == call.name) co_return line;
     }
-    s3::fail(kNotFound, "there is no such node");
+    s3::fail(kNotFound, "no such node");
 }
 
 Answer get_groups(Call& call) {
@@ -158,7 +159,7 @@ Answer drain(Call& call) {
     const pb::RaftConfiguration& members = best_informed(status)->raft().configuration();
     if (!is_leaving(*best_informed(status), call.name)) {
         if (std::ssize(members_of(members)) <= members.leaving_size() + 1)
-            s3::fail(kConflict, "no other node takes chunks");
+            s3::fail(kConflict, "no other node can store chunks; add a node first");
         co_await change(call.router, Change::LEAVE, call.name);
     }
     call.code = kAccepted;
@@ -182,7 +183,8 @@ Answer decommission(Call& call) {
 Answer remove_node(Call& call) {
     const pb::ClusterStatus status = co_await look_at(call.router, call.name);
     if (const std::string why = what_keeps(status, call.name); !why.empty()) {
-        s3::fail(kConflict, str_cat(why, ": POST ", call.request.path, "/decommission drains it, and removes it then"));
+        s3::fail(kConflict,
+                 str_cat(why, ": POST ", call.request.path, "/decommission drains the node and then removes it"));
     }
     co_await remove(call.router, call.name);
     co_return Json::objectValue;

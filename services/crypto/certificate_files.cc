@@ -66,7 +66,7 @@ int sync_directory(const std::string& prefix) {
 }
 
 std::string cannot_write(const std::string& path, int error) {
-    if (error == EEXIST) return str_cat(path, " is there already, and is not replaced: move it away first");
+    if (error == EEXIST) return str_cat(path, " already exists and will not be overwritten: move it away first");
     return str_cat("cannot write ", path, ": ", strerror(error));
 }
 

@@ -63,17 +63,16 @@ std::optional<Issuer> read_issuer(const Certificate& authority, std::string* err
         PEM_read_bio_X509(reader_of(authority.certificate).get(), nullptr, no_passphrase, nullptr));
     issuer.key.reset(PEM_read_bio_PrivateKey(reader_of(authority.key).get(), nullptr, no_passphrase, nullptr));
     if (!issuer.certificate || !issuer.key) {
-        *error = str_cat("the authority's ", issuer.certificate ? "key" : "certificate",
-                         " cannot be read: ", openssl_error());
+        *error = str_cat("the CA ", issuer.certificate ? "key" : "certificate", " cannot be read: ", openssl_error());
         return std::nullopt;
     }
     if (X509_check_private_key(issuer.certificate.get(), issuer.key.get()) != 1) {
         ERR_clear_error();
-        *error = "the authority's key belongs to another certificate";
+        *error = "the CA key does not match the CA certificate";
         return std::nullopt;
     }
     if (X509_check_ca(issuer.certificate.get()) == 0) {
-        *error = "this is no authority's certificate: it must not sign others";
+        *error = "the certificate is not a CA certificate and cannot sign other certificates";
         return std::nullopt;
     }
     return issuer;
@@ -169,7 +168,7 @@ std::optional<Certificate> make(const Plan& plan, const Issuer& issuer, std::str
     };
     std::optional<Certificate> result;
     if (fill_in()) result = as_pem(certificate.get(), key.get());
-    if (!result) *error = str_cat("cannot make a certificate for \"", plan.name, "\": ", openssl_error());
+    if (!result) *error = str_cat("cannot create a certificate for \"", plan.name, "\": ", openssl_error());
     return result;
 }
 
@@ -181,12 +180,12 @@ Period period_of(const Validity& validity) {
 bool fit_into(const X509* authority, int64_t now_s, Period* period, std::string* error) {
     tm end{};
     if (ASN1_TIME_to_tm(X509_get0_notAfter(authority), &end) != 1) {
-        *error = str_cat("the authority's certificate has no end: ", openssl_error());
+        *error = str_cat("cannot read the expiry time of the CA certificate: ", openssl_error());
         return false;
     }
     const int64_t end_s = timegm(&end);
     if (end_s <= now_s) {
-        *error = "the authority's certificate has expired: make a new authority, and new certificates for all";
+        *error = "the CA certificate has expired: create a new CA and reissue all certificates";
         return false;
     }
     period->until_s = std::min(period->until_s, end_s);
@@ -231,7 +230,7 @@ std::optional<Certificate> make_node_certificate(const Certificate& authority, s
                                                  const std::vector<std::string>& hosts, const Validity& validity,
                                                  std::string* error) {
     if (node_id == kThisMachine[0]) {
-        *error = "no node can be called localhost: every node's certificate has that name";
+        *error = "a node cannot be named localhost: every node certificate includes that name";
         return std::nullopt;
     }
     std::vector<std::string> names;

@@ -26,7 +26,7 @@ std::string make_cluster_certificates(const std::string& directory, std::span<co
                                       std::string_view client) {
     std::error_code failed;
     std::filesystem::create_directories(directory, failed);
-    if (failed) return str_cat("cannot make the directory ", directory, ": ", failed.message());
+    if (failed) return str_cat("cannot create the directory ", directory, ": ", failed.message());
     const Validity validity{std::time(nullptr), kDays};
     const auto at = [&](std::string_view name) { return str_cat(directory, "/", name); };
     std::string error;

@@ -161,8 +161,8 @@ std::optional<Header> parse_header(std::string_view text) {
 
 std::string problem_with_master(const std::string& directory, const std::string& master) {
     if (master.size() >= kMasterBytesMin) return "";
-    return str_cat("the key for ", directory, " has ", master.size(), " bytes: at least ", kMasterBytesMin,
-                   " are needed (`head -c 32 /dev/urandom | base64` makes a good one)");
+    return str_cat("the encryption key for ", directory, " has ", master.size(), " bytes: at least ", kMasterBytesMin,
+                   " are required (generate one with `head -c 32 /dev/urandom | base64`)");
 }
 
 std::optional<Json::Value> read_keys(const std::string& path, std::string* error) {
@@ -172,7 +172,7 @@ std::optional<Json::Value> read_keys(const std::string& path, std::string* error
     for (int format = 1; file && file->isObject() && format <= kKeysFormat; format++) {
         if ((*file)["format"] == format) return file;
     }
-    *error = str_cat(path, " is damaged, or of another version", error->empty() ? "" : ": ", *error);
+    *error = str_cat(path, " is damaged or has an unsupported format version", error->empty() ? "" : ": ", *error);
     return std::nullopt;
 }
 
@@ -190,7 +190,7 @@ class KeyedCipher final : public DiskKeys {
         std::optional<DataKeys> keys = open_with(*file, master_);
         if (!keys) keys = open_with(*file, master);  // An earlier try came as far as the rename.
         if (!keys || !std::ranges::includes(keys->all, keys_.all))
-            return str_cat(path, " is not the one that this node began with");
+            return str_cat(path, " was replaced after this node started");
         keys->add();
         // No file gets the new data key before that is durable.
         if (error = replace_file(path, text_of(*keys, master), 0600); !error.empty()) return error;
@@ -271,8 +271,8 @@ std::shared_ptr<DiskKeys> open_disk_keys(const std::string& directory, const Mas
     if (!error->empty()) return nullptr;
     DataKeys keys;
     if (!std::filesystem::exists(path) && has_sealed_files(directory)) {
-        *error = str_cat(directory, " has encrypted files, and their ", kDiskKeysName,
-                         " is missing: put it back, or empty the directory");
+        *error = str_cat(directory, " contains encrypted files, but ", kDiskKeysName,
+                         " is missing: restore it, or empty the directory");
         return nullptr;
     }
     if (std::filesystem::exists(path)) {
@@ -285,7 +285,8 @@ std::shared_ptr<DiskKeys> open_disk_keys(const std::string& directory, const Mas
         }
         std::optional<DataKeys> known = open_with(*file, master.former);
         if (!known) {
-            *error = str_cat(directory, " was encrypted with another key than the one given; nothing has changed");
+            *error = str_cat(directory,
+                             " was encrypted with a different key: check --encryption-key-file. Nothing was changed");
             return nullptr;
         }
         keys = std::move(*known);

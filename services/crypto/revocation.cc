@@ -59,12 +59,12 @@ std::string with_revoked(std::string_view authority_file, std::string_view autho
     const X509Pointer certificate = first_certificate(revoked);
     ERR_clear_error();
     if (!authority || !key || !certificate) {
-        *error = certificate ? "the authority's files cannot be read" : "there is no certificate in it";
+        *error = certificate ? "cannot read the CA files" : "the file contains no certificate";
         return "";
     }
     if (X509_verify(certificate.get(), X509_get0_pubkey(authority.get())) != 1) {
         ERR_clear_error();
-        *error = "this authority has not signed it";
+        *error = "the certificate was not signed by this CA";
         return "";
     }
     // Other authorities, and their lists, stay as they are.
@@ -89,7 +89,7 @@ std::string with_revoked(std::string_view authority_file, std::string_view autho
                       X509_CRL_set1_lastUpdate(list.get(), now.get()) == 1 &&
                       X509_CRL_set1_nextUpdate(list.get(), X509_get0_notAfter(authority.get())) == 1 &&
                       X509_CRL_sort(list.get()) == 1 && X509_CRL_sign(list.get(), key.get(), EVP_sha256()) > 0;
-    if (!made) *error = str_cat("cannot sign the list: ", openssl_error());
+    if (!made) *error = str_cat("cannot sign the certificate revocation list: ", openssl_error());
     return made ? certificates + pem_of<PEM_write_bio_X509_CRL>(list.get()) + lists : "";
 }
 

@@ -16,7 +16,7 @@ Task<pb::QueryResult> ask_replica(Router& router, std::string node, uint32_t gro
     question->mutable_query()->set_any_node(true);
     Message reply = co_await router.ask_node(node, pb::ACTOR_FILES, group, std::move(question));
     if (status_of(reply).code() != pb::STATUS_OK) {
-        fail(kUnavailable, str_cat("The copy on ", node, " cannot be compared: ", status_of(reply).message()));
+        fail(kUnavailable, str_cat("The replica on ", node, " cannot be compared: ", status_of(reply).message()));
     }
     co_return std::move(*reply->mutable_query_result());
 }
@@ -150,11 +150,11 @@ Task<> give_up(Router& router, pb::Group group, std::string node) {
     }
     if (status_of(reply).code() != pb::STATUS_OK) {
         fail(kUnavailable,
-             str_cat("The copy on ", node, " differs, and cannot be given up now: ", status_of(reply).message()));
+             str_cat("The replica on ", node, " has diverged and cannot be rebuilt now: ", status_of(reply).message()));
     }
     const std::string kept = aside == 0 ? "none" : str_cat(aside, " in table ", outvoted_table(group.id()));
     router.world().dispatcher.logger().write(
-        LogLevel::kError, router.wall_us(), "tables", "A replica differs from both others, and is made anew",
+        LogLevel::kError, router.wall_us(), "tables", "Rebuilding a replica that differs from the other two",
         {{"table", group.name()}, {"group", group.id()}, {"on", node}, {"rows_put_aside", kept}});
 }
 
@@ -214,7 +214,7 @@ Task<> AntiEntropy::compare(bool all_groups) {
             {{"table", one.table}, {"group", one.group}, {"one", one.node}, {"other", one.other_node}});
     }
     dispatcher.metrics()
-        .gauge("sandstore_replicas_differing", "Pairs of replicas with different rows, as last compared here.")
+        .gauge("sandstore_replicas_differing", "Pairs of replicas with different rows in this node's last comparison.")
         .set(static_cast<double>(found.differences.size()));
     found.ended_us = router_.wall_us();
     last_ = std::move(found);

@@ -10,7 +10,8 @@ constexpr uint64_t kBlobsMin = 8;
 constexpr uint64_t kEntryBytes = 512;  // Beside the content.
 
 Counter& lookups(MetricsRegistry& metrics, const char* result) {
-    return metrics.counter("sandstore_s3_cache_lookups_total", "For content that is small enough for the cache.",
+    return metrics.counter("sandstore_s3_cache_lookups_total",
+                           "Lookups in the S3 content cache, for objects small enough to be cached.",
                            {{"result", result}});
 }
 
@@ -20,7 +21,7 @@ BlobCache::BlobCache(uint64_t bytes_max, MetricsRegistry& metrics)
     : bytes_max_(bytes_max),
       hits_(lookups(metrics, "hit")),
       misses_(lookups(metrics, "miss")),
-      size_(metrics.gauge("sandstore_s3_cache_bytes", "Of content in the cache.")) {}
+      size_(metrics.gauge("sandstore_s3_cache_bytes", "Bytes of object content in the S3 cache.")) {}
 
 bool BlobCache::is_for(uint64_t blob_bytes) const {
     return blob_bytes <= std::min(kBlobBytesMax, bytes_max_ / kBlobsMin);

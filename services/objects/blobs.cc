@@ -131,7 +131,7 @@ Task<BlobReader::Piece> BlobReader::fetch() {
     }
     while (part_ < object_.parts_size() && offset_ >= object_.parts(part_).size())
         offset_ -= object_.parts(part_++).size();
-    if (part_ == object_.parts_size()) fail(kInternalError, "The object is longer than its parts");
+    if (part_ == object_.parts_size()) fail(kInternalError, "The object's size exceeds the total size of its parts");
     const pb::ObjectPart& part = object_.parts(part_);
     const uint64_t length = std::min(std::min(left_, part.size() - offset_), transfer_.piece_bytes());
     piece.blob = part.blob();
@@ -164,8 +164,8 @@ Task<Payload> BlobReader::read(const std::string& blob, uint64_t offset, uint64_
         if (level_ != pb::CONSISTENCY_ONE) break;
         level_ = pb::CONSISTENCY_QUORUM;  // The row was newer than what that replica knows of files.
     }
-    fail(kInternalError, str_cat("The content is gone, in ", path,
-                                 ": the object was replaced while it was read, or somebody has removed that file"));
+    fail(kInternalError, str_cat("The object's data file ", path,
+                                 " is missing: the object was overwritten during the read, or the file was deleted"));
 }
 
 }  // namespace sandstore::s3

@@ -210,7 +210,8 @@ Task<> BucketView::list_objects(const Found& directory, const pb::ListDirectory&
 
 Task<Message> BucketView::read(const Found& file, const pb::ClientRead& wanted) {
     if (file.name.sequence == 0) throw Errno{pb::STATUS_EISDIR};
-    if (!file.object.key_check().empty()) fail(kAccessDenied, "It is encrypted with a key of the client that put it");
+    if (!file.object.key_check().empty())
+        fail(kAccessDenied, "The object is encrypted with a customer-provided key (SSE-C)");
     const uint64_t offset = std::min(wanted.offset(), file.object.size());
     BlobReader reader(store_, file.bucket, file.object, offset, std::min(wanted.length(), file.object.size() - offset));
     Message reply;

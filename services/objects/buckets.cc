@@ -28,7 +28,7 @@ BucketPointer parse_bucket(const pb::TableRow& row, std::string* error) {
 BucketPointer bucket_in(const pb::TableRow& row) {
     std::string error;
     if (BucketPointer bucket = parse_bucket(row, &error)) return bucket;
-    fail(kInternalError, str_cat("This node cannot read the settings of ", row.key(), ": update it. ", error));
+    fail(kInternalError, str_cat("This node cannot read the settings of ", row.key(), ": upgrade the node. ", error));
 }
 
 // One that cannot be read is a name and no more, and hides no other one. Who opens it is told why.
@@ -190,8 +190,8 @@ Task<> Buckets::make_places(const Bucket& bucket) {
     co_await router_.ask_root(make_table(kBucketsTable), pb::STATUS_EEXIST);
     const Message above = co_await router_.ask_root(make_directory(kBlobsDirectory));
     if (above->mutation_result().attributes().uid() != 0) {
-        fail(kInternalError,
-             str_cat("The directory ", kBlobsDirectory, " is for objects, and is not root's: move it away"));
+        fail(kInternalError, str_cat("The directory ", kBlobsDirectory,
+                                     " is reserved for object data but is not owned by root: rename it"));
     }
     co_await router_.ask_root(make_directory(blob_directory(bucket.table())));
     co_await router_.ask_root(make_table(bucket.table()));

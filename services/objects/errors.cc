@@ -50,18 +50,18 @@ void demand(pb::ObjectRefusal refusal) {
         case pb::REFUSAL_PRECONDITION:
             fail(kPreconditionFailed, "At least one of the pre-conditions you specified did not hold");
         case pb::REFUSAL_INVALID_PART:
-            fail(kInvalidPart, "A part was not uploaded, or its ETag or checksum is another.");
+            fail(kInvalidPart, "A part was not uploaded, or its ETag or checksum does not match.");
         case pb::REFUSAL_LOCKED:
             fail(kAccessDenied, "Access Denied because object protected by object lock.");
         case pb::REFUSAL_MARKER:
             fail(kMethodNotAllowed, "The specified version is a delete marker.");
         case pb::REFUSAL_NOT_RESERVED:
-            fail({400, "RequestTimeout"}, "The upload stood still for too long and was given up: send it again.");
+            fail({400, "RequestTimeout"}, "The upload was idle for too long and was aborted. Retry the upload.");
         case pb::REFUSAL_OTHER_RANGE:
             fail({409, "KeysInSeveralRanges"},
-                 "This key is in another range than the lowest of the batch: send it in one of its own.");
+                 "This key is in a different key range from the lowest key of the batch. Send it in a separate batch.");
         default:
-            fail(kSlowDown, "Somebody keeps trying to delete the bucket: try again.");
+            fail(kSlowDown, "A concurrent request is deleting the bucket. Try again.");
     }
 }
 

@@ -106,7 +106,7 @@ Task<> ObjectStore::delete_bucket(BucketPointer bucket) {
         co_await buckets_.bury(deleted.name());
         co_return;
     }
-    fail({409, "OperationAborted"}, "Others are writing to the bucket: try again.");
+    fail({409, "OperationAborted"}, "The bucket has concurrent writes in progress. Try again.");
 }
 
 Task<> ObjectStore::demand_empty(BucketPointer bucket) {
@@ -118,7 +118,7 @@ Task<> ObjectStore::demand_empty(BucketPointer bucket) {
         const pb::ObjectsRead found = co_await list(bucket, "", any);
         if (found.entries().empty()) continue;
         fail({409, "BucketNotEmpty"}, kind == List::UPLOADS
-                                          ? "The bucket has multipart uploads under way: abort them first"
+                                          ? "The bucket has multipart uploads in progress. Abort them first."
                                           : "The bucket you tried to delete is not empty");
     }
 }
@@ -196,7 +196,7 @@ Task<> ObjectStore::demand_same_rows(std::string table, pb::KeyRange rows) {
     for (const Difference& one : found.differences) {
         fail(kUnavailable,
              str_cat(one.node, " and ", one.other_node, " differ in group ", one.group,
-                     found.given_up > 0 ? ": the wrong copy is being made anew, try again" : ": see docs/s3.md"));
+                     found.given_up > 0 ? ": the diverged replica is being rebuilt, try again" : ": see docs/s3.md"));
     }
 }
 

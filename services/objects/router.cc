@@ -153,8 +153,9 @@ Task<std::string> Router::lost_partner() {
         probe->mutable_query()->mutable_stat()->mutable_at()->set_path("/");
         const Message reply = co_await ask_node("", pb::ACTOR_FILES, 0, std::move(probe));
         if (status_of(reply).code() != pb::STATUS_NOT_LEADER) co_return other;
-        fail(kUnavailable,
-             other + " is lost, and this node was started since: it does not know how much of its log counts.");
+        fail(kUnavailable, other +
+                               " is unreachable, and this node has restarted since: it cannot tell which of its log "
+                               "entries are committed.");
     }
     co_return "";
 }

@@ -91,7 +91,10 @@ class Sweep {
 
     void count(const char* what) {
         MetricsRegistry& metrics = store_.router().world().dispatcher.metrics();
-        metrics.counter("sandstore_s3_swept_total", "What this node has removed in the background.", {{"what", what}})
+        metrics
+            .counter("sandstore_s3_swept_total",
+                     "Items removed by this node's background sweep (lifecycle rules and garbage collection).",
+                     {{"what", what}})
             .add();
     }
 
@@ -111,7 +114,8 @@ bool is_ours(const World& world, const Bucket& bucket, uint64_t turn) {
 
 void complain(Router& router, std::string_view bucket, const Error& error) {
     if (error.code == kNoSuchBucket) return;
-    router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "s3", "Not swept in this turn",
+    router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "s3",
+                                             "Background sweep failed and will be retried",
                                              {{"bucket", bucket}, {"error", error.what()}});
 }
 

@@ -78,7 +78,7 @@ std::string_view expected_value(Compares compares) {
         case Compares::kNumber:
             return "a number like 10 or 2.5";
         case Compares::kMoment:
-            return "a date like 2026-08-15T07:30:00Z, or seconds since 1970";
+            return "a date like 2026-08-15T07:30:00Z, or a Unix timestamp";
         case Compares::kAddress:
             return "an address like 203.0.113.7 or a range like 203.0.113.0/24 or 2001:db8::/32";
         default:
@@ -108,18 +108,18 @@ std::optional<Condition> Condition::parse(std::string_view name, std::string_vie
     if (!condition.read_name(name, error)) return std::nullopt;
     condition.key_ = lower_case(key);
     if (key.find(':') == std::string_view::npos || key.find_first_of(" *?$") != std::string_view::npos) {
-        *error = str_cat("\"", one_line(key), "\" is no key of a condition: they look like aws:SourceIp or s3:prefix");
+        *error = str_cat("\"", one_line(key), "\" is not a valid condition key; examples: aws:SourceIp, s3:prefix");
         return std::nullopt;
     }
     const bool is_list = values.isArray();
     if (is_list && values.empty()) {
-        *error = str_cat(name, " has no value for ", key, ": one or a list of them is needed");
+        *error = str_cat(name, " has no value for ", key, ": expected a value or a list of values");
         return std::nullopt;
     }
     for (Json::ArrayIndex i = 0; i < (is_list ? values.size() : 1); ++i) {
         const std::optional<std::string> text = text_of(is_list ? values[i] : values);
         if (!text) {
-            *error = str_cat("the values of ", key, " in ", name, " must be texts, numbers, true or false");
+            *error = str_cat("the values of ", key, " in ", name, " must be strings, numbers or booleans");
             return std::nullopt;
         }
         std::optional<Operand> operand = condition.read_value(*text, variables, error);
@@ -138,13 +138,14 @@ bool Condition::read_name(std::string_view name, std::string* error) {
     if (if_exists_) name.remove_suffix(kIfExists.size());
     const auto* found = std::ranges::find(kOperators, name, &ConditionOperator::name);
     if (found == std::end(kOperators)) {
-        *error = str_cat("\"", one_line(whole), "\" is no operator of conditions: there are ", operator_names(),
-                         ", each but Null also with IfExists behind it and ForAllValues: or ForAnyValue: before it");
+        *error =
+            str_cat("\"", one_line(whole), "\" is not a valid condition operator; expected one of ", operator_names(),
+                    " (all but Null accept the suffix IfExists and the prefix ForAllValues: or ForAnyValue:)");
         return false;
     }
     operator_ = found;
     if (found->compares == Compares::kPresence && whole != name) {
-        *error = str_cat("Null says itself whether a key is there: it stands alone, not as ", whole);
+        *error = str_cat("the Null operator takes no prefix or suffix: ", whole);
         return false;
     }
     return true;

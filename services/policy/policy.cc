@@ -29,7 +29,7 @@ std::string unknown_element(const Json::Value& object, std::span<const std::stri
         if (std::ranges::find(known, name) != known.end()) continue;
         std::string names;
         for (const std::string_view element : known) str_append(&names, names.empty() ? "" : ", ", element);
-        return str_cat("there is no element ", quoted(name), ": allowed are ", names);
+        return str_cat("unknown element ", quoted(name), ": expected one of ", names);
     }
     return "";
 }
@@ -43,18 +43,19 @@ std::string wrong_action(const std::string& action) {
                std::string_view(":*?-_").find(c) != std::string_view::npos;
     });
     if (action == "*" || (is_named && is_plain)) return "";
-    return str_cat(quoted(action), " is no action: they look like s3:GetObject, s3:Get* or *");
+    return str_cat(quoted(action), " is not a valid action; examples: s3:GetObject, s3:Get*, *");
 }
 
 std::string wrong_resource(const std::string& resource, bool variables) {
     if (resource == "*") return "";
     const std::vector<std::string_view> parts = arn_parts(resource, variables);
     if (parts.size() != kArnParts || parts[0] != "arn" || parts.back().empty()) {
-        return str_cat(quoted(resource), " is no resource: they look like arn:aws:s3:::photos/* or *");
+        return str_cat(quoted(resource), " is not a valid resource; examples: arn:aws:s3:::photos/*, *");
     }
     const size_t name_at = resource.size() - parts.back().size();
     if (!variables || resource.find("${") >= name_at) return "";
-    return str_cat(quoted(resource), " has a variable before its fifth colon: they are allowed only behind it");
+    return str_cat(quoted(resource),
+                   " has a variable before its fifth colon: variables are allowed only in the resource part of an ARN");
 }
 
 // Reads one statement. What fails says why in `error`, without naming the statement.
@@ -82,8 +83,8 @@ class StatementReader {
         const bool has_both = json_.isMember(name) && json_.isMember(negated);
         if (!has_both && json_.isMember(name)) return name;
         if (!has_both && json_.isMember(negated)) return negated;
-        fail(str_cat(has_both ? "it has both " : "it has neither ", name, has_both ? " and " : " nor ", negated,
-                     ": exactly one of them is needed"));
+        fail(str_cat(has_both ? "has both " : "has neither ", name, has_both ? " and " : " nor ", negated,
+                     ": exactly one is required"));
         return "";
     }
 
@@ -91,32 +92,32 @@ class StatementReader {
     bool read_texts(const Json::Value& json, std::string_view element, std::vector<std::string>* texts) {
         if (json.isString()) texts->push_back(json.asString());
         for (const Json::Value& item : json.isArray() ? json : Json::Value(Json::arrayValue)) {
-            if (!item.isString()) return fail(str_cat(element, " must be a text or a list of texts"));
+            if (!item.isString()) return fail(str_cat(element, " must be a string or a list of strings"));
             texts->push_back(item.asString());
         }
-        return !texts->empty() || fail(str_cat(element, " must be a text or a list of texts, and not empty"));
+        return !texts->empty() || fail(str_cat(element, " must be a string or a non-empty list of strings"));
     }
 
     bool read_effect() {
         const Json::Value& effect = json_["Effect"];
         statement_.denies = effect == "Deny";
         if (statement_.denies || effect == "Allow") return true;
-        return fail(str_cat(effect.isNull() ? "it has no Effect" : "its Effect is something else",
-                            ": \"Allow\" or \"Deny\" is needed"));
+        return fail(
+            str_cat(effect.isNull() ? "Effect is missing" : "Effect is invalid", ": expected \"Allow\" or \"Deny\""));
     }
 
     bool read_principals() {
         const bool has_some = json_.isMember("Principal") || json_.isMember("NotPrincipal");
         if (kind_ == PolicyKind::kIdentity) {
             return !has_some || fail(
-                                    "it names principals, which only policies of resources do: this one holds for whom "
-                                    "it is attached to");
+                                    "Principal and NotPrincipal are allowed only in resource policies; an identity "
+                                    "policy applies to the user or group that it is attached to");
         }
         const std::string name = one_of_two("Principal");
         if (name.empty()) return false;
         statement_.not_principals = name != "Principal";
         if (statement_.not_principals && !statement_.denies) {
-            return fail("NotPrincipal with Allow would let in everybody else: it is allowed with Deny only");
+            return fail("NotPrincipal is allowed only with Deny: with Allow it would grant access to everyone else");
         }
         const Json::Value& json = json_[name];
         std::vector<std::string> texts;
@@ -130,8 +131,9 @@ class StatementReader {
         for (const std::string& text : texts) {
             statement_.principals.push_back(canonical_principal(text));
             if (!statement_.principals.back().empty()) continue;
-            return fail(str_cat(quoted(text), " is no principal: they look like arn:aws:iam:::user/ada, without ",
-                                "wildcards, or * for everybody"));
+            return fail(str_cat(quoted(text),
+                                " is not a valid principal: expected an ARN like arn:aws:iam:::user/ada without ",
+                                "wildcards, or * for everyone"));
         }
         return true;
     }
@@ -163,7 +165,7 @@ class StatementReader {
             for (const std::string& key : json[name].getMemberNames()) {
                 if (std::ranges::find(keys, lower_case(key)) != keys.end()) {
                     return fail(
-                        str_cat(name, " has the key ", quoted(key), " twice, in another case: once is allowed"));
+                        str_cat(name, " has the key ", quoted(key), " twice (condition keys are case-insensitive)"));
                 }
                 keys.push_back(lower_case(key));
                 std::optional<Condition> condition = Condition::parse(name, key, json[name][key], variables_, &error_);
@@ -183,17 +185,17 @@ class StatementReader {
 
 // What is wrong with the document around its statements; empty when nothing is.
 std::string wrong_document(const Json::Value& json) {
-    if (!json.isObject()) return "a policy is a JSON object: {\"Version\": \"2012-10-17\", \"Statement\": [...]}";
+    if (!json.isObject()) return "a policy must be a JSON object: {\"Version\": \"2012-10-17\", \"Statement\": [...]}";
     if (std::string unknown = unknown_element(json, kDocumentElements); !unknown.empty()) return unknown;
     const Json::Value& version = json["Version"];
     if (json.isMember("Version") && version != std::string(kVersionWithVariables) &&
         version != std::string(kVersionWithout)) {
-        return str_cat("Version says which language this is: allowed are \"", kVersionWithVariables, "\" and \"",
-                       kVersionWithout, "\"");
+        return str_cat("Version must be \"", kVersionWithVariables, "\" or \"", kVersionWithout, "\"");
     }
-    if (json.isMember("Id") && !json["Id"].isString()) return "Id must be a text";
+    if (json.isMember("Id") && !json["Id"].isString()) return "Id must be a string";
     const Json::Value& statements = json["Statement"];
-    if (!statements.isObject() && !statements.isArray()) return "Statement is needed: one object or a list of them";
+    if (!statements.isObject() && !statements.isArray())
+        return "Statement is required and must be an object or a list of objects";
     return "";
 }
 
@@ -232,12 +234,12 @@ std::optional<Policy> parse_policy(std::string_view text, PolicyKind kind, std::
         const bool has_sid = item.isObject() && item.isMember("Sid");
         if (has_sid && item["Sid"].isString()) statement.sid = item["Sid"].asString();
         if (!item.isObject()) {
-            *error = "it must be an object";
+            *error = "must be an object";
         } else if (has_sid && !item["Sid"].isString()) {
-            *error = "Sid must be a text";
+            *error = "Sid must be a string";
         } else if (!statement.sid.empty() && std::ranges::find(policy.statements, statement.sid,
                                                                &PolicyStatement::sid) != policy.statements.end()) {
-            *error = "another statement has this Sid: each is allowed once";
+            *error = "duplicate Sid: each statement's Sid must be unique";
         } else if (StatementReader(item, kind, variables, &statement, error).read()) {
             policy.statements.push_back(std::move(statement));
             continue;

@@ -132,8 +132,9 @@ void TextPattern::add_text(std::string_view text) {
 bool TextPattern::add_variable(std::string_view* text, std::string* error) {
     const size_t length = variable_length(*text);
     const std::string_view whole = text->substr(0, length);
-    *error = str_cat("\"", length == 0 ? *text : whole, "\" is no variable: they look like ${aws:username}, ",
-                     "${aws:username, 'nobody'}, ${*}, ${?} or ${$}");
+    *error =
+        str_cat("\"", length == 0 ? *text : whole, "\" is not a valid policy variable; examples: ${aws:username}, ",
+                "${aws:username, 'nobody'}, ${*}, ${?} or ${$}");
     if (length == 0) return false;
     text->remove_prefix(length);
     const std::string_view inside = whole.substr(kVariable.size(), length - kVariable.size() - 1);

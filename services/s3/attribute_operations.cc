@@ -18,7 +18,7 @@ Task<> amend(Call& call, pb::ChangeObject step) {
     step.mutable_amend()->set_version(object.named() ? object.sequence() : call.version());
     const pb::ObjectChanged changed = co_await call.store.change(call.bucket, call.request.key, std::move(step));
     if (changed.refusal() == pb::REFUSAL_PRECONDITION)
-        fail({409, "OperationAborted"}, "The object was replaced meanwhile: try again.");
+        fail({409, "OperationAborted"}, "The object was overwritten by a concurrent request. Try again.");
     demand(changed.refusal());
     call.add_version(changed.version());
     const int code = call.request.method == "DELETE" ? kNoContent : kOk;

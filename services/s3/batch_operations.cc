@@ -45,7 +45,7 @@ Task<Json::Value> read_all(Call& call, const std::vector<BatchItem>& items) {
         if (!entry.has_object() && !call.has_right("s3:ListBucket", call.bucket.get(), "")) call.deny();
         customer_key(call).demand_fits(entry.object());
         if ((bytes += entry.object().size()) > kJsonBytesMax)
-            fail(kEntityTooLarge, "The objects of a batch have at most 1 MiB.");
+            fail(kEntityTooLarge, "The objects in a batch must not exceed 1 MiB in total.");
         reads.push_back(read_one(call, keys[reads.size()], entry));
     }
     demand(found.refusal());
@@ -113,7 +113,7 @@ Task<> batch(Call& call) {
     if (call.user().empty()) call.deny();
     if (customer_key(call) || call.request.query.contains("versionId") ||
         call.request.headers.contains("x-amz-copy-source")) {
-        fail(kInvalidArgument, "A batch takes no key of the client's, no version and no source.");
+        fail(kInvalidArgument, "A batch does not support SSE-C keys, version ids or copy sources.");
     }
     const std::string document = co_await call.read_document(kJsonBytesMax);
     const std::vector<BatchItem> items = batch_in(document);

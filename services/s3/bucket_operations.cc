@@ -59,7 +59,8 @@ Task<> list_buckets(Call& call) {
 Task<> create_bucket(Call& call) {
     if (!is_bucket_name(call.request.bucket)) {
         fail({400, "InvalidBucketName"},
-             "The name of a bucket has 3 to 63 lower-case letters, digits, dots and dashes, and is no address.");
+             "A bucket name must have 3 to 63 lower-case letters, digits, dots or hyphens, and must not be an IP "
+             "address.");
     }
     const pb::Bucket bucket = describe_bucket(call);
     const std::string document = co_await call.read_document();
@@ -74,7 +75,7 @@ Task<> create_bucket(Call& call) {
     // Nobody is to believe in a lock that is not there.
     if (other && (call.options.region != kFirstRegion || bucket.object_lock() > other->settings.object_lock() ||
                   bucket.acl() != other->settings.acl())) {
-        fail({409, "BucketAlreadyOwnedByYou"}, "You have made this bucket already.");
+        fail({409, "BucketAlreadyOwnedByYou"}, "The bucket already exists and you own it.");
     }
     call.add_header("Location", "/" + bucket.name());
     co_await call.answer(kOk);
@@ -131,7 +132,7 @@ Task<> preflight(Call& call) {
     const std::string_view origin = call.request.header("origin");
     const std::string_view method = call.request.header("access-control-request-method");
     if (origin.empty() || method.empty())
-        fail({400, "BadRequest"}, "OPTIONS needs Origin and Access-Control-Request-Method.");
+        fail({400, "BadRequest"}, "An OPTIONS request requires the Origin and Access-Control-Request-Method headers.");
     const std::string headers =
         cors_headers(call.bucket->settings, origin, method, call.request.header("access-control-request-headers"));
     if (headers.empty()) fail({403, "AccessForbidden"}, "CORSResponse: This CORS request is not allowed.");

@@ -26,7 +26,8 @@ void Call::expect_body(uint64_t bytes_max, ErrorCode beyond) {
     decoder_.emplace(request.headers, claim_ ? &*claim_ : nullptr, key_);
     body_bytes_left_ = bytes_max;
     beyond_ = beyond;
-    if (decoder_->length() > bytes_max) fail(beyond, str_cat("The body may have ", bytes_max, " bytes at most."));
+    if (decoder_->length() > bytes_max)
+        fail(beyond, str_cat("The request body must not exceed ", bytes_max, " bytes."));
 }
 
 Task<std::string> Call::read() {
@@ -38,7 +39,7 @@ Task<std::string> Call::read() {
             co_return bytes;
         }
         bytes = decoder_->decode(std::move(bytes));
-        if (bytes.size() > body_bytes_left_) fail(beyond_, "The body is longer than it may be.");
+        if (bytes.size() > body_bytes_left_) fail(beyond_, "The request body exceeds the maximum allowed size.");
         body_bytes_left_ -= bytes.size();
         if (!bytes.empty()) co_return bytes;
     }

@@ -24,9 +24,9 @@ Task<> Call::find_bucket(bool is_needed, bool only_reads) {
 
 void Call::demand_partner() const {
     if (lost_partner_.empty()) return;
-    fail(kUnavailable, str_cat("The cluster has two nodes, and ", lost_partner_,
-                               " is lost: until it is back nothing is "
-                               "changed, and reads are of one copy."));
+    fail(kUnavailable,
+         str_cat("The cluster has two nodes, and ", lost_partner_,
+                 " is unreachable. Until it returns, writes are rejected and reads use a single replica."));
 }
 
 void Call::begin_writing() {

@@ -43,7 +43,8 @@ Task<> Call::log_in(std::optional<Claim> claim) {
             keeper->cache().renew(renewed.callback());
             const bool is_known = co_await renewed;
             if (!is_known)
-                fail(kUnavailable, "This node cannot reach a majority, so it does not know who may do what.");
+                fail(kUnavailable,
+                     "This node cannot reach a majority, so it cannot check permissions. Try another node.");
         }
         key_ = gateway_.prove(guest_, *claim_);
         exchange.welcome();

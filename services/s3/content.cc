@@ -14,7 +14,7 @@ void check_encryption(const Call& call) {
     const std::string_view wanted = call.request.header("x-amz-server-side-encryption");
     if (wanted.starts_with("aws:kms")) fail(kNotImplemented, "SSE-KMS is not implemented.");
     if (!wanted.empty() && (wanted != "AES256" || customer_key(call))) {
-        fail(kInvalidArgument, "x-amz-server-side-encryption is AES256, and does not go with a key of the client's.");
+        fail(kInvalidArgument, "x-amz-server-side-encryption must be AES256, and cannot be combined with SSE-C.");
     }
     if (!wanted.empty() || !call.bucket->document("encryption").empty()) demand_encrypted_disks(call);
 }
@@ -31,7 +31,7 @@ void describe_lock(Call& call, pb::ObjectVersion* object) {
     if (hold.empty()) return;
     demand_object_lock(call);
     call.demand_right("s3:PutObjectLegalHold");
-    if (hold != "ON" && hold != "OFF") fail(kInvalidArgument, "A legal hold is ON or OFF.");
+    if (hold != "ON" && hold != "OFF") fail(kInvalidArgument, "The legal hold status must be ON or OFF.");
     object->set_legal_hold(hold == "ON");
 }
 
@@ -40,7 +40,7 @@ void describe_lock(Call& call, pb::ObjectVersion* object) {
 CustomerKey customer_key(const Call& call, std::string_view prefix) {
     const CustomerKey key(call.request.headers, prefix);
     if (key && !call.is_private())
-        fail(kInvalidArgument, "A key of the client's must be sent over a secure connection.");
+        fail(kInvalidArgument, "Requests with a customer-provided key (SSE-C) must use a secure connection.");
     return key;
 }
 
@@ -50,7 +50,7 @@ void demand_object_lock(const Call& call) {
 
 void demand_encrypted_disks(const Call& call) {
     if (!call.options.encrypts_disks)
-        fail(kNotImplemented, "SSE-S3 needs nodes with encrypted disks (--encryption-key-file).");
+        fail(kNotImplemented, "SSE-S3 requires encryption at rest on the nodes (--encryption-key-file).");
 }
 
 pb::ObjectVersion describe_new(Call& call) {
@@ -60,10 +60,10 @@ pb::ObjectVersion describe_new(Call& call) {
         if (request.headers.contains(name)) fail(kNotImplemented, str_cat(name, " is not implemented."));
     }
     if (request.query.contains("partNumber") || request.query.contains("versionId")) {
-        fail(kInvalidArgument, "This operation takes neither a partNumber nor a versionId.");
+        fail(kInvalidArgument, "This operation does not accept partNumber or versionId.");
     }
     if (request.headers.contains("x-amz-website-redirect-location"))
-        fail(kNotImplemented, "Websites are not implemented.");
+        fail(kNotImplemented, "Website redirects are not implemented.");
     check_encryption(call);
     pb::ObjectVersion object;
     *object.mutable_headers() = metadata_in(request.headers);
@@ -85,7 +85,7 @@ pb::ChangeObject put_step(const Call& call, pb::ObjectVersion object) {
         step.set_if_match(std::string(unquoted(call.request.header("if-match"))));
     if (!call.request.headers.contains("if-none-match")) return step;
     if (unquoted(call.request.header("if-none-match")) != "*")
-        fail(kNotImplemented, "If-None-Match of a write must be *.");
+        fail(kNotImplemented, "If-None-Match must be * on a write.");
     step.mutable_put()->set_if_absent(true);
     return step;
 }
@@ -157,7 +157,8 @@ Task<> Intake::add_body() {
 }
 
 Task<> Intake::add_copy(const CopySource& source, uint64_t offset, uint64_t length) {
-    if (length > kPutBytesMax) fail(kInvalidRequest, "More than 5 GiB are copied in parts.");
+    if (length > kPutBytesMax)
+        fail(kInvalidRequest, "The copy source is larger than 5 GiB. Use a multipart copy (UploadPartCopy).");
     const CustomerKey key = customer_key(call_, CustomerKey::kOfSource);
     BlobReader reader(call_.store, source.bucket, source.object, offset, length);
     while (true) {

@@ -9,7 +9,7 @@ namespace {
 constexpr size_t kKeysMax = 4096;
 
 Counter& body_bytes(Dispatcher& dispatcher, const char* direction) {
-    return dispatcher.metrics().counter("sandstore_s3_body_bytes_total", "Of S3 requests and answers.",
+    return dispatcher.metrics().counter("sandstore_s3_body_bytes_total", "Body bytes of S3 requests and responses.",
                                         {{"direction", direction}});
 }
 
@@ -33,7 +33,7 @@ Task<> Gateway::serve(HttpExchange& exchange) {
         failure = error;
     }
     if (failure && (failure->code == kInternalError || exchange.is_answered())) {
-        dispatcher_.logger().write(LogLevel::kError, dispatcher_.wall_us(), "s3", "A request failed",
+        dispatcher_.logger().write(LogLevel::kError, dispatcher_.wall_us(), "s3", "Request failed",
                                    {{"path", call.request.path}, {"error", failure->what()}});
     }
     if (failure) co_await call.refuse(*failure);
@@ -45,7 +45,7 @@ Task<> Gateway::dispatch(Call& call) {
     Request& request = call.request =
         Request::parse(head.method, head.target, std::move(head.headers), options_.domain);
     if (options_.needs_tls && !call.exchange.is_secure())
-        fail(kInvalidRequest, "This port speaks HTTPS only (--tls=required).");
+        fail(kInvalidRequest, "This port accepts only HTTPS (--tls=required).");
     std::optional<Claim> claim;
     // A browser asks ahead with the URL that was signed for the request to come.
     if (request.method != "OPTIONS") claim = claim_of(&request, options_.region, dispatcher_.wall_us());
@@ -92,9 +92,10 @@ std::shared_ptr<SigningKey> Gateway::prove(const Guest& guest, const Claim& clai
 void Gateway::measure(const Call& call, uint64_t took_us) {
     Histogram*& durations = durations_[{call.operation, call.code()}];
     if (durations == nullptr) {
-        durations = &dispatcher_.metrics().histogram(
-            "sandstore_s3_request_duration_seconds", "From the head of an S3 request to the end of its answer.",
-            {{"op", std::string(call.operation)}, {"code", str_cat(call.code())}});
+        durations =
+            &dispatcher_.metrics().histogram("sandstore_s3_request_duration_seconds",
+                                             "S3 request latency, from the request headers to the end of the response.",
+                                             {{"op", std::string(call.operation)}, {"code", str_cat(call.code())}});
     }
     durations->observe_us(took_us);
     received_bytes_.add(call.received_bytes());

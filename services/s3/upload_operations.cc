@@ -39,7 +39,7 @@ void choose_checksum(Call& call, pb::ObjectVersion* upload) {
     const pb::ChecksumKind kind = checksum_called(call.request.header("x-amz-checksum-algorithm"));
     const std::string_view type = call.request.header("x-amz-checksum-type");
     if (kind == pb::CHECKSUM_NONE) {
-        if (!type.empty()) fail(kInvalidRequest, "x-amz-checksum-type needs x-amz-checksum-algorithm.");
+        if (!type.empty()) fail(kInvalidRequest, "x-amz-checksum-type requires x-amz-checksum-algorithm.");
         return;
     }
     upload->set_checksum_kind(kind);
@@ -123,7 +123,7 @@ pb::ObjectVersion assemble(pb::ObjectVersion object, const std::vector<NamedPart
     }
     const auto is_small = [](const pb::ObjectPart& part) { return part.size() < kPartBytesMin; };
     if (std::any_of(object.parts().begin(), object.parts().end() - 1, is_small))
-        fail(kEntityTooSmall, "Each part but the last has at least 5 MiB.");
+        fail(kEntityTooSmall, "Each part except the last must be at least 5 MiB.");
     object.set_upload(object.sequence());
     object.set_parts_count(static_cast<uint32_t>(named.size()));
     object.set_etag(etag_of_parts(named));
@@ -134,9 +134,9 @@ pb::ObjectVersion assemble(pb::ObjectVersion object, const std::vector<NamedPart
 void check_whole(const Fields& claims, const pb::ObjectVersion& object) {
     for (const auto& [name, value] : claims) {
         if (name == "x-amz-mp-object-size" && whole_number(value) != object.size())
-            fail(kInvalidRequest, "x-amz-mp-object-size is not the size of the parts.");
+            fail(kInvalidRequest, "x-amz-mp-object-size does not match the total size of the parts.");
         if (name == "x-amz-checksum-type" && value != checksum_type(object))
-            fail(kBadDigest, "The upload was created with another checksum type.");
+            fail(kBadDigest, "The upload was created with a different checksum type.");
     }
     for (const ChecksumNames& names : checksum_kinds()) {
         const std::string_view said = value_in(claims, names.header);

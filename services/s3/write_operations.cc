@@ -22,7 +22,7 @@ Task<> commit_put(Call& call, Intake& intake, pb::ChangeObject* step) {
 bool replaces(const Request& request, std::string_view directive) {
     const std::string_view word = request.header(directive);
     if (!word.empty() && word != "COPY" && word != "REPLACE")
-        fail(kInvalidArgument, str_cat(directive, " is COPY or REPLACE."));
+        fail(kInvalidArgument, str_cat(directive, " must be COPY or REPLACE."));
     return word == "REPLACE";
 }
 
@@ -98,7 +98,8 @@ Task<std::string> remove_one_of_many(Call& call, const Element& named, bool is_q
 std::vector<const Element*> objects_in(const Element& list) {
     list.allow_only({"Object", "Quiet"});
     const std::vector<const Element*> objects = list.all("Object");
-    if (objects.empty() || objects.size() > kDeletedMax) fail(kMalformedXml, "Delete names 1 to 1000 objects.");
+    if (objects.empty() || objects.size() > kDeletedMax)
+        fail(kMalformedXml, "A Delete request must list 1 to 1000 objects.");
     for (const Element* object : objects) {
         object->allow_only({"Key", "VersionId", "ETag"});
         for (const Element& child : object->children) object->needed(child.name);  // Each once.
@@ -139,7 +140,7 @@ Task<> copy_object(Call& call) {
                              request.headers.contains("x-amz-server-side-encryption");
         if (is_itself && !changes)
             fail(kInvalidRequest,
-                 "An object is copied to itself only to change its metadata, storage class or encryption.");
+                 "An object cannot be copied to itself without changing its metadata, storage class or encryption.");
     }
     Intake intake(call, {}, wanted != pb::CHECKSUM_NONE ? wanted : source.object.checksum_kind());
     co_await intake.add_copy(source, 0, source.object.size());
@@ -152,7 +153,7 @@ Task<> copy_object(Call& call) {
 }
 
 Task<> post_object(Call& call) {
-    if (!call.user().empty()) fail(kInvalidArgument, "A form is signed in its fields alone.");
+    if (!call.user().empty()) fail(kInvalidArgument, "A POST upload must be signed only in its form fields.");
     FormReader form(call.request.header("content-type"));
     call.expect_body(kPutBytesMax, kEntityTooLarge);
     std::string file;
@@ -189,7 +190,7 @@ Task<> post_object(Call& call) {
 Task<> delete_object(Call& call) {
     if (call.request.headers.contains("x-amz-if-match-size") ||
         call.request.headers.contains("x-amz-if-match-last-modified-time")) {
-        fail(kNotImplemented, "The only condition of a delete is If-Match.");
+        fail(kNotImplemented, "If-Match is the only supported condition for a delete.");
     }
     const pb::ObjectChanged changed =
         co_await remove_version(call, call.request.key, call.version(), call.request.header("if-match"));

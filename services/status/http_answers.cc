@@ -67,7 +67,7 @@ HttpAnswerText ready_answer(const std::vector<ReadyCheck>& checks, const QueryPa
 std::vector<ReadyCheck> ready_checks_of(const pb::ClusterStatus* local_status, const std::string& error) {
     if (local_status == nullptr) return {{"status", false, error}};
     if (local_status->status().code() != pb::STATUS_OK) return {{"status", false, local_status->status().message()}};
-    if (local_status->nodes().empty()) return {{"status", false, "the node does not report itself"}};
+    if (local_status->nodes().empty()) return {{"status", false, "the node did not report its status"}};
     return ready_checks(local_status->nodes(0));
 }
 
@@ -144,7 +144,7 @@ bool question_of(const StatusRoute& route, const QueryParameters& query, pb::Clu
     for (auto name = first; name != last; ++name) {
         if (std::ranges::find(kReadyChecks, name->second) != std::end(kReadyChecks)) continue;
         *error =
-            "exclude names no check; there are status, started, leader, acknowledged, applied, disk, chunks and "
+            "unknown check in exclude; expected status, started, leader, acknowledged, applied, disk, chunks or "
             "deletions";
         return false;
     }

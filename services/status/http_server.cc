@@ -153,17 +153,18 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
 
     void on_request(HttpSession& session) override {
         if (options_.security && options_.security->use() == Security::Use::kRequired && !session.secure()) {
-            return send(session, error_answer(kBadRequest, "this port speaks HTTPS only (--tls=required)"));
+            return send(session, error_answer(kBadRequest, "this port accepts only HTTPS (--tls=required)"));
         }
         if (std::ranges::count(kMethods, session.head().first) == 0) {
-            return send(session, error_answer(kUnknownMethod, "this method is not known here"));
+            return send(session, error_answer(kUnknownMethod, "unsupported HTTP method"));
         }
         const std::string_view path = path_of(session);
         const bool is_probe = path == "/livez" || path == "/readyz" || path == "/healthz" || path == "/health";
         if (is_probe || (path == "/metrics" && options_.open_metrics)) return serve(session);
         if (!is_own_host(session.head().host, options_.hosts)) {
-            return send(session,
-                        error_answer(kMisdirected, "this node does not know that name as its own: see --http-hosts"));
+            return send(
+                session,
+                error_answer(kMisdirected, "the Host header is not a known name of this node: add it to --http-hosts"));
         }
         WebRequest request = request_of(session);
         if (api_ != nullptr) request.work = api_->work_of(request);
@@ -179,7 +180,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
         const auto same = static_cast<size_t>(
             std::ranges::count_if(guarded_, [&](const auto& entry) { return entry.second == source; }));
         if (2 * (guarded_.size() + same) >= options_.connections_max) {
-            return send(session, error_answer(kUnavailable, "too many requests at once"), "Retry-After: 1\r\n");
+            return send(session, error_answer(kUnavailable, "too many concurrent requests"), "Retry-After: 1\r\n");
         }
         guarded_[session.number()] = source;
         WebDone done = [weak = weak_from_this(), number = session.number()](std::optional<HttpAnswerText> own) {
@@ -212,7 +213,8 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
                                               "/status, /history, /events or /metrics"));
         }
         if (method != "GET" && method != "HEAD") {
-            return send(session, error_answer(kMethodNotAllowed, "only GET is possible here"), "Allow: GET, HEAD\r\n");
+            return send(session, error_answer(kMethodNotAllowed, "method not allowed; use GET"),
+                        "Allow: GET, HEAD\r\n");
         }
         if (file != nullptr) return send_file(session, *file);
         if (path == "/livez") return send(session, {kOk, kTextType, "ok\n"});
@@ -225,7 +227,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     void handle_by(const HttpHandler& handler, HttpSession& session) {
         const bool post = session.head().first == "POST";
         if (!post && session.head().first != "GET") {
-            return send(session, error_answer(kMethodNotAllowed, "only GET and POST are possible here"),
+            return send(session, error_answer(kMethodNotAllowed, "method not allowed; use GET or POST"),
                         "Allow: GET, POST\r\n");
         }
         send(session, handler(post, session.body()));
@@ -236,7 +238,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
         std::string error;
         if (!question_of(route, query, &asked, &error)) return send(session, error_answer(kBadRequest, error));
         if (questions_.size() >= options_.questions_max) {
-            return send(session, error_answer(kUnavailable, "too many requests at once"));
+            return send(session, error_answer(kUnavailable, "too many concurrent requests"));
         }
         const uint64_t number = session.number();
         questions_[number] = {&route, std::move(query)};
@@ -291,7 +293,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
         bytes += "\r\n";
         if (session.head().first != "HEAD" && answer.code != kNotModified) bytes += answer.body;
         net_.host.metrics()
-            .counter("sandstore_http_responses_total", "Answers of the HTTP server.",
+            .counter("sandstore_http_responses_total", "Responses sent by the HTTP server.",
                      {{"code", std::to_string(answer.code)}})
             .add();
         session.answer(std::move(bytes));

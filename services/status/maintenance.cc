@@ -34,14 +34,15 @@ uint64_t behind(uint64_t ahead, uint64_t index) {
 std::string hindrance(const pb::ClusterStatus& status, const pb::NodeStatus& leader, const std::string& id) {
     const pb::NodeStatus* node = find(status, id);
     if (node == nullptr || !node->up()) return str_cat(id, " is down");
-    if (!node->has_raft()) return str_cat(id, " does not answer");
+    if (!node->has_raft()) return str_cat(id, " is not responding");
     if (node->raft().disk_full()) return str_cat("the disk of ", id, " is full");
-    if (node->raft().disk_slow()) return str_cat("the disk of ", id, " does not answer");
+    if (node->raft().disk_slow()) return str_cat("the disk of ", id, " is not responding");
     const pb::RaftPeerStatus* peer = find_peer(leader, id);
     if (node->raft().forgot() || (peer != nullptr && peer->forgot())) {
-        return str_cat(id, " lost the storage on which its vote is");
+        return str_cat(id, " lost the storage that held its Raft vote");
     }
-    if (peer != nullptr && peer->state() == pb::RaftPeerStatus::SNAPSHOT) return str_cat(id, " is sent a snapshot");
+    if (peer != nullptr && peer->state() == pb::RaftPeerStatus::SNAPSHOT)
+        return str_cat(id, " is receiving a snapshot");
     const uint64_t has = peer == nullptr ? node->raft().last_index() : peer->match_index();
     const uint64_t lacks = behind(leader.raft().commit_index(), has);
     if (lacks > kEntriesBehindMax) return str_cat(id, " is ", lacks, " entries behind");
@@ -90,14 +91,14 @@ std::string last_copies(const pb::ClusterStatus& status, const pb::NodeStatus& l
     const pb::CopiesReport& report = leader.copies_report();
     const pb::CopiesReport::Node* own = find_count(report, node.id());
     if (report.rounds() == 0 || !report.current() || own == nullptr || !own->counted()) {
-        return "the copies of chunks are being counted: ask again in a moment";
+        return "chunk replicas are still being counted: try again shortly";
     }
     if (node.copies() == 1 && (own->places() > 0 || !holds_none)) {
-        return str_cat("each chunk is on one node only, and ", node.id(), " holds ",
-                       std::max(own->places(), node.chunks().chunk_count()));
+        return str_cat("the replication factor is 1, and ", node.id(), " holds the only replica of ",
+                       std::max(own->places(), node.chunks().chunk_count()), " chunks");
     }
     if (own->last() > 0) {
-        return str_cat(node.id(), " holds the only intact copy within reach of ", own->last(),
+        return str_cat(node.id(), " holds the only reachable intact replica of ", own->last(),
                        own->last() == 1 ? " chunk" : " chunks");
     }
     for (const pb::CopiesReport::Node& other : report.nodes()) {
@@ -105,8 +106,7 @@ std::string last_copies(const pb::ClusterStatus& status, const pb::NodeStatus& l
         const pb::NodeStatus* line = find(status, other.node_id());
         // One that was removed has no line any more.
         if (line != nullptr && !line->up()) {
-            return str_cat(other.node_id(),
-                           " went down since the copies of chunks were counted: ask again in a moment");
+            return str_cat(other.node_id(), " went down after chunk replicas were counted: try again shortly");
         }
     }
     return "";
@@ -142,7 +142,8 @@ std::string quorum_problem(const pb::ClusterStatus& status, const pb::NodeStatus
     std::string problem = no_quorum(status, leader, voters, leaving);
     if (problem.empty() && !members.old_voters().empty()) {
         problem = no_quorum(status, leader, members.old_voters(), leaving);
-        if (!problem.empty()) problem += " (members are being changed: old and new ones must agree)";
+        if (!problem.empty())
+            problem += " (a membership change is in progress and needs a majority of both the old and the new voters)";
     }
     return problem.empty() ? no_room_for_copies(status, leader, leaving) : problem;
 }
@@ -159,7 +160,8 @@ std::string groups_problem(const pb::ClusterStatus& status, const pb::NodeStatus
         if (2 * std::ranges::count_if(voters.nodes(), goes_on) > voters.nodes_size()) continue;
         std::string names;
         for (const std::string& id : voters.nodes()) str_append(&names, names.empty() ? "" : ", ", id);
-        return str_cat("without ", leaving.id(), ", rows or objects that are on ", names, " would have no majority");
+        return str_cat("without ", leaving.id(), ", the tables or buckets replicated on ", names,
+                       " would have no majority");
     }
     return "";
 }
@@ -169,15 +171,16 @@ std::string groups_problem(const pb::ClusterStatus& status, const pb::NodeStatus
 Verdict may_be_stopped(const pb::ClusterStatus& status, std::string_view node_id) {
     const pb::NodeStatus* node = find(status, node_id);
     if (node == nullptr) return {false, str_cat(node_id, " is not a node of this cluster")};
-    if (!node->up()) return {true, str_cat(node_id, " does not serve: nothing depends on it")};
+    if (!node->up()) return {true, str_cat(node_id, " is not serving, so it may be stopped")};
     const pb::NodeStatus* leader = leader_of(status);
-    if (leader == nullptr) return {false, "the cluster has no leader: another node less cannot help"};
+    if (leader == nullptr) return {false, "the cluster has no leader: do not stop another node"};
     if (std::string problem = quorum_problem(status, *leader, node_id); !problem.empty()) return {false, problem};
     if (std::string problem = groups_problem(status, *node); !problem.empty()) return {false, problem};
     if (std::string problem = last_copies(status, *leader, *node); !problem.empty()) return {false, problem};
     if (leader == node) {
         return {true,
-                str_cat(node_id, " may be stopped; it leads: SIGTERM hands leadership over, or do so before with ",
+                str_cat(node_id,
+                        " may be stopped; it is the leader: SIGTERM transfers leadership, or transfer it first with ",
                         "`sandstore cluster transfer`")};
     }
     return {true, str_cat(node_id, " may be stopped")};
@@ -187,21 +190,21 @@ Verdict cluster_serves(const pb::ClusterStatus& status) {
     const pb::NodeStatus* leader = leader_of(status);
     if (leader == nullptr) return {false, "the cluster has no leader"};
     if (std::string problem = quorum_problem(status, *leader, ""); !problem.empty()) return {false, problem};
-    return {true, str_cat("the cluster serves; ", status.leader_id(), " leads in term ", status.term())};
+    return {true, str_cat("the cluster is available; ", status.leader_id(), " is the leader in term ", status.term())};
 }
 
 Verdict copies_are_intact(const pb::ClusterStatus& status) {
     const pb::NodeStatus* leader = leader_of(status);
     if (leader == nullptr || leader->copies_report().rounds() == 0) {
-        return {false, "the copies of chunks are being counted: ask again in a moment"};
+        return {false, "chunk replicas are still being counted: try again shortly"};
     }
     const pb::CopiesReport& report = leader->copies_report();
-    if (report.fewer() == 0) return {true, str_cat("each of ", report.chunks(), " chunks has its copies")};
+    if (report.fewer() == 0) return {true, str_cat("all ", report.chunks(), " chunks are fully replicated")};
     std::string text = str_cat(report.fewer(), " of ", report.chunks(), " chunks have fewer than ", report.copies(),
-                               report.copies() == 1 ? " copy" : " copies");
+                               report.copies() == 1 ? " replica" : " replicas");
     if (report.none() > 0) {
         str_append(&text, ", and ", report.none(),
-                   " of them none within reach: what is in them cannot be read until a node that has one is back");
+                   " of them have no reachable replica: their data is unreadable until a node with a replica returns");
     }
     if (!report.problem().empty()) str_append(&text, " (", report.problem(), ")");
     return {false, text};
@@ -213,7 +216,8 @@ std::vector<std::string> warnings(const pb::ClusterStatus& status) {
         if (node.repair().deletions_stopped()) found.push_back(node.repair().problem());
         if (node.copies_report().maintenance()) {
             found.emplace_back(
-                "maintenance is on: nodes that are away get no successors (POST /cluster/maintenance/disable)");
+                "maintenance mode is on: replicas on unreachable nodes are not replaced (end it with POST "
+                "/cluster/maintenance/disable)");
         }
     }
     return found;

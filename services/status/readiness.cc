@@ -15,21 +15,22 @@ std::string seconds(uint64_t us) {
 
 // Why the leader cannot count on this node; empty when it can, or leads itself.
 std::string unacknowledged(const pb::RaftStatus& raft) {
-    if (raft.removed()) return "this node is no member any more";
-    if (raft.forgot()) return "it lost the storage on which its vote is";
-    if (raft.owed_index() != 0) return "it lacks entries that it once acknowledged, and is sent them";
+    if (raft.removed()) return "this node is no longer a member of the cluster";
+    if (raft.forgot()) return "the node lost the storage that held its Raft vote";
+    if (raft.owed_index() != 0)
+        return "the node lost log entries that it had acknowledged, and is receiving them again";
     if (raft.role() == pb::RoleChanged::LEADER || raft.leader_id().empty()) return "";
     if (raft.leader_silent_us() > kSilenceMaxUs) {
-        return str_cat("nothing was heard of the leader for ", seconds(raft.leader_silent_us()));
+        return str_cat("no contact from the leader for ", seconds(raft.leader_silent_us()));
     }
     if (!raft.has_standing()) return "";  // Of a leader that does not say.
     const pb::Standing& standing = raft.standing();
     if (standing.silent_us() > kSilenceMaxUs) {
-        return str_cat("the leader has heard nothing of it for ", seconds(standing.silent_us()));
+        return str_cat("the leader has had no response from this node for ", seconds(standing.silent_us()));
     }
     const uint64_t lacks =
         standing.commit_index() > standing.match_index() ? standing.commit_index() - standing.match_index() : 0;
-    return lacks > kEntriesBehindMax ? str_cat("it is ", lacks, " entries behind") : "";
+    return lacks > kEntriesBehindMax ? str_cat("the node is ", lacks, " entries behind") : "";
 }
 
 }  // namespace
@@ -44,8 +45,8 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
     const bool caught_up = started && raft.applied_index() + kEntriesBehindMax >= raft.commit_index();
     std::string disk;
     if (!started) disk = waits;
-    if (raft.disk_full()) disk = "the disk is full: no writes";
-    if (raft.disk_slow()) disk = "the disk does not answer";
+    if (raft.disk_full()) disk = "the disk is full: writes are rejected";
+    if (raft.disk_slow()) disk = "the disk is not responding";
     const std::string& chunks = node.chunks().problem();
     const bool brake = node.repair().deletions_stopped();
     const auto check = [](std::string name, const std::string& problem, const std::string& fine) {
@@ -55,7 +56,7 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
         {"status", true, "ok"},
         {"started", started, started ? "ok" : waits},
         {"leader", led, led ? raft.leader_id() : leaderless},
-        check("acknowledged", unheard, raft.role() == pb::RoleChanged::LEADER ? "it leads" : "ok"),
+        check("acknowledged", unheard, raft.role() == pb::RoleChanged::LEADER ? "this node is the leader" : "ok"),
         {"applied", caught_up, str_cat("applied ", raft.applied_index(), " of ", raft.commit_index(), " committed")},
         check("disk", disk, "ok"),
         check("chunks", chunks, "ok"),

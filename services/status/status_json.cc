@@ -266,12 +266,13 @@ std::string feature_hint(const pb::ClusterStatus& status) {
         const uint32_t level = level_of(node.raft().feature_level());
         least = std::min(least, level);
         most = std::max(most, level);
-        str_append(&nodes, nodes.empty() ? "" : ", ", node.id(), " knows level ", level);
+        str_append(&nodes, nodes.empty() ? "" : ", ", node.id(), " supports level ", level);
     }
-    if (least < most) return str_cat("feature levels differ, and the log is of level ", log, ": ", nodes);
+    if (least < most)
+        return str_cat("nodes support different feature levels; the cluster is at level ", log, ": ", nodes);
     if (least <= log) return "";
-    return str_cat("all nodes know feature level ", least, ", and the log is of level ", log,
-                   ": when no node is to go back to an older version, run `sandstore cluster raise-features`");
+    return str_cat("all nodes support feature level ", least, ", but the cluster is at level ", log,
+                   ": once you no longer need to downgrade, run `sandstore cluster raise-features`");
 }
 
 std::string_view peer_state_name(pb::RaftPeerStatus::State state) {

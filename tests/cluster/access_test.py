@@ -33,8 +33,8 @@ class Access(AccessTest):
     def test_people_get_what_is_theirs_and_strangers_nothing(self):
         self.start()
         ada, bob = self.with_home("ada", 1000), self.with_home("bob", 1001, "--role=reader")
-        self.refused("wants to know who you are", {}, "fs", "ls", "/")
-        self.refused("secret is wrong", {**ada, "SANDSTORE_SECRET_KEY": "guessed"}, "fs", "ls", "/")
+        self.refused("authentication required", {}, "fs", "ls", "/")
+        self.refused("invalid access key or secret key", {**ada, "SANDSTORE_SECRET_KEY": "guessed"}, "fs", "ls", "/")
         for size in (10, MIB, 20 * MIB):  # In the log, a chunk, and under a lease.
             content = os.urandom(size)
             self.ok(ada, "fs", "put", "-", "/users/ada/f", input=content)
@@ -146,7 +146,7 @@ class Access(AccessTest):
         second.flags["cluster-key-file"] = f"{self.key_file}.other"
         self.ok({}, "key", "cluster", second.flags["cluster-key-file"])
         for node in (second.start(), third.start()):
-            wait_until("it is told why", lambda: "does not have the key of node node-1" in node.log())
+            wait_until("it is told why", lambda: "does not have the same cluster key as node node-1" in node.log())
         alone = {"SANDSTORE_SERVERS": self.nodes.nodes[0].address, "SANDSTORE_TIMEOUT": "3s"}
         wait_until("node-1 knows nobody", lambda: b"cannot reach a majority" in self.ask(
             {**ada, **alone}, "whoami").stderr)
@@ -167,7 +167,7 @@ class Access(AccessTest):
         node.kill()
         node.start()
         self.ok(ada, "fs", "mkdir", "/users/ada/d")
-        self.refused("wrong", {**ada, "SANDSTORE_ACCESS_KEY": ada["SANDSTORE_SECRET_KEY"]}, "whoami")
+        self.refused("invalid access key", {**ada, "SANDSTORE_ACCESS_KEY": ada["SANDSTORE_SECRET_KEY"]}, "whoami")
         self.assertEqual(node.terminate()[0], 0)
         self.assertNowhere(folder, *(who["SANDSTORE_SECRET_KEY"].encode() for who in (ada, chosen, self.root)))
         verify = ("audit", "verify", f"--cluster-key-file={self.key_file}", f"{folder}/audit")
@@ -195,7 +195,7 @@ class Access(AccessTest):
                 load.await_acknowledged(load.acknowledged() + 5)
                 load.finish()
                 self.assertEqual(load.failures() + load.problems(), [])
-        self.refused("wants to know who you are", {}, "fs", "ls", "/")
+        self.refused("authentication required", {}, "fs", "ls", "/")
 
     def test_over_tls_a_certificate_names_a_user_or_a_key_does(self):
         self.prepare(size=1)
@@ -207,12 +207,12 @@ class Access(AccessTest):
         node.env.update(of_node, SANDSTORE_CLUSTER_KEY_FILE=self.key_file)
         node.start()
         self.root.update(authority)
-        self.refused("user ada is not known", ada, "whoami")
+        self.refused("user ada does not exist", ada, "whoami")
         for name in ("ada", "node-1"):
             self.ok(self.root, "user", "add", name)
         self.assertEqual(json.loads(self.ok(ada, "whoami", "--json"))["name"], "ada")
         for nobody in (authority, of_node):
-            self.refused("wants to know who you are", nobody, "whoami")
+            self.refused("authentication required", nobody, "whoami")
         self.ok(self.root, "user", "set", "ada", "--disabled")
         self.refused("user ada is disabled", ada, "whoami")
         login = urllib.request.Request(f"https://127.0.0.1:{node.http_port}/session",
@@ -267,7 +267,7 @@ class Access(AccessTest):
             browser.run("[byId('access-key').value, byId('secret-key').value] = arguments;"
                         "byId('login').requestSubmit();", ada["SANDSTORE_ACCESS_KEY"], secret)
         log_in("guessed")
-        wait_until("it says why not", lambda: "secret is wrong" in browser.text("#login-problem"))
+        wait_until("it says why not", lambda: "invalid access key or secret key" in browser.text("#login-problem"))
         if pictures := os.environ.get("SANDSTORE_SCREENSHOTS"):
             browser.screenshot(f"{pictures}/login.png")
         log_in(ada["SANDSTORE_SECRET_KEY"])

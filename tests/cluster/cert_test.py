@@ -115,7 +115,7 @@ class Certificates(unittest.TestCase):
         self.make_all()
         with open(self.path("ca.key"), "rb") as file:
             before = file.read()
-        self.assertIn("ca.key is there already", self.cert("ca", f"--dir={self.folder}", expected=1))
+        self.assertIn("ca.key already exists", self.cert("ca", f"--dir={self.folder}", expected=1))
         again = ["node", f"--dir={self.folder}", "--node-id=node-1"]
         self.assertIn("move it away", self.cert(*again, expected=1))
         self.cert(*again, f"--out={self.path('new')}")

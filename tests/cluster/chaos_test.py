@@ -63,11 +63,11 @@ class Schedules(unittest.TestCase):
             self.assertEqual(os.listdir(folder), [])
 
     def test_what_cannot_be_is_refused_with_a_sentence(self):
-        for arguments, sentence in ((["--faults=kil"], '"kil" is no fault; there are kill, pause'),
+        for arguments, sentence in ((["--faults=kil"], 'unknown fault "kil"; expected one of kill, pause'),
                                     (["--compose", "--faults=slow-network"], "use --local"),
                                     (["--faults=etcd"], "use --compose"),
                                     (["--duration=ten"], '"ten" is no duration'),
-                                    (["--compose", "--nodes=5"], "docker-compose.yaml has three"),
+                                    (["--compose", "--nodes=5"], "must be 3 with --compose"),
                                     (["--nodes=1"], "expected 2 to 9")):
             done = chaos("--dry-run", *arguments)
             self.assertEqual(done.returncode, 2, done.stderr)
@@ -208,7 +208,7 @@ class Healing(unittest.TestCase):
         cluster.slow("node-2", 50, 10)
         cluster.set_faults("node-3", disk_delay_ms=20, wall_clock_offset_ms=-5000)
         found = " ".join(cluster.unhealed())
-        for sentence in ("node-1 is stopped", "node-2 does not run", "from node-1 to node-3 is cut",
+        for sentence in ("node-1 is stopped", "node-2 is not running", "from node-1 to node-3 is cut",
                          "from node-3 to node-2 is 0.05", "node-3 has {'disk_delay_ms': 20"):
             self.assertIn(sentence, found)
         self.assertEqual(cluster.heal(), [])
@@ -369,7 +369,7 @@ class Runs(unittest.TestCase):
                         os.kill(int(process), signal.SIGKILL)
         said = child.communicate(timeout=harness.PATIENCE_S * 2)[0]
         self.assertEqual(child.returncode, 1, said)
-        self.assertIn("the load ended by itself", said)
+        self.assertIn("the load generator exited early", said)
         self.assertEqual([event["left"] for event in self.events("healed")], [[]], said)
         self.assertEqual(self.nodes(), [])
 

@@ -33,7 +33,7 @@ class Names(ClusterTest):
         self.nodes.put("/kept", b"kept")
         for name in (".", "./", "/.", "/./", "//", "/"):
             self.assertIn("refusing to remove the root", self.refused("rm", "-rf", "--", name))
-        self.assertIn("is empty", self.refused("rm", "-rf", ""))
+        self.assertIn("must not be empty", self.refused("rm", "-rf", ""))
         self.nodes.fs("mkdir", "/d")
         for name in ("/d/.", "/d/..", ".."):
             self.assertIn("refusing to remove", self.refused("rm", "-rf", "--", name))
@@ -43,7 +43,7 @@ class Names(ClusterTest):
     def test_an_empty_name_is_an_error_everywhere(self):
         for words in (["ls", ""], ["cat", ""], ["mkdir", ""], ["put", "-", ""], ["get", "", "-"], ["mv", "", "/x"],
                       ["mv", "/x", ""], ["truncate", "-s", "1", ""], ["stat", ""], ["tree", ""]):
-            self.assertIn("is empty", self.refused(*words))
+            self.assertIn("must not be empty", self.refused(*words))
         self.assertEqual(self.nodes.fs("ls", "-a", "/"), b"")
 
     def test_a_second_source_of_the_same_name_does_not_replace_the_first(self):
@@ -187,7 +187,7 @@ class Policies(unittest.TestCase):
     def test_what_is_wrong_is_one_line_and_status_2(self):
         status, text, error = self.check('{"Statement": {"Sid": "A", "Effect": "Allow", "Action": "*"}}')
         self.assertEqual((status, text), (2, ""))
-        self.assertRegex(error, r'^sandstore policy check: .*policy.json: statement 1 \("A"\): it has neither .*\n$')
+        self.assertRegex(error, r'^sandstore policy check: .*policy.json: statement 1 \("A"\): has neither .*\n$')
         good = '{"Statement": []}'
         self.assertEqual(self.check(good, "--action=a:b", "--context=x")[0], 2)
         self.assertEqual(json.loads(self.check("{", "--json")[1])["valid"], False)

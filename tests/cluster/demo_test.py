@@ -70,7 +70,7 @@ class Demo(ClusterTest):
             self.assertIn(who["SANDSTORE_SECRET_KEY"], block)
             done = run([SANDSTORE, "fs", "put", "-", path], input=b"in the clear", env=clean_environment(**who))
             self.assertEqual(done.returncode, status, done.stderr)
-        self.assertIn(b"TLS only", self.fs("ls", "--timeout=3s", "/").stderr)
+        self.assertIn(b"requires TLS", self.fs("ls", "--timeout=3s", "/").stderr)
         self.stop(demo)
         self.assertEqual(run(["grep", "-rl", "in the clear", data]).returncode, 1)
 

@@ -110,10 +110,10 @@ class Encryption(ClusterTest):
         self.assertRefused(node, "--encryption=on needs a key")
         del node.flags["encryption"]
         node.start()
-        self.assertRefused(node, "is encrypted, and its key is missing: --encryption-key-file says where it is")
+        self.assertRefused(node, "is encrypted, but no key was given: set --encryption-key-file")
         node.flags["encryption-key-file"] = other
         node.start()
-        self.assertRefused(node, "was encrypted with another key than the one given; nothing has changed")
+        self.assertRefused(node, "was encrypted with a different key: check --encryption-key-file. Nothing was changed")
 
         node.flags["encryption-former-key-file"] = self.key
         node.start()

@@ -143,7 +143,7 @@ class LogFiles(ClusterTest):
         self.assertEqual(node.terminate()[0], 0)
         with open(f"{in_the_way}/node-1.log") as file:
             text = file.read()
-        for line in (" Starting ", " Became Leader ", " Log file written again ", " Stopped"):
+        for line in (" Starting ", " Became Leader ", " Log file is writable again ", " Stopped"):
             self.assertIn(line, text)
 
 

@@ -70,12 +70,12 @@ class Page(ClusterTest):
         load = self.load("--duration=300s")
         self.nodes.put("/picture", os.urandom(1 << 20))
         self.open(self.followers[0])
-        self.await_headline(f"The cluster serves: {self.leader.node_id} leads in term ")
+        self.await_headline(f"The cluster is available: {self.leader.node_id} is the leader in term ")
         rows = self.rows()
         self.assertEqual(sorted(rows), ["node-1", "node-2", "node-3"])
         for node_id, row in rows.items():
             self.assertEqual(row["role"], "leader" if node_id == self.leader.node_id else "follower")
-        self.assertEqual(self.browser.text("#seen"), f"as {self.followers[0].node_id} sees it")
+        self.assertEqual(self.browser.text("#seen"), f"as seen by {self.followers[0].node_id}")
 
         # It moves: more is committed, and squares are filled, without anybody reloading it.
         def committed():
@@ -89,7 +89,7 @@ class Page(ClusterTest):
         self.assertTrue(self.shows(".reign + text, .lane-name", self.leader.node_id))
         self.assertTrue(self.shows("#members dd", "node-1, node-2 and node-3"))
         self.assertTrue(self.shows("#quorum", "3 of 3 voters up, 2 needed"))
-        self.assertTrue(self.shows("#verdicts .yes", f"{self.leader.node_id} may be stopped; it leads"))
+        self.assertTrue(self.shows("#verdicts .yes", f"{self.leader.node_id} may be stopped; it is the leader"))
         wait_until("the chunk is counted everywhere", lambda: len([
             text for text in self.browser.texts("#stores li") if "1 chunk, 1 MiB" in text]) == 3)
         self.assertTrue(self.shows("#events .leads", f"{self.leader.node_id} leads in term"))
@@ -106,18 +106,18 @@ class Page(ClusterTest):
     def test_a_killed_node_a_lost_majority_and_a_lost_page_are_said_plainly(self):
         load = self.load("--duration=300s")
         self.open(self.followers[0])
-        self.await_headline("The cluster serves: ")
+        self.await_headline("The cluster is available: ")
         if SCREENSHOTS:
             wait_until("a while is drawn", lambda: self.samples() >= 40, 90)
         self.leader.kill()
-        self.await_headline(f"The cluster serves, without {self.leader.node_id}: ")
+        self.await_headline(f"The cluster is available without {self.leader.node_id}: ")
         new_leader = self.nodes.await_leader(besides=self.leader.node_id)
         wait_until("the new leader is shown", lambda: self.rows()[new_leader.node_id]["role"] == "leader")
         row = self.rows()[self.leader.node_id]
         self.assertEqual(row["role"], "down")
         self.assertIn("no answer", row["remark"])
         self.assertEqual(self.browser.run("return document.querySelector('#headline').dataset.state"), "warn")
-        self.assertTrue(self.shows("#verdicts .moot", f"{self.leader.node_id}: is down"))
+        self.assertTrue(self.shows("#verdicts .moot", f"{self.leader.node_id} is down"))
         self.assertTrue(self.shows("#verdicts .no", f"{new_leader.node_id}: no, without {new_leader.node_id}, only 1"))
         self.assertTrue(self.shows("#events li", f"has lost the connection to {self.leader.node_id}"))
         self.assertTrue(self.browser.run("return document.querySelector('svg .gone') !== null"))
@@ -135,13 +135,13 @@ class Page(ClusterTest):
 
         # The page's own node stops answering, and comes back.
         self.followers[0].child.send_signal(signal.SIGSTOP)
-        self.await_headline(f"This page has lost {self.followers[0].node_id}: It does not answer in time.")
-        self.assertIn("old. It keeps trying", self.headline())
+        self.await_headline(f"Lost connection to {self.followers[0].node_id}: The request timed out.")
+        self.assertIn("old. Retrying", self.headline())
         self.assertIn("stale", self.browser.run("return document.body.className"))
         self.followers[0].child.send_signal(signal.SIGCONT)
         for node in (self.leader, self.followers[1]):
             node.start()
-        self.await_headline("The cluster serves: ")
+        self.await_headline("The cluster is available: ")
         self.assertEqual(self.browser.run("return document.body.className"), "")
         self.assert_clean(self.followers[0], besides=("Failed to load resource",))
 
@@ -152,7 +152,7 @@ class Page(ClusterTest):
     def test_it_fits_a_phone_and_both_colour_schemes_and_explains_its_words(self):
         browser = self.browser
         self.open(self.leader)
-        self.await_headline("The cluster serves: ")
+        self.await_headline("The cluster is available: ")
         browser.resize(360, 740, scale=2, mobile=True)
         wait_until("nothing is wider than a phone", lambda: browser.run(
             "return document.documentElement.scrollWidth <= 360 && window.innerWidth === 360"))
@@ -171,7 +171,7 @@ class Page(ClusterTest):
             self.assertEqual(self.faint_texts(), [], scheme)
         browser.prefer(prefers_color_scheme="dark")
         browser.run("document.querySelector('#theme').click()")  # system -> light
-        self.assertEqual(browser.text("#theme"), "Colours: light")
+        self.assertEqual(browser.text("#theme"), "Theme: light")
         self.assertEqual(browser.run(ground), light)
 
         # By the mouse, by the keyboard, by a tap; gone with Escape.
@@ -185,12 +185,12 @@ class Page(ClusterTest):
         browser.move_mouse(2, 2)
         wait_until("it goes with the mouse", lambda: browser.text(explanation) == "")
         browser.run("document.querySelector('.node [data-term=\"lag\"]').focus()")
-        self.assertIn("where the leader is", browser.text(explanation))
+        self.assertIn("behind the leader", browser.text(explanation))
         self.assertEqual(browser.run("return document.activeElement.getAttribute('aria-describedby')"), "explanation")
         browser.press("Escape")
         self.assertEqual(browser.text(explanation), "")
         browser.run("document.querySelector('[data-term=\"fsync\"]').click()")
-        self.assertIn("power cut", browser.text(explanation))
+        self.assertIn("stable storage", browser.text(explanation))
         unexplained = browser.run("""
             return [...document.querySelectorAll(".term")].filter((one) => {
                 one.focus();
@@ -233,12 +233,12 @@ class Page(ClusterTest):
         self.nodes.fs("rm", "/a")
         self.open(self.leader)
         wait_until("garbage is shown", lambda: self.shows("#stores li", "1 volume, 25 % garbage; "))
-        wait_until("so is the scrub", lambda: self.shows("#stores li", "all verified "))
+        wait_until("so is the scrub", lambda: self.shows("#stores li", "last full scrub "))
         self.assertEqual(self.nodes.sandstore("cluster", "drain", emptied.node_id).returncode, 0)
         wait_until("a drained node is shown", lambda: self.shows("#mending", f"{emptied.node_id} is drained"))
         shutil.rmtree(disks[0])
-        self.await_headline(f"The cluster serves; {poorer.node_id} has lost a disk")
-        self.assertTrue(self.shows("#stores .mending", f"{disks[0]}: taken out: "))
+        self.await_headline(f"The cluster is available; failed disk on {poorer.node_id}")
+        self.assertTrue(self.shows("#stores .mending", f"{disks[0]}: out of service: "))
         self.picture("status-disk-lost")
         self.assert_clean(self.leader)
 

@@ -79,7 +79,7 @@ class Recover(ClusterTest):
 
         gone.start()
         wait_until("the node of before is refused",
-                   lambda: lines_with(gone.log(), "parted by `sandstore cluster recover`"))
+                   lambda: lines_with(gone.log(), "split by `sandstore cluster recover`"))
         self.assertEqual(self.members(cluster)["voters"], ["node-1"])
         gone.kill()
 

@@ -99,7 +99,7 @@ class Rolling(ClusterTest):
         self.assertEqual(raise_features().returncode, 0, "there is nothing to raise")
         self.replace(cluster, cluster.nodes[0], SANDSTORE_NEXT)
         self.assertEqual(cluster.sandstore("cluster", "transfer", "node-1").returncode, 0)
-        self.assertIn(b"feature levels differ", cluster.sandstore("status").stdout)
+        self.assertIn(b"nodes support different feature levels", cluster.sandstore("status").stdout)
         refused = raise_features()
         self.assertEqual(refused.returncode, 1)
         self.assertIn(b"node-2 knows level 9, node-3 knows level 9. Update them first", refused.stderr)

@@ -84,7 +84,7 @@ class Tls(ClusterTest):
         self.end_loads(loads)
         refused = self.ask(cluster, "fs", "ls", "/")
         self.assertNotEqual(refused.returncode, 0)
-        self.assertIn(b"this node speaks TLS only", refused.stderr)
+        self.assertIn(b"this node requires TLS", refused.stderr)
 
     def test_strangers_get_nothing(self):
         cluster = self.secure_cluster()

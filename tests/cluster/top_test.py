@@ -128,7 +128,8 @@ class Top(ClusterTest):
 
     def test_eighty_by_twenty_four_holds_all_and_q_leaves_the_terminal_as_it_was(self):
         terminal = self.top()
-        text = terminal.shows("3 of 3 nodes up", f"{self.leader.node_id} leads", "requests/s", "fsync p99", "q quits")
+        text = terminal.shows("3 of 3 nodes up", f"{self.leader.node_id} is the leader", "requests/s",
+                              "fsync p99", "q quits")
         self.assertIsNotNone(text, terminal.read().text())
         for node in self.nodes.nodes:
             role = "leader" if node is self.leader else "follower"

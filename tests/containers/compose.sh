@@ -22,7 +22,8 @@ check_every_variation_is_valid() {
         "without capabilities, without a shell"
 
     if DEPLOY=six-nodes scripts/compose config >/dev/null 2>"$log"; then fail "DEPLOY=six-nodes is accepted"; fi
-    grep -q "'six-nodes' is none of these: .*five-nodes" "$log" || fail "DEPLOY=six-nodes is not told what there is"
+    grep -q "unknown deployment 'six-nodes'; expected one of: .*five-nodes" "$log" ||
+        fail "DEPLOY=six-nodes is not told what there is"
 
     # .env names every knob, with the default that the files have.
     grep -ohE '\$\{[A-Z0-9_]+:-[^}]*\}' docker-compose.yaml scripts/deploy/*.yaml | sort -u |

@@ -86,11 +86,11 @@ check_secure() {
     if "${compose[@]}" run --rm -T -e SANDSTORE_TLS=off smoke --wait=5s --timeout=5s >"$log" 2>&1 </dev/null; then
         fail "a client without TLS is let in"
     fi
-    grep -q "this node speaks TLS only" "$log" || { cat "$log" >&2; fail "a client without TLS is not told why"; }
+    grep -q "this node requires TLS" "$log" || { cat "$log" >&2; fail "a client without TLS is not told why"; }
     if "${compose[@]}" exec -T node-1 sandstore fs cat --cluster-key-file= /sealed >"$log" 2>&1 </dev/null; then
         fail "a client without a key is let in"
     fi
-    grep -q "wants to know who you are" "$log" || { cat "$log" >&2; fail "a client without a key is not told why"; }
+    grep -q "authentication required" "$log" || { cat "$log" >&2; fail "a client without a key is not told why"; }
     quietly "a new user" "${compose[@]}" exec -T node-1 sandstore user add ada </dev/null
     quietly "the audit log" "${compose[@]}" exec -T node-1 \
         sandstore audit verify --reaches=1 /var/log/sandstore/node-1.audit </dev/null
@@ -110,7 +110,7 @@ check_two_nodes() {
     await 60 "the other says that it is alone" bash -c 'make s3-health | grep read-only'
     s3_at balancer "$key" photos/readme | cmp - README.md || fail "the object is not served by the one that is left"
     if s3_at balancer "$key" photos/readme -X DELETE >"$log" 2>&1; then fail "one of two takes a write"; fi
-    grep -q "node-1 is lost" "$log" || { cat "$log" >&2; fail "a writer is not told why"; }
+    grep -q "node-1 is unreachable" "$log" || { cat "$log" >&2; fail "a writer is not told why"; }
     quietly "make s3-down" make s3-down
     ok "two nodes behind nginx: one alone serves reads, and says why it takes no writes"
     down

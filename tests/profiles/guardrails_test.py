@@ -115,7 +115,7 @@ class Refusals(unittest.TestCase):
         self.refused(["PROFILE=production-raft", "REPLICATOR=noop"], "PROFILE=production-raft with REPLICATOR=noop")
 
     def test_one_node_alone_cannot_have_etcd(self):
-        self.refused(["REPLICATOR=noop", "DISCOVERY=etcd"], "DISCOVERY=etcd with REPLICATOR=noop", "never be asked",
+        self.refused(["REPLICATOR=noop", "DISCOVERY=etcd"], "DISCOVERY=etcd with REPLICATOR=noop", "would be unused",
                      "DISCOVERY=static")
         self.refused(["PROFILE=minimal", "DISCOVERY=etcd"], "REPLICATOR=noop (of PROFILE=minimal)")
 

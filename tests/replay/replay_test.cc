@@ -131,7 +131,7 @@ TEST(Replay, a_cut_off_trace_replays_up_to_the_cut) {
         const ReplayResult result = replay(scratch.path(), replayables()[0]);
         EXPECT_TRUE(result.same) << "cut at " << cut << "\n" << result.difference;
         EXPECT_FALSE(result.damaged);
-        if (result.note.find("cut off at offset") != std::string::npos) notes++;
+        if (result.note.find("truncated at offset") != std::string::npos) notes++;
     }
     EXPECT_GT(notes, 0u);
 }

@@ -183,7 +183,7 @@ class Api(WithApi):
         before = copies()["rounds"]
         wait_until("the delay is over", lambda: copies()["rounds"] > before + 2)
         self.assertTrue(away in replicas() and wait_until("it has its chunks", places))
-        self.assertIn("maintenance is on", str(self.call("GET /cluster/health")))
+        self.assertIn("maintenance mode is on", str(self.call("GET /cluster/health")))
         self.call("POST /cluster/maintenance/disable")
         wait_until("it has successors", lambda: away not in replicas() and places() == 0)
 
@@ -228,7 +228,7 @@ class Page(WithApi):
         self.click("Download")
         wait_until("it is saved", lambda: os.path.getsize(f"{self.nodes.folder}/1 ü.txt") == 3 * MIB)
         self.click("Link")
-        self.await_text("For an hour")
+        self.await_text("for one hour")
         self.assertTrue(harness.http_get(self.browser.run("return byId('shared').value"), 30) == (200, b"x" * 3 * MIB))
         if folder := os.environ.get("SANDSTORE_SCREENSHOTS"):
             self.browser.screenshot(f"{folder}/buckets.png")
@@ -236,7 +236,7 @@ class Page(WithApi):
     def test_without_identities_it_asks_for_the_key_of_s3(self):
         self.open(identities=False)
         self.click("photos")
-        for secret, shown in (("wrong", "Not let in"), (SECRET, "2026/")):
+        for secret, shown in (("wrong", "Invalid access key"), (SECRET, "2026/")):
             self.fill(s3_key=KEY, s3_secret=secret)
             self.click("Open")
             self.await_text(shown)

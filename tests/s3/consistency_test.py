@@ -80,14 +80,15 @@ class Levels(S3Test):
             self.assertIn(lost.node_id, found.headers["x-sandstore-degraded"])
             self.assertEqual((s3.keys("kept"), s3.get("").all("Buckets/Bucket/Name")), (["a"], ["kept"]))
             for answer in (s3.ask("PUT", "kept/b"), s3.batch("kept", {"delete": "a"}), s3.ask("GET", "kept", **QUORUM)):
-                self.assertIn(f"{lost.node_id} is lost", self.expect("503 ServiceUnavailable", answer).one("Message"))
+                self.assertIn(f"{lost.node_id} is unreachable",
+                              self.expect("503 ServiceUnavailable", answer).one("Message"))
             wait_until("it is back", lost.start().ready)
             wait_until("both take part", lambda: s3.ask("GET", "kept/a", **ALL).status == 200)
             self.assertIsNone(s3.ok("DELETE", "kept/b").headers["x-sandstore-degraded"])
         for node in nodes:
             node.kill()
         left.start()
-        wait_until("it says why", lambda: b"was started since" in S3(left.s3_port).ask("GET", "kept/a").body)
+        wait_until("it says why", lambda: b"has restarted since" in S3(left.s3_port).ask("GET", "kept/a").body)
 
 
 class Batches(OnOneCluster):

@@ -8,10 +8,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is down"
           description: >-
-            Prometheus has not reached this node for a minute. The others go on as long as they are a
-            majority.
+            Prometheus has not reached this node for a minute. The cluster stays available while a majority of
+            the voters is up.
           runbook: docs/troubleshooting.md#a-node-is-down
       - alert: SandstoreMetricsAbsent
         expr: absent(up{job="sandstore"})
@@ -19,8 +19,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "No node of the cluster is watched"
-          description: "There is no target of job sandstore: every other alert is blind."
+          summary: "No Sandstore node is being scraped"
+          description: "The job sandstore has no targets, so no other alert can fire."
           runbook: docs/troubleshooting.md#a-node-is-down
       - alert: SandstoreNoLeader
         expr: sandstore:nodes_with_leader:count == 0 and on () sandstore:nodes:count > 0
@@ -29,7 +29,7 @@ groups:
           severity: critical
         annotations:
           summary: "The cluster has no leader"
-          description: "No node knows a leader: nothing can be written, and names cannot be read."
+          description: "No node has a leader: writes and metadata reads are unavailable."
           runbook: docs/troubleshooting.md#no-leader
       - alert: SandstoreNodeWithoutLeader
         expr: sandstore_raft_has_leader{job="sandstore"} == 0 and on () sandstore:nodes_with_leader:count > 0
@@ -37,8 +37,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not know the leader"
-          description: "Others do: this node is cut off, or is not a member."
+          summary: "{{ $labels.instance }} has no leader"
+          description: "Other nodes have one: this node is partitioned from them, or is not a member."
           runbook: docs/troubleshooting.md#no-leader
       - alert: SandstoreGroupWithoutLeader
         expr: >-
@@ -48,8 +48,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} groups of tables have no leader, says {{ $labels.instance }}"
-          description: "Their rows can be neither read nor written. The files, and other tables, are served."
+          summary: "{{ $labels.instance }} reports {{ $value }} table Raft groups without a leader"
+          description: "Their rows cannot be read or written. Files and other tables are still available."
           runbook: docs/troubleshooting.md#a-table-has-no-leader
       - alert: SandstoreTwoLeaders
         expr: sandstore:leaders:count > 1
@@ -57,28 +57,27 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} nodes say that they lead"
+          summary: "{{ $value }} nodes claim to be the leader"
           description: >-
-            For a moment an old leader may not know yet. For a minute it means that two clusters are watched
-            as one, or a network that passes traffic one way only.
+            This is normal briefly after an election. If it lasts a minute, two clusters are being scraped as
+            one, or the network has a one-way partition.
           runbook: docs/troubleshooting.md#no-leader
       - alert: SandstoreLeaderChanges
         expr: max by (job) (increase(sandstore_raft_leader_changes_total{job="sandstore"}[15m])) >= 4
         labels:
           severity: warning
         annotations:
-          summary: "The leader changes often"
+          summary: "Frequent leader changes"
           description: >-
-            {{ $value | printf "%.0f" }} changes of leader in a quarter of an hour. Each one is a pause of
-            all writes.
+            {{ $value | printf "%.0f" }} leader changes in 15 minutes. Each one pauses all writes.
           runbook: docs/troubleshooting.md#leadership-changes-often
       - alert: SandstoreElectionsLost
         expr: increase(sandstore_raft_elections_total{job="sandstore", result="lost"}[15m]) >= 3
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} stands for election and loses"
-          description: "It does not hear the leader that the others hear, or the votes are split again and again."
+          summary: "{{ $labels.instance }} keeps losing elections"
+          description: "The node cannot reach the current leader, or the vote is split repeatedly."
           runbook: docs/troubleshooting.md#leadership-changes-often
       - alert: SandstoreMembersMissing
         expr: >-
@@ -88,8 +87,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} misses members"
-          description: "It is not connected to every other member of the cluster."
+          summary: "{{ $labels.instance }} is disconnected from some members"
+          description: "The node is not connected to every other member of the cluster."
           runbook: docs/troubleshooting.md#a-node-is-down
       - alert: SandstoreNoFailureTolerated
         expr: >-
@@ -100,8 +99,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "One more lost node stops the cluster"
-          description: "Just a majority of the voters is up."
+          summary: "One more node failure will stop the cluster"
+          description: "Only a bare majority of the voters is up."
           runbook: docs/troubleshooting.md#a-node-is-down
       - alert: SandstoreFsyncSlow
         expr: node:sandstore_wal_fsync_duration_seconds:p99_5m > 0.1
@@ -109,10 +108,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Slow syncs of the log on {{ $labels.instance }}"
+          summary: "Slow log fsync on {{ $labels.instance }}"
           description: >-
-            The slowest hundredth takes {{ $value | humanizeDuration }}: writes wait for it when this node
-            leads.
+            p99 fsync latency is {{ $value | humanizeDuration }}. Writes wait for it when this node is the
+            leader.
           runbook: docs/troubleshooting.md#slow-writes
       - alert: SandstoreFsyncVerySlow
         expr: node:sandstore_wal_fsync_duration_seconds:p99_5m > 0.5
@@ -120,8 +119,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Very slow syncs of the log on {{ $labels.instance }}"
-          description: "The slowest hundredth takes {{ $value | humanizeDuration }}, as long as an election timeout."
+          summary: "Very slow log fsync on {{ $labels.instance }}"
+          description: "p99 fsync latency is {{ $value | humanizeDuration }}, as long as an election timeout."
           runbook: docs/troubleshooting.md#slow-writes
       - alert: SandstoreDiskSlow
         expr: sandstore_raft_disk_slow{job="sandstore"} == 1
@@ -129,10 +128,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The disk of {{ $labels.instance }} hangs"
+          summary: "The disk of {{ $labels.instance }} is stalled"
           description: >-
-            A write of the log takes longer than an election timeout; this node does not lead until that is
-            over.
+            A log write is taking longer than an election timeout. The node cannot be the leader until it
+            completes.
           runbook: docs/troubleshooting.md#slow-writes
       - alert: SandstorePeerRttHigh
         expr: node:sandstore_raft_peer_rtt_seconds:p99_5m > 0.15
@@ -140,8 +139,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Long round trips from {{ $labels.instance }} to {{ $labels.peer }}"
-          description: "The slowest hundredth of the heartbeats is answered after {{ $value | humanizeDuration }}."
+          summary: "High round-trip time from {{ $labels.instance }} to {{ $labels.peer }}"
+          description: "p99 heartbeat round-trip time is {{ $value | humanizeDuration }}."
           runbook: docs/troubleshooting.md#slow-writes
       - alert: SandstoreSlowApply
         expr: node:sandstore_fsm_apply_duration_seconds:p99_5m > 0.25
@@ -149,8 +148,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} applies slowly"
-          description: "The slowest hundredth of the batches takes {{ $value | humanizeDuration }}."
+          summary: "{{ $labels.instance }} is slow to apply log entries"
+          description: "p99 apply latency per batch is {{ $value | humanizeDuration }}."
           runbook: docs/troubleshooting.md#slow-writes
       - alert: SandstoreLoopLag
         expr: node:sandstore_loop_lag_seconds:p99_5m > 0.1
@@ -158,10 +157,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The event loop of {{ $labels.instance }} is late"
+          summary: "High event loop lag on {{ $labels.instance }}"
           description: >-
-            Timers fire {{ $value | humanizeDuration }} too late at worst: the machine pauses, or the loop
-            has too much to do.
+            Timers fire up to {{ $value | humanizeDuration }} late: the machine is pausing, or the event loop is
+            overloaded.
           runbook: docs/troubleshooting.md#leadership-changes-often
       - alert: SandstoreProposalsFailing
         expr: sum by (job) (rate(sandstore_raft_proposals_failed_total{job="sandstore"}[5m])) > 0.1
@@ -169,8 +168,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Proposals fail"
-          description: "{{ $value | humanize }} a second are refused, or their outcome is lost."
+          summary: "Raft proposals are failing"
+          description: "{{ $value | humanize }} proposals per second are rejected or have an unknown outcome."
           runbook: docs/troubleshooting.md#failing-requests
       - alert: SandstoreRequestsFailing
         expr: >-
@@ -180,8 +179,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "More than one of a hundred requests to {{ $labels.api }} fails"
-          description: "{{ $value | humanize }} a second end with a code that is a failure."
+          summary: "More than 1% of {{ $labels.api }} requests are failing"
+          description: "{{ $value | humanize }} requests per second end with an error."
           runbook: docs/troubleshooting.md#failing-requests
       - alert: SandstoreApplyLag
         expr: sandstore_raft_commit_index{job="sandstore"} - sandstore_raft_applied_index{job="sandstore"} > 10000
@@ -189,7 +188,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} applies less than is committed"
+          summary: "{{ $labels.instance }} is behind in applying committed entries"
           description: "{{ $value }} entries are committed and not applied."
           runbook: docs/troubleshooting.md#a-node-lags
       - alert: SandstorePeerLag
@@ -200,8 +199,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.peer }} lags"
-          description: "The leader has {{ $value }} entries that it has not acknowledged."
+          summary: "{{ $labels.peer }} is lagging behind the leader"
+          description: "The follower has not acknowledged {{ $value }} of the leader's entries."
           runbook: docs/troubleshooting.md#a-node-lags
       - alert: SandstoreSnapshotsFailing
         expr: increase(sandstore_snapshot_failures_total{job="sandstore"}[30m]) >= 3
@@ -209,7 +208,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot save snapshots"
-          description: "Without them its log grows until the disk is full."
+          description: "Without snapshots the log grows until the disk is full."
           runbook: docs/troubleshooting.md#a-full-disk
       - alert: SandstoreUnderReplicatedChunks
         expr: sandstore:under_replicated_chunks:max > 0
@@ -217,10 +216,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Chunks have too few copies"
+          summary: "Chunks are under-replicated"
           description: >-
-            {{ $value }} chunks lack copies for a quarter of an hour; `sandstore repair status` says what is in
-            the way, or how long it will take.
+            {{ $value }} chunks have been under-replicated for 15 minutes. `sandstore repair status` shows what
+            blocks the repair, or how long it will take.
           runbook: docs/troubleshooting.md#chunks-with-too-few-copies
       - alert: SandstoreChunksWithoutCopy
         expr: max by (job) (sandstore_chunks_without_copy{job="sandstore"}) > 0
@@ -229,7 +228,7 @@ groups:
           severity: critical
         annotations:
           summary: "Files cannot be read"
-          description: "{{ $value }} chunks have no intact copy on any node that answers."
+          description: "{{ $value }} chunks have no intact replica on any reachable node."
           runbook: docs/troubleshooting.md#chunks-with-too-few-copies
       - alert: SandstoreRepairStalled
         expr: >-
@@ -239,8 +238,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not look for missing chunks"
-          description: "No comparison with the namespace ended in an hour."
+          summary: "Chunk repair is stalled on {{ $labels.instance }}"
+          description: "No repair round has completed in the last hour."
           runbook: docs/troubleshooting.md#chunks-with-too-few-copies
       - alert: SandstoreCorruptChunks
         expr: >-
@@ -249,10 +248,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Damaged chunks on {{ $labels.instance }}"
+          summary: "Corrupt chunks on {{ $labels.instance }}"
           description: >-
-            Chunks failed their checksums when somebody, or the scrub, read them. Other copies are used; the
-            disk is to be doubted.
+            Chunks failed checksum verification during a read or a scrub. Other replicas are used instead. Check
+            the disk.
           runbook: docs/troubleshooting.md#damaged-chunks
       # The default rate goes around four terabytes in six weeks. A node that was never through counts from its start.
       - alert: SandstoreScrubOverdue
@@ -265,8 +264,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has not verified all of its chunks for long"
-          description: "For {{ $value | humanizeDuration }}. What rots meanwhile is found late: --scrub-rate is too low."
+          summary: "The scrub is overdue on {{ $labels.instance }}"
+          description: >-
+            No full scrub for {{ $value | humanizeDuration }}, so corruption is detected late. Raise
+            --scrub-rate.
           runbook: docs/troubleshooting.md#damaged-chunks
       - alert: SandstoreDiskNearlyFull
         expr: node:sandstore_store_free:ratio < 0.1
@@ -275,7 +276,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.instance }} is nearly full"
-          description: "{{ $value | humanizePercentage }} are free."
+          description: "{{ $value | humanizePercentage }} of the disk is free."
           runbook: docs/troubleshooting.md#a-full-disk
       - alert: SandstoreDiskFillsUp
         expr: >-
@@ -286,7 +287,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within a day"
-          description: "At the pace of the last six hours."
+          description: "Projected from the last six hours."
           runbook: docs/troubleshooting.md#a-full-disk
       - alert: SandstoreDiskFull
         expr: sandstore_raft_disk_full{job="sandstore"} == 1
@@ -294,7 +295,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of {{ $labels.instance }} is full"
-          description: "The log has no room. Nothing is lost, and nothing can be written here."
+          description: "There is no free space for the log. No data is lost, but this node cannot accept writes."
           runbook: docs/troubleshooting.md#a-full-disk
       - alert: SandstoreClockOff
         expr: abs(sandstore_time_seconds{job="sandstore"} - timestamp(sandstore_time_seconds{job="sandstore"})) > 1
@@ -302,8 +303,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The clock of {{ $labels.instance }} is off"
-          description: "By {{ $value | humanizeDuration }}, compared with Prometheus."
+          summary: "Clock skew on {{ $labels.instance }}"
+          description: "The clock differs from that of Prometheus by {{ $value | humanizeDuration }}."
           runbook: docs/troubleshooting.md#clocks
       - alert: SandstoreChunkDiskOut
         expr: sandstore_chunk_disks_out{job="sandstore"} > 0
@@ -311,23 +312,23 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has taken out {{ $value }} of its disks"
-          description: "Its chunks are fetched from other nodes onto the disks that are left."
+          summary: "{{ $labels.instance }} has taken {{ $value }} of its disks out of service"
+          description: "The affected chunks are being restored from other nodes onto the remaining disks."
           runbook: docs/troubleshooting.md#a-chunk-disk-is-out
       - alert: SandstoreRestartLoop
         expr: changes(process_start_time_seconds{job="sandstore"}[15m]) >= 3
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} starts again and again"
-          description: "{{ $value }} starts in a quarter of an hour; its log has the reason."
+          summary: "{{ $labels.instance }} is restarting repeatedly"
+          description: "{{ $value }} starts in 15 minutes. See the node's log for the reason."
           runbook: docs/troubleshooting.md#a-node-does-not-start
       - alert: SandstoreActorRestarts
         expr: increase(sandstore_actor_restarts_total{job="sandstore"}[15m]) > 2
         labels:
           severity: warning
         annotations:
-          summary: "A part of {{ $labels.instance }} fails again and again"
+          summary: "An actor on {{ $labels.instance }} is failing repeatedly"
           description: "{{ $labels.actor }} was restarted {{ $value | printf \"%.0f\" }} times."
           runbook: docs/troubleshooting.md#a-node-does-not-start
       - alert: SandstoreOverloaded
@@ -336,8 +337,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has more to do than it can"
-          description: "Messages are refused because a mailbox is full."
+          summary: "{{ $labels.instance }} is overloaded"
+          description: "Messages are rejected because a mailbox is full."
           runbook: docs/troubleshooting.md#slow-writes
       - alert: SandstoreTooManyFiles
         expr: process_open_fds{job="sandstore"} > 0.9 * process_max_fds{job="sandstore"}
@@ -346,7 +347,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is about to run out of file descriptors"
-          description: "{{ $value }} are open."
+          description: "{{ $value }} file descriptors are open."
           runbook: docs/troubleshooting.md#failing-requests
       - alert: SandstoreEtcdAway
         expr: sandstore_etcd_connected{job="sandstore"} == 0
@@ -354,8 +355,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not reach etcd"
-          description: "The cluster goes on; no node can join or find a changed address."
+          summary: "{{ $labels.instance }} cannot reach etcd"
+          description: "The cluster stays available, but nodes cannot join or discover changed addresses."
           runbook: docs/troubleshooting.md#etcd-is-away
       - alert: SandstoreCertificateEnds
         expr: 0 < sandstore_tls_certificate_expires_seconds{job="sandstore"} < time() + 14 * 86400
@@ -363,8 +364,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The certificate of {{ $labels.instance }} ends within two weeks"
-          description: "Then nobody connects to it any more. A new one is taken without a restart."
+          summary: "The certificate of {{ $labels.instance }} expires within two weeks"
+          description: "Connections to the node fail once it expires. Replace the file; no restart is needed."
           runbook: docs/troubleshooting.md#tls-and-certificates
       - alert: SandstoreVersionsMixed
         expr: count by (job) (count by (job, version, commit) (sandstore_build_info{job="sandstore"})) > 1
@@ -373,5 +374,5 @@ groups:
           severity: warning
         annotations:
           summary: "Nodes run different versions"
-          description: "For longer than a rolling upgrade takes."
+          description: "Versions have differed for longer than a rolling upgrade should take."
           runbook: docs/troubleshooting.md#a-node-is-down

@@ -15,7 +15,8 @@ constexpr std::string_view kMeta = "x-amz-meta-";
 constexpr size_t kMetadataBytesMax = 2048;
 constexpr ptrdiff_t kTagNameMax = 128, kTagValueMax = 256;
 constexpr ErrorCode kInvalidTag{400, "InvalidTag"};
-constexpr std::string_view kOnlyCanned = "Only canned ACLs are implemented: give rights to users by a policy.";
+constexpr std::string_view kOnlyCanned =
+    "Only canned ACLs are implemented. Use a policy to grant permissions to users.";
 constexpr std::string_view kEverybody = "http://acs.amazonaws.com/groups/global/AllUsers";
 constexpr std::string_view kUsers = "http://acs.amazonaws.com/groups/global/AuthenticatedUsers";
 
@@ -37,7 +38,7 @@ std::string without_framing(std::string_view encoding) {
 }
 
 NamedValues checked(NamedValues tags, int most) {
-    if (tags.size() > most) fail(kInvalidTag, str_cat("There can be at most ", most, " tags."));
+    if (tags.size() > most) fail(kInvalidTag, str_cat("At most ", most, " tags are allowed."));
     const auto fits = [](const std::string& text, ptrdiff_t letters) {
         return is_utf8(text) && std::ranges::none_of(text, [](unsigned char c) { return c < ' '; }) &&
                std::ranges::count_if(text, [](char c) { return (c & 0xc0) != 0x80; }) <= letters;
@@ -45,7 +46,7 @@ NamedValues checked(NamedValues tags, int most) {
     Fields by_name;
     for (const pb::NamedValue& tag : tags) {
         if (tag.name().empty() || !fits(tag.name(), kTagNameMax) || !fits(tag.value(), kTagValueMax)) {
-            fail(kInvalidTag, "A tag's key has 1 to 128 characters, and its value at most 256.");
+            fail(kInvalidTag, "A tag key must have 1 to 128 characters, and a tag value at most 256.");
         }
         if (!by_name.emplace(tag.name(), tag.value()).second)
             fail(kInvalidTag, "Cannot provide multiple Tags with the same key");
@@ -66,7 +67,7 @@ pb::NamedValue named_value(std::string_view name, std::string_view value) {
 
 void check_header_value(std::string_view value) {
     if (std::ranges::any_of(value, [](unsigned char c) { return (c < ' ' && c != '\t') || c == 0x7f; })) {
-        fail(kInvalidArgument, "A header cannot have control characters.");
+        fail(kInvalidArgument, "A header must not contain control characters.");
     }
 }
 
@@ -76,7 +77,7 @@ NamedValues metadata_in(const Fields& headers) {
     for (const auto& [name, value] : headers) {
         if (name.starts_with(kMeta)) {
             if (name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~") != std::string::npos) {
-                fail(kInvalidArgument, "The name of metadata must be one that a header can have.");
+                fail(kInvalidArgument, "A metadata name must be a valid HTTP header name.");
             }
             bytes += name.size() - kMeta.size() + value.size();
             const bool is_plain =
@@ -89,7 +90,8 @@ NamedValues metadata_in(const Fields& headers) {
             if (!meant.empty()) kept.Add(named_value(name, meant));
         }
     }
-    if (bytes > kMetadataBytesMax) fail({400, "MetadataTooLarge"}, "Your metadata headers have more than 2 KiB.");
+    if (bytes > kMetadataBytesMax)
+        fail({400, "MetadataTooLarge"}, "Your metadata headers exceed the maximum allowed size of 2 KiB.");
     return kept;
 }
 
@@ -150,7 +152,7 @@ pb::CannedAcl acl_in(const Fields& headers) {
     const auto* found = std::ranges::find(kAclNames, name);
     if (found != std::end(kAclNames)) return static_cast<pb::CannedAcl>(found - kAclNames);
     if (name.empty() || name == "bucket-owner-read" || name == "bucket-owner-full-control") return pb::ACL_PRIVATE;
-    fail(kInvalidArgument, "There is no such canned ACL.", "<ArgumentName>x-amz-acl</ArgumentName>");
+    fail(kInvalidArgument, "The canned ACL is not valid.", "<ArgumentName>x-amz-acl</ArgumentName>");
 }
 
 pb::CannedAcl acl_in(const Element& policy) {
@@ -191,7 +193,7 @@ pb::Retention::Mode retention_mode_in(const Element& parent) {
 
 pb::Retention retention_of(std::string_view mode, std::string_view until, uint64_t wall_us) {
     if (mode != "GOVERNANCE" && mode != "COMPLIANCE")
-        fail(kInvalidArgument, "The mode of a lock is GOVERNANCE or COMPLIANCE.");
+        fail(kInvalidArgument, "The Object Lock mode must be GOVERNANCE or COMPLIANCE.");
     pb::Retention retention;
     retention.set_mode(mode == "GOVERNANCE" ? pb::Retention::GOVERNANCE : pb::Retention::COMPLIANCE);
     retention.set_until_us(parse_xml_time(until).value_or(0) / 1000 * 1000);  // As it is told back.

@@ -17,7 +17,7 @@ namespace {
 BatchItem item_in(const Json::Value& json) {
     BatchItem item;
     for (const std::string& name : json.isObject() ? json.getMemberNames() : Json::Value::Members()) {
-        if (!json[name].isString()) fail(kInvalidArgument, "All values of a batch are strings.");
+        if (!json[name].isString()) fail(kInvalidArgument, "All values in a batch must be strings.");
         if (item.verb.empty() && (name == "get" || name == "put" || name == "delete")) {
             item.verb = name;
             check_key(item.key = json[name].asString());
@@ -28,11 +28,11 @@ BatchItem item_in(const Json::Value& json) {
             check_header_value(item.headers[name] = json[name].asString());
         } else {
             fail(kInvalidArgument,
-                 str_cat(url_encode(name.substr(0, 64)), " does not belong in this item of the batch."));
+                 str_cat(url_encode(name.substr(0, 64)), " is not a valid field for this batch item."));
         }
     }
-    if (item.verb.empty()) fail(kInvalidArgument, "Each item of a batch has one of get, put and delete.");
-    if (item.verb == "put" && !item.data) fail(kInvalidArgument, "A put needs its data, in base64.");
+    if (item.verb.empty()) fail(kInvalidArgument, "Each batch item must have exactly one of get, put and delete.");
+    if (item.verb == "put" && !item.data) fail(kInvalidArgument, "A put item requires base64-encoded data.");
     return item;
 }
 
@@ -42,15 +42,15 @@ std::vector<BatchItem> batch_in(const std::string& document) {
     std::string error;
     const std::optional<Json::Value> json = parse_json(document, &error);
     if (!json || !json->isArray() || json->empty() || json->size() > kBatchKeysMax) {
-        fail(kInvalidArgument, "A batch is a JSON array of 1 to 100 items. " + error);
+        fail(kInvalidArgument, "A batch must be a JSON array of 1 to 100 items. " + error);
     }
     std::vector<BatchItem> items;
     std::set<std::string> keys;
     for (const Json::Value& one : *json) {
         const BatchItem& item = items.emplace_back(item_in(one));
-        if (!keys.insert(item.key).second) fail(kInvalidArgument, "A batch names each key once.");
+        if (!keys.insert(item.key).second) fail(kInvalidArgument, "A key must not appear more than once in a batch.");
         if ((item.verb == "get") != (items[0].verb == "get"))
-            fail(kInvalidArgument, "A batch either reads or changes.");
+            fail(kInvalidArgument, "A batch cannot mix reads and writes.");
     }
     return items;
 }

@@ -25,20 +25,22 @@ BodyDecoder::BodyDecoder(const Fields& headers, const Claim* claim, std::shared_
         // The framing would be stored as content.
         if (headers.contains("x-amz-decoded-content-length") &&
             whole_number(value_in(headers, "x-amz-decoded-content-length")) != length_) {
-            fail(kInvalidRequest, "aws-chunked needs an x-amz-content-sha256 that begins with STREAMING-.");
+            fail(kInvalidRequest,
+                 "aws-chunked encoding requires an x-amz-content-sha256 value that starts with STREAMING-.");
         }
         return;
     }
     if (how.starts_with("STREAMING-AWS4-ECDSA")) fail(kNotImplemented, "Signature Version 4A is not implemented.");
     is_signed_ = how == "STREAMING-AWS4-HMAC-SHA256-PAYLOAD" || how == "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER";
     if (!is_signed_ && how != "STREAMING-UNSIGNED-PAYLOAD-TRAILER") {
-        fail(kInvalidArgument, "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, a kind of STREAMING-, or a SHA-256.");
+        fail(kInvalidArgument,
+             "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, a supported STREAMING- value, or a SHA-256 hash.");
     }
     if (claim == nullptr ? is_signed_ : claim->scope.empty() || claim->place != "REST-HEADER") {
-        fail(kInvalidRequest, "A body in chunks needs Signature Version 4 in the Authorization header.");
+        fail(kInvalidRequest, "An aws-chunked body requires Signature Version 4 in the Authorization header.");
     }
     length_ = whole_number(value_in(headers, "x-amz-decoded-content-length"));
-    if (!length_) fail(kMissingContentLength, "A body in chunks needs x-amz-decoded-content-length.");
+    if (!length_) fail(kMissingContentLength, "An aws-chunked body requires the x-amz-decoded-content-length header.");
     state_ = State::kSize;
     has_trailers_ = how.ends_with("-TRAILER");
     if (!is_signed_) return;
@@ -64,7 +66,7 @@ std::string BodyDecoder::decode(std::string bytes) {
             continue;
         }
         if (line_.size() + taken.size() > kLineBytesMax)
-            fail(kIncompleteBody, "A line between the chunks is too long.");
+            fail(kIncompleteBody, "A chunk header or trailer line is too long.");
         if ((line_ += taken).ends_with('\n')) end_line(trimmed(std::exchange(line_, {}), "\r\n"));
     }
     return content;
@@ -72,14 +74,14 @@ std::string BodyDecoder::decode(std::string bytes) {
 
 void BodyDecoder::end_line(std::string_view line) {
     if (state_ == State::kDataEnd) {
-        if (!line.empty()) fail(kIncompleteBody, "A chunk is longer than it says.");
+        if (!line.empty()) fail(kIncompleteBody, "A chunk is longer than its declared size.");
         end_chunk();
         state_ = State::kSize;
     } else if (state_ == State::kSize) {
         const std::optional<uint64_t> size = whole_number(take_until(&line, ";chunk-signature="), 16);
-        if (!size) fail(kIncompleteBody, "A chunk does not begin with its length.");
+        if (!size) fail(kIncompleteBody, "A chunk does not start with a valid size.");
         if (*size > *length_ - announced_)
-            fail(kIncompleteBody, "The chunks hold more than x-amz-decoded-content-length says.");
+            fail(kIncompleteBody, "The total size of the chunks exceeds x-amz-decoded-content-length.");
         announced_ += left_ = *size;
         signature_ = line;
         state_ = left_ == 0 ? State::kTrailers : State::kData;
@@ -89,7 +91,7 @@ void BodyDecoder::end_line(std::string_view line) {
         if (line.empty()) return;  // Clients differ in where they leave one.
         const std::string name = lower_case(take_until(&line, ":"));
         if (!has_trailers_ || line.empty() || !trailers_.emplace(name, trimmed(line)).second)
-            fail(kBadTrailer, "A trailer is malformed, or was not announced.");
+            fail(kBadTrailer, "A trailer is malformed or was not declared.");
     }
 }
 
@@ -112,7 +114,7 @@ void BodyDecoder::finish() {
              "The provided 'x-amz-content-sha256' header does not match what was computed.");
     }
     if (state_ != State::kTrailers || announced_ != *length_ || !line_.empty())
-        fail(kIncompleteBody, "The chunks end too early.");
+        fail(kIncompleteBody, "The aws-chunked body is truncated.");
     if (!is_signed_ || !has_trailers_) return;
     if (trailers_.empty()) fail(kBadTrailer, "The trailers are missing.");
     signature_ = value_in(trailers_, "x-amz-trailer-signature");

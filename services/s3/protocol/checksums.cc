@@ -87,7 +87,8 @@ std::span<const ChecksumNames> checksum_kinds() {
 
 const ChecksumNames& names_of(pb::ChecksumKind kind) {
     const auto* found = std::ranges::find(kKinds, kind, &ChecksumNames::kind);
-    if (found == std::end(kKinds)) fail(kInternalError, "This node does not know the object's checksum: update it");
+    if (found == std::end(kKinds))
+        fail(kInternalError, "This node does not support the object's checksum algorithm. Upgrade the node.");
     return *found;
 }
 
@@ -195,7 +196,7 @@ void ContentCheck::finish(const Fields& trailers) {
     const ChecksumNames& names = names_of(claimed_kind_);
     if (claimed_.empty()) {
         if (!trailers.contains(names.header))
-            fail({400, "MalformedTrailerError"}, "The trailer that x-amz-trailer names is missing.");
+            fail({400, "MalformedTrailerError"}, "The trailer declared in x-amz-trailer is missing.");
         claimed_ = value_of(value_in(trailers, names.header), names);
     }
     if (claimed_ == (claimed_kind_ == kept_kind_ ? kept_ : claimed_hash_.finish())) return;

@@ -26,7 +26,7 @@ CustomerKey::CustomerKey(const Fields& headers, std::string_view prefix) {
     const auto value = [&](std::string_view name) { return value_in(headers, str_cat(prefix, name)); };
     key_ = base64_decode(value("key")).value_or("");
     if (value("algorithm") != "AES256" || key_.size() != kKeyBytes)
-        fail(kInvalidArgument, "SSE-C needs the algorithm AES256, and a key of 256 bits.");
+        fail(kInvalidArgument, "SSE-C requires the AES256 algorithm and a 256-bit key.");
     if (value("key-md5") != md5_text(key_))
         fail(kInvalidArgument, "The calculated MD5 hash of the key did not match the hash that was provided.");
 }
@@ -43,12 +43,14 @@ std::string CustomerKey::make_check() const {
 
 void CustomerKey::demand_fits(const pb::ObjectVersion& object) const {
     if (!*this && object.key_check().empty()) return;
-    if (!*this) fail(kInvalidRequest, "The object was stored with a key of the client's, which must be provided.");
+    if (!*this)
+        fail(kInvalidRequest,
+             "The object is encrypted with a customer-provided key (SSE-C). Provide the key to access it.");
     if (object.key_check().empty())
         fail(kInvalidRequest, "The encryption parameters are not applicable to this object.");
     const std::string salt = object.key_check().substr(0, kSaltBytes);
     if (!same_secret(salt + derive("check", salt), object.key_check()))
-        fail(kAccessDenied, "The object was stored with another key.");
+        fail(kAccessDenied, "The SSE-C key does not match the key that the object was encrypted with.");
 }
 
 void CustomerKey::apply(std::string_view blob, uint64_t offset, std::string* bytes) const {

@@ -33,7 +33,7 @@ uint64_t length_in(const Json::Value& value) {
     const auto length = value.isUInt64()   ? value.asUInt64()
                         : value.isString() ? whole_number(value.asString())
                                            : std::nullopt;
-    if (!length) fail(kBadPolicy, "content-length-range needs two whole numbers.");
+    if (!length) fail(kBadPolicy, "content-length-range requires two non-negative integers.");
     return *length;
 }
 
@@ -50,13 +50,13 @@ FormReader::FormReader(std::string_view content_type) {
 
 std::string FormReader::feed(std::string_view bytes) {
     if (bytes.empty() && !has_fields_) fail(kInvalidArgument, "POST requires exactly one file upload per request.");
-    if (bytes.empty()) fail(kBadForm, "The form ends within its file.");
+    if (bytes.empty()) fail(kBadForm, "The form data ends before the end of the file.");
     input_ += bytes;
     while (!has_fields_ && read_field()) {
     }
     if (!has_fields_) {
         if (input_.size() < kFieldsBytesMax) return "";
-        fail({400, "MaxPostPreDataLengthExceededError"}, "The fields before the file have more than 20 KiB.");
+        fail({400, "MaxPostPreDataLengthExceededError"}, "The form fields before the file exceed 20 KiB.");
     }
     const size_t end = input_.find(boundary_);
     is_done_ = end != std::string::npos;
@@ -89,7 +89,7 @@ bool FormReader::read_field() {
     const size_t end = input.find(boundary_, value);
     if (end == std::string_view::npos) return false;
     if (name.empty() || !fields_.emplace(name, input.substr(value, end - value)).second)
-        fail(kBadForm, "A field has no name, or comes twice.");
+        fail(kBadForm, "A form field is unnamed or duplicated.");
     at_ = end;
     return true;
 }
@@ -101,11 +101,11 @@ LengthRange check_form_policy(const Fields& fields, uint64_t wall_us) {
     const auto expires_us =
         policy.isObject() ? parse_xml_time(json_string(policy, "expiration").value_or("")) : std::nullopt;
     if (!expires_us || !policy["conditions"].isArray())
-        fail(kBadPolicy, "The policy must be JSON in base64, with expiration and conditions.");
+        fail(kBadPolicy, "The policy must be base64-encoded JSON with expiration and conditions.");
     if (*expires_us < wall_us) fail(kAccessDenied, "Invalid according to Policy: Policy expired.");
     std::set<std::string> covered = {"policy", "x-amz-signature", "signature", "awsaccesskeyid"};
     const auto check = [&](const std::string& field, const Json::Value& wanted, bool is_prefix) {
-        if (!wanted.isString()) fail(kBadPolicy, "A condition compares with a text.");
+        if (!wanted.isString()) fail(kBadPolicy, "The value in a policy condition must be a string.");
         const std::string_view value = value_in(fields, *covered.insert(lower_case(field)).first);
         // Browsers go by the last of several types.
         const bool is_list = is_prefix && lower_case(field) == "content-type" &&

@@ -48,8 +48,9 @@ Request Request::parse(std::string method, std::string_view target, Fields heade
     for (std::string_view pair : list_in(target, "&")) {
         const std::string name = url_decode(take_until(&pair, "="));
         const auto [added, is_new] = request.query.emplace(name, url_decode(pair));
-        if (!is_new) fail(kInvalidArgument, str_cat("The parameter ", url_encode(name), " is given twice."));
-        if (!is_utf8(added->second)) fail(kInvalidUri, "A parameter is not UTF-8.");
+        if (!is_new)
+            fail(kInvalidArgument, str_cat("The parameter ", url_encode(name), " is specified more than once."));
+        if (!is_utf8(added->second)) fail(kInvalidUri, "A query parameter is not valid UTF-8.");
     }
     std::string_view host = request.header("host");
     host = take_until(&host, ":");
@@ -59,7 +60,7 @@ Request Request::parse(std::string method, std::string_view target, Fields heade
                                              : url_decode(take_until(&rest, "/"));
     request.key = url_decode(rest);
     if (request.key.empty()) return request;
-    if (request.bucket.empty()) fail(kInvalidUri, "The path names a key and no bucket.");
+    if (request.bucket.empty()) fail(kInvalidUri, "The path has an object key but no bucket name.");
     check_key(request.key);
     return request;
 }
@@ -93,9 +94,11 @@ bool is_bucket_name(std::string_view name) {
 }
 
 void check_key(std::string_view key) {
-    if (key.empty()) fail(kInvalidArgument, "A key has at least one byte.");
-    if (key.size() > kObjectKeyBytesMax) fail({400, "KeyTooLongError"}, "A key has at most 1024 bytes.");
-    if (!is_utf8(key)) fail(kInvalidUri, "The key is not UTF-8.");
+    if (key.empty()) fail(kInvalidArgument, "The object key must not be empty.");
+    if (key.size() > kObjectKeyBytesMax)
+        fail({400, "KeyTooLongError"},
+             str_cat("The object key is too long (", key.size(), " bytes, limit ", kObjectKeyBytesMax, ")."));
+    if (!is_utf8(key)) fail(kInvalidUri, "The object key is not valid UTF-8.");
 }
 
 }  // namespace sandstore::s3

@@ -24,7 +24,8 @@ uint32_t count_in(const Element& element, uint64_t least = 1) {
 // --- Lifecycle
 
 void read_filter(const Element& filter, pb::LifecycleRule* rule) {
-    if (filter.children.size() > 1) fail(kMalformedXml, "A Filter has one element; And holds several.");
+    if (filter.children.size() > 1)
+        fail(kMalformedXml, "A Filter must have at most one element. Use And to combine several.");
     const Element& terms = filter["And"] ? filter["And"] : filter;
     terms.allow_only({"Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"});
     rule->set_prefix(terms["Prefix"].text);
@@ -41,7 +42,7 @@ pb::LifecycleRule lifecycle_rule_in(const Element& xml) {
     }
     xml.allow_only({"ID", "Status", "Prefix", "Filter", "Expiration", "NoncurrentVersionExpiration",
                     "AbortIncompleteMultipartUpload"});
-    if (xml["Prefix"] && xml["Filter"]) fail(kMalformedXml, "A Rule has a Prefix or a Filter.");
+    if (xml["Prefix"] && xml["Filter"]) fail(kMalformedXml, "A Rule cannot have both Prefix and Filter.");
     pb::LifecycleRule rule;
     rule.set_id(xml["ID"].text);
     rule.set_prefix(xml["Prefix"].text);
@@ -56,7 +57,7 @@ pb::LifecycleRule lifecycle_rule_in(const Element& xml) {
             fail(kInvalidArgument, "'Date' must be at midnight GMT");
     }
     if ((rule.days() != 0) + (rule.date_us() != 0) + rule.lone_markers() > 1)
-        fail(kMalformedXml, "An Expiration has one element.");
+        fail(kMalformedXml, "An Expiration must have only one of Days, Date and ExpiredObjectDeleteMarker.");
     if (const Element& noncurrent = xml["NoncurrentVersionExpiration"]) {
         noncurrent.allow_only({"NoncurrentDays", "NewerNoncurrentVersions"});
         rule.set_noncurrent_days(count_in(noncurrent.needed("NoncurrentDays")));
@@ -65,7 +66,7 @@ pb::LifecycleRule lifecycle_rule_in(const Element& xml) {
     if (const Element& uploads = xml["AbortIncompleteMultipartUpload"]) {
         rule.set_upload_days(count_in(uploads.needed("DaysAfterInitiation")));
         if (!rule.tags().empty() || rule.has_larger_than() || rule.has_smaller_than())
-            fail(kInvalidRequest, "Uploads are chosen by their prefix alone.");
+            fail(kInvalidRequest, "AbortIncompleteMultipartUpload cannot be combined with tag or size filters.");
     }
     if (current.children.empty() && rule.noncurrent_days() == 0 && rule.upload_days() == 0)
         fail(kInvalidRequest, "At least one action needs to be specified in a rule");
@@ -80,7 +81,7 @@ void read_lifecycle(const Element& document, pb::Bucket* bucket) {
     for (const Element& xml : document.children) {
         const pb::LifecycleRule rule = lifecycle_rule_in(xml);
         if (rule.id().size() > kRuleIdBytesMax || (!rule.id().empty() && !ids.insert(rule.id()).second)) {
-            fail(kInvalidArgument, "The ID of a rule is unique, and has at most 255 characters.");
+            fail(kInvalidArgument, "A rule ID must be unique and have at most 255 characters.");
         }
         if (xml.needed("Status").choice({"Disabled", "Enabled"}) == 1) *bucket->add_lifecycle() = rule;
     }
@@ -111,7 +112,7 @@ void read_cors(const Element& document, pb::Bucket* bucket) {
             rule.add_methods(text);
         }
         if (rule.origins().empty() || rule.methods().empty())
-            fail(kMalformedXml, "A CORSRule needs AllowedOrigin and AllowedMethod.");
+            fail(kMalformedXml, "A CORSRule requires AllowedOrigin and AllowedMethod.");
     }
 }
 
@@ -157,14 +158,14 @@ void read_policy(const Element& document, pb::Bucket* bucket) {
     for (const Json::Value& statement : each_of((*json)["Statement"])) {
         for (const Json::Value& resource : each_of(statement["Resource"])) {
             if (!(resource.asString() + "/").starts_with(own))
-                fail(kMalformedPolicy, "Policy has invalid resource: it is not of this bucket");
+                fail(kMalformedPolicy, "Policy has invalid resource: it must refer to this bucket");
         }
         for (const Json::Value& action : each_of(statement["Action"])) {
             if (!can_be_action(lower_case(action.asString()))) fail(kMalformedPolicy, "Policy has invalid action");
         }
     }
     if (bucket->block_public_policy() && is_public(*policy))
-        fail(kAccessDenied, "The policy is public, and the bucket has BlockPublicPolicy.");
+        fail(kAccessDenied, "The policy is public, and BlockPublicPolicy is enabled on the bucket.");
 }
 
 void read_public_access(const Element& document, pb::Bucket* bucket) {
@@ -189,7 +190,8 @@ void read_ownership(const Element& document, pb::Bucket* bucket) {
 void read_versioning(const Element& document, pb::Bucket* bucket) {
     if (document["MfaDelete"].text == "Enabled") fail(kNotImplemented, "MFA delete is not implemented.");
     const bool is_enabled = document.needed("Status").choice({"Suspended", "Enabled"}) == 1;
-    if (!is_enabled && bucket->object_lock()) fail(kInvalidState, "A bucket with Object Lock keeps its versioning.");
+    if (!is_enabled && bucket->object_lock())
+        fail(kInvalidState, "Versioning cannot be suspended on a bucket with Object Lock.");
     bucket->set_versioning(is_enabled ? pb::VERSIONING_ENABLED : pb::VERSIONING_SUSPENDED);
 }
 
@@ -203,15 +205,16 @@ void read_object_lock(const Element& document, pb::Bucket* bucket) {
     document.allow_only({"ObjectLockEnabled", "Rule"});
     document.needed("ObjectLockEnabled").choice({"Enabled"});
     if (bucket->versioning() != pb::VERSIONING_ENABLED)
-        fail(kInvalidState, "Object Lock needs versioning to be enabled.");
+        fail(kInvalidState, "Object Lock requires versioning to be enabled.");
     bucket->set_object_lock(true);
     bucket->clear_default_days();
     if (!document["Rule"]) return;
     const Element& rule = document["Rule"].needed("DefaultRetention");
     bucket->set_default_mode(retention_mode_in(rule));
-    if (!rule["Days"] == !rule["Years"]) fail(kMalformedXml, "DefaultRetention has either Days or Years.");
+    if (!rule["Days"] == !rule["Years"])
+        fail(kMalformedXml, "DefaultRetention must have exactly one of Days and Years.");
     const uint64_t days = count_in(rule["Days"]) + uint64_t{365} * count_in(rule["Years"]);
-    if (days > kRetentionDaysMax) fail(kInvalidArgument, "The default retention is at most 100 years.");
+    if (days > kRetentionDaysMax) fail(kInvalidArgument, "The default retention period must not exceed 100 years.");
     bucket->set_default_days(static_cast<uint32_t>(days));
 }
 
@@ -267,14 +270,15 @@ void delete_setting(std::string_view subresource, pb::Bucket* bucket) {
 pb::Consistency consistency_called(std::string_view word) {
     constexpr std::string_view kWords[] = {"", "one", "quorum", "all"};
     const auto found = std::ranges::find(kWords, lower_case(word));
-    if (found == std::end(kWords)) fail(kInvalidArgument, "A consistency is one, quorum or all.");
+    if (found == std::end(kWords)) fail(kInvalidArgument, "The consistency level must be one, quorum or all.");
     return static_cast<pb::Consistency>(found - kWords);
 }
 
 void check_acl(pb::CannedAcl acl, const pb::Bucket& bucket) {
     if (acl == pb::ACL_PRIVATE) return;
     if (bucket.acls_disabled()) fail({400, "AccessControlListNotSupported"}, "The bucket does not allow ACLs");
-    if (bucket.block_public_acls()) fail(kAccessDenied, "The ACL is public, and the bucket has BlockPublicAcls.");
+    if (bucket.block_public_acls())
+        fail(kAccessDenied, "The ACL is public, and BlockPublicAcls is enabled on the bucket.");
 }
 
 bool is_public(const Policy& policy) {

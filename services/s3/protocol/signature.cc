@@ -52,7 +52,7 @@ void read_credential(std::string_view text, std::string_view region, ErrorCode m
     const std::string_view named = take_until(&text, "/");
     if (claim->access_key.empty() || text != "s3/aws4_request")
         fail(malformed, "The Credential must be KEY/YYYYMMDD/REGION/s3/aws4_request.");
-    if (day != claim->time.substr(0, 8)) fail(malformed, "The date of the Credential is not that of the request.");
+    if (day != claim->time.substr(0, 8)) fail(malformed, "The Credential date does not match the request date.");
     if (named == region) return;
     fail(malformed, str_cat("The region '", url_encode(named), "' is wrong; expecting '", region, "'"),
          XmlWriter().add("Region", region).finish(), str_cat("x-amz-bucket-region: ", region, "\r\n"));
@@ -86,7 +86,7 @@ Claim in_header(const Request& request, std::string_view words, std::string_view
         parts.emplace(name, part);
     }
     if (parts.size() != 3 || !parts.contains("SignedHeaders") || !parts.contains("Signature")) {
-        fail(kBadHeader, "The Authorization header needs Credential, SignedHeaders and Signature.");
+        fail(kBadHeader, "The Authorization header requires Credential, SignedHeaders and Signature.");
     }
     Claim claim;
     claim.place = kInHeader;
@@ -109,7 +109,7 @@ Claim in_query(const Request& request, std::string_view region, uint64_t wall_us
     if (request.parameter("X-Amz-Algorithm") != kAlgorithm || !time || claim.signature.empty() ||
         signed_headers.empty()) {
         fail(kBadQuery,
-             "A presigned URL needs X-Amz-Algorithm, -Credential, -Signature, -Date, -SignedHeaders and -Expires.");
+             "A presigned URL requires X-Amz-Algorithm, -Credential, -Signature, -Date, -SignedHeaders and -Expires.");
     }
     const uint64_t expires_s = whole_number(request.parameter("X-Amz-Expires")).value_or(0);
     if (expires_s == 0 || expires_s > kExpiresMaxS) fail(kBadQuery, "X-Amz-Expires must be 1 to 604800 seconds.");
@@ -131,7 +131,7 @@ Claim of_version_2(const Request& request, std::string_view place, std::string_v
     for (const auto& [name, value] : request.headers) {
         if (!name.starts_with("x-amz-")) continue;
         if (name.find_first_of(":\n") != std::string::npos || value.find('\n') != std::string::npos)
-            fail(kInvalidArgument, "A header has two lines.");
+            fail(kInvalidArgument, "A header contains a line break or has an invalid name.");
         str_append(&text, name, ":", value, "\n");
     }
     str_append(&text, request.is_virtual_host ? "/" + request.bucket : "", request.path);
@@ -141,7 +141,7 @@ Claim of_version_2(const Request& request, std::string_view place, std::string_v
             continue;
         // One parameter could swallow the next, and with it the version or the upload that was meant.
         if (name.find_first_of("&=") != std::string::npos || value.find('&') != std::string::npos)
-            fail(kInvalidArgument, "A parameter with & needs Signature Version 4.");
+            fail(kInvalidArgument, "A query parameter that contains & requires Signature Version 4.");
         str_append(&query, query.empty() ? "?" : "&", name, value.empty() ? "" : "=", value);
     }
     Claim claim{place, std::string(access_key), "", "", std::string(signature), {text + query}, text + query};
@@ -222,12 +222,12 @@ std::optional<Claim> claim_of_form(const Fields& fields, std::string_view region
     claim.signature = value_in(fields, is_old ? "signature" : "x-amz-signature");
     claim.texts.emplace_back(value_in(fields, "policy"));
     if (claim.signature.empty() || claim.texts[0].empty())
-        fail(kInvalidArgument, "The form needs a policy and its signature.");
+        fail(kInvalidArgument, "The form requires a policy and its signature.");
     claim.access_key = value_in(fields, "awsaccesskeyid");
     if (is_old) return claim;
     claim.time = value_in(fields, "x-amz-date");
     if (value_in(fields, "x-amz-algorithm") != kAlgorithm || !parse_amz_time(claim.time)) {
-        fail(kInvalidArgument, "The form needs x-amz-algorithm and x-amz-date.");
+        fail(kInvalidArgument, "The form requires x-amz-algorithm and x-amz-date.");
     }
     read_credential(value_in(fields, "x-amz-credential"), region, kInvalidArgument, &claim);
     return claim;

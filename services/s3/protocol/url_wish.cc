@@ -12,7 +12,7 @@ namespace {
 constexpr uint64_t kExpiresS = 3600;
 
 std::string text_of(const Json::Value& value) {
-    if (!value.isString()) fail(kInvalidArgument, "method, bucket, key and the values of query are strings");
+    if (!value.isString()) fail(kInvalidArgument, "method, bucket, key and the values of query must be strings");
     return value.asString();
 }
 
@@ -36,10 +36,10 @@ UrlWish url_wish_in(const std::string& document, std::string host) {
     const Json::Value query = take("query", Json::objectValue);
     if (!wanted.empty() || !is_bucket_name(request.bucket) || !query.isObject() || !expires.isUInt() ||
         expires.asUInt() == 0 || expires.asUInt() > kExpiresMaxS) {
-        fail(kInvalidArgument, "it takes a bucket, and maybe key, method, query and expires_s (1 to 604800)");
+        fail(kInvalidArgument, "expected bucket, and optionally key, method, query and expires_s (1 to 604800)");
     }
     if (request.method != "GET" && request.method != "HEAD" && request.method != "PUT" && request.method != "DELETE") {
-        fail(kInvalidArgument, "the method is GET, HEAD, PUT or DELETE");
+        fail(kInvalidArgument, "method must be GET, HEAD, PUT or DELETE");
     }
     for (const std::string& name : query.getMemberNames()) request.query[name] = text_of(query[name]);
     return {std::move(request), expires.asUInt()};

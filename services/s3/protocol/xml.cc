@@ -41,16 +41,17 @@ bool names_zero(std::string_view document) {
 
 Element Element::parse(std::string_view document, std::string_view root) {
     if (std::ranges::count(document, '<') > kTagsMax) fail(kMalformedXml, "The XML has too many elements");
-    if (names_zero(document)) fail(kMalformedXml, "The XML has a character that XML cannot have");
+    if (names_zero(document)) fail(kMalformedXml, "The XML contains an invalid character");
     pugi::xml_document tree;
     // Line ends stay as they are: some clients do not escape those in keys.
     constexpr unsigned kHow =
         pugi::parse_cdata | pugi::parse_escapes | pugi::parse_ws_pcdata_single | pugi::parse_doctype;
     const pugi::xml_parse_result result = tree.load_buffer(document.data(), document.size(), kHow, pugi::encoding_utf8);
     if (!result) fail(kMalformedXml, str_cat("The XML is not well-formed: ", result.description()));
-    if (tree.first_child() != tree.last_child()) fail(kMalformedXml, "The XML must be one element, without a DTD");
+    if (tree.first_child() != tree.last_child())
+        fail(kMalformedXml, "The XML must have a single root element and no DTD");
     Element element = element_of(tree.first_child(), 0);
-    if (!root.empty() && element.name != root) fail(kMalformedXml, str_cat("The XML must be a ", root));
+    if (!root.empty() && element.name != root) fail(kMalformedXml, str_cat("The XML root element must be ", root));
     return element;
 }
 
@@ -71,7 +72,7 @@ const Element& Element::operator[](std::string_view child) const {
 
 const Element& Element::needed(std::string_view child) const {
     const Element& found = (*this)[child];
-    if (!found) fail(kMalformedXml, str_cat(name, " needs ", child));
+    if (!found) fail(kMalformedXml, str_cat(name, " requires ", child));
     return found;
 }
 
@@ -79,7 +80,7 @@ void Element::allow_only(std::initializer_list<std::string_view> known) const {
     if (!trimmed(text).empty()) fail(kMalformedXml, str_cat(name, " has text outside of its elements"));
     for (const Element& child : children) {
         if (std::ranges::count(known, child.name) == 0)
-            fail(kMalformedXml, str_cat(name, " cannot have ", url_encode(child.name)));
+            fail(kMalformedXml, str_cat(name, " must not contain ", url_encode(child.name)));
     }
 }
 

@@ -492,12 +492,15 @@ TEST(SimObjects, a_bucket_in_use_is_known_without_waiting_as_long_as_a_majority_
 }
 
 TEST(SimObjects, each_planted_fault_is_found) {
-    const std::pair<const char*, const char*> faults[] = {
-        {"seal-ignored", "a bucket was deleted"},        {"lifecycle-trusts-its-list", "lost: expiry"},
-        {"half-a-batch-kept", "half a batch"},           {"staleness-understated", "staler than"},
-        {"local-read-unconfirmed", "a stale read"},      {"object-condition-ignored", "two conditional writes"},
-        {"replaced-blobs-forgotten", "a blob is never"}, {"replaced-part-completed", "The content is gone"},
-        {"released-blob-claimed", "The content is gone"}};
+    const std::pair<const char*, const char*> faults[] = {{"seal-ignored", "a bucket was deleted"},
+                                                          {"lifecycle-trusts-its-list", "lost: expiry"},
+                                                          {"half-a-batch-kept", "half a batch"},
+                                                          {"staleness-understated", "staler than"},
+                                                          {"local-read-unconfirmed", "a stale read"},
+                                                          {"object-condition-ignored", "two conditional writes"},
+                                                          {"replaced-blobs-forgotten", "a blob is never"},
+                                                          {"replaced-part-completed", "The object's data file"},
+                                                          {"released-blob-claimed", "The object's data file"}};
     for (const auto& [fault, symptom] : faults) {
         planted_fault = fault;
         uint64_t seed = 1;

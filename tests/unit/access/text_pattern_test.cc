@@ -91,9 +91,9 @@ TEST(TextPattern, what_is_no_variable_is_refused) {
                               "${aws:username,}", "${aws username}", "${**}", "${a'b}", "${a:b, 'it''s'}"}) {
         std::string error;
         EXPECT_FALSE(TextPattern::parse(wrong, {}, &error)) << wrong;
-        EXPECT_TRUE(
-            error.ends_with("is no variable: they look like ${aws:username}, ${aws:username, 'nobody'}, ${*}, "
-                            "${?} or ${$}"))
+        EXPECT_TRUE(error.ends_with(
+            "is not a valid policy variable; examples: ${aws:username}, ${aws:username, 'nobody'}, ${*}, "
+            "${?} or ${$}"))
             << error;
     }
 }

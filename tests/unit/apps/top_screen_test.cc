@@ -79,9 +79,10 @@ TEST(TopScreen, eighty_by_twenty_four_holds_nodes_curves_events_and_keys) {
     const auto lines = top_frame(cluster(), plain_view(80, 24));
     ASSERT_EQ(lines.size(), 24u);
     const std::string text = joined(lines);
-    for (const char* part : {"cluster blue", "3 of 3 nodes up", "the cluster serves; node-2 leads in term 7",
-                             "FSYNC P99", "node-1     follower", "node-2     leader", "requests/s", "latency p99",
-                             "fsync p99", "sent/s", "node-3 event number 3", "q quits"}) {
+    for (const char* part :
+         {"cluster blue", "3 of 3 nodes up", "the cluster is available; node-2 is the leader in term 7", "FSYNC P99",
+          "node-1     follower", "node-2     leader", "requests/s", "latency p99", "fsync p99", "sent/s",
+          "node-3 event number 3", "q quits"}) {
         EXPECT_NE(text.find(part), std::string::npos) << part << "\n" << text;
     }
     EXPECT_NE(text.find("1200"), std::string::npos) << "the sum of the newest second, as a rate\n" << text;

@@ -184,7 +184,7 @@ TEST(ClientConnection, more_clients_than_allowed_are_turned_away_with_a_sentence
     RawSocket third(pair.server.transport->port());
     third.send(client_hello_bytes());
     ASSERT_TRUE(pair.loop.until([&] { return third.closed(); }));
-    EXPECT_NE(third.received().find("try another one"), std::string::npos);
+    EXPECT_NE(third.received().find("try another node"), std::string::npos);
     EXPECT_FALSE(first.closed());
 }
 

@@ -46,7 +46,7 @@ TEST(Handshake, another_founding_of_the_same_name_is_refused) {
     other.founding = "founding-2";
     const pb::Status status = answer(make_hello(pb::Hello::PEER_CONTROL, other), us);
     EXPECT_EQ(status.code(), pb::STATUS_INVALID_ARGUMENT);
-    EXPECT_NE(status.message().find("two clusters of the same name cluster-a"), std::string::npos);
+    EXPECT_NE(status.message().find("different incarnations of cluster cluster-a"), std::string::npos);
     other.founding = "founding-1";
     EXPECT_EQ(answer(make_hello(pb::Hello::PEER_CONTROL, other), us).code(), pb::STATUS_OK);
 }
@@ -58,8 +58,8 @@ TEST(Handshake, another_protocol_version_is_refused_also_from_clients) {
     EXPECT_EQ(answer(hello).code(), pb::STATUS_INVALID_ARGUMENT);
     EXPECT_EQ(
         answer(hello).message(),
-        "this node (Sandstore 0.1) speaks protocol version 1, the caller (Sandstore 7.0.1) version 2; all nodes and "
-        "clients of a cluster must speak the same");
+        "this node (Sandstore 0.1) uses protocol version 1, the caller (Sandstore 7.0.1) uses version 2; all nodes and "
+        "clients of a cluster must use the same protocol version");
     hello.set_kind(pb::Hello::PEER_CONTROL);
     EXPECT_EQ(answer(hello).code(), pb::STATUS_INVALID_ARGUMENT);
 }
@@ -78,10 +78,10 @@ TEST(Handshake, another_software_version_of_the_same_protocol_is_welcome) {
 TEST(Handshake, a_caller_goes_on_only_with_an_answer_of_its_own_protocol_version) {
     pb::HelloReply reply = answer_hello(make_hello(pb::Hello::CLIENT, {}), kUs);
     reply.set_protocol_version(3);
-    EXPECT_EQ(
-        problem_with(reply),
-        "it (Sandstore 0.1) speaks protocol version 3, this program version 1; all nodes and clients of a cluster "
-        "must speak the same");
+    EXPECT_EQ(problem_with(reply),
+              "the server (Sandstore 0.1) uses protocol version 3, this program uses version 1; all nodes and clients "
+              "of a cluster "
+              "must use the same protocol version");
     reply.set_software_version("");
     EXPECT_NE(problem_with(reply).find("of an unknown version"), std::string::npos);
     reply.mutable_status()->set_code(pb::STATUS_UNAVAILABLE);

@@ -143,7 +143,7 @@ TEST(HttpClient, stops_an_answer_that_is_too_large) {
     request.set_response_bytes_max(1000);
     const Message& reply = web.reply(web.ask(request));
     EXPECT_EQ(reply->http_reply().code(), 0);
-    EXPECT_EQ(reply->http_reply().error(), "the answer is larger than 1000 bytes");
+    EXPECT_EQ(reply->http_reply().error(), "the response is larger than 1000 bytes");
     request.set_response_bytes_max(0);
     EXPECT_EQ(web.reply(web.ask(std::move(request))).payload.size(), size_t{1} << 20);
 }

@@ -47,7 +47,7 @@ class FakeHost : public PortHost {
     void deliver(Message message) override { delivered.push_back(std::move(message)); }
     void reply(const ReplyTo& to, LocalAddress from, Message message) override;
     void node_unreachable(std::string_view node, std::string_view why) override;
-    Logger& logger() override { return logger_; }
+    Logger& logger() override { return log_to != nullptr ? *log_to : logger_; }
     MetricsRegistry& metrics() override { return metrics_; }
 
     // The first delivered message with this body, for this actor when one is given; null without one.
@@ -60,6 +60,7 @@ class FakeHost : public PortHost {
     std::vector<Message> delivered;
     std::vector<Reply> replies;
     std::vector<std::pair<std::string, std::string>> unreachables;
+    Logger* log_to = nullptr;  // Null: log lines are dropped.
 
  private:
     Logger logger_;

@@ -101,10 +101,10 @@ TEST_F(Tls, a_client_needs_a_certificate_of_the_same_authority) {
     ASSERT_EQ(node.listen(), "");
     node.start("node-1");
     EXPECT_EQ(ask(node, authority.security(authority.client("alice"))), "asked");
-    EXPECT_NE(ask(node, authority.security("")).find("this node wants a certificate"), std::string::npos);
-    EXPECT_NE(ask(node, nullptr).find("this node speaks TLS only"), std::string::npos);
+    EXPECT_NE(ask(node, authority.security("")).find("this node requires a client certificate"), std::string::npos);
+    EXPECT_NE(ask(node, nullptr).find("this node requires TLS"), std::string::npos);
     TestAuthority other;
-    EXPECT_NE(ask(node, other.security(other.client("alice"))).find("certificate of the other side is not accepted"),
+    EXPECT_NE(ask(node, other.security(other.client("alice"))).find("cannot verify the peer's certificate"),
               std::string::npos);
     // It believes us, and we do not believe it.
     TlsOptions stranger = other.options(other.client("alice"));
@@ -117,7 +117,7 @@ TEST_F(Tls, a_client_s_certificate_cannot_stand_in_for_a_node) {
     TestNode impostor(loop, options_with(authority.security(authority.client("mallory"))));
     ASSERT_EQ(impostor.listen(), "");
     const std::string why = ask(impostor, authority.security(authority.client("alice")));
-    EXPECT_NE(why.find("certificate of the other side is not accepted"), std::string::npos) << why;
+    EXPECT_NE(why.find("cannot verify the peer's certificate"), std::string::npos) << why;
 }
 
 TEST_F(Tls, an_expired_certificate_is_refused_on_both_sides) {

@@ -260,7 +260,7 @@ TEST(Transport, a_wrong_node_at_the_right_address_is_not_talked_to) {
     c.start("node-c");
     a.send("node-b", pb::ACTOR_CHUNKS, put("for b"), 1);
     ASSERT_TRUE(loop.until([&] { return a.host.find_reply(1) != nullptr; }));
-    EXPECT_NE(a.host.find_reply(1)->message->request_failed().status().message().find("answers node node-c"),
+    EXPECT_NE(a.host.find_reply(1)->message->request_failed().status().message().find(" is node-c, not "),
               std::string::npos);
     EXPECT_EQ(c.host.find(Body::kChunkPut), nullptr);
     EXPECT_FALSE(a.up("node-b"));
@@ -331,7 +331,7 @@ TEST(Transport, a_taken_address_is_named) {
     EXPECT_EQ(second.transport->listen(first.address()),
               "cannot listen on " + first.address() + ": the address is already in use by another process");
     EXPECT_NE(second.transport->listen("nonsense").find("bad address"), std::string::npos);
-    EXPECT_NE(second.transport->listen("192.0.2.1:0").find("does not have that address"), std::string::npos);
+    EXPECT_NE(second.transport->listen("192.0.2.1:0").find("is not assigned to this machine"), std::string::npos);
 }
 
 TEST(Transport, listens_on_every_interface_without_a_host) {

@@ -320,7 +320,7 @@ TEST(Flags, an_unknown_variable_of_ours_is_a_warning_with_the_nearest_name) {
     EXPECT_FALSE(parsed.exit_code);
     ASSERT_EQ(parsed.warnings.size(), 1u);
     EXPECT_EQ(parsed.warnings[0],
-              "sandstore node: warning: nothing reads the environment variable SANDSTORE_DATADIR: "
+              "sandstore node: warning: ignoring the unknown environment variable SANDSTORE_DATADIR: "
               "did you mean SANDSTORE_DATA_DIR?");
 }
 

@@ -212,7 +212,7 @@ TEST_F(LogFileTest, a_file_that_cannot_be_rotated_grows_on) {
     file.write("line-00002", 0);
     const std::optional<LogFile::News> news = file.take_news();
     ASSERT_TRUE(news && news->is_problem);
-    EXPECT_EQ(news->text, "Log file cannot be rotated, and grows on");
+    EXPECT_EQ(news->text, "Log file cannot be rotated and keeps growing");
     file.write("line-00003", 0);
     EXPECT_FALSE(file.take_news());
     EXPECT_EQ(text_of(path()), "line-00001\nline-00002\nline-00003\n");
@@ -221,7 +221,7 @@ TEST_F(LogFileTest, a_file_that_cannot_be_rotated_grows_on) {
     file.write("line-00004", 2 * kSecondUs);
     EXPECT_EQ(text_of(path()), "line-00004\n");
     EXPECT_EQ(text_of(path(1)), "line-00001\nline-00002\nline-00003\n");
-    EXPECT_EQ(file.take_news()->text, "Log file rotated again");
+    EXPECT_EQ(file.take_news()->text, "Log file rotation works again");
 }
 
 TEST_F(LogFileTest, a_logger_writes_on_and_tells_its_readers_what_happened) {
@@ -239,7 +239,7 @@ TEST_F(LogFileTest, a_logger_writes_on_and_tells_its_readers_what_happened) {
     const std::string text = text_of(path());
     const size_t starting = text.find("\"Starting\"");
     const size_t problem = text.find("\"Log file cannot be opened\",\"why\":");
-    const size_t over = text.find("\"Log file written again\"");
+    const size_t over = text.find("\"Log file is writable again\"");
     const size_t stopped = text.find("\"Stopped\"");
     EXPECT_LT(starting, problem);
     EXPECT_LT(problem, over);

@@ -116,9 +116,9 @@ TEST(Certificates, only_the_authority_signs) {
     const Certificate ca = authority();
     std::string error;
     EXPECT_FALSE(make_client_certificate(node(ca, "node-1"), "mallory", {kNow, 1}, &error));
-    EXPECT_NE(error.find("no authority"), std::string::npos) << error;
+    EXPECT_NE(error.find("not a CA certificate"), std::string::npos) << error;
     EXPECT_FALSE(make_client_certificate({ca.certificate, authority().key}, "mallory", {kNow, 1}, &error));
-    EXPECT_NE(error.find("another certificate"), std::string::npos) << error;
+    EXPECT_NE(error.find("does not match the CA certificate"), std::string::npos) << error;
     EXPECT_FALSE(make_client_certificate({"nonsense", ca.key}, "mallory", {kNow, 1}, &error));
     EXPECT_NE(error.find("certificate cannot be read"), std::string::npos) << error;
 }
@@ -247,7 +247,7 @@ TEST_F(CertificateFiles, what_was_written_is_read) {
 TEST_F(CertificateFiles, nothing_is_replaced_and_no_half_is_left) {
     for (const char* taken : {"ca.crt", "ca.key"}) {
         std::ofstream(path(taken)) << "precious";
-        EXPECT_NE(write_certificate(path("ca"), authority()).find("is there already"), std::string::npos);
+        EXPECT_NE(write_certificate(path("ca"), authority()).find("already exists"), std::string::npos);
         EXPECT_EQ(names(), std::vector<std::string>{taken});
         EXPECT_EQ(std::filesystem::file_size(path(taken)), 8u);
         std::filesystem::remove(path(taken));

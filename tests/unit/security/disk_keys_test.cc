@@ -138,7 +138,8 @@ TEST_F(DiskKeys, a_wrong_key_is_refused_and_changes_nothing) {
     ASSERT_EQ(put(open(kFirst), "file", "some bytes"), 0);
     const std::string before = on_disk(kDiskKeysName);
     EXPECT_EQ(open(kSecond), nullptr);
-    EXPECT_NE(error_.find("was encrypted with another key than the one given; nothing has changed"), std::string::npos);
+    EXPECT_NE(error_.find("was encrypted with a different key: check --encryption-key-file. Nothing was changed"),
+              std::string::npos);
     EXPECT_EQ(on_disk(kDiskKeysName), before);
     EXPECT_EQ(get(open(kFirst), "file"), "some bytes");
 }
@@ -182,7 +183,7 @@ TEST_F(DiskKeys, keys_that_were_lost_are_not_made_anew_over_encrypted_files) {
     ASSERT_EQ(put(open(kFirst), "file", "some bytes"), 0);
     std::filesystem::remove(directory_ + "/" + kDiskKeysName);
     EXPECT_EQ(open(kFirst), nullptr);
-    EXPECT_NE(error_.find("has encrypted files, and their keys.json is missing"), std::string::npos) << error_;
+    EXPECT_NE(error_.find("contains encrypted files, but keys.json is missing"), std::string::npos) << error_;
 }
 
 TEST_F(DiskKeys, nor_over_encrypted_volumes_alone) {
@@ -230,10 +231,10 @@ TEST_F(DiskKeys, a_folder_that_may_not_be_looked_into_is_in_nobody_s_way) {
 
 TEST_F(DiskKeys, a_short_key_and_a_damaged_file_are_explained) {
     EXPECT_EQ(open({"short"}), nullptr);
-    EXPECT_NE(error_.find("has 5 bytes: at least 16 are needed"), std::string::npos) << error_;
+    EXPECT_NE(error_.find("has 5 bytes: at least 16 are required"), std::string::npos) << error_;
     std::ofstream(directory_ + "/" + kDiskKeysName) << "{\"format\":";
     EXPECT_EQ(open(kFirst), nullptr);
-    EXPECT_NE(error_.find("keys.json is damaged, or of another version"), std::string::npos) << error_;
+    EXPECT_NE(error_.find("keys.json is damaged or has an unsupported format version"), std::string::npos) << error_;
 }
 
 }  // namespace

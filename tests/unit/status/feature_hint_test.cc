@@ -32,13 +32,14 @@ TEST(FeatureHint, nothing_is_said_while_all_nodes_know_what_the_log_is) {
 
 TEST(FeatureHint, nodes_that_differ_are_named) {
     EXPECT_EQ(feature_hint(cluster_of(0, {2, 0})),
-              "feature levels differ, and the log is of level 1: node-1 knows level 2, node-2 knows level 1");
+              "nodes support different feature levels; the cluster is at level 1: node-1 supports level 2, node-2 "
+              "supports level 1");
 }
 
 TEST(FeatureHint, what_all_know_may_be_raised) {
     EXPECT_EQ(feature_hint(cluster_of(1, {2, 2})),
-              "all nodes know feature level 2, and the log is of level 1: when no node is to go back to an older "
-              "version, run `sandstore cluster raise-features`");
+              "all nodes support feature level 2, but the cluster is at level 1: once you no longer need to "
+              "downgrade, run `sandstore cluster raise-features`");
 }
 
 TEST(FeatureHint, nodes_that_do_not_answer_say_nothing) {

@@ -110,11 +110,11 @@ TEST(HttpServer, readyz_asks_for_the_local_status_and_is_ok_with_a_leader) {
     EXPECT_EQ(body_of(web.get("/readyz")), "ok\n");
     EXPECT_EQ(web.asked_local, std::vector<bool>{true});
     const std::string verbose = web.get("/readyz?verbose");
-    EXPECT_TRUE(
-        has(verbose,
-            "[+] leader: node-1\n[+] acknowledged: it leads\n[+] applied: applied 4500 of 5000 committed\n[+] disk: "
-            "ok\n[+] chunks: "
-            "ok\n[+] deletions: ok\nready\n"))
+    EXPECT_TRUE(has(verbose,
+                    "[+] leader: node-1\n[+] acknowledged: this node is the leader\n[+] applied: applied 4500 of 5000 "
+                    "committed\n[+] disk: "
+                    "ok\n[+] chunks: "
+                    "ok\n[+] deletions: ok\nready\n"))
         << verbose;
 }
 
@@ -422,10 +422,10 @@ TEST(HttpServer, a_check_can_be_left_out_and_an_unknown_one_is_refused) {
 TEST(HttpServer, a_node_whose_disk_is_full_or_hangs_is_not_ready) {
     Web web;
     web.status.mutable_nodes(0)->mutable_raft()->set_disk_full(true);
-    EXPECT_EQ(body_of(web.get("/readyz")), "the disk is full: no writes\n");
+    EXPECT_EQ(body_of(web.get("/readyz")), "the disk is full: writes are rejected\n");
     web.status.mutable_nodes(0)->mutable_raft()->set_disk_full(false);
     web.status.mutable_nodes(0)->mutable_raft()->set_disk_slow(true);
-    EXPECT_EQ(body_of(web.get("/readyz")), "the disk does not answer\n");
+    EXPECT_EQ(body_of(web.get("/readyz")), "the disk is not responding\n");
 }
 
 TEST(HttpServer, deletions_that_wait_for_an_operator_are_a_warning) {
@@ -453,7 +453,7 @@ TEST(HttpServer, whether_the_node_may_be_stopped_is_200_or_412_with_a_sentence) 
         web.status.mutable_nodes(0)->mutable_raft()->add_voters(voter);
     std::string response = web.get("/health?maintenance");
     EXPECT_TRUE(response.starts_with("HTTP/1.1 200 ")) << response;
-    EXPECT_TRUE(body_of(response).starts_with("node-1 may be stopped; it leads")) << response;
+    EXPECT_TRUE(body_of(response).starts_with("node-1 may be stopped; it is the leader")) << response;
     EXPECT_EQ(web.asked_local, std::vector<bool>{false}) << "it takes the whole cluster to tell";
     web.status.mutable_nodes(2)->set_up(false);
     response = web.get("/health?maintenance=true");

@@ -59,9 +59,9 @@ TEST(Maintenance, any_one_of_three_healthy_nodes_may_be_stopped) {
     EXPECT_EQ(may_be_stopped(status, "node-2").why, "node-2 may be stopped");
     const Verdict leader = may_be_stopped(status, "node-1");
     EXPECT_TRUE(leader.yes);
-    EXPECT_NE(leader.why.find("it leads"), std::string::npos) << leader.why;
+    EXPECT_NE(leader.why.find("it is the leader"), std::string::npos) << leader.why;
     EXPECT_NE(leader.why.find("sandstore cluster transfer"), std::string::npos);
-    EXPECT_EQ(cluster_serves(status).why, "the cluster serves; node-1 leads in term 4");
+    EXPECT_EQ(cluster_serves(status).why, "the cluster is available; node-1 is the leader in term 4");
 }
 
 TEST(Maintenance, with_one_of_three_down_the_others_are_needed) {
@@ -110,7 +110,7 @@ TEST(Maintenance, a_voter_that_lost_its_storage_does_not_count) {
     peer->set_forgot(true);
     EXPECT_EQ(may_be_stopped(status, "node-2").why,
               "without node-2, only 1 of 3 voters would be up and caught up, and 2 are needed: node-3 lost the storage "
-              "on which its vote is");
+              "that held its Raft vote");
     EXPECT_TRUE(cluster_serves(status).yes);
 }
 
@@ -128,7 +128,7 @@ TEST(Maintenance, a_voter_that_has_not_caught_up_or_whose_disk_fails_does_not_co
     EXPECT_FALSE(may_be_stopped(status, "node-2").yes);
     status = cluster_of(3);
     status.mutable_nodes(2)->clear_raft();
-    EXPECT_NE(may_be_stopped(status, "node-2").why.find("node-3 does not answer"), std::string::npos);
+    EXPECT_NE(may_be_stopped(status, "node-2").why.find("node-3 is not responding"), std::string::npos);
 }
 
 TEST(Maintenance, the_leader_knows_best_how_far_a_voter_is) {
@@ -143,7 +143,7 @@ TEST(Maintenance, the_leader_knows_best_how_far_a_voter_is) {
     peer->set_match_index(100);
     EXPECT_NE(may_be_stopped(status, "node-2").why.find("node-3 is 4900 entries behind"), std::string::npos);
     peer->set_state(pb::RaftPeerStatus::SNAPSHOT);
-    EXPECT_NE(may_be_stopped(status, "node-2").why.find("node-3 is sent a snapshot"), std::string::npos);
+    EXPECT_NE(may_be_stopped(status, "node-2").why.find("node-3 is receiving a snapshot"), std::string::npos);
     status.mutable_nodes(0)->mutable_raft()->set_applied_index(4998);
     EXPECT_EQ(lag_of(status, status.nodes(0)), 2u);
     status.clear_leader_id();
@@ -157,7 +157,7 @@ TEST(Maintenance, a_node_stays_while_a_group_of_a_table_needs_it) {
     EXPECT_TRUE(may_be_stopped(status, "node-2").yes);
     take_down(status, 5);
     EXPECT_EQ(may_be_stopped(status, "node-2").why,
-              "without node-2, rows or objects that are on node-2, node-4, node-5 would have no majority");
+              "without node-2, the tables or buckets replicated on node-2, node-4, node-5 would have no majority");
     EXPECT_TRUE(may_be_stopped(status, "node-3").yes);
     voters.RemoveLast();
     EXPECT_FALSE(may_be_stopped(status, "node-2").yes) << "two need each other";
@@ -210,7 +210,7 @@ TEST(Maintenance, while_members_change_old_and_new_majorities_are_needed) {
     *status.mutable_nodes(2)->mutable_raft()->mutable_configuration() = members;
     const Verdict verdict = may_be_stopped(status, "node-2");
     EXPECT_FALSE(verdict.yes);
-    EXPECT_NE(verdict.why.find("members are being changed"), std::string::npos) << verdict.why;
+    EXPECT_NE(verdict.why.find("a membership change is in progress"), std::string::npos) << verdict.why;
 }
 
 TEST(Maintenance, the_last_intact_copy_of_a_chunk_stays) {
@@ -218,7 +218,7 @@ TEST(Maintenance, the_last_intact_copy_of_a_chunk_stays) {
     take_down(status, 5);
     EXPECT_TRUE(may_be_stopped(status, "node-2").yes) << "every chunk is on another node that answers";
     report_of(status).mutable_nodes(1)->set_last(7);
-    EXPECT_EQ(may_be_stopped(status, "node-2").why, "node-2 holds the only intact copy within reach of 7 chunks");
+    EXPECT_EQ(may_be_stopped(status, "node-2").why, "node-2 holds the only reachable intact replica of 7 chunks");
     EXPECT_FALSE(may_be_stopped(status, "node-2").yes);
     EXPECT_TRUE(may_be_stopped(status, "node-3").yes);
     // From seed 50000386: what a node says of itself may be older than what it holds.
@@ -231,10 +231,10 @@ TEST(Maintenance, the_last_intact_copy_of_a_chunk_stays) {
 TEST(Maintenance, what_was_counted_before_a_node_came_or_went_says_nothing) {
     pb::ClusterStatus status = cluster_of(5);
     status.mutable_nodes(4)->set_up(false);
-    EXPECT_NE(may_be_stopped(status, "node-2").why.find("node-5 went down since"), std::string::npos);
+    EXPECT_NE(may_be_stopped(status, "node-2").why.find("node-5 went down after"), std::string::npos);
     status = cluster_of(5);
     report_of(status).set_current(false);
-    EXPECT_NE(may_be_stopped(status, "node-2").why.find("are being counted"), std::string::npos);
+    EXPECT_NE(may_be_stopped(status, "node-2").why.find("are still being counted"), std::string::npos);
     status = cluster_of(5);
     report_of(status).mutable_nodes(1)->set_counted(false);
     EXPECT_FALSE(may_be_stopped(status, "node-2").yes) << "nobody knows what it holds";
@@ -247,22 +247,23 @@ TEST(Maintenance, what_was_counted_before_a_node_came_or_went_says_nothing) {
 TEST(Maintenance, copies_are_intact_when_each_chunk_has_as_many_as_promised) {
     pb::ClusterStatus status = cluster_of(5);
     EXPECT_TRUE(copies_are_intact(status).yes);
-    EXPECT_EQ(copies_are_intact(status).why, "each of 10 chunks has its copies");
+    EXPECT_EQ(copies_are_intact(status).why, "all 10 chunks are fully replicated");
     report_of(status).set_fewer(4);
     EXPECT_EQ(copies_are_intact(status).why, "4 of 10 chunks have fewer than 3 copies");
     report_of(status).set_none(2);
     report_of(status).set_problem("node-4: its disk is full");
     EXPECT_EQ(
         copies_are_intact(status).why,
-        "4 of 10 chunks have fewer than 3 copies, and 2 of them none within reach: what is in them cannot be read "
-        "until a node that has one is back (node-4: its disk is full)");
+        "4 of 10 chunks have fewer than 3 replicas, and 2 of them have no reachable replica: their data is unreadable "
+        "until a node with a replica returns (node-4: its disk is full)");
     EXPECT_FALSE(copies_are_intact(status).yes);
 }
 
 TEST(Maintenance, with_a_single_copy_of_each_chunk_a_node_that_holds_some_stays) {
     pb::ClusterStatus status = cluster_of(3);
     for (pb::NodeStatus& node : *status.mutable_nodes()) node.set_copies(1);
-    EXPECT_EQ(may_be_stopped(status, "node-2").why, "each chunk is on one node only, and node-2 holds 10");
+    EXPECT_EQ(may_be_stopped(status, "node-2").why,
+              "the replication factor is 1, and node-2 holds the only replica of 10 chunks");
 }
 
 // New data there could not be written while too few of the nodes that it needs are up.

@@ -35,11 +35,11 @@ TEST(Readiness, a_node_whose_leader_has_its_acknowledgements_and_whose_disks_tak
 TEST(Readiness, a_follower_that_its_leader_does_not_hear_is_not) {
     pb::NodeStatus node = follower();
     node.mutable_raft()->mutable_standing()->set_silent_us(7'000'000);
-    EXPECT_EQ(not_ready(node), "the leader has heard nothing of it for 7 s");
-    EXPECT_EQ(not_ready_remark(node), "not ready: the leader has heard nothing of it for 7 s");
+    EXPECT_EQ(not_ready(node), "the leader has had no response from this node for 7 s");
+    EXPECT_EQ(not_ready_remark(node), "not ready: the leader has had no response from this node for 7 s");
     node = follower();
     node.mutable_raft()->set_leader_silent_us(4'000'000);
-    EXPECT_EQ(not_ready(node), "nothing was heard of the leader for 4 s");
+    EXPECT_EQ(not_ready(node), "no contact from the leader for 4 s");
 }
 
 TEST(Readiness, a_follower_that_is_far_behind_is_not_though_it_has_applied_all_that_it_knows) {
@@ -47,7 +47,7 @@ TEST(Readiness, a_follower_that_is_far_behind_is_not_though_it_has_applied_all_t
     node.mutable_raft()->mutable_standing()->set_commit_index(6000);
     EXPECT_EQ(not_ready(node), "");
     node.mutable_raft()->mutable_standing()->set_commit_index(6001);
-    EXPECT_EQ(not_ready(node), "it is 1001 entries behind");
+    EXPECT_EQ(not_ready(node), "the node is 1001 entries behind");
     node.mutable_raft()->clear_standing();
     EXPECT_EQ(not_ready(node), "") << "a leader of an older version does not say";
     node.mutable_raft()->set_commit_index(6001);
@@ -57,13 +57,13 @@ TEST(Readiness, a_follower_that_is_far_behind_is_not_though_it_has_applied_all_t
 TEST(Readiness, a_voter_that_forgot_or_owes_entries_or_was_removed_is_not) {
     pb::NodeStatus node = follower();
     node.mutable_raft()->set_forgot(true);
-    EXPECT_EQ(not_ready(node), "it lost the storage on which its vote is");
+    EXPECT_EQ(not_ready(node), "the node lost the storage that held its Raft vote");
     node = follower();
     node.mutable_raft()->set_owed_index(17);
-    EXPECT_EQ(not_ready(node), "it lacks entries that it once acknowledged, and is sent them");
+    EXPECT_EQ(not_ready(node), "the node lost log entries that it had acknowledged, and is receiving them again");
     node = follower();
     node.mutable_raft()->set_removed(true);
-    EXPECT_EQ(not_ready(node), "this node is no member any more");
+    EXPECT_EQ(not_ready(node), "this node is no longer a member of the cluster");
 }
 
 TEST(Readiness, a_disk_that_takes_no_writes_is_told_whichever_it_is) {
@@ -71,10 +71,10 @@ TEST(Readiness, a_disk_that_takes_no_writes_is_told_whichever_it_is) {
     node.mutable_chunks()->set_problem("write: Input/output error");
     EXPECT_EQ(not_ready(node), "write: Input/output error");
     node.mutable_raft()->set_disk_slow(true);
-    EXPECT_EQ(not_ready(node), "the disk does not answer");
+    EXPECT_EQ(not_ready(node), "the disk is not responding");
     node.mutable_raft()->set_disk_slow(false);
     node.mutable_raft()->set_disk_full(true);
-    EXPECT_EQ(not_ready(node), "the disk is full: no writes");
+    EXPECT_EQ(not_ready(node), "the disk is full: writes are rejected");
 }
 
 TEST(Readiness, what_its_detail_says_anyway_is_not_said_twice) {
