@@ -70,7 +70,8 @@ struct NodeOptions {
     uint64_t spin_us = 0;                      // Loop and log's disk thread look for more before they sleep.
     uint64_t code_after_us = 3600'000'000;   // A file that has not changed for so long is coded, where it is asked for.
     uint64_t repair_delay_us = 600'000'000;  // A node away for longer gets its chunks' copies made elsewhere.
-    uint64_t repair_bytes_per_s = 64 << 20;  // Of copies, to each node that gets some. 0: no limit.
+    uint64_t repair_interval_us = 10'000'000;  // Between rounds of the chunk audit, repair and erasure coding.
+    uint64_t repair_bytes_per_s = 64 << 20;    // Of copies, to each node that gets some. 0: no limit.
 };
 
 }  // namespace sandstore

@@ -66,9 +66,7 @@ static_assert(kOrphanGraceUs > kChunkCommitWindowUs + Repairer::kClockStepMaxUs)
 constexpr uint32_t kFileRequestsMax = 8'192;
 constexpr uint64_t kPartBytes = 1 << 20;
 constexpr uint64_t kChunkStatsIntervalMs = 2'000;
-constexpr uint64_t kRepairIntervalMs = 10'000;
-// Between looks for files that are to be coded, and what a part of a stripe has at least.
-constexpr uint64_t kCodingIntervalMs = 10'000;
+// The least size of a stripe's fragment.
 constexpr uint64_t kCodedPartBytesMin = 64 * 1024;
 constexpr timeval kLookInterval = {2, 0};
 
@@ -185,7 +183,7 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options) {
     if (options.chunks_on_disk) chunks.set_scrub_bytes_per_s(options.scrub_bytes_per_s);
     send(chunks);
     pb::StartRepairer repairer;
-    repairer.set_interval_ms(kRepairIntervalMs);
+    repairer.set_interval_ms(options.repair_interval_us / 1000);
     repairer.set_orphan_grace_us(kOrphanGraceUs);
     repairer.set_chunk_commit_window_us(kChunkCommitWindowUs);
     send(repairer);
@@ -193,13 +191,13 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options) {
     mover.set_copies(options.copies);
     mover.set_placement(options.placement);
     mover.set_chunk_bytes_max(options.chunk_bytes_max);
-    mover.set_interval_ms(kRepairIntervalMs);
+    mover.set_interval_ms(options.repair_interval_us / 1000);
     mover.set_repair_delay_us(options.repair_delay_us);
     mover.set_repair_bytes_per_s(options.repair_bytes_per_s);
     send(mover);
     send(pb::StartStripes());
     pb::StartCoder coder;
-    coder.set_interval_ms(kCodingIntervalMs);
+    coder.set_interval_ms(options.repair_interval_us / 1000);
     coder.set_after_us(options.code_after_us);
     coder.set_chunk_bytes_max(options.chunk_bytes_max);
     coder.set_bytes_per_s(options.repair_bytes_per_s);
@@ -386,6 +384,7 @@ void Node::stop() {
     if (std::exchange(parts_->stopping, true)) return parts_->runtime.stop();
     logger_.write(LogLevel::kInfo, parts_->runtime.dispatcher().wall_us(), "main", "Stopping", {});
     parts_->http->close_listener();
+    if (options_.single_node) return drain();
     // A node that does not lead says so at once; without another node that could lead the time runs out.
     parts_->runtime.dispatcher().ask(pb::ACTOR_RAFT, message_of(pb::TransferLeadership()), kHandOverUs,
                                      [this](Message) { drain(); });

@@ -50,6 +50,7 @@ DEFINE_string(code_after, "1h",
               "how long a file must be unmodified before erasure coding is applied (see `fs setcoding`)");
 DEFINE_string(range_size, "512MiB", "split a table's key range when its rows exceed this size; 0: no size limit");
 DEFINE_uint64(range_rows, 0, "split a table's key range when it exceeds this number of rows; 0: no row limit");
+DEFINE_string(repair_interval, "10s", "pause between rounds of the chunk audit, replica repair and erasure coding");
 DEFINE_string(repair_delay, "10m", "how long a node may be down before its chunks are re-replicated on other nodes");
 // Half of what a hard disk or a network of 1 Gbit/s does: the rest is left to clients.
 DEFINE_string(repair_rate, "64MiB",
@@ -93,6 +94,7 @@ const FlagRule kInlineSizeRule("inline_size", size_between(0, kInlineExtentBytes
 const FlagRule kMemoryBudgetRule("memory_budget", size_between(64 << 20, uint64_t{1} << 40));
 const FlagRule kCodeAfterRule("code_after", duration_between(0, 365 * 86'400'000'000));
 const FlagRule kRangeSizeRule("range_size", size_between(0, uint64_t{1} << 40));
+const FlagRule kRepairIntervalRule("repair_interval", duration_between(100'000, 600'000'000));
 const FlagRule kRepairDelayRule("repair_delay", duration_between(1'000'000, 86'400'000'000));
 const FlagRule kRepairRateRule("repair_rate", size_between(0, uint64_t{1} << 40));
 const FlagRule kSpinRule("spin", duration_between(0, 1'000));
@@ -123,7 +125,7 @@ const CommandSpec& spec() {
                    group("Storage", {&chunk_store_module()},
                          {"snapshot_log_size", "disk_reserve", "chunk_size", "inline_size", "volume_size",
                           "vacuum_garbage", "vacuum_rate", "scrub_rate", "code_after", "range_size", "range_rows",
-                          "repair_delay", "repair_rate", "memory_budget", "spin"}),
+                          "repair_interval", "repair_delay", "repair_rate", "memory_budget", "spin"}),
                    group("Logging", {&communicator_module(), &trace_module()},
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},
@@ -159,6 +161,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.memory_budget_bytes = parse_size(FLAGS_memory_budget).value();
     options.spin_us = parse_duration_us(FLAGS_spin).value();
     options.code_after_us = parse_duration_us(FLAGS_code_after).value();
+    options.repair_interval_us = parse_duration_us(FLAGS_repair_interval).value();
     options.repair_delay_us = parse_duration_us(FLAGS_repair_delay).value();
     options.repair_bytes_per_s = parse_size(FLAGS_repair_rate).value();
     return options;
