@@ -90,7 +90,7 @@ class Client {
 
     // --- Content ----------------------------------------------------------------------------------------------------
     // At most what one ClientRead or ClientWrite carries (64 MiB). `acknowledge`: how many nodes must have the bytes on
-    // disk before a write is done (docs/operations.md says what that means for what may be lost).
+    // disk before a write is done (docs/replication.md says what that means for what may be lost).
     Result<Payload> read(std::string_view path, uint64_t offset, uint64_t length);
     Result<pb::ClientWriteReply> write(std::string_view path, uint64_t offset, Payload bytes,
                                        pb::Acknowledge acknowledge = pb::ACKNOWLEDGE_QUORUM);

@@ -53,7 +53,7 @@ enum Collection { kUsers, kGroups, kKeys, kPolicies, kLimits };
 constexpr std::string_view kCollections[] = {"users", "groups", "keys", "policies", "limits"};
 
 constexpr std::string_view kNotes =
-    "A change is in effect on every node when the command returns. See docs/identities.md.";
+    "A change is in effect on every node when the command returns. See docs/authentication.md.";
 constexpr std::string_view kLimitNotes =
     "NAME is user:ada, source:10.0.0.7, api:fs, api:kv, api:s3, api:cluster or api:iam. `user` and `source` alone set\n"
     "the default for each user or address without its own limit. Root is exempt from rate limits.";

@@ -55,7 +55,7 @@ CommandSpec mount_spec() {
         "Returns when the file system is mounted. `sandstore umount DIRECTORY`, umount(8) or SIGTERM unmount it and "
         "flush\n"
         "all written data.\n"
-        "In /etc/fstab: SERVER:PORT /mnt fuse.sandstore allow_other 0 0 (docs/posix.md).\n";
+        "In /etc/fstab: SERVER:PORT /mnt fuse.sandstore allow_other 0 0 (docs/mount.md).\n";
     return spec;
 }
 

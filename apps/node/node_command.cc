@@ -232,7 +232,7 @@ int node_command(int argc, char** argv) {
     if (options.open_to_all) {
         logger.write(LogLevel::kWarning, SystemClock().wall_us(), "main",
                      "Authentication is not required: anyone who can connect to this node can read and change all data "
-                     "(see docs/identities.md, or confirm with --insecure)",
+                     "(see docs/authentication.md, or confirm with --insecure)",
                      {});
     }
     keep_freed_memory();
