@@ -93,7 +93,8 @@ Task<> ClusterApi::serve(const Route& route, Call call, WebDone done) {
         // The other port would have asked for a certificate.
         if (options.needs_tls && call.access_key.empty() && route.action != "cluster:GetStatus" &&
             route.run != presign) {
-            s3::fail(s3::kAccessDenied, "with --tls=required this request requires an access key (docs/authentication.md)");
+            s3::fail(s3::kAccessDenied,
+                     "with --tls=required this request requires an access key (docs/authentication.md)");
         }
         if (route.method != "GET") check_change(route, call);
         const Json::Value json = co_await route.run(call);
