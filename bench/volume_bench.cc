@@ -111,7 +111,8 @@ void start_with_many_chunks(benchmark::State& state) {
         start.set_chunk_bytes_max(8 << 20);
         runtime.dispatcher().send(Address(pb::ACTOR_CHUNKS), message_of(start));
         runtime.dispatcher().send(Address(pb::ACTOR_REPAIRER), message_of(pb::StartRepairer()));
-        const auto& gauge = metrics.gauge("sandstore_chunk_index_bytes", "Memory of the index of the chunks here.");
+        const auto& gauge =
+            metrics.gauge("sandstore_chunk_index_bytes", "Memory used by this node's chunk index, in bytes.");
         runtime.run_until([&] { return done; }, 600'000'000);
         state.PauseTiming();
         runtime.run_until([&] { return gauge.value() > 0; }, 600'000'000);

@@ -42,8 +42,8 @@ pb::Status status_of_reply(const Message& reply) {
             return status;
         }
         default:
-            return make_status(pb::STATUS_INTERNAL, str_cat("the server answered with ", body_name(reply.envelope()),
-                                                            ", which is no answer"));
+            return make_status(pb::STATUS_INTERNAL,
+                               str_cat("unexpected response type from the server: ", body_name(reply.envelope())));
     }
 }
 
@@ -204,7 +204,7 @@ Calls::Next Calls::judge(Call& call, const pb::Status& status, bool from_runtime
             return Next::kEnd;
     }
     if (!repeated) return Next::kEnd;
-    context.metrics().counter("sandstore_client_retries_total", "Attempts that had to be repeated.").add();
+    context.metrics().counter("sandstore_client_retries_total", "Request attempts that were retried.").add();
     return Next::kAfterPause;
 }
 
@@ -213,8 +213,9 @@ CallEnd Calls::end_out_of_time(uint64_t id) {
     Call& call = found->second;
     CallEnd end{call.request.owner,
                 make_status(pb::STATUS_DEADLINE_EXCEEDED,
-                            call.last_error.empty() ? std::string("no answer in time")
-                                                    : str_cat("no answer in time (last: ", call.last_error, ")")),
+                            call.last_error.empty()
+                                ? std::string("no response before the timeout")
+                                : str_cat("no response before the timeout (last error: ", call.last_error, ")")),
                 Message(), call.outcome_unknown};
     calls_.erase(found);
     return end;

@@ -109,7 +109,7 @@ void ClientActor::on_request(Message message, MakeOperation make, Context& conte
     }
     if (draining_) return refuse(message, make_status(pb::STATUS_UNAVAILABLE, "the client is closing"), context);
     if (operations_.size() >= kOperationsMax || write_bytes_ + message.payload.size() > kWriteBytesInFlightMax) {
-        return refuse(message, make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many requests at once"), context);
+        return refuse(message, make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many concurrent requests"), context);
     }
     const ReplyTo asker = reply_to(message);
     const uint64_t now_us = context.now_us();

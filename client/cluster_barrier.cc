@@ -20,7 +20,7 @@ bool is_transient(pb::StatusCode code) {
 
 ClusterBarrier::ClusterBarrier(Client& client, std::string name, uint32_t parties)
     : client_(client), name_(std::move(name)), parties_(parties) {
-    SANDSTORE_CHECK(parties >= 1, "a barrier for nobody");
+    SANDSTORE_CHECK(parties >= 1, "a barrier needs at least one party");
 }
 
 ClientStatus ClusterBarrier::wait(uint64_t wait_us, const std::function<bool()>& stop) {

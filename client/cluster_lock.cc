@@ -69,7 +69,7 @@ ClientStatus ClusterLock::open_file() {
     Result<pb::Attributes> file = client_.stat(name_);
     if (file.code() == pb::STATUS_ENOENT) file = client_.create_file(name_);
     if (!file.ok()) return file.status();
-    if (file->type() != pb::FILE_TYPE_REGULAR) return ClientStatus(pb::STATUS_EINVAL, "a lock is a regular file");
+    if (file->type() != pb::FILE_TYPE_REGULAR) return ClientStatus(pb::STATUS_EINVAL, "a lock must be a regular file");
     inode_ = file->inode();
     return {};
 }

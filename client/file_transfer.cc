@@ -30,7 +30,7 @@ ClientStatus local_error(int error) {
 }
 
 ClientStatus no_answer() {
-    return ClientStatus(pb::STATUS_INTERNAL, "the client did not answer itself");
+    return ClientStatus(pb::STATUS_INTERNAL, "internal client error: the request was not completed");
 }
 
 // Whatever became of the pieces: they had no name yet.
@@ -281,7 +281,7 @@ Result<pb::Attributes> Client::read_long_file(std::string_view path, const ByteS
         if (const ClientStatus status(status_of_reply(*piece->reply)); !status.ok()) return status;
         const Payload& bytes = piece->reply->payload;
         if (bytes.size() < piece->length) {
-            return ClientStatus(pb::STATUS_ESTALE, "the file was cut short while it was read: read it again");
+            return ClientStatus(pb::STATUS_ESTALE, "the file was truncated during the read; read it again");
         }
         if (const int error = hand_over(sink, bytes, meanwhile); error != 0) return local_error(error);
         done += bytes.size();

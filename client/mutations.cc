@@ -54,7 +54,7 @@ void Mutations::send_waiting(Calls& calls, Context& context, std::vector<CallEnd
             continue;
         }
         CallEnd refused;
-        refused.status = make_status(pb::STATUS_ESTALE, "the log takes less content");
+        refused.status = make_status(pb::STATUS_ESTALE, "the data exceeds the cluster's inline data limit");
         ended->push_back(finish(id, std::move(refused)));
     }
 }
@@ -88,7 +88,7 @@ std::optional<CallEnd> Mutations::on_timer(uint64_t mutation_id) {
     const auto found = pending_.find(mutation_id);
     if (found == pending_.end() || found->second.sent) return std::nullopt;
     CallEnd end;
-    end.status = make_status(pb::STATUS_DEADLINE_EXCEEDED, "no session could be opened in time");
+    end.status = make_status(pb::STATUS_DEADLINE_EXCEEDED, "timed out opening a session");
     return finish(mutation_id, std::move(end));
 }
 
@@ -116,18 +116,20 @@ void Mutations::on_call_ended(CallEnd end, Calls& calls, Context& context, std::
     } else {
         if (expired && end.outcome_unknown) {
             end.status = make_status(pb::STATUS_UNAVAILABLE,
-                                     "the session expired while an attempt was unanswered, so the outcome is unknown");
+                                     "the session expired while a request was unanswered, so the outcome is unknown");
         }
         // A gate knows nothing of what became of an earlier attempt.
         if (end.status.code() == pb::STATUS_EACCES && end.reply->has_request_failed() && end.outcome_unknown) {
-            end.status =
-                make_status(pb::STATUS_UNAVAILABLE,
-                            str_cat(kOutcomeUnknown, "an attempt was unanswered, and now ", end.status.message()));
+            end.status = make_status(
+                pb::STATUS_UNAVAILABLE,
+                str_cat(kOutcomeUnknown,
+                        "an earlier attempt got no response, and the retry failed: ", end.status.message()));
         }
         if (end.status.code() == pb::STATUS_ENOSPC && end.outcome_unknown) {
             end.status = make_status(
                 pb::STATUS_UNAVAILABLE,
-                str_cat(kOutcomeUnknown, "an attempt was unanswered, and now there is No space left on device (",
+                str_cat(kOutcomeUnknown,
+                        "an earlier attempt got no response, and the retry failed: No space left on device (",
                         end.status.message(), ")"));
         }
         ended->push_back(finish(id, std::move(end)));
@@ -141,7 +143,7 @@ void Mutations::on_session_call_ended(CallEnd end, Calls& calls, Context& contex
         session_ = Session(end.reply->mutation_result().session_id(), end.reply->mutation_result().ticket());
         inline_limit_.learn(end.reply->mutation_result().inline_bytes_max());
         if (session_.is_open()) return send_waiting(calls, context, ended);
-        end.status = make_status(pb::STATUS_INTERNAL, "the server gave no session id");
+        end.status = make_status(pb::STATUS_INTERNAL, "the server returned no session id");
     }
     std::deque<uint64_t> waiting;
     waiting.swap(waiting_);

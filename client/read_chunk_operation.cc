@@ -20,7 +20,7 @@ class ReadChunkOperation final : public Operation {
 
     void start(Work& work) override {
         if (read_.length() == 0 || read_.length() > kTransferBytesMax) {
-            return finish(make_status(pb::STATUS_INVALID_ARGUMENT, "a chunk has 1 byte to 64 MiB"), {}, work);
+            return finish(make_status(pb::STATUS_INVALID_ARGUMENT, "a chunk must be 1 byte to 64 MiB long"), {}, work);
         }
         sources_ = sources_of(read_.place(), work.calls, work.context);
         begin_part(read_.length());
@@ -46,7 +46,7 @@ class ReadChunkOperation final : public Operation {
                 begin_part(read_.length() - bytes_.size());
                 return fetch(work);
             }
-            end.status = make_status(pb::STATUS_CORRUPTED, "the bytes received do not match their checksum or length");
+            end.status = make_status(pb::STATUS_CORRUPTED, "checksum or length mismatch in the received data");
         }
         str_append(&errors_, errors_.empty() ? "" : "; ", sources_[tried_ - 1].server, ": ", end.status.message());
         may_come_back_ |= code == pb::STATUS_UNAVAILABLE || code == pb::STATUS_DEADLINE_EXCEEDED ||

@@ -101,9 +101,9 @@ class ReadOperation final : public Operation {
 
 void ReadOperation::start(Work& work) {
     if (read_.length() > kTransferBytesMax) {
-        return fail(
-            make_status(pb::STATUS_INVALID_ARGUMENT, str_cat("one read is at most ", kTransferBytesMax, " bytes")),
-            work);
+        return fail(make_status(pb::STATUS_INVALID_ARGUMENT,
+                                str_cat("a single read is limited to ", kTransferBytesMax, " bytes")),
+                    work);
     }
     if (read_.offset() > kFileOffsetMax) return fail(make_status(pb::STATUS_EINVAL, "negative offset"), work);
     if (read_.length() == 0) {
@@ -167,7 +167,7 @@ void ReadOperation::on_extents(CallEnd end, Work& work) {
     }
     if (end.status.code() != pb::STATUS_OK) {
         if (end.status.code() == pb::STATUS_DEADLINE_EXCEEDED && !last_error_.empty()) {
-            end.status.set_message(str_cat("no answer in time (last: ", last_error_, ")"));
+            end.status.set_message(str_cat("no response before the timeout (last error: ", last_error_, ")"));
         }
         return fail(std::move(end.status), work);
     }
@@ -191,7 +191,7 @@ bool ReadOperation::take_extents(const pb::QueryResult& result, Work& work) {
     }
     for (const pb::Extent& extent : result.extents()) {
         if (plan(extent, work)) continue;
-        fail(make_status(pb::STATUS_INTERNAL, "the server gave overlapping or unusable extents"), work);
+        fail(make_status(pb::STATUS_INTERNAL, "the server returned overlapping or invalid extents"), work);
         return false;
     }
     return true;
@@ -282,21 +282,21 @@ void ReadOperation::on_bytes(size_t index, CallEnd end, Work& work) {
                             crc32c(end.reply.payload) == end.reply->chunk_get_reply().payload_crc32c();
         if (intact && !piece.bytes.empty() && crc32c(piece.bytes) != end.reply->chunk_get_reply().payload_crc32c()) {
             return fail(make_status(pb::STATUS_EIO,
-                                    str_cat("intact copies of chunk ", to_string(key_of(piece.chunk)), " differ")),
+                                    str_cat("intact replicas of chunk ", to_string(key_of(piece.chunk)), " differ")),
                         work);
         }
         if (intact) {
             piece.bytes = std::move(end.reply.payload);
             return go_on_with(index, work);
         }
-        end.status = make_status(pb::STATUS_CORRUPTED, "the bytes received do not match their checksum or length");
+        end.status = make_status(pb::STATUS_CORRUPTED, "checksum or length mismatch in the received data");
     }
     const std::string& server = piece.sources[piece.tried - 1].server;
     last_error_ = str_cat(server, ": ", end.status.message());
-    work.context.warn("a replica could not serve a chunk", {{"replica", server},
-                                                            {"chunk_term", piece.chunk.term()},
-                                                            {"chunk_number", piece.chunk.number()},
-                                                            {"why", end.status.message()}});
+    work.context.warn("Cannot read a chunk from a replica", {{"replica", server},
+                                                             {"chunk_term", piece.chunk.term()},
+                                                             {"chunk_number", piece.chunk.number()},
+                                                             {"why", end.status.message()}});
     piece.may_come_back |=
         code == pb::STATUS_UNAVAILABLE || code == pb::STATUS_DEADLINE_EXCEEDED || code == pb::STATUS_RESOURCE_EXHAUSTED;
     piece.damaged |= code == pb::STATUS_CORRUPTED;
@@ -348,7 +348,7 @@ void ReadOperation::on_no_replica(const Piece& piece, Work& work) {
     if (!piece.may_come_back && same_chunk(missing_, piece.chunk)) {
         return fail(make_status(pb::STATUS_EIO,
                                 str_cat("no replica has an intact copy of chunk ", piece.chunk.term(), ".",
-                                        piece.chunk.number(), last_error_.empty() ? "" : " (last: ", last_error_,
+                                        piece.chunk.number(), last_error_.empty() ? "" : " (last error: ", last_error_,
                                         last_error_.empty() ? "" : ")")),
                     work);
     }

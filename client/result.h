@@ -19,7 +19,7 @@ inline constexpr std::string_view kOnThisMachine = "on this machine";
 // How the message of a failed change begins where it is known that nothing came of it, and where it is not.
 inline constexpr std::string_view kNothingChanged = "nothing was changed: ";
 inline constexpr std::string_view kUploadGivenUp =
-    "the cluster gave the upload up, since it did not hear of it for a minute: begin it again";
+    "the upload expired because the cluster heard nothing from the client for a minute; restart the upload";
 inline constexpr std::string_view kOutcomeUnknown = "the outcome is unknown: ";
 
 struct [[nodiscard]] ClientStatus {
@@ -48,13 +48,13 @@ class [[nodiscard]] Result {
     pb::StatusCode code() const { return status_.code; }
     std::string text() const { return status_.text(); }
     const Value& value() const {
-        SANDSTORE_CHECK(ok(), "the value of a failed call: ", status_.text());
+        SANDSTORE_CHECK(ok(), "accessed the value of a failed call: ", status_.text());
         return value_;
     }
     const Value& operator*() const { return value(); }
     const Value* operator->() const { return &value(); }
     Value take() && {
-        SANDSTORE_CHECK(ok(), "the value of a failed call: ", status_.text());
+        SANDSTORE_CHECK(ok(), "accessed the value of a failed call: ", status_.text());
         return std::move(value_);
     }
 

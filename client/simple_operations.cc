@@ -26,7 +26,8 @@ class MutationOperation final : public Operation {
             case pb::Mutation::OPERATION_NOT_SET:
             case pb::Mutation::kOpenSession:
             case pb::Mutation::kCloseSession:
-                finish(make_status(pb::STATUS_INVALID_ARGUMENT, "sessions are the client's own affair"), work);
+                finish(make_status(pb::STATUS_INVALID_ARGUMENT, "session operations are managed by the client library"),
+                       work);
                 return;
             default:
                 break;

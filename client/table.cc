@@ -6,6 +6,8 @@
 #include <thread>
 #include <utility>
 
+#include "runtime/text.h"
+
 namespace sandstore {
 
 // --- Tables ----------------------------------------------------------------------------------------------------------
@@ -67,6 +69,8 @@ ClientStatus Table::learn() {
     pb::Query query;
     query.mutable_list_groups()->set_table(name_);
     const Result<pb::QueryResult> found = client_.query(std::move(query));
+    if (found.code() == pb::STATUS_ENOENT)
+        return ClientStatus(found.code(), str_cat("table ", name_, " does not exist"));
     if (!found.ok()) return found.status();
     groups_.assign(found->groups().begin(), found->groups().end());
     std::erase_if(groups_, [](const pb::Group& group) { return group.gone_at_us() != 0; });
@@ -200,9 +204,9 @@ bool are_within(const pb::KeyRange& range, const pb::ChangeRows& changes) {
 Result<pb::RowsChanged> Table::change(pb::ChangeRows changes) {
     const auto call = [&](Client& rows, const pb::KeyRange& here) -> Result<pb::RowsChanged> {
         if (!are_within(here, changes)) {
-            return ClientStatus(pb::STATUS_EXDEV,
-                                "these keys are in several ranges of the table: only what is in one "
-                                "range is changed together");
+            return ClientStatus(
+                pb::STATUS_EXDEV,
+                "the keys span several ranges of the table; an atomic change must stay within one range");
         }
         pb::Mutation mutation;
         *mutation.mutable_change_rows() = changes;
@@ -284,7 +288,8 @@ ClientStatus TableWatch::begin() {
     } while (goes_on(range_, rest.from()));
     if (after_version_ == 0 || places_.size() == 1) return {};
     places_.clear();
-    return ClientStatus(pb::STATUS_EINVAL, "the keys are in several ranges, and versions count within each");
+    return ClientStatus(pb::STATUS_EINVAL,
+                        "the keys span several ranges of the table, and versions are comparable only within one range");
 }
 
 // Each part remembers what there was before the split.

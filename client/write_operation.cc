@@ -118,14 +118,15 @@ class WriteOperation final : public Operation {
 void WriteOperation::start(Work& work) {
     if (bytes_.size() > kTransferBytesMax) {
         fail(make_status(pb::STATUS_INVALID_ARGUMENT,
-                         str_cat("one write carries at most ", kTransferBytesMax, " bytes")),
+                         str_cat("a single write is limited to ", kTransferBytesMax, " bytes")),
              work);
     } else if (write_.offset() > kFileOffsetMax) {
         fail(make_status(pb::STATUS_EINVAL, "negative offset"), work);
     } else if (bytes_.size() > kFileOffsetMax - write_.offset()) {
         fail(make_status(pb::STATUS_EFBIG, "the file would be too large"), work);
     } else if (!ranges_fit()) {
-        fail(make_status(pb::STATUS_INVALID_ARGUMENT, "the ranges are not in order, or not as long as the bytes"),
+        fail(make_status(pb::STATUS_INVALID_ARGUMENT,
+                         "the ranges are out of order, or their total length differs from the data"),
              work);
     } else if (bytes_.empty() && !write_.truncate() && !write_.create()) {
         // Changes nothing, but says whether the file is there.
@@ -252,7 +253,7 @@ void WriteOperation::on_places(size_t first, CallEnd end, Work& work) {
     auto& places = *end.reply->mutable_allocate_chunks_reply()->mutable_places();
     const bool usable = places.size() == static_cast<int>(allocated_with(first)) &&
                         std::all_of(places.begin(), places.end(), [this](const auto& p) { return place_is_usable(p); });
-    if (!usable) return fail(make_status(pb::STATUS_INTERNAL, "the server gave unusable places for chunks"), work);
+    if (!usable) return fail(make_status(pb::STATUS_INTERNAL, "the server returned invalid chunk placements"), work);
     size_t next = first;
     for (pb::ChunkPlace& place : places) {
         Piece& piece = pieces_[next++];
@@ -321,7 +322,7 @@ void WriteOperation::on_stored(size_t index, CallEnd end, Work& work) {
             if (++stored_ == pieces_.size()) return commit(work);
             return store_waiting(work);
         }
-        end.status = make_status(pb::STATUS_UNAVAILABLE, "too few replicas have the bytes");
+        end.status = make_status(pb::STATUS_UNAVAILABLE, "too few replicas stored the data");
     }
     const std::string why = str_cat(piece.place.addresses(0), ": ", end.status.message());
     // A node that refused says more than one that cannot be reached.
@@ -346,7 +347,7 @@ void WriteOperation::on_stored(size_t index, CallEnd end, Work& work) {
 void WriteOperation::store_again(size_t index, bool elsewhere, const std::string& why, Work& work) {
     Piece& piece = pieces_[index];
     const unsigned failures = piece.failures++;
-    work.context.warn("a chunk could not be stored and is sent again",
+    work.context.warn("Cannot store a chunk; retrying",
                       {{"attempt", failures + 2}, {"elsewhere", elsewhere}, {"why", why}});
     if (!elsewhere && time_left(work)) {
         ask_next_replica(&piece.place);
@@ -366,7 +367,7 @@ void WriteOperation::on_new_place(size_t index, CallEnd end, Work& work) {
     }
     auto& places = *end.reply->mutable_allocate_chunks_reply()->mutable_places();
     if (places.size() != 1 || !place_is_usable(places[0])) {
-        return fail(make_status(pb::STATUS_INTERNAL, "the server gave unusable places for chunks"), work);
+        return fail(make_status(pb::STATUS_INTERNAL, "the server returned invalid chunk placements"), work);
     }
     Piece& piece = pieces_[index];
     pb::ChunkPlace& place = places[0];
@@ -494,8 +495,9 @@ void WriteOperation::finish(pb::ClientWriteReply reply, Work& work) {
 // Until the mutation is sent the file is as it was, and the writer should know.
 pb::Status WriteOperation::before_commit(const pb::Status& status) const {
     if (status.code() != pb::STATUS_DEADLINE_EXCEEDED) return status;
-    const std::string why =
-        last_error_.empty() ? status.message() : str_cat("no answer in time (last: ", last_error_, ")");
+    const std::string why = last_error_.empty()
+                                ? status.message()
+                                : str_cat("no response before the timeout (last error: ", last_error_, ")");
     return make_status(status.code(), str_cat(kNothingChanged, why));
 }
 

@@ -41,18 +41,19 @@ static pb::Status invalid(std::string why) {
 
 pb::Status check_place(const pb::ChunkPlace& place, std::string_view node_id) {
     const ChunkKey key = key_of(place.id());
-    if (!is_valid(key)) return invalid(str_cat("chunk id ", to_string(key), " has a zero part"));
-    if (place.allocated_at_us() == 0) return invalid("the chunk's place has no time of allocation");
+    if (!is_valid(key))
+        return invalid(str_cat("chunk id ", to_string(key), " is invalid: its term and number must not be 0"));
+    if (place.allocated_at_us() == 0) return invalid("the chunk's placement has no allocation time");
     if (place.replicas().empty() || static_cast<size_t>(place.replicas_size()) > kChunkReplicasMax) {
-        return invalid(str_cat("a chunk has 1 to ", kChunkReplicasMax, " replicas, not ", place.replicas_size()));
+        return invalid(str_cat("a chunk must have 1 to ", kChunkReplicasMax, " replicas, not ", place.replicas_size()));
     }
     std::vector<std::string_view> replicas(place.replicas().begin(), place.replicas().end());
     for (const std::string_view replica : replicas) {
-        if (!is_node_id(replica)) return invalid("a replica is not a node id");
+        if (!is_node_id(replica)) return invalid("a replica is not a valid node id");
     }
     std::sort(replicas.begin(), replicas.end());
     if (std::adjacent_find(replicas.begin(), replicas.end()) != replicas.end()) {
-        return invalid("a node is named twice among the replicas");
+        return invalid("the replica list contains a duplicate node");
     }
     if (!std::binary_search(replicas.begin(), replicas.end(), node_id)) {
         return invalid(str_cat("node ", node_id, " is not among the replicas of chunk ", to_string(key)));
@@ -70,12 +71,12 @@ pb::Status check_put(const pb::ChunkPut& put, const Payload& data, std::string_v
     if (pb::Status status = check_place(place, node_id); !is_ok(status)) return status;
     if (put.forward() && (place.acknowledgements_needed() == 0 ||
                           place.acknowledgements_needed() > static_cast<uint32_t>(place.replicas_size()))) {
-        return invalid(str_cat(place.acknowledgements_needed(), " acknowledgements asked of ", place.replicas_size(),
-                               " replicas"));
+        return invalid(str_cat(place.acknowledgements_needed(), " acknowledgements requested, but there are only ",
+                               place.replicas_size(), " replicas"));
     }
     const uint64_t length = put.has_part() ? put.part().chunk_length() : data.size();
     if (length == 0 || length > chunk_bytes_max) {
-        return invalid(str_cat("a chunk has 1 to ", chunk_bytes_max, " bytes, not ", length));
+        return invalid(str_cat("a chunk must have 1 to ", chunk_bytes_max, " bytes, not ", length));
     }
     head->key = key_of(place.id());
     head->length = length;
@@ -85,21 +86,22 @@ pb::Status check_put(const pb::ChunkPut& put, const Payload& data, std::string_v
     if (is_part(put)) {
         const uint64_t offset = put.part().offset();
         if (offset < length && data.size() <= length - offset && !data.empty() && given.empty()) return {};
-        return invalid(str_cat("a part of ", data.size(), " bytes at ", offset, " in a chunk of ", length));
+        return invalid(str_cat("a write of ", data.size(), " bytes at offset ", offset,
+                               " is invalid for a chunk of length ", length));
     }
     if (static_cast<uint64_t>(given.size()) != block_count(length)) {
         return invalid(str_cat(given.size(), " checksums for ", block_count(length), " blocks"));
     }
     if (put.has_part()) {
         head->block_crc32c.assign(given.begin(), given.end());
-        return data.empty() ? pb::Status() : invalid("what ends a chunk in parts has no bytes");
+        return data.empty() ? pb::Status()
+                            : invalid("the final request of a multi-part chunk write must not carry data");
     }
     std::vector<uint32_t> checksums = block_checksums(data);
     const auto wrong = std::mismatch(checksums.begin(), checksums.end(), given.begin());
     if (wrong.first != checksums.end()) {
-        return status_of(pb::STATUS_CORRUPTED,
-                         str_cat("the bytes of block ", wrong.first - checksums.begin(), " of chunk ",
-                                 to_string(key_of(place.id())), " do not match their checksum"));
+        return status_of(pb::STATUS_CORRUPTED, str_cat("checksum mismatch in block ", wrong.first - checksums.begin(),
+                                                       " of chunk ", to_string(key_of(place.id()))));
     }
     head->block_crc32c = std::move(checksums);
     return {};

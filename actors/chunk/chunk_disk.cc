@@ -38,7 +38,7 @@ void ChunkDisk::ask_patiently(DiskCall call, std::string_view doing, Done done, 
         [this, patience = std::move(patience)](DiskOutcome& outcome, Context& now) mutable {
             if (outcome.answered && !is_passing_disk_error(outcome.error())) return patience.done(outcome, now);
             if (out_) return;
-            now.warn(str_cat(outcome.status(patience.doing).message(), "; tried again"));
+            now.warn(str_cat(outcome.status(patience.doing).message(), "; retrying"));
             const uint64_t number = next_wait_++;
             waiting_.emplace(number, std::move(patience));
             now.arm_timer(kRetryUs, retry_tag_, number);
@@ -64,11 +64,12 @@ void ChunkDisk::on_reply(Message message, Context& context) {
     outcome.payload = std::move(message.payload);
     if (outcome.reply.sync_failed() && !(on_broken_ && planted("failed-chunk-sync-ignored"))) {
         const std::string reason(outcome.status("sync").message());
-        if (take_out(str_cat("a sync failed: ", reason), context)) return;
-        return context.fail_stop(str_cat("chunk disk: a sync failed (", reason,
-                                         "). What is on disk is unknown; check the disk, then start the node again"));
+        if (take_out(str_cat("fsync failed: ", reason), context)) return;
+        return context.fail_stop(
+            str_cat("chunk disk: fsync failed (", reason,
+                    "). The state of the data on disk is unknown; check the disk, then restart the node"));
     }
-    if (is_disk_gone(outcome.error()) && take_out(outcome.status("use it").message(), context)) return;
+    if (is_disk_gone(outcome.error()) && take_out(outcome.status("use the disk").message(), context)) return;
     end(message->reply_to(), std::move(outcome), context);
 }
 
@@ -76,7 +77,7 @@ bool ChunkDisk::on_failure(uint64_t request_id, const pb::Status& status, Contex
     if (!requests_.contains(request_id)) return false;
     DiskOutcome outcome;
     outcome.failure = status;
-    if (!outcome.refused() && take_out(str_cat("it does not answer: ", status.message()), context)) return true;
+    if (!outcome.refused() && take_out(str_cat("the disk is not responding: ", status.message()), context)) return true;
     end(request_id, std::move(outcome), context);
     return true;
 }
@@ -102,7 +103,7 @@ bool ChunkDisk::take_out(const std::string& why, Context& context) {
 }
 
 void ChunkDisk::take_out_or_stop(const std::string& why, Context& context) {
-    if (!take_out(why, context)) context.fail_stop(str_cat(why, ". Check the disk, then start again"));
+    if (!take_out(why, context)) context.fail_stop(str_cat(why, ". Check the disk, then restart the node"));
 }
 
 // One after the other: what is done at an end may ask again.
@@ -112,7 +113,7 @@ void ChunkDisk::end_refused(Context& context) {
         const Done done = std::move(refused_.front());
         refused_.pop_front();
         DiskOutcome outcome;
-        outcome.failure = status_of(pb::STATUS_UNAVAILABLE, "its disk was taken out");
+        outcome.failure = status_of(pb::STATUS_UNAVAILABLE, "the chunk's disk was taken out of service");
         done(outcome, context);
     }
     ending_refused_ = false;

@@ -162,15 +162,16 @@ std::string encode_head(const ChunkHead& head) {
 }
 
 DecodedHead decode_header(std::string_view bytes, ChunkKey key, uint64_t length) {
-    if (bytes.size() < kChunkHeaderBytes) return problem(HeadProblem::kDamaged, "the header is cut off");
+    if (bytes.size() < kChunkHeaderBytes) return problem(HeadProblem::kDamaged, "the header is truncated");
     if (!bytes.starts_with(kMagic)) return problem(HeadProblem::kDamaged, "this is not a chunk file");
     if (get_number<uint32_t>(bytes, kHeaderCrcAt) != crc32c(bytes.substr(0, kHeaderCrcAt))) {
-        return problem(HeadProblem::kDamaged, "the header's checksum is wrong");
+        return problem(HeadProblem::kDamaged, "header checksum mismatch");
     }
     const auto version = get_number<uint32_t>(bytes, kChunkVersionAt);
     if (version != kChunkFormatVersion) {
-        return problem(HeadProblem::kUnknownVersion,
-                       str_cat("format version ", version, " is unknown, this program knows ", kChunkFormatVersion));
+        return problem(
+            HeadProblem::kUnknownVersion,
+            str_cat("format version ", version, " is not supported; this binary reads version ", kChunkFormatVersion));
     }
     DecodedHead decoded;
     ChunkHead& head = decoded.head;
@@ -181,8 +182,8 @@ DecodedHead decode_header(std::string_view bytes, ChunkKey key, uint64_t length)
         return problem(HeadProblem::kDamaged, str_cat("the file holds chunk ", to_string(head.key)));
     }
     if (head.length != length) {
-        return problem(HeadProblem::kDamaged,
-                       str_cat("the header says ", head.length, " bytes, the file's size ", length));
+        return problem(HeadProblem::kDamaged, str_cat("the header gives a length of ", head.length,
+                                                      " bytes, but the file size implies ", length));
     }
     if (get_number<uint32_t>(bytes, kBlockBytesAt) != kChunkBlockBytes ||
         get_number<uint32_t>(bytes, kHeaderBytesAt) != kChunkHeaderBytes || !read_replicas(bytes, &head.replicas)) {
@@ -194,11 +195,11 @@ DecodedHead decode_header(std::string_view bytes, ChunkKey key, uint64_t length)
 DecodedHead decode_head(std::string_view bytes, ChunkKey key, uint64_t length) {
     DecodedHead decoded = decode_header(bytes, key, length);
     if (decoded.problem != HeadProblem::kNone) return decoded;
-    if (bytes.size() < head_bytes(length)) return problem(HeadProblem::kDamaged, "the checksum table is cut off");
+    if (bytes.size() < head_bytes(length)) return problem(HeadProblem::kDamaged, "the checksum table is truncated");
     const uint64_t blocks = block_count(length);
     const std::string_view table = bytes.substr(kChunkHeaderBytes, 4 * blocks);
     if (get_number<uint32_t>(bytes, kChunkHeaderBytes + table.size()) != crc32c(table)) {
-        return problem(HeadProblem::kDamaged, "the checksum table's checksum is wrong");
+        return problem(HeadProblem::kDamaged, "checksum mismatch in the checksum table");
     }
     decoded.head.block_crc32c.reserve(blocks);
     for (uint64_t i = 0; i < blocks; i++) {

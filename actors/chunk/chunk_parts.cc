@@ -14,7 +14,8 @@ namespace sandstore {
 namespace {
 
 pb::Status not_here(ChunkKey key, std::string_view what) {
-    return status_of(pb::STATUS_UNAVAILABLE, str_cat(what, " of chunk ", to_string(key), " did not come here"));
+    return status_of(pb::STATUS_UNAVAILABLE,
+                     str_cat(what, " of chunk ", to_string(key), " did not arrive at this node"));
 }
 
 }  // namespace
@@ -22,7 +23,7 @@ pb::Status not_here(ChunkKey key, std::string_view what) {
 // Nothing: the chunk can come.
 std::optional<pb::Status> ChunkParts::begin(ChunkKey key, uint64_t chunk_length, Context& context) {
     if (chunks_.size() >= kChunksMax) {
-        return status_of(pb::STATUS_RESOURCE_EXHAUSTED, "too many chunks are on their way to this node");
+        return status_of(pb::STATUS_RESOURCE_EXHAUSTED, "too many chunk writes are in progress on this node");
     }
     const std::optional<uint32_t> disk = disks_.choose(record_bytes(chunk_length), 0, context);
     if (!disk) return status_of(pb::STATUS_ENOSPC, "");
@@ -54,21 +55,21 @@ void ChunkParts::take(ChunkKey key, uint64_t chunk_length, uint64_t offset, Payl
         found = chunks_.end();
     }
     if (found == chunks_.end()) {
-        if (offset != 0) return done(not_here(key, "the part before this one"), context);
+        if (offset != 0) return done(not_here(key, "the previous part"), context);
         if (const std::optional<pb::Status> why = begin(key, chunk_length, context)) return done(*why, context);
         found = chunks_.find(key);
     }
     Arriving& chunk = found->second;
     if (chunk.dropped)
-        return done(status_of(pb::STATUS_UNAVAILABLE, "the chunk was given up: begin it again"), context);
+        return done(status_of(pb::STATUS_UNAVAILABLE, "the chunk write was abandoned; restart it"), context);
     if (!is_ok(chunk.problem)) return done(chunk.problem, context);
     if (chunk.length != chunk_length) {
-        return done(
-            status_of(pb::STATUS_EEXIST, str_cat("chunk ", to_string(key), " is just coming with another length")),
-            context);
+        return done(status_of(pb::STATUS_EEXIST,
+                              str_cat("chunk ", to_string(key), " is already being written with a different length")),
+                    context);
     }
     chunk.touched_at_us = context.now_us();
-    if (offset > chunk.received) return done(not_here(key, "the part before this one"), context);
+    if (offset > chunk.received) return done(not_here(key, "the previous part"), context);
     if (offset + data.size() <= chunk.received) return done({}, context);
     data = data.slice(chunk.received - offset, data.size());
     offset = chunk.received;
@@ -130,7 +131,7 @@ void ChunkParts::finish(ChunkHead head, Done stored, Context& context) {
     const auto is_whole = [](const Arriving& chunk) {
         return chunk.received == chunk.length || (chunk.room && planted("parts-missing-in-a-chunk"));
     };
-    if (!is_coming || !is_whole(found->second)) return stored(not_here(head.key, "not all parts"), context);
+    if (!is_coming || !is_whole(found->second)) return stored(not_here(head.key, "some parts"), context);
     if (found->second.writing == 0) return make_chunk(std::move(head), std::move(stored), context);
     found->second.then = [this, head = std::move(head), stored = std::move(stored)](Context& now) mutable {
         make_chunk(std::move(head), std::move(stored), now);

@@ -20,12 +20,12 @@ namespace {
 std::string problem_in(const Payload& blocks, uint64_t wanted_bytes, std::span<const uint32_t> block_crc32c,
                        uint64_t first) {
     if (blocks.size() != wanted_bytes) {
-        return str_cat("its file ends early: ", blocks.size(), " bytes instead of ", wanted_bytes);
+        return str_cat("the file is truncated: ", blocks.size(), " bytes instead of ", wanted_bytes);
     }
     if (planted("scrub-verifies-nothing")) return "";
     const std::vector<uint32_t> checksums = block_checksums(blocks);
     for (size_t i = 0; i < checksums.size(); i++) {
-        if (checksums[i] != block_crc32c[i]) return str_cat("the checksum of block ", first + i, " is wrong");
+        if (checksums[i] != block_crc32c[i]) return str_cat("checksum mismatch in block ", first + i);
     }
     return "";
 }
@@ -39,8 +39,8 @@ void ChunkScrubber::start(uint64_t bytes_per_s, Owner owner, Context& context) {
     saved_at_us_ = context.now_us();
     MetricsRegistry& metrics = context.metrics();
     checked_total_ = &metrics.counter("sandstore_scrub_checked_bytes_total", "Bytes of chunks read and verified.");
-    damaged_total_ = &metrics.counter("sandstore_scrub_damaged_total", "Damaged chunks that the scrub found.");
-    passes_total_ = &metrics.counter("sandstore_scrub_passes_total", "Times that all chunks of a disk were verified.");
+    damaged_total_ = &metrics.counter("sandstore_scrub_damaged_total", "Damaged chunks found by the scrubber.");
+    passes_total_ = &metrics.counter("sandstore_scrub_passes_total", "Completed scrub passes over a disk.");
     DiskCall call;
     call.read(kFile, 0, 4096);
     disk_.ask(
@@ -52,7 +52,7 @@ void ChunkScrubber::on_mark_read(DiskOutcome& outcome, Context& context) {
     if (const std::optional<Mark> mark = outcome.ok() ? decode(outcome.payload.to_string()) : std::nullopt; mark) {
         mark_ = *mark;
     } else if (!is_new) {
-        context.warn("where the scrub was is not known: it begins anew", {{"file", kFile}});
+        context.warn("Cannot read the scrub position; restarting the scrub from the beginning", {{"file", kFile}});
     }
     is_known_ = true;
     begin_looking();
@@ -108,7 +108,7 @@ void ChunkScrubber::end_piece(uint64_t bytes, Context& context) {
 void ChunkScrubber::end_pass(Context& context) {
     if (index_.size() > 0) {
         if (mark_.found > 0) {
-            context.warn("all chunks were verified, and some are damaged",
+            context.warn("Scrub pass finished and found damaged chunks",
                          {{"damaged", mark_.found}, {"bytes", mark_.checked_bytes}});
         }
         passes_++;
@@ -295,7 +295,7 @@ void ChunkScrubber::on_single_read(uint64_t head_bytes, DiskOutcome& outcome, Co
         owner_.on_lost(entry.key, context);
         return end_piece(0, context);
     }
-    if (!outcome.ok()) return end_single(outcome.status("read it").message(), context);
+    if (!outcome.ok()) return end_single(outcome.status("read the chunk").message(), context);
     if (head_bytes > 0) {
         const Payload head = outcome.payload.slice(0, head_bytes).flat();
         DecodedHead decoded = volumes_.decode_head_of(head.flat_view(), entry);
@@ -359,7 +359,7 @@ void ChunkScrubber::save(Context& context) {
     disk_.ask(
         std::move(call),
         [](DiskOutcome& outcome, Context& now) {
-            if (!outcome.ok()) now.debug(outcome.status("write down where the scrub is").message());
+            if (!outcome.ok()) now.debug(outcome.status("save the scrub position").message());
         },
         context);
 }

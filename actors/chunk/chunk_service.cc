@@ -61,7 +61,7 @@ void ChunkService::on_start_chunks(const pb::StartChunks& start, Context& contex
     stats_interval_us_ = start.stats_interval_ms() * 1000;
     if (start.disks_size() > static_cast<int>(DiskSet::kDisksMax)) {
         return context.fail_stop(
-            str_cat("chunk service: ", start.disks_size(), " disks, and ", DiskSet::kDisksMax, " are the most"));
+            str_cat("chunk service: ", start.disks_size(), " disks exceed the limit of ", DiskSet::kDisksMax));
     }
     DiskSet::Options options;
     if (start.volume_bytes() != 0) options.volumes.volume_bytes = start.volume_bytes();
@@ -92,29 +92,30 @@ void ChunkService::make_metrics(Context& context) {
     metrics_.get_bytes = counter("sandstore_chunk_get_bytes_total", "Bytes of chunks sent out.");
     metrics_.damaged = counter("sandstore_chunk_corrupt_total", "Chunks that failed a checksum or could not be read.");
     metrics_.restored =
-        counter("sandstore_chunk_restored_total", "Chunks set aside as damaged that proved intact and came back.");
+        counter("sandstore_chunk_restored_total", "Quarantined chunks that proved intact and were restored.");
     metrics_.deleted = counter("sandstore_chunk_deleted_total", "Chunks deleted because no file uses them.");
     metrics_.repaired_bytes = counter("sandstore_repair_bytes_total", "Bytes of chunks copied from other nodes.");
     metrics_.late_replicas =
         counter("sandstore_chunk_late_replicas_total", "Replicas stored after the put was answered.");
     metrics_.missed_replicas =
         counter("sandstore_chunk_missed_replicas_total", "Replicas that a put did not reach; repaired later.");
-    metrics_.corrupt_now = &registry.gauge("sandstore_chunk_corrupt", "Damaged chunks here that wait for repair.");
-    metrics_.store_bytes = &registry.gauge("sandstore_store_bytes", "Bytes of the chunks here.");
-    metrics_.store_objects = &registry.gauge("sandstore_store_objects", "Chunks here, without damaged ones.");
-    metrics_.store_free =
-        &registry.gauge("sandstore_store_free_bytes", "Free bytes of the disks that chunks stand on.");
-    metrics_.store_total = &registry.gauge("sandstore_store_total_bytes", "Size of the disks that chunks stand on.");
+    metrics_.corrupt_now = &registry.gauge("sandstore_chunk_corrupt", "Damaged chunks on this node that await repair.");
+    metrics_.store_bytes = &registry.gauge("sandstore_store_bytes", "Bytes of chunks stored on this node.");
+    metrics_.store_objects =
+        &registry.gauge("sandstore_store_objects", "Chunks stored on this node, excluding damaged ones.");
+    metrics_.store_free = &registry.gauge("sandstore_store_free_bytes", "Free bytes on the chunk disks.");
+    metrics_.store_total = &registry.gauge("sandstore_store_total_bytes", "Total size of the chunk disks in bytes.");
     metrics_.store_reserve =
-        &registry.gauge("sandstore_store_reserve_bytes", "Free bytes that chunks leave to the log and to snapshots.");
+        &registry.gauge("sandstore_store_reserve_bytes", "Free bytes reserved for the Raft log and snapshots.");
     static const std::vector<std::string> kOperations{"put", "replicate", "get"};
     requests_.emplace(registry, "chunks", kOperations);
-    metrics_.volumes = &registry.gauge("sandstore_volumes", "Volume files that chunks stand in.");
+    metrics_.volumes = &registry.gauge("sandstore_volumes", "Volume files on this node.");
     metrics_.garbage =
-        &registry.gauge("sandstore_volume_garbage_bytes", "Bytes of deleted chunks in volumes, not given back yet.");
+        &registry.gauge("sandstore_volume_garbage_bytes", "Bytes of deleted chunks in volumes, not yet reclaimed.");
     metrics_.unencrypted = &registry.gauge("sandstore_volume_unencrypted_bytes",
                                            "Bytes in volumes that are yet to be encrypted chunk by chunk.");
-    metrics_.index_memory = &registry.gauge("sandstore_chunk_index_bytes", "Memory of the index of the chunks here.");
+    metrics_.index_memory =
+        &registry.gauge("sandstore_chunk_index_bytes", "Memory used by this node's chunk index, in bytes.");
     metrics_.moved_bytes =
         &registry.gauge("sandstore_vacuum_moved_bytes", "Bytes that vacuum has moved out of volumes since the start.");
 }
@@ -147,7 +148,8 @@ void ChunkService::on_request(Message message, Context& context) {
     if (phase_ == Phase::kServing) return serve(std::move(message), context);
     if (phase_ == Phase::kNew) return refuse(message, pb::STATUS_UNAVAILABLE, "this node is starting", context);
     if (waiting_.size() >= kWaitingRequestsMax || waiting_bytes_ + message.payload.size() > kPutBytesMax) {
-        return refuse(message, pb::STATUS_RESOURCE_EXHAUSTED, "this node is starting and has enough to do", context);
+        return refuse(message, pb::STATUS_RESOURCE_EXHAUSTED, "this node is starting and its request queue is full",
+                      context);
     }
     waiting_bytes_ += message.payload.size();
     waiting_.push_back(std::move(message));
@@ -218,7 +220,7 @@ void ChunkService::set_damaged(ChunkKey key, const std::string& why, Context& co
     const Entry* entry = disks_.find(key);
     if (entry == nullptr || entry->damaged) return;
     const VolumeStore::Place place = disks_.place_of(*entry);
-    context.error("a chunk is damaged",
+    context.error("Chunk is damaged",
                   {{"chunk", to_string(key)}, {"file", place.file}, {"offset", place.head_at}, {"reason", why}});
     metrics_.damaged->add();
     tables_.erase(key);
@@ -228,7 +230,7 @@ void ChunkService::set_damaged(ChunkKey key, const std::string& why, Context& co
 void ChunkService::lose(ChunkKey key, Context& context) {
     const Entry* entry = disks_.find(key);
     if (entry == nullptr) return;
-    context.error("a chunk's file is gone", {{"chunk", to_string(key)}, {"file", disks_.place_of(*entry).file}});
+    context.error("Chunk file is missing", {{"chunk", to_string(key)}, {"file", disks_.place_of(*entry).file}});
     tables_.erase(key);
     disks_.forget(key);
 }
@@ -236,7 +238,7 @@ void ChunkService::lose(ChunkKey key, Context& context) {
 bool ChunkService::stop_on_unknown_version(const DecodedHead& decoded, ChunkKey key, Context& context) {
     if (decoded.problem != HeadProblem::kUnknownVersion) return false;
     context.fail_stop(str_cat("chunk file ", chunk_path(key), ": ", decoded.why,
-                              ". The data directory was written by a newer Sandstore: start that one"));
+                              ". The data directory was written by a newer version of Sandstore; run that version"));
     return true;
 }
 

@@ -26,7 +26,8 @@ void ChunkService::on_chunk_get(const Message& message, Context& context) {
         *answer.mutable_status() = status_of(code, std::move(why));
         end_read(work, std::move(answer), {}, context);
     };
-    if (!is_valid(work.key)) return fail(pb::STATUS_INVALID_ARGUMENT, "the chunk id has a zero part");
+    if (!is_valid(work.key))
+        return fail(pb::STATUS_INVALID_ARGUMENT, "invalid chunk id: its term and number must not be 0");
     const Entry* found = disks_.find(work.key);
     if (found == nullptr) return fail(pb::STATUS_ENOENT, str_cat(chunk, " is not on node ", node_id_));
     const Entry entry = *found;
@@ -41,7 +42,8 @@ void ChunkService::on_chunk_get(const Message& message, Context& context) {
         return end_read(work, std::move(answer), {}, context);
     }
     if (get_bytes_ + work.length > kGetBytesMax) {
-        return fail(pb::STATUS_RESOURCE_EXHAUSTED, str_cat("node ", node_id_, " is reading too many bytes at once"));
+        return fail(pb::STATUS_RESOURCE_EXHAUSTED,
+                    str_cat("node ", node_id_, " has too many bytes of reads in flight"));
     }
     read_range(std::move(work), entry, context);
 }
@@ -151,7 +153,7 @@ void ChunkService::end_failed_read(ReadWork& work, const DiskOutcome& outcome, C
 
 std::optional<Payload> ChunkService::verified_range(const ReadWork& work, const Payload& blocks, std::string* why) {
     if (blocks.size() != work.read_bytes) {
-        *why = str_cat("its file ends early: ", blocks.size(), " bytes instead of ", work.read_bytes);
+        *why = str_cat("the file is truncated: ", blocks.size(), " bytes instead of ", work.read_bytes);
         return std::nullopt;
     }
     const uint64_t first = work.offset / kChunkBlockBytes;
@@ -159,7 +161,7 @@ std::optional<Payload> ChunkService::verified_range(const ReadWork& work, const 
     SANDSTORE_CHECK(checksums.size() == work.block_crc32c.size(), "blocks=", checksums.size());
     for (size_t i = 0; i < checksums.size(); i++) {
         if (checksums[i] == work.block_crc32c[i]) continue;
-        *why = str_cat("the checksum of block ", first + i, " is wrong");
+        *why = str_cat("checksum mismatch in block ", first + i);
         return std::nullopt;
     }
     return blocks.slice(work.offset - first * kChunkBlockBytes, work.length);
@@ -198,7 +200,7 @@ void ChunkService::on_chunk_fetch(const Message& message, Context& context) {
     const ChunkKey key = key_of(place.id());
     // From another node it is the leader's Mover that asks; a client has no node id.
     if (!message->from_node().empty() && !is_node_id(message->from_node())) {
-        return refuse(message, pb::STATUS_EACCES, "only nodes of the cluster make each other fetch chunks", context);
+        return refuse(message, pb::STATUS_EACCES, "only cluster nodes may request a chunk fetch", context);
     }
     if (draining_) return refuse(message, pb::STATUS_UNAVAILABLE, "this node is shutting down", context);
     if (const pb::Status status = check_place(place, node_id_); !is_ok(status)) {
@@ -211,7 +213,7 @@ void ChunkService::on_chunk_fetch(const Message& message, Context& context) {
     }
     if (const auto other = fetches_.find(key); other != fetches_.end()) {
         if (other->second.waiters.size() >= kFetchWaitersMax) {
-            return refuse(message, pb::STATUS_RESOURCE_EXHAUSTED, "this chunk is being fetched already", context);
+            return refuse(message, pb::STATUS_RESOURCE_EXHAUSTED, "this chunk is already being fetched", context);
         }
         other->second.waiters.push_back(reply_to(message));
         return;
@@ -255,7 +257,7 @@ void ChunkService::fetch_here(ChunkKey key, uint64_t offset, uint64_t length, Co
     const Entry* entry = disks_.find(key);
     const bool usable =
         entry != nullptr && entry->damaged && offset < entry->length && get_bytes_ + length <= kGetBytesMax;
-    if (!usable) return drop_source(key, "its own copy cannot be looked at now", context);
+    if (!usable) return drop_source(key, "the local replica cannot be read at the moment", context);
     ReadWork work;
     work.key = key;
     work.offset = offset;
@@ -278,7 +280,7 @@ void ChunkService::on_no_source(ChunkKey key, Context& context) {
     const std::string why = fetch.failures.empty() ? "; there is no other replica" : fetch.failures;
     end_fetch(
         key,
-        status_of(pb::STATUS_UNAVAILABLE, str_cat("no node could give a good copy of chunk ", to_string(key), why)),
+        status_of(pb::STATUS_UNAVAILABLE, str_cat("no node returned an intact replica of chunk ", to_string(key), why)),
         context);
 }
 
@@ -298,7 +300,7 @@ void ChunkService::on_rebuilt(ChunkKey key, const pb::ChunkGetReply& answer, con
     const bool whole = is_ok(answer.status()) && !bytes.empty() && bytes.size() == answer.chunk_length() &&
                        crc32c(bytes) == answer.payload_crc32c();
     if (!whole) {
-        str_append(&fetch.failures, "; from the other parts: ", answer.status().message());
+        str_append(&fetch.failures, "; reconstruction from the other fragments: ", answer.status().message());
         return on_no_source(key, context);
     }
     fetch.chunk_length = bytes.size();
@@ -330,17 +332,17 @@ void ChunkService::on_piece(ChunkKey key, const pb::ChunkGetReply& answer, const
     const uint64_t length = answer.chunk_length();
     const uint64_t offset = fetch.data.size();
     if (length <= offset || length > kChunkBytesLimit || (fetch.chunk_length != 0 && fetch.chunk_length != length)) {
-        return drop_source(key, str_cat("it says the chunk has ", length, " bytes"), context);
+        return drop_source(key, str_cat("returned an unexpected chunk length of ", length, " bytes"), context);
     }
     if (bytes.size() !=
         std::min(offset < fetch.blockwise_until ? kChunkBlockBytes : kFetchPieceBytes, length - offset)) {
-        return drop_source(key, str_cat("it sent ", bytes.size(), " bytes"), context);
+        return drop_source(key, str_cat("returned an unexpected response of ", bytes.size(), " bytes"), context);
     }
     if (crc32c(bytes) != answer.payload_crc32c()) {
-        return drop_source(key, "its bytes do not match their checksum", context);
+        return drop_source(key, "checksum mismatch", context);
     }
     if (fetch.chunk_length != 0 && fetch.table_crc32c != answer.table_crc32c()) {
-        return drop_source(key, "it has other checksums for the chunk", context);
+        return drop_source(key, "returned different checksums for the chunk", context);
     }
     fetch.chunk_length = length;
     fetch.table_crc32c = answer.table_crc32c();
@@ -377,12 +379,12 @@ void ChunkService::end_fetched(ChunkKey key, Context& context) {
     head.replicas.assign(fetch.place.replicas().begin(), fetch.place.replicas().end());
     head.block_crc32c = block_checksums(fetch.data);
     if (table_checksum(head.block_crc32c) != fetch.table_crc32c) {
-        return end_fetch(key, status_of(pb::STATUS_UNAVAILABLE, "the pieces fetched do not make up the chunk"),
+        return end_fetch(key, status_of(pb::STATUS_UNAVAILABLE, "the fetched ranges do not add up to the chunk"),
                          context);
     }
     if (fetch.all_from_here) return restore(key, context);
     if (store_bytes_ + fetch.data.size() > kPutBytesMax) {
-        return end_fetch(key, status_of(pb::STATUS_RESOURCE_EXHAUSTED, "too many bytes are on their way to the disk"),
+        return end_fetch(key, status_of(pb::STATUS_RESOURCE_EXHAUSTED, "too many bytes are queued for the disk"),
                          context);
     }
     store(std::move(head), std::move(fetch.data), false, Waiter{Waiter::Kind::kFetch, {}, 0, context.now_us()},
@@ -396,7 +398,7 @@ void ChunkService::restore(ChunkKey key, Context& context) {
     if (entry == nullptr || !entry->damaged || stores_.contains(key)) {
         return end_fetch(key, status_of(pb::STATUS_EBUSY, "the chunk is being stored or removed, try again"), context);
     }
-    context.info("a chunk that was called damaged is intact", {{"chunk", to_string(key)}});
+    context.info("Chunk marked as damaged is intact", {{"chunk", to_string(key)}});
     metrics_.restored->add();
     if (!entry->time_known || entry->allocated_at_us == 0) {
         disks_.set_time(key, fetches_.at(key).place.allocated_at_us());

@@ -34,7 +34,7 @@ void ChunkService::on_listed(DiskOutcome& outcome, Context& context) {
     if (!outcome.ok()) {
         // Going on would mean to tell others that chunks are missing which may be there.
         return context.fail_stop(
-            str_cat(outcome.status("list the chunk directories").message(), ". Check the disk, then start again"));
+            str_cat(outcome.status("list the chunk directories").message(), ". Check the disk, then restart the node"));
     }
     for (const pb::DiskFile& file : outcome.reply.files()) note_file(file);
     list_directories(context);
@@ -72,7 +72,8 @@ void ChunkService::note_file(const pb::DiskFile& file) {
 
 void ChunkService::end_listing(Context& context) {
     if (foreign_files_ > 0) {
-        context.warn("files that are not chunks stand among them", {{"count", foreign_files_}, {"one", foreign_file_}});
+        context.warn("Chunk directories contain files that are not chunks",
+                     {{"count", foreign_files_}, {"one", foreign_file_}});
     }
     disks_.open([this](Context& now) { on_opened(now); }, context);
 }
@@ -86,7 +87,7 @@ void ChunkService::on_opened(Context& context) {
     for (const ChunkKey key : misshapen_) {
         const Entry* entry = disks_.find(key);
         const bool still_there = entry != nullptr && entry->volume == ChunkIndex::kOwnFile && entry->length == 0;
-        if (still_there) set_damaged(key, "no chunk file has this size", context);
+        if (still_there) set_damaged(key, "the file size is invalid for a chunk", context);
     }
     misshapen_.clear();
     remove_leftovers(context);
@@ -120,7 +121,7 @@ void ChunkService::remove_leftovers(Context& context) {
     disks_.data_directory().ask(
         std::move(call),
         [this](DiskOutcome& outcome, Context& now) {
-            if (!outcome.ok()) now.warn(outcome.status("remove the files of unfinished puts").message());
+            if (!outcome.ok()) now.warn(outcome.status("remove the files of incomplete chunk writes").message());
             remove_leftovers(now);
         },
         context);
@@ -185,10 +186,10 @@ void ChunkService::on_header_error(ChunkKey key, const DiskOutcome& outcome, Con
 void ChunkService::skip_header(ChunkKey key, const DiskOutcome& outcome, Context& context) {
     const Entry* entry = disks_.find(key);
     if (entry == nullptr || entry->damaged || entry->time_known) return;
-    const std::string why = outcome.status("read its header").message();
+    const std::string why = outcome.status("read the chunk header").message();
     if (is_unreadable(outcome.error())) return set_damaged(key, why, context);
     if (is_not_found(outcome.error())) return lose(key, context);
-    context.error("a chunk's header cannot be read", {{"chunk", to_string(key)}, {"reason", why}});
+    context.error("Cannot read a chunk header", {{"chunk", to_string(key)}, {"reason", why}});
     disks_.set_time(key, UINT64_MAX);  // Nobody knows its age: it is no leftover.
 }
 
@@ -197,7 +198,7 @@ void ChunkService::skip_header(ChunkKey key, const DiskOutcome& outcome, Context
 void ChunkService::on_chunk_list(const Message& message, Context& context) {
     if (headers_read_) return answer_list(message->chunk_list(), reply_to(message), context);
     if (waiting_lists_.size() >= kWaitingListsMax) {
-        return refuse(message, pb::STATUS_RESOURCE_EXHAUSTED, "this node still reads its chunks' headers", context);
+        return refuse(message, pb::STATUS_RESOURCE_EXHAUSTED, "this node is still reading its chunk headers", context);
     }
     waiting_lists_.emplace_back(message->chunk_list(), reply_to(message));
 }
@@ -229,7 +230,7 @@ void ChunkService::answer_list(const pb::ChunkList& list, const ReplyTo& reply, 
 void ChunkService::on_chunk_delete(const Message& message, Context& context) {
     const pb::ChunkDelete& request = message->chunk_delete();
     if (!message->from_node().empty()) {
-        return refuse(message, pb::STATUS_EACCES, "only a node's own repairer deletes its chunks", context);
+        return refuse(message, pb::STATUS_EACCES, "only a node's own repairer may delete its chunks", context);
     }
     if (request.ids().size() > kDeleteMax) {
         return refuse(message, pb::STATUS_INVALID_ARGUMENT, str_cat("more than ", kDeleteMax, " chunks to delete"),

@@ -20,7 +20,7 @@ void ChunkService::on_chunk_put(Message message, Context& context) {
     };
     if (draining_) return refused(pb::STATUS_UNAVAILABLE, str_cat("node ", node_id_, " is shutting down"));
     if (reply.deadline_us != 0 && reply.deadline_us <= context.now_us()) {
-        return refused(pb::STATUS_DEADLINE_EXCEEDED, "the put came after its deadline");
+        return refused(pb::STATUS_DEADLINE_EXCEEDED, "the write arrived after its deadline");
     }
     ChunkHead head;
     if (const pb::Status status = check_put(put, message.payload, node_id_, chunk_bytes_max_, &head); !is_ok(status)) {
@@ -32,7 +32,7 @@ void ChunkService::on_chunk_put(Message message, Context& context) {
     if (held_bytes + bytes > kPutBytesMax || forward_bytes_ + bytes > kPutBytesMax ||
         forwards_.size() >= kForwardsMax) {
         return refused(pb::STATUS_RESOURCE_EXHAUSTED,
-                       str_cat("node ", node_id_, " has too many bytes on their way to the disk"));
+                       str_cat("node ", node_id_, " has too many bytes queued for the disk"));
     }
     if (put.forward()) return forward_put(put, message.payload, reply, std::move(head), context);
     const Waiter waiter{Waiter::Kind::kReply, reply, 0, context.now_us(), is_part(put)};
@@ -133,8 +133,8 @@ void ChunkService::settle_forward(uint64_t forward_number, Context& context) {
             // the put would fail even if all others were there.
             pb::StatusCode code = forward.failures.front().second.code();
             size_t full = 0;
-            std::string why =
-                str_cat("chunk ", to_string(forward.key), " is on ", stored, " of ", forward.needed, " nodes needed");
+            std::string why = str_cat("chunk ", to_string(forward.key), " was stored on only ", stored, " of ",
+                                      forward.needed, " required nodes");
             for (const auto& [node_id, status] : forward.failures) {
                 if (status.code() != code) code = pb::STATUS_UNAVAILABLE;
                 full += status.code() == pb::STATUS_ENOSPC;
@@ -166,10 +166,10 @@ void ChunkService::store(ChunkHead head, Payload data, bool came_in_parts, Waite
             other->second.waiters.push_back(std::move(waiter));
             return;
         }
-        return tell_waiter(
-            waiter, key,
-            status_of(pb::STATUS_EEXIST, str_cat("chunk ", to_string(key), " is just being stored with other bytes")),
-            context);
+        return tell_waiter(waiter, key,
+                           status_of(pb::STATUS_EEXIST, str_cat("chunk ", to_string(key),
+                                                                " is already being written with different content")),
+                           context);
     }
     const Entry* entry = disks_.find(key);
     const bool stands_there = entry != nullptr && !entry->damaged;
@@ -233,9 +233,10 @@ void ChunkService::on_head_read(ChunkKey key, bool again, const Entry& entry, Di
 void ChunkService::end_comparison(ChunkKey key, const std::vector<uint32_t>& on_disk, Context& context) {
     const ChunkHead& head = stores_.at(key).head;
     if (disks_.find(key)->length == head.length && on_disk == head.block_crc32c) return end_store(key, {}, context);
-    end_store(key,
-              status_of(pb::STATUS_EEXIST, str_cat("chunk ", to_string(key), " is already stored with other bytes")),
-              context);
+    end_store(
+        key,
+        status_of(pb::STATUS_EEXIST, str_cat("chunk ", to_string(key), " is already stored with different content")),
+        context);
 }
 
 // --- Writing

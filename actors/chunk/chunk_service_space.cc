@@ -31,7 +31,7 @@ void ChunkService::tell_stats(Context& context) {
         *stats.mutable_scrub() = *scrub;
         context.metrics()
             .gauge("sandstore_scrub_last_pass_time_seconds",
-                   "When all chunks here had been verified last, as seconds since 1970. 0: never yet.")
+                   "Unix time at which the last full scrub pass finished, or 0 if none has.")
             .set(static_cast<double>(scrub->ended_wall_us()) / 1e6);
     }
     std::set<std::string> listeners(members_.begin(), members_.end());
@@ -43,9 +43,10 @@ void ChunkService::tell_stats(Context& context) {
 }
 
 pb::Status ChunkService::no_room() const {
-    return status_of(pb::STATUS_ENOSPC, str_cat("the disk of node ", node_id_,
-                                                " is full: remove files, or give it more space (what --disk-reserve "
-                                                "keeps free is for the log)"));
+    return status_of(
+        pb::STATUS_ENOSPC,
+        str_cat("the disk of node ", node_id_,
+                " is full; delete files or add space (--disk-reserve keeps some space free for the Raft log)"));
 }
 
 }  // namespace sandstore

@@ -22,7 +22,7 @@ std::optional<Json::Value> parse(std::string_view text, std::string* error) {
     std::optional<Json::Value> file = parse_json(text, error);
     if (!file) return std::nullopt;
     if (file->isObject() && (*file)["format"] == kFormat) return file;
-    *error = str_cat("it is not of format ", kFormat);
+    *error = str_cat("unsupported format, expected ", kFormat);
     return std::nullopt;
 }
 
@@ -81,14 +81,14 @@ namespace {
 std::string why_not_new(const FoundDisk& found, const KnownDisks& known) {
     const std::string& directory = found.directory;
     if (found.has_chunks) {
-        return str_cat(directory, " has chunks, and no ", kDiskMarkFile, " that says whose they are: remove ",
-                       directory, "/chunks to use the disk anew");
+        return str_cat(directory, " contains chunks but no ", kDiskMarkFile, " that identifies their owner; remove ",
+                       directory, "/chunks to reuse the disk");
     }
     if (found.is_called_new || !known.contains(directory) || planted("empty-mount-point-taken")) return "";
     return str_cat(directory,
-                   " is empty, and this node had chunks there: is its disk not mounted? If there is a new disk,"
-                   " make the file ",
-                   directory, "/", kNewDiskFile, ", then start the node again");
+                   " is empty, but this node stored chunks there. Check that the disk is mounted. If the disk was "
+                   "replaced, create the file ",
+                   directory, "/", kNewDiskFile, ", then restart the node");
 }
 
 std::string why_not_ours(const FoundDisk& found, const DiskMark& us, const KnownDisks& known) {
@@ -97,15 +97,15 @@ std::string why_not_ours(const FoundDisk& found, const DiskMark& us, const Known
     if (planted("foreign-chunk-disk-taken")) return "";
     if (mark.cluster_id != us.cluster_id || mark.node_id != us.node_id) {
         return str_cat("the chunks in ", directory, " belong to ", mark.node_id, " of cluster ", mark.cluster_id,
-                       ", and this is ", us.node_id, " of cluster ", us.cluster_id,
-                       ": mount this node's own disk there, then start the node again");
+                       ", but this is ", us.node_id, " of cluster ", us.cluster_id,
+                       "; mount this node's own disk there, then restart the node");
     }
     const bool remembered = std::ranges::any_of(known, [&](const auto& disk) { return disk.second == mark.disk_id; });
     // The data directory may be a new one, of the same cluster. Chunks of another cluster have the same ids.
     const bool same_cluster = !mark.founding.empty() && mark.founding == us.founding;
     if (remembered || same_cluster || !found.has_chunks) return "";
-    return str_cat("the chunks in ", directory, " are of an earlier cluster with the name ", us.cluster_id, ": remove ",
-                   directory, "/chunks to use the disk anew, then start the node again");
+    return str_cat("the chunks in ", directory, " belong to an earlier cluster named ", us.cluster_id, "; remove ",
+                   directory, "/chunks to reuse the disk, then restart the node");
 }
 
 }  // namespace
@@ -113,11 +113,11 @@ std::string why_not_ours(const FoundDisk& found, const DiskMark& us, const Known
 DiskClaim claim_disk(const FoundDisk& found, const DiskMark& us, const KnownDisks& known, std::string* why) {
     if (found.is_data_directory) {
         *why =
-            str_cat(found.directory, " is the data directory of a node: --chunk-dirs takes directories of their own");
+            str_cat(found.directory, " is the data directory of a node; --chunk-dirs requires dedicated directories");
     } else if (!found.mark_problem.empty()) {
-        *why = str_cat("cannot tell whose chunks are in ", found.directory, ": ", kDiskMarkFile,
+        *why = str_cat("cannot determine the owner of the chunks in ", found.directory, ": ", kDiskMarkFile,
                        " is damaged: ", found.mark_problem, ". Remove ", found.directory,
-                       "/chunks to use the disk anew, then start the node again");
+                       "/chunks to reuse the disk, then restart the node");
     } else {
         *why = found.mark ? why_not_ours(found, us, known) : why_not_new(found, known);
     }

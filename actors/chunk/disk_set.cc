@@ -114,7 +114,7 @@ bool DiskSet::on_broken(uint32_t number, const std::string& why, Context& contex
         return other.get() != &disk && other->state != State::kOut;
     });
     if (!others) return false;
-    context.error("A chunk disk is taken out; its chunks are fetched from other nodes",
+    context.error("Chunk disk taken out of service; its chunks will be repaired from other nodes",
                   {{"directory", disk.directory}, {"chunks", disk.index.size()}, {"reason", why}});
     disk.state = State::kOut;
     disk.problem = why;
@@ -420,16 +420,16 @@ void DiskSet::describe(pb::ChunkStats* stats) const {
 }
 
 void DiskSet::show(MetricsRegistry& metrics) const {
-    metrics.gauge("sandstore_chunk_disks_out", "Disks of --chunk-dirs that were taken out, since they failed.")
+    metrics.gauge("sandstore_chunk_disks_out", "Disks of --chunk-dirs taken out of service after a failure.")
         .set(
             static_cast<double>(std::ranges::count(disks_, State::kOut, [](const auto& disk) { return disk->state; })));
     for (size_t number = 1; number < disks_.size(); number++) {
         const Disk& disk = *disks_[number];
         const MetricLabels labels = {{"directory", disk.directory}};
         const uint64_t free_bytes = disk.state == State::kOut ? 0 : disk.space.free_bytes();
-        metrics.gauge("sandstore_chunk_disk_bytes", "Bytes of the chunks on this disk.", labels)
+        metrics.gauge("sandstore_chunk_disk_bytes", "Bytes of chunks stored on this disk.", labels)
             .set(static_cast<double>(disk.index.intact_bytes()));
-        metrics.gauge("sandstore_chunk_disk_free_bytes", "Free bytes of this disk.", labels)
+        metrics.gauge("sandstore_chunk_disk_free_bytes", "Free bytes on this disk.", labels)
             .set(static_cast<double>(free_bytes));
     }
 }

@@ -45,9 +45,9 @@ void DiskSet::read_identity(Context& context) {
     DiskCall call;
     call.read(kIdentityFile, 0, kIdentityBytesMax + 1);
     data_directory().ask_patiently(
-        std::move(call), "read whose data directory this is",
+        std::move(call), "read the node identity",
         [this](DiskOutcome& outcome, Context& now) {
-            std::string why(outcome.status("read whose data directory this is").message());
+            std::string why(outcome.status("read the node identity").message());
             std::optional<pb::Identity> identity;
             if (outcome.ok()) identity = parse_identity(outcome.payload.to_string(), &why);
             if (!identity) return now.fail_stop(str_cat("--chunk-dirs: ", kIdentityFile, ": ", why));
@@ -61,16 +61,16 @@ void DiskSet::read_known_disks(Context& context) {
     DiskCall call;
     call.read(kKnownDisksFile, 0, kKnownDisksBytesMax + 1);
     data_directory().ask_patiently(
-        std::move(call), "read which chunk disks are this node's",
+        std::move(call), "read the list of chunk disks",
         [this](DiskOutcome& outcome, Context& now) {
-            std::string why(outcome.status("read it").message());
+            std::string why(outcome.status("read the file").message());
             std::optional<KnownDisks> known;
             if (is_not_found(outcome.error())) known.emplace();
             if (outcome.ok()) known = parse_known_disks(outcome.payload.to_string(), &why);
             if (!known) {
-                return now.fail_stop(str_cat("cannot tell which chunk disks are this node's: ", kKnownDisksFile,
+                return now.fail_stop(str_cat("cannot determine this node's chunk disks: ", kKnownDisksFile,
                                              " in the data directory: ", why,
-                                             ". When all of --chunk-dirs are mounted, remove that file"));
+                                             ". Check that all of --chunk-dirs are mounted, then remove that file"));
             }
             known_ = std::move(*known);
             claim_next(now);
@@ -94,11 +94,11 @@ void DiskSet::read_mark(Context& context) {
     DiskCall call;
     call.read(kDiskMarkFile, 0, kDiskMarkBytesMax + 1);
     disk.disk.ask_patiently(
-        std::move(call), "read whose chunks these are",
+        std::move(call), "read the chunk disk's identity",
         [this, &disk](DiskOutcome& outcome, Context& now) {
             if (outcome.ok()) found_.mark = parse_disk_mark(outcome.payload.to_string(), &found_.mark_problem);
             if (outcome.ok() || is_not_found(outcome.error())) return list_disk(now);
-            disk.disk.take_out_or_stop(outcome.status("read whose chunks these are").message(), now);
+            disk.disk.take_out_or_stop(outcome.status("read the chunk disk's identity").message(), now);
         },
         context);
 }
@@ -109,13 +109,13 @@ void DiskSet::list_disk(Context& context) {
     call.list("");
     call.list(kChunkDirectory);
     disk.disk.ask_patiently(
-        std::move(call), "list what is there",
+        std::move(call), "list the directory",
         [this, &disk](DiskOutcome& outcome, Context& now) {
             if (is_not_found(outcome.error())) {
-                return disk.disk.take_out_or_stop(str_cat(disk.directory, " is missing: mount its disk, or make it"),
-                                                  now);
+                return disk.disk.take_out_or_stop(
+                    str_cat(disk.directory, " does not exist; mount its disk or create the directory"), now);
             }
-            if (!outcome.ok()) return disk.disk.take_out_or_stop(outcome.status("list what is there").message(), now);
+            if (!outcome.ok()) return disk.disk.take_out_or_stop(outcome.status("list the directory").message(), now);
             const bool marked = found_.mark || !found_.mark_problem.empty();
             int identities = 0;  // The mark has the same name in its directory as a node's identity has in the data's.
             for (const pb::DiskFile& file : outcome.reply.files()) {
@@ -137,7 +137,7 @@ void DiskSet::judge(Context& context) {
         const auto copy =
             std::ranges::find_if(claimed_, [&](const auto& other) { return other.second == found_.mark->disk_id; });
         if (copy != claimed_.end())
-            why = str_cat(disk.directory, " is a copy of ", copy->first, ": take out one of them");
+            why = str_cat(disk.directory, " is a copy of ", copy->first, "; remove one of them from --chunk-dirs");
     }
     if (!why.empty()) {
         if (!disk.disk.take_out(why, context)) context.fail_stop(std::move(why));
@@ -158,11 +158,11 @@ void DiskSet::write_mark(Context& context) {
     call.replace(kDiskMarkFile, Payload(disk_mark_text(mark)));
     if (found_.is_called_new) call.remove(kNewDiskFile);
     disk.disk.ask_patiently(
-        std::move(call), "write whose chunks these are",
+        std::move(call), "write the chunk disk's identity",
         [this, &disk](DiskOutcome& outcome, Context& now) {
             const bool may_wait = found_.mark && is_no_space(outcome.error());  // Until the next start.
             if (outcome.ok() || may_wait) return claim_next(now);
-            disk.disk.take_out_or_stop(outcome.status("write whose chunks these are").message(), now);
+            disk.disk.take_out_or_stop(outcome.status("write the chunk disk's identity").message(), now);
         },
         context);
 }
@@ -174,8 +174,10 @@ void DiskSet::remember(Context& context) {
         if (std::ranges::count(options_.directories, directory) > 0) {
             now_known.emplace(directory, disk_id);  // One that cannot be used now is still missed the next time.
         } else if (std::ranges::none_of(claimed_, [&](const auto& disk) { return disk.second == disk_id; })) {
-            context.warn("--chunk-dirs lacks a directory that had chunks; they are fetched from other nodes",
-                         {{"directory", directory}});
+            context.warn(
+                "A directory that held chunks is missing from --chunk-dirs; its chunks will be repaired from other "
+                "nodes",
+                {{"directory", directory}});
         }
     }
     const auto open_all = [this](Context& now) {
@@ -187,9 +189,9 @@ void DiskSet::remember(Context& context) {
     DiskCall call;
     call.replace(kKnownDisksFile, Payload(known_disks_text(now_known)));
     data_directory().ask_patiently(
-        std::move(call), "write which chunk disks are this node's",
+        std::move(call), "write the list of chunk disks",
         [open_all](DiskOutcome& outcome, Context& now) {
-            if (!outcome.ok()) now.warn(outcome.status("write which chunk disks are this node's").message());
+            if (!outcome.ok()) now.warn(outcome.status("write the list of chunk disks").message());
             open_all(now);
         },
         context);

@@ -48,7 +48,7 @@ void DiskSpace::on_answer(bool probe, DiskOutcome& outcome, Context& context) {
     asked_ = false;
     const bool measured = outcome.answered && (outcome.ok() || outcome.reply.failed_operation() > 0);
     if (measured) note(outcome.reply);
-    if (!measured && !probe) return disk_.warn(outcome.status("ask for the free space").message(), context);
+    if (!measured && !probe) return disk_.warn(outcome.status("query the free space").message(), context);
     // That a disk is full its free bytes say; whoever stores chunks is told so, and that it is no use to try again.
     const bool full = outcome.error() == ENOSPC;
     if (probe && (outcome.ok() || full)) note_write(true, context);
@@ -57,7 +57,7 @@ void DiskSpace::on_answer(bool probe, DiskOutcome& outcome, Context& context) {
         // Not a single bad place: this file stands in a new one each time.
         if (is_unreadable(outcome.error()) && disk_.take_out(why, context)) return;
         if (problem_ != why && !disk_.is_out()) {
-            context.error("The chunk store takes no writes",
+            context.error("Chunk store cannot accept writes",
                           {{"why", name_.empty() ? why : str_cat(name_, ": ", why)}});
         }
         problem_ = why;
@@ -75,7 +75,7 @@ void DiskSpace::note(const pb::DiskReply& reply) {
 // A write that failed for whatever reason: the next question for the free space finds out whether others would.
 void DiskSpace::note_write(bool ok, Context& context) {
     wrote_at_us_ = ok ? context.now_us() : 0;
-    if (ok && !problem_.empty()) context.info("the chunk store takes writes again");
+    if (ok && !problem_.empty()) context.info("Chunk store accepts writes again");
     if (ok) problem_.clear();
 }
 

@@ -57,11 +57,11 @@ void Repairer::on_start_repairer(const pb::StartRepairer& start, Context& contex
     interval_us_ = start.interval_ms() * 1000;
     orphan_grace_us_ = start.orphan_grace_us();
     if (orphan_grace_us_ > 0 && orphan_grace_us_ <= start.chunk_commit_window_us() + kClockStepMaxUs) {
-        return context.fail_stop(str_cat("repairer: a grace of ", orphan_grace_us_ / 1'000'000,
+        return context.fail_stop(str_cat("repairer: a grace period of ", orphan_grace_us_ / 1'000'000,
                                          " s could delete chunks that may still be committed: it must be longer than ",
                                          (start.chunk_commit_window_us() + kClockStepMaxUs) / 1'000'000, " s"));
     }
-    if (interval_us_ == 0) return context.info("repair is switched off");
+    if (interval_us_ == 0) return context.info("Repair is disabled");
     plan_round(leader_id_.empty() ? interval_us_ : kEarlyRoundUs, context);
 }
 
@@ -110,9 +110,10 @@ void Repairer::on_run_repair(const Message& message, Context& context) {
         context.reply(reply_to(message), message_of(std::move(reply)));
     };
     if (node_id_.empty() || draining_) return refuse(pb::STATUS_UNAVAILABLE, "this node is starting or stopping");
-    if (interval_us_ == 0) return refuse(pb::STATUS_INVALID_ARGUMENT, "repair is switched off on this node");
-    if (!is_node_id(leader_id_)) return refuse(pb::STATUS_UNAVAILABLE, str_cat(node_id_, " knows no leader"));
-    if (askers_.size() >= kAskersMax) return refuse(pb::STATUS_RESOURCE_EXHAUSTED, "others wait for a repair already");
+    if (interval_us_ == 0) return refuse(pb::STATUS_INVALID_ARGUMENT, "repair is disabled on this node");
+    if (!is_node_id(leader_id_)) return refuse(pb::STATUS_UNAVAILABLE, str_cat(node_id_, " has no known leader"));
+    if (askers_.size() >= kAskersMax)
+        return refuse(pb::STATUS_RESOURCE_EXHAUSTED, "too many repair requests are already waiting");
     askers_.push_back(reply_to(message));
     if (round_) return;
     context.cancel_timer(timer_);
@@ -155,7 +156,10 @@ void Repairer::end_round(std::string failure, Context& context) {
         context.debug("chunk audit ended early", {{"reason", failure}});
     }
     MetricsRegistry& metrics = context.metrics();
-    metrics.counter("sandstore_repair_rounds_total", "Comparisons of chunks with the namespace.").add();
+    metrics
+        .counter("sandstore_repair_rounds_total",
+                 "Repair rounds, each of which compares this node's chunks with the namespace.")
+        .add();
     metrics.counter("sandstore_repair_fetched_total", "Chunks that were missing and fetched.").add(round.fetched);
     metrics.counter("sandstore_repair_deleted_total", "Chunks that no file used and were deleted.").add(round.deleted);
     show_missing(complete, context);
@@ -213,9 +217,8 @@ void Repairer::on_chunk_audit_reply(const Message& message, Context& context) {
     }
     if (asked->step == Step::kJudge) return take_verdicts(reply, context);
     if (!reply.done() && key_of(reply.last()) <= round_->after) {
-        context.warn("a malformed answer of the leader is not acted upon",
-                     {{"reason", "the page ends where it begins"}});
-        return end_round("the page ends where it begins", context);
+        context.warn("Ignoring a malformed response from the leader", {{"reason", "the audit page makes no progress"}});
+        return end_round("the audit page makes no progress", context);
     }
     if (std::string problem = take_page(reply); !problem.empty()) distrust(std::move(problem), context);
     ask_list(context);
@@ -224,8 +227,7 @@ void Repairer::on_chunk_audit_reply(const Message& message, Context& context) {
 // What is missing is fetched all the same: that harms nobody.
 void Repairer::distrust(std::string why, Context& context) {
     if (!round_->partial) {
-        context.warn("not all that is here, or should be, is known for certain: nothing is deleted in this round",
-                     {{"reason", why}});
+        context.warn("Chunk inventory is incomplete; skipping deletions in this repair round", {{"reason", why}});
     }
     round_->failure = std::move(why);
     round_->partial = true;
@@ -280,7 +282,8 @@ void Repairer::on_chunk_list_reply(const Message& message, Context& context) {
         note_local_chunk(chunk);
     }
     round.all_listed = !reply.more();
-    if (reply.more() && reply.chunks().empty()) return end_round("an empty list claims to have more", context);
+    if (reply.more() && reply.chunks().empty())
+        return end_round("an empty chunk list is marked as incomplete", context);
     if (round.all_listed) {
         for (auto& [key, wanted] : round.page) {
             if (!wanted.here) round.missing.push_back(std::move(wanted.place));
@@ -365,7 +368,7 @@ void Repairer::on_status(const Message& message, const pb::Status& status, Conte
         case Step::kList:
             return end_round(str_cat("list: ", failure), context);
         case Step::kJudge:
-            return end_round(str_cat("audit of what may go: ", failure), context);
+            return end_round(str_cat("audit of deletion candidates: ", failure), context);
         case Step::kCollect:  // Of no round.
             return;
         case Step::kDelete:

@@ -35,7 +35,7 @@ void Repairer::delete_collected(Context& context) {
 void Repairer::on_collected_deleted(const pb::Status& status, Context& context) {
     deleting_collected_ = false;
     if (!is_ok(status)) {
-        context.warn("chunks of removed files are still here; the next round tries again",
+        context.warn("Cannot delete chunks of removed files; retrying in the next repair round",
                      {{"reason", status.message()}});
     }
     delete_collected(context);
@@ -80,7 +80,7 @@ void Repairer::judge_candidates(Context& context) {
 void Repairer::take_verdicts(const pb::ChunkAuditReply& reply, Context& context) {
     Round& round = *round_;
     if (static_cast<size_t>(reply.verdicts_size()) != round.judging.size()) {
-        return end_round("the leader judged another number of chunks than it was asked about", context);
+        return end_round("the leader's response has the wrong number of chunks", context);
     }
     const uint64_t clock_us = planted("orphan-age-by-own-clock") ? context.wall_us() : reply.clock_us();
     for (size_t i = 0; i < round.judging.size(); i++) {
@@ -110,10 +110,10 @@ void Repairer::end_judging(Context& context) {
     std::string why;
     if (stop) {
         why =
-            str_cat("the namespace knows nothing of ", aged, " of the ", round.local, " chunks on ", node_id_,
+            str_cat("the namespace has no record of ", aged, " of the ", round.local, " chunks on ", node_id_,
                     round.foreign > 0 ? str_cat(", and ", round.foreign, " of them are older than the namespace") : "",
-                    ": none of them is deleted. Is this the right cluster, and the right data directory? If they "
-                    "shall go: sandstore cluster allow-deletions ",
+                    ", so none of them will be deleted. Check that this is the right cluster and data directory. To "
+                    "delete them, run: sandstore cluster allow-deletions ",
                     node_id_);
     } else {
         round.doomed.insert(round.doomed.end(), round.aged.begin(), round.aged.end());
@@ -126,7 +126,7 @@ void Repairer::end_judging(Context& context) {
 
 void Repairer::delete_doomed(Context& context) {
     if (context.now_us() - round_->judging_since_us > kVerdictsHoldUs) {
-        round_->failure = "deleting took so long that the rest has to be asked about anew";
+        round_->failure = "deletion took too long; the remaining chunks must be audited again";
         round_->doomed.clear();
         return go_on(context);
     }
@@ -141,7 +141,7 @@ void Repairer::on_allow_deletions(const Message& message, Context& context) {
         *reply.mutable_status() =
             status_of(pb::STATUS_INVALID_ARGUMENT, str_cat("node ", node_id_, " has not stopped any deletions"));
     } else {
-        context.warn("an operator allows the deletions that were stopped", {{"why", brake_}});
+        context.warn("Operator allowed the stopped deletions", {{"why", brake_}});
         allowed_ = true;
         plan_round(kEarlyRoundUs, context);
     }
@@ -155,18 +155,17 @@ void Repairer::tell_state(Context& context) {
     state.set_deletions_stopped(!brake_.empty());
     state.set_problem(brake_);
     if (brake_.empty() && !no_room_.empty()) {
-        state.set_problem(str_cat("chunks that belong on ", node_id_, " do not fit there: ", no_room_));
+        state.set_problem(str_cat("not enough space for the chunks assigned to ", node_id_, ": ", no_room_));
     }
     MetricsRegistry& metrics = context.metrics();
     metrics.gauge("sandstore_repair_deletions_stopped", "1 while deletions wait for an operator.")
         .set(brake_.empty() ? 0 : 1);
     metrics
         .gauge("sandstore_repair_no_room_chunks",
-               "Chunks that belong here and do not fit on the disk, as of the last "
-               "round.")
+               "Chunks assigned to this node that did not fit on its disk in the last repair round.")
         .set(static_cast<double>(round_->does_not_fit));
     if (state.problem() == told_.problem() && state.deletions_stopped() == told_.deletions_stopped()) return;
-    if (brake_.empty() && !state.problem().empty()) context.warn("Missing chunks are not fetched", {{"why", no_room_}});
+    if (brake_.empty() && !state.problem().empty()) context.warn("Cannot repair missing chunks", {{"why", no_room_}});
     told_ = state;
     context.send(pb::ACTOR_STATUS, message_of(std::move(state)));
 }

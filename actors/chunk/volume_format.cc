@@ -74,18 +74,19 @@ std::string encode_file_header(std::string_view magic, const VolumeHeader& heade
 }
 
 DecodedVolumeHeader decode_file_header(std::string_view magic, std::string_view bytes, uint32_t number) {
-    if (bytes.size() < kVolumeIndexHeaderBytes) return {HeadProblem::kDamaged, "its header is cut off", {}};
-    if (bytes.substr(0, magic.size()) != magic) return {HeadProblem::kDamaged, "its first bytes are others", {}};
+    if (bytes.size() < kVolumeIndexHeaderBytes) return {HeadProblem::kDamaged, "the header is truncated", {}};
+    if (bytes.substr(0, magic.size()) != magic) return {HeadProblem::kDamaged, "bad magic number", {}};
     if (get_number<uint32_t>(&bytes[kFileCrcAt]) != crc32c(bytes.substr(0, kFileCrcAt))) {
-        return {HeadProblem::kDamaged, "the checksum of its header is wrong", {}};
+        return {HeadProblem::kDamaged, "header checksum mismatch", {}};
     }
     const auto version = get_number<uint32_t>(&bytes[kVersionAt]);
     if (version != kPlainVolumeVersion && version != kEncryptedVolumeVersion) {
-        return {HeadProblem::kUnknownVersion, str_cat("its format has version ", version), {}};
+        return {HeadProblem::kUnknownVersion, str_cat("unsupported format version ", version), {}};
     }
     const VolumeHeader header{get_number<uint32_t>(&bytes[kNumberAt]), get_number<uint32_t>(&bytes[kSaltAt]),
                               version == kEncryptedVolumeVersion};
-    if (header.number != number) return {HeadProblem::kDamaged, str_cat("it is that of number ", header.number), {}};
+    if (header.number != number)
+        return {HeadProblem::kDamaged, str_cat("the header belongs to volume ", header.number), {}};
     return {HeadProblem::kNone, {}, header};
 }
 
@@ -186,9 +187,9 @@ std::optional<ChunkRecordHeader> decode_record_header(std::string_view bytes, ui
 DecodedHead decode_record_head(std::string_view bytes, uint32_t salt, uint64_t offset, ChunkKey key, uint64_t length) {
     const auto damaged = [](std::string why) { return DecodedHead{HeadProblem::kDamaged, std::move(why), {}}; };
     const std::optional<ChunkRecordHeader> header = decode_record_header(bytes, salt, offset);
-    if (!header) return damaged("the header of its record is damaged");
-    if (header->key != key || header->length != length) return damaged("its record is that of another chunk");
-    if (bytes.size() < record_head_bytes(length)) return damaged("its record is cut off");
+    if (!header) return damaged("the record header is damaged");
+    if (header->key != key || header->length != length) return damaged("the record belongs to another chunk");
+    if (bytes.size() < record_head_bytes(length)) return damaged("the record is truncated");
     DecodedHead decoded;
     decoded.head.key = key;
     decoded.head.length = length;
@@ -197,7 +198,7 @@ DecodedHead decode_record_head(std::string_view bytes, uint32_t salt, uint64_t o
         decoded.head.block_crc32c.push_back(get_number<uint32_t>(&bytes[kChunkRecordHeaderBytes + 4 * i]));
     }
     if (table_checksum(decoded.head.block_crc32c) != header->table_crc32c) {
-        return damaged("the table of its checksums is damaged");
+        return damaged("the checksum table is damaged");
     }
     return decoded;
 }

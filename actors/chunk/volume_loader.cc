@@ -75,7 +75,7 @@ void VolumeLoader::judge_headers(Context& context) {
         const auto is_empty = [](const std::string& bytes) {
             return bytes.find_first_not_of('\0') == std::string::npos;
         };
-        result_.problem = headers_read_ ? volume.why : "its header cannot be read";
+        result_.problem = headers_read_ ? volume.why : "cannot read the header";
         result_.never_begun = headers_read_ && is_empty(volume_header_) && is_empty(index_header_) &&
                               files_.volume_bytes <= kNeverBegunBytesMax;
         return end_load(context);
@@ -212,9 +212,9 @@ void VolumeLoader::on_scanned(uint64_t bytes, bool record, DiskOutcome& outcome,
         careful_to_ = std::max(careful_to_, at_ + bytes);
         return scan_on(context);
     }
-    context.error(
-        "part of a volume cannot be read",
-        {{"file", volume_file(files_.number)}, {"offset", at_}, {"reason", outcome.status("read it").message()}});
+    context.error("Cannot read part of a volume", {{"file", volume_file(files_.number)},
+                                                   {"offset", at_},
+                                                   {"reason", outcome.status("read the volume").message()}});
     result_.unreadable = true;
     at_ = (at_ / kSectorBytes + 1) * kSectorBytes;
     if (++unreadable_sectors_ == kUnreadableSectorsMax) at_ = files_.volume_bytes;  // It is not worth the time.

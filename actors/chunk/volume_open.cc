@@ -47,7 +47,7 @@ void VolumeStore::on_listed(DiskOutcome& outcome, Context& context) {
         disk_.ask(
             std::move(clean),
             [this](DiskOutcome& done, Context& now) {
-                if (!done.ok()) disk_.warn(done.status("remove the index of a volume that is gone").message(), now);
+                if (!done.ok()) disk_.warn(done.status("remove the index of a deleted volume").message(), now);
             },
             context);
     }
@@ -106,13 +106,15 @@ void VolumeStore::take_entry(uint32_t number, const VolumeIndexEntry& entry, boo
 
 void VolumeStore::on_loaded(const VolumeLoader::Files& files, const VolumeLoader::Result& result, Context& context) {
     if (result.unknown_version) {
-        return context.fail_stop(str_cat(volume_file(files.number), ": ", result.problem,
-                                         ". The data directory was written by a newer Sandstore: start that one"));
+        return context.fail_stop(
+            str_cat(volume_file(files.number), ": ", result.problem,
+                    ". The data directory was written by a newer version of Sandstore; run that version"));
     }
     if (!result.problem.empty()) return on_unreadable(files.number, result, context);
     if (result.header.encrypted && !encrypts_) {
-        return context.fail_stop(str_cat(volume_file(files.number), " is encrypted, and its key is missing: put ",
-                                         "keys.json back, and say with --encryption-key-file where the key is"));
+        return context.fail_stop(
+            str_cat(volume_file(files.number),
+                    " is encrypted, but its key is missing; restore keys.json and pass --encryption-key-file"));
     }
     // What was found may be in the memory of the system alone, and others are to be dropped for it.
     DiskCall call;
@@ -133,7 +135,7 @@ void VolumeStore::on_loaded(const VolumeLoader::Files& files, const VolumeLoader
 void VolumeStore::on_unreadable(uint32_t number, const VolumeLoader::Result& result, Context& context) {
     volumes_.erase(number);
     if (!result.never_begun) {
-        context.error("a volume cannot be read", {{"file", volume_file(number)}, {"reason", result.problem}});
+        context.error("Cannot read a volume", {{"file", volume_file(number)}, {"reason", result.problem}});
         return load_next(context);
     }
     DiskCall call;
@@ -163,7 +165,7 @@ void VolumeStore::settle_loaded(const VolumeLoader::Files& files, const VolumeLo
     volume.kept = volume.unreadable = result.unreadable;
     if (result.index_usable) volume.covered_to = result.covered_to;
     if (result.damaged > 0) {
-        context.warn("records of a volume are not whole",
+        context.warn("Volume has incomplete or damaged records",
                      {{"file", volume_file(files.number)}, {"records", result.damaged}});
     }
     load_next(context);

@@ -110,7 +110,7 @@ void VolumeStore::end_own_removal(const std::vector<std::pair<ChunkKey, size_t>>
     size_t done = 0;
     if (outcome.answered) done = outcome.ok() ? keys.back().second : outcome.reply.failed_operation();
     if (!outcome.ok()) {
-        own_failure_ = outcome.status("remove the files of chunks");
+        own_failure_ = outcome.status("remove chunk files");
         disk_.warn(own_failure_.message(), context);
     }
     bool stuck = false;
@@ -267,7 +267,7 @@ void VolumeStore::punch(uint32_t number, const std::vector<std::pair<uint64_t, u
             if (outcome.ok() && volume != volumes_.end()) volume->second.returned_bytes += bytes;
             if (outcome.ok()) return;
             if (outcome.error() == kUnsupported) can_punch_ = false;  // Vacuum gives it back, later.
-            if (can_punch_) disk_.warn(outcome.status("give room in a volume back").message(), now);
+            if (can_punch_) disk_.warn(outcome.status("reclaim space in a volume").message(), now);
         },
         context);
 }

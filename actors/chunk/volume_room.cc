@@ -143,7 +143,7 @@ void VolumeStore::end_rooms(std::vector<Put> puts, DiskOutcome& outcome, Context
     if (!outcome.answered && !outcome.refused()) volumes_.at(number).kept = true;
     // Of a volume whose file is gone, the parts that came before are gone, too.
     const bool is_lost = volumes_.at(number).lost;
-    if (is_lost && outcome.ok()) status = status_of(pb::STATUS_EIO, "the file of its volume is gone");
+    if (is_lost && outcome.ok()) status = status_of(pb::STATUS_EIO, "the volume file is missing");
     for (Put& put : puts) {
         Volume& volume = volumes_.at(number);
         if (is_ok(status)) {

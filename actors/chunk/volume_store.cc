@@ -53,10 +53,10 @@ uint64_t VolumeStore::settled_to(const Volume& volume) {
 DecodedHead VolumeStore::decode_head_of(std::string_view bytes, const ChunkIndex::Entry& entry) const {
     if (entry.volume == ChunkIndex::kOwnFile) return decode_head(bytes, entry.key, entry.length);
     const auto volume = volumes_.find(entry.volume);
-    if (volume == volumes_.end()) return {HeadProblem::kDamaged, "its volume is gone", {}};
+    if (volume == volumes_.end()) return {HeadProblem::kDamaged, "the volume is missing", {}};
     if (volume->second.encrypted) {
         if (!decode_record_header(bytes, volume->second.salt, entry.offset())) {
-            return {HeadProblem::kDamaged, "the first header of its record is damaged", {}};
+            return {HeadProblem::kDamaged, "the first record header is damaged", {}};
         }
         bytes.remove_prefix(kChunkRecordHeaderBytes);
     }
@@ -245,7 +245,7 @@ void VolumeStore::fail_group(Group& group, DiskOutcome& outcome, Context& contex
     const pb::Status status = outcome.status(str_cat("store chunk ", to_string(group.puts.front().head.key)));
     const bool was_alone = group.puts.size() == 1 && group.puts.front().alone;
     if (outcome.answered && !was_alone) {
-        context.warn("storing chunks failed, each is tried alone",
+        context.warn("Batched chunk write failed; retrying each chunk separately",
                      {{"chunks", group.puts.size()}, {"reason", status.message()}});
         for (auto put = group.puts.rbegin(); put != group.puts.rend(); ++put) {
             put->alone = true;
@@ -253,7 +253,7 @@ void VolumeStore::fail_group(Group& group, DiskOutcome& outcome, Context& contex
         }
         return;
     }
-    if (outcome.answered) context.error("a chunk was not stored", {{"reason", status.message()}});
+    if (outcome.answered) context.error("Cannot store a chunk", {{"reason", status.message()}});
     for (Put& put : group.puts) put.stored(status, outcome.error(), context);
 }
 

@@ -122,7 +122,7 @@ void VolumeStore::on_vacuum_read(const std::vector<ChunkIndex::Entry>& entries, 
                                  Context& context) {
     Vacuum& vacuum = *vacuum_;
     if (!outcome.ok()) {
-        const pb::Status status = outcome.status("read what is to be moved");
+        const pb::Status status = outcome.status("read the chunks to vacuum");
         disk_.warn(status.message(), context);
         const bool passing = !outcome.answered || is_passing_disk_error(outcome.error());
         const size_t guilty = outcome.answered ? outcome.reply.failed_operation() : entries.size();
@@ -153,12 +153,13 @@ void VolumeStore::on_vacuum_read(const std::vector<ChunkIndex::Entry>& entries, 
         const bool whole = decoded.problem == HeadProblem::kNone && data.size() == entry.length &&
                            block_checksums(data) == decoded.head.block_crc32c;
         if (decoded.problem == HeadProblem::kUnknownVersion) {
-            return context.fail_stop(str_cat(place_of(entry).file, ": ", decoded.why,
-                                             ". The data directory was written by a newer Sandstore: start that one"));
+            return context.fail_stop(
+                str_cat(place_of(entry).file, ": ", decoded.why,
+                        ". The data directory was written by a newer version of Sandstore; run that version"));
         }
         if (!whole) {
             vacuum.in_vain = true;
-            if (decoded.why.empty()) decoded.why = "its bytes do not match their checksums";
+            if (decoded.why.empty()) decoded.why = "checksum mismatch";
             on_damage_(entry.key, decoded.why, context);
             continue;
         }

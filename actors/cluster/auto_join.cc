@@ -74,14 +74,14 @@ bool AutoJoin::on_answer(const Message& message, Context& context) {
     if (message->has_membership_changed() && status.code() == pb::STATUS_OK) {
         refusals_ = 0;
         warned_.clear();
-        context.info("Added without a vote, because etcd lists it", {{"member", candidate_}});
+        context.info("Added a node listed in etcd as a non-voting member", {{"member", candidate_}});
         propose_next(context);
         return true;
     }
     // A new leader looks for itself.
     if (status.code() != pb::STATUS_NOT_LEADER && warned_ != candidate_ + status.message()) {
         warned_ = candidate_ + status.message();
-        context.warn("etcd lists a node that could not be added, trying again",
+        context.warn("Cannot add a node listed in etcd; retrying",
                      {{"member", candidate_}, {"error", status.message()}});
     }
     const uint64_t pause_us = std::min(kPauseMinUs << std::min(refusals_++, kDoublingsMax), kPauseMaxUs);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <map>
+#include <system_error>
 #include <utility>
 
 #include "actors/cluster/identity.h"
@@ -100,12 +101,14 @@ void Bootstrap::on_start_node(Message message, Context& context) {
     SANDSTORE_CHECK(held_.contains(pb::Envelope::kStartStatus), "no start message for the StatusService");
     pass_on(pb::Envelope::kStartStatus, context);  // Answers from now on, also about what the node waits for.
     if (!is_node_name(node_.node_id())) {
-        return refuse(str_cat("\"", node_.node_id(), "\" is not a node id: use letters, digits, '-', '_' and '.'"),
-                      context);
+        return refuse(
+            str_cat("\"", node_.node_id(), "\" is not a valid node id: use letters, digits, '-', '_' and '.'"),
+            context);
     }
     if (!node_.cluster_id().empty() && !is_cluster_name(node_.cluster_id())) {
-        return refuse(str_cat("\"", node_.cluster_id(), "\" is not a cluster id: use letters, digits, '-', '_', '.'"),
-                      context);
+        return refuse(
+            str_cat("\"", node_.cluster_id(), "\" is not a valid cluster id: use letters, digits, '-', '_' and '.'"),
+            context);
     }
     read_identity(context);
 }
@@ -114,7 +117,7 @@ void Bootstrap::on_start_node(Message message, Context& context) {
 
 void Bootstrap::read_identity(Context& context) {
     step_ = Step::kReadingIdentity;
-    progress("the identity of the data directory", context);
+    progress("the node identity to be read", context);
     pb::DiskRequest request;
     auto* read = request.add_operations()->mutable_read();
     read->set_file(std::string(kIdentityFile));
@@ -133,8 +136,8 @@ void Bootstrap::on_disk_reply(Message message, Context& context) {
     if (const int error = message->disk_reply().error(); error != 0) {
         if (step_ == Step::kStarted) return;  // What it would have said of the log is written at the next start.
         if (step_ == Step::kNotingStart) return start_not_noted(error, context);
-        return refuse(str_cat("cannot write ", kIdentityFile, " into the data directory (errno ", error,
-                              "): check that it is writable and has space"),
+        return refuse(str_cat("cannot write ", kIdentityFile, " in the data directory: ",
+                              std::generic_category().message(error), "; check that it is writable and has free space"),
                       context);
     }
     if (step_ == Step::kClaimingStorage) return ask_founders(context);
@@ -151,7 +154,7 @@ void Bootstrap::on_request_failed(Message message, Context& context) {
     if (disk_request_ == 0 || message->reply_to() != disk_request_) return context.unexpected(message);
     disk_request_ = 0;
     if (step_ == Step::kStarted) return;  // As above; the log itself knows how long to wait for its disk.
-    refuse(str_cat("the disk of the data directory does not answer: ", message->request_failed().status().message()),
+    refuse(str_cat("the data directory's disk is not responding: ", message->request_failed().status().message()),
            context);
 }
 
@@ -161,18 +164,19 @@ void Bootstrap::identity_read(const Message& message, Context& context) {
         std::string error;
         identity_ = parse_identity(message.payload.to_string(), &error);
         if (!identity_) {
-            return refuse(str_cat("cannot tell whose data directory this is: ", kIdentityFile, " is damaged: ", error,
-                                  ". Restore that file, or start with another --data-dir"),
+            return refuse(str_cat("cannot determine the owner of the data directory: ", kIdentityFile,
+                                  " is damaged: ", error, ". Restore that file, or start with another --data-dir"),
                           context);
         }
         fresh_ = identity_->cluster_id().empty();
         if (fresh_ && identity_->node_id() != node_.node_id()) {
-            return refuse(str_cat("data directory belongs to ", identity_->node_id(), ", and this is ", node_.node_id(),
+            return refuse(str_cat("data directory belongs to ", identity_->node_id(), ", but this is ", node_.node_id(),
                                   ": use another --data-dir, or --node-id=", identity_->node_id()),
                           context);
         }
     } else if (reply.error() != pb::STATUS_ENOENT) {
-        return refuse(str_cat("cannot read ", kIdentityFile, " in the data directory (errno ", reply.error(), ")"),
+        return refuse(str_cat("cannot read ", kIdentityFile,
+                              " in the data directory: ", std::generic_category().message(reply.error())),
                       context);
     }
     step_ = Step::kWaitingForMembers;
@@ -212,7 +216,7 @@ void Bootstrap::on_cluster_view(Message message, Context& context) {
     view_ = std::move(view);
     if (step_ == Step::kWaitingForMembers) return consider_view(context);
     if (step_ == Step::kStarted && !again && !view_->from_cache() && !is_member(node_.node_id())) {
-        context.warn("This node is no longer in etcd's member list; who votes does not change by that",
+        context.warn("This node is no longer in etcd's member list; the Raft voters are unchanged",
                      {{"members", id_list(ids_of(*view_))}});
     }
 }
@@ -224,18 +228,17 @@ bool Bootstrap::is_member(std::string_view id) const {
 
 void Bootstrap::consider_view(Context& context) {
     if (view_->from_cache() && (fresh_ || (!is_member(node_.node_id()) && !identity_->joined()))) {
-        return wait_for("etcd: the list kept on disk is not enough for this node", context);
+        return wait_for("etcd: the cached member list is not sufficient for this node", context);
     }
     // A node that has been here before is not kept out by a wrong list in etcd: it may be needed for a quorum.
     // (A static list is the operator's own.)
     const bool from_etcd = node_.static_members_size() == 0;
     const bool may_be_unlisted = node_.join() || (!fresh_ && (from_etcd || identity_->joined()));
     if (!is_member(node_.node_id()) && !may_be_unlisted) {
-        return refuse(
-            str_cat(node_.node_id(), " is not in the member list (", id_list(ids_of(*view_)),
-                    "): start it with one of these as --node-id, or add it to the list (--peers, or `sandstore "
-                    "cluster init` with etcd); a new node of a cluster that runs already needs --join"),
-            context);
+        return refuse(str_cat(node_.node_id(), " is not in the member list (", id_list(ids_of(*view_)),
+                              "): start it with one of these as --node-id, or add it to the list (--peers, or "
+                              "`sandstore cluster init` with etcd); a new node of an existing cluster needs --join"),
+                      context);
     }
     if (!view_is_enough(context)) return;
     // A host belongs to it from the beginning, and waits for it to begin: those who did so know its name best.
@@ -243,12 +246,12 @@ void Bootstrap::consider_view(Context& context) {
     if (fresh_ && joins() && node_.cluster_id().empty() && !is_named) return ask_for_cluster(context);
     const std::string cluster_id = decide_cluster_id();
     if (!node_.cluster_id().empty() && !view_->cluster_id().empty() && node_.cluster_id() != view_->cluster_id()) {
-        context.warn("--cluster-id differs from the cluster record in etcd; the flag is used",
+        context.warn("--cluster-id differs from the cluster record in etcd; using the flag",
                      {{"flag", node_.cluster_id()}, {"record", view_->cluster_id()}});
     } else if (!view_->cluster_id().empty() && view_->cluster_id() != cluster_id) {
         context.warn(
-            "The cluster record in etcd is of another cluster than the data directory, which is believed; "
-            "correct the record, or --etcd-endpoints",
+            "The cluster record in etcd names a different cluster than the data directory; using the data directory. "
+            "Correct the record or --etcd-endpoints",
             {{"directory", cluster_id}, {"record", view_->cluster_id()}});
     }
     if (!fresh_) {
@@ -310,7 +313,8 @@ bool Bootstrap::view_is_enough(Context& context) {
         if (!is_member(id)) missing.push_back(id);
     }
     if (missing.empty()) return true;
-    wait_for(str_cat("the records of ", id_list(missing), ", which etcd's cluster record names"), context);
+    wait_for(str_cat("the member records of ", id_list(missing), ", which are listed in etcd's cluster record"),
+             context);
     return false;
 }
 
@@ -319,13 +323,13 @@ bool Bootstrap::view_is_enough(Context& context) {
 bool Bootstrap::fresh_view_is_settled(Context& context) {
     if (view_->members_size() < 2) {
         wait_for(str_cat("more members: etcd lists only ", node_.node_id(),
-                         "; write the other records or a cluster "
-                         "record with `sandstore cluster init`, or start one node alone with --replicator=noop"),
+                         "; write the other records or a cluster record with `sandstore cluster init`, or run a single "
+                         "node with --replicator=noop"),
                  context);
         return false;
     }
     if (equal_views_ >= kEqualViewsNeeded) return true;
-    wait_for("the member list to stay the same for two polls", context);
+    wait_for("the member list to be stable for two polls", context);
     return false;
 }
 
@@ -346,9 +350,9 @@ void Bootstrap::ask_for_cluster(Context& context) {
 void Bootstrap::ask_first_member(Context& context) {
     if (to_ask_.empty()) {
         step_ = Step::kWaitingForMembers;
-        wait_for(str_cat("a node of the cluster to say which cluster it is (",
+        wait_for(str_cat("a cluster member to report the cluster id (",
                          asked_problems_.empty() ? "the member list has no other node" : asked_problems_,
-                         "); --cluster-id would say it too"),
+                         "); alternatively, set --cluster-id"),
                  context);
         ask_timer_ = context.arm_timer(kAskAgainUs, kTagAskAgain);
         return;
@@ -373,7 +377,7 @@ void Bootstrap::on_cluster_status(Message message, Context& context) {
     if (answer.status().code() != pb::STATUS_OK) return first_member_failed(answer.status().message(), context);
     // One that has only just begun may be about to find out that it is in the wrong place itself.
     if (!is_cluster_name(answer.cluster_id()) || answer.leader_id().empty()) {
-        return first_member_failed("it knows no leader yet", context);
+        return first_member_failed("no leader is known yet", context);
     }
     context.info("Joins", {{"cluster", answer.cluster_id()}, {"said_by", to_ask_.front().id()}});
     claim_storage(context);
@@ -430,15 +434,15 @@ std::vector<std::string> Bootstrap::first_hosts() const {
 bool Bootstrap::belongs_to_us(const std::string& cluster_id, Context& context) {
     const std::string owner =
         str_cat("data directory belongs to ", identity_->node_id(), " of cluster ", identity_->cluster_id(), " (",
-                identity_->joined() ? "which it joined" : id_list(strings(identity_->bootstrap_voters())), ")");
+                identity_->joined() ? "joined later" : id_list(strings(identity_->bootstrap_voters())), ")");
     if (identity_->node_id() != node_.node_id()) {
-        refuse(str_cat(owner, ", and this is ", node_.node_id(),
+        refuse(str_cat(owner, ", but this is ", node_.node_id(),
                        ": use another --data-dir, or --node-id=", identity_->node_id()),
                context);
         return false;
     }
     if (identity_->cluster_id() != cluster_id) {
-        refuse(str_cat(owner, ", and this node is to run in cluster ", cluster_id,
+        refuse(str_cat(owner, ", but this node is configured for cluster ", cluster_id,
                        ": use another --data-dir, or --cluster-id=", identity_->cluster_id()),
                context);
         return false;
@@ -446,7 +450,7 @@ bool Bootstrap::belongs_to_us(const std::string& cluster_id, Context& context) {
     const std::vector<std::string> voters = strings(identity_->bootstrap_voters());
     const bool alone = std::all_of(voters.begin(), voters.end(), [&](const auto& id) { return id == node_.node_id(); });
     if (node_.single_node() && (identity_->joined() || !alone)) {
-        refuse(str_cat(owner, ", which agrees by Raft: start it without --replicator=noop, or use another --data-dir"),
+        refuse(str_cat(owner, ", which uses Raft: start without --replicator=noop, or use another --data-dir"),
                context);
         return false;
     }
@@ -456,7 +460,7 @@ bool Bootstrap::belongs_to_us(const std::string& cluster_id, Context& context) {
     // was given once belongs there too.
     if (node_.static_members_size() == 0) return true;
     if (!is_derived_cluster_id(identity_->cluster_id())) {
-        refuse(str_cat(owner, ", and no cluster is named here: use another --data-dir, or --cluster-id=",
+        refuse(str_cat(owner, ", but no cluster id is configured: use another --data-dir, or --cluster-id=",
                        identity_->cluster_id()),
                context);
         return false;
@@ -464,7 +468,7 @@ bool Bootstrap::belongs_to_us(const std::string& cluster_id, Context& context) {
     const bool any_known = std::any_of(voters.begin(), voters.end(),
                                        [&](const auto& id) { return id != node_.node_id() && is_member(id); });
     if (any_known || was_recovered(*identity_)) return true;
-    refuse(str_cat(owner, ", and none of its other nodes is in the member list (", id_list(ids_of(*view_)),
+    refuse(str_cat(owner, ", but none of that cluster's other nodes is in the member list (", id_list(ids_of(*view_)),
                    "): use another --data-dir, or the member list of that cluster"),
            context);
     return false;
@@ -473,7 +477,7 @@ bool Bootstrap::belongs_to_us(const std::string& cluster_id, Context& context) {
 // --- Going ahead ----------------------------------------------------------------------------------------------------
 
 void Bootstrap::write_identity(Step next, Context& context) {
-    if (std::exchange(step_, next) != next) progress("the data directory to be claimed", context);
+    if (std::exchange(step_, next) != next) progress("the node identity to be written", context);
     if (next == Step::kWritingIdentity) add_start(context);
     identity_changed_ = false;
     std::string text = identity_text(*identity_);
@@ -487,12 +491,12 @@ void Bootstrap::write_identity(Step next, Context& context) {
 
 void Bootstrap::start_transport(Context& context) {
     step_ = Step::kLookingForDuplicate;
-    context.info(fresh_ ? "New node" : "Known node",
+    context.info(fresh_ ? "Initialized a new node" : "Loaded the node identity",
                  {{"cluster", identity_->cluster_id()},
                   {"voters_at_start",
-                   identity_->joined() ? "none: it joins" : id_list(strings(identity_->bootstrap_voters()))}});
+                   identity_->joined() ? "none (joining)" : id_list(strings(identity_->bootstrap_voters()))}});
     warn_of_recovery(context);
-    progress("a sign of another process with this node id", context);
+    progress("the check for another process with this node id", context);
     pb::StartTransport start;
     start.set_cluster_id(identity_->cluster_id());
     start.set_node_id(node_.node_id());
@@ -517,7 +521,7 @@ std::string Bootstrap::own_address() const {
 void Bootstrap::on_duplicate_node(Message message, Context& context) {
     const pb::DuplicateNode& other = message->duplicate_node();
     if (other.instance_id() == node_.instance_id() || step_ == Step::kRefused) return;
-    refuse(str_cat("another process already runs as ", node_.node_id(), " at ",
+    refuse(str_cat("another process is already running as ", node_.node_id(), " at ",
                    other.address().empty() ? own_address() : other.address(), ": stop it or choose another --node-id"),
            context);
 }

@@ -21,7 +21,7 @@ constexpr uint64_t kShortDiskRetryUs = 500'000;
 
 void Bootstrap::look_at_chunks(Context& context) {
     step_ = Step::kLookingAtChunks;
-    progress("a look at whose chunks these are", context);
+    progress("the chunk ownership check", context);
     pb::DiskRequest request;
     auto* read = request.add_operations()->mutable_read();
     read->set_file(std::string(kChunkMarkFile));
@@ -33,24 +33,25 @@ void Bootstrap::chunk_mark_read(const Message& message, Context& context) {
     const int error = message->disk_reply().error();
     if (error == ENOENT) return mark_chunks(context);
     if (error != 0) {
-        return refuse(str_cat("cannot read ", kChunkMarkFile, " in the data directory (errno ", error,
-                              "): check the disk, then start the node again"),
+        return refuse(str_cat("cannot read ", kChunkMarkFile, " in the data directory: ",
+                              std::generic_category().message(error), "; check the disk, then restart the node"),
                       context);
     }
     std::string problem;
     const std::optional<ChunkMark> mark = parse_chunk_mark(message.payload.to_string(), &problem);
     if (!mark) {
-        return refuse(str_cat("cannot tell whose chunks are in the data directory: ", kChunkMarkFile,
-                              " is damaged: ", problem, ". If they are this node's, remove that file"),
+        return refuse(str_cat("cannot determine the owner of the chunks in the data directory: ", kChunkMarkFile,
+                              " is damaged: ", problem, ". If they belong to this node, remove that file"),
                       context);
     }
     const bool ours = mark->cluster_id == identity_->cluster_id() && mark->node_id == node_.node_id();
     if (!ours && !planted("foreign-chunks-taken")) {
-        return refuse(str_cat("the chunks in the data directory belong to ", mark->node_id, " of cluster ",
-                              mark->cluster_id, ", and this is ", node_.node_id(), " of cluster ",
-                              identity_->cluster_id(), ": bring the directory chunks back to where it belongs, and ",
-                              "start this node with its own, or without one"),
-                      context);
+        return refuse(
+            str_cat("the chunks in the data directory belong to ", mark->node_id, " of cluster ", mark->cluster_id,
+                    ", but this is ", node_.node_id(), " of cluster ", identity_->cluster_id(),
+                    ": move the chunks directory back to its owner, then start this node with its own chunks directory "
+                    "or with none"),
+            context);
     }
     start_actors(context);
 }
@@ -71,8 +72,9 @@ void Bootstrap::mark_chunks(Context& context) {
 // On a full disk the chunks wait for their mark: the next start writes it.
 void Bootstrap::chunks_marked(const pb::DiskReply& reply, Context& context) {
     if (reply.error() != 0 && reply.error() != ENOSPC && reply.error() != EDQUOT) {
-        return refuse(str_cat("cannot write ", kChunkMarkFile, " into the data directory (errno ", reply.error(),
-                              "): check that it is writable, then start the node again"),
+        return refuse(str_cat("cannot write ", kChunkMarkFile,
+                              " in the data directory: ", std::generic_category().message(reply.error()),
+                              "; check that it is writable, then restart the node"),
                       context);
     }
     start_actors(context);
@@ -84,8 +86,7 @@ void Bootstrap::chunks_marked(const pb::DiskReply& reply, Context& context) {
 bool Bootstrap::disk_is_short(const pb::DiskReply& reply, Context& context) {
     const bool may_be_repeated = step_ != Step::kStarted && !reply.sync_failed();
     if (!may_be_repeated || !is_passing_disk_error(reply.error())) return false;
-    wait_for(str_cat("the machine to have what is short: ", std::generic_category().message(reply.error()),
-                     " at the data directory"),
+    wait_for(str_cat("system resources: ", std::generic_category().message(reply.error()), " in the data directory"),
              context);
     context.arm_timer(kShortDiskRetryUs, kTagAskDiskAgain);
     return true;

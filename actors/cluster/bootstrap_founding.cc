@@ -5,6 +5,7 @@
 // a cluster already ends that, and one that does not answer is waited for. What was agreed, all storages included, is
 // the first configuration of the log, so no vote is ever cast that is not bound to a storage.
 #include <algorithm>
+#include <system_error>
 #include <utility>
 
 #include "actors/cluster/bootstrap.h"
@@ -83,7 +84,8 @@ void Bootstrap::ask_founders(Context& context) {
     context.cancel_timer(ask_timer_);
     fresh_founders_ = {{node_.node_id(), identity_->storage()}};
     founders_problems_.clear();
-    progress(waiting_for_.empty() ? "the other first voters to say that they are new too" : waiting_for_, context);
+    progress(waiting_for_.empty() ? "the other initial voters to confirm that the cluster is new" : waiting_for_,
+             context);
     for (const pb::Member& member : view_->members()) {
         if (member.id() == node_.node_id() || member.address().empty()) continue;
         pb::ClusterStatusRequest request;
@@ -111,13 +113,13 @@ void Bootstrap::consider_founder(const pb::ClusterStatus& answer, Context& conte
     if (step_ != Step::kAskingFounders) return;
     if (answer.status().code() != pb::STATUS_OK) return founder_failed(answer.status().message(), context);
     if (answer.nodes_size() != 1 || answer.nodes(0).id() != founder_answering_) {
-        return founder_failed("another node answers at its address", context);
+        return founder_failed("a different node responds at its address", context);
     }
     const pb::NodeStatus& other = answer.nodes(0);
-    if (other.founding().storage() == 0) return founder_failed("it has only just started", context);
+    if (other.founding().storage() == 0) return founder_failed("still starting", context);
     if (!other.founding().fresh()) {
         if (consider_running(answer, context)) return;
-        return founder_failed("it waits itself to be added to a cluster", context);
+        return founder_failed("waiting to be added to a cluster itself", context);
     }
     if (const std::string problem = no_common_founding(other); !problem.empty())
         return founder_failed(problem, context);
@@ -127,17 +129,17 @@ void Bootstrap::consider_founder(const pb::ClusterStatus& answer, Context& conte
 
 std::string Bootstrap::no_common_founding(const pb::NodeStatus& other) const {
     const pb::Founding& founding = other.founding();
-    if (!names(first_voters(), other.id())) return "it is new too";
-    if (founding.voters().empty()) return "it was started with --join, or has no member list yet";
+    if (!names(first_voters(), other.id())) return "also a new node";
+    if (founding.voters().empty()) return "started with --join, or has no member list yet";
     const std::vector<std::string> theirs(founding.voters().begin(), founding.voters().end());
     const std::vector<std::string> their_hosts(founding.hosts().begin(), founding.hosts().end());
     const bool same_voters = theirs == first_voters();
     if (same_voters && their_hosts == first_hosts() && founding.cluster_id() == cluster_to_claim_) return "";
     if (same_voters && founding.cluster_id() == cluster_to_claim_) {
-        return str_cat("it would begin the cluster with the further members ", id_list(their_hosts),
-                       ", and this node with ", id_list(first_hosts()), ": correct one of the member lists");
+        return str_cat("would bootstrap the cluster with the non-voting members ", id_list(their_hosts),
+                       ", but this node with ", id_list(first_hosts()), ": correct one of the member lists");
     }
-    return str_cat("it would begin cluster ", founding.cluster_id(), " with ", id_list(theirs), ", and this node ",
+    return str_cat("would bootstrap cluster ", founding.cluster_id(), " with ", id_list(theirs), ", but this node ",
                    cluster_to_claim_, " with ", id_list(first_voters()),
                    ": correct one of the member lists, or --voters");
 }
@@ -147,9 +149,8 @@ bool Bootstrap::consider_running(const pb::ClusterStatus& answer, Context& conte
     const pb::NodeStatus& other = answer.nodes(0);
     if (answer.cluster_id() != cluster_to_claim_) {
         refuse(str_cat(other.id(), " belongs to cluster ", answer.cluster_id(),
-                       ", which runs already, and this node would begin cluster ", cluster_to_claim_,
-                       ": start it with --join to take it into that cluster, or correct the member list or "
-                       "--cluster-id"),
+                       ", which is already running, but this node would bootstrap cluster ", cluster_to_claim_,
+                       ": use --join to join the running cluster, or correct the member list or --cluster-id"),
                context);
         return true;
     }
@@ -165,10 +166,10 @@ bool Bootstrap::consider_running(const pb::ClusterStatus& answer, Context& conte
         // At first that may be what it has heard of this node's process before this one.
         if (duplicate_since_us_ == 0) duplicate_since_us_ = context.now_us();
         if (context.now_us() - duplicate_since_us_ < kDuplicatePatienceUs) {
-            founder_failed(str_cat("it hears another process that runs as ", node_.node_id()), context);
+            founder_failed(str_cat("is connected to another process running as ", node_.node_id()), context);
             return true;
         }
-        refuse(str_cat("another process already runs as ", node_.node_id(), " at ", own_address(),
+        refuse(str_cat("another process is already running as ", node_.node_id(), " at ", own_address(),
                        ": stop it or choose another --node-id"),
                context);
         return true;
@@ -178,9 +179,9 @@ bool Bootstrap::consider_running(const pb::ClusterStatus& answer, Context& conte
         return true;
     }
     if (other.raft().configuration().voters().empty()) return false;
-    refuse(str_cat(other.id(), " runs cluster ", answer.cluster_id(), ", and ", node_.node_id(),
-                   " is no member of it: start it with --join, and run `sandstore cluster add ", node_.node_id(), " ",
-                   own_address(), "`. A cluster begins only once"),
+    refuse(str_cat(other.id(), " is running cluster ", answer.cluster_id(), ", and ", node_.node_id(),
+                   " is not a member: start it with --join, and run `sandstore cluster add ", node_.node_id(), " ",
+                   own_address(), "`. A cluster can be bootstrapped only once"),
            context);
     return true;
 }
@@ -188,8 +189,8 @@ bool Bootstrap::consider_running(const pb::ClusterStatus& answer, Context& conte
 // We were there before, on a storage that is gone.
 void Bootstrap::return_to(const pb::ClusterStatus& answer, Context& context) {
     context.warn(
-        "The data directory is empty, and this node is a member already: it learns all anew, and has no vote "
-        "until the log gives it back",
+        "The data directory is empty, but this node is already a member; it will resynchronize from the leader and "
+        "cannot vote until it has caught up",
         {{"cluster", answer.cluster_id()}, {"said_by", founder_answering_}});
     identity_->set_cluster_id(answer.cluster_id());
     // One that was added later tells it by its log alone. Without it, this node would not know its own chunks again.
@@ -216,9 +217,9 @@ void Bootstrap::end_asking(Context& context) {
     if (missing.empty()) return found(fresh_founders_, first_hosts(), context);
     if (planted("founds-although-peers-silent")) return claim_directory(cluster_to_claim_, context);
     step_ = Step::kWaitingForMembers;
-    wait_for(str_cat("an answer of ", id_list(missing), " (", problems,
-                     "): the data directory is empty, and only when all first voters say the same of theirs is there "
-                     "no cluster that this would be a second of; start them"),
+    wait_for(str_cat("a response from ", id_list(missing), " (", problems,
+                     "): the data directory is empty, and a new cluster is bootstrapped only after all initial voters "
+                     "confirm that theirs are empty too; start them"),
              context);
     ask_timer_ = context.arm_timer(kAskFoundersAgainUs, kTagAskAgain);
 }
@@ -241,7 +242,7 @@ void Bootstrap::found(const std::map<std::string, uint64_t>& storages, const std
 
 void Bootstrap::look_at_log(Context& context) {
     step_ = Step::kLookingAtLog;
-    progress("a look at the log's directory", context);
+    progress("the Raft log directory to be listed", context);
     pb::DiskRequest request;
     request.add_operations()->mutable_list()->set_directory(std::string(kLogDirectory));
     disk_request_ = context.ask(pb::PORT_LOG_DISK, message_of(std::move(request)), kFoundingDiskTimeoutUs);
@@ -250,9 +251,9 @@ void Bootstrap::look_at_log(Context& context) {
 // There was a log here, so without one this is another storage: what the node promised is forgotten.
 void Bootstrap::log_listed(const pb::DiskReply& reply, Context& context) {
     if (reply.error() != 0) {
-        return refuse(
-            str_cat("cannot list the directory ", kLogDirectory, " in the data directory (errno ", reply.error(), ")"),
-            context);
+        return refuse(str_cat("cannot list the directory ", kLogDirectory,
+                              " in the data directory: ", std::generic_category().message(reply.error())),
+                      context);
     }
     for (const pb::DiskFile& file : reply.files()) {
         const std::optional<LogFileName> name = parse_file_name(file.name());
@@ -261,14 +262,14 @@ void Bootstrap::log_listed(const pb::DiskReply& reply, Context& context) {
     const bool alone = !identity_->joined() && identity_->bootstrap_voters_size() == 1;
     if (!identity_->recover_founding().empty()) return refuse_without_log(context);
     if (node_.single_node() || alone) {
-        return refuse(str_cat("the log of this node is gone from the data directory, and no other node holds it: bring "
-                              "back the directory ",
-                              kLogDirectory, ", or start with an empty data directory and restore a backup"),
-                      context);
+        return refuse(
+            str_cat("the Raft log is missing from the data directory, and no other node has it: restore the directory ",
+                    kLogDirectory, ", or start with an empty data directory and restore a backup"),
+            context);
     }
     context.warn(
-        "The log is gone from the data directory: this node learns all anew, and has no vote until the log of "
-        "the others gives it back");
+        "The Raft log is missing from the data directory; this node will resynchronize from the leader and cannot vote "
+        "until it has caught up");
     take_storage(new_storage(context));
     identity_->clear_bootstrap_voters();
     identity_->clear_storages();
@@ -295,7 +296,7 @@ void Bootstrap::add_start(Context& context) {
 
 void Bootstrap::note_start(Context& context) {
     if (!notes_starts_) return start_transport(context);
-    progress("its start to be noted in the data directory", context);
+    progress("this start to be recorded in the data directory", context);
     add_start(context);
     write_identity(Step::kNotingStart, context);
 }
@@ -303,8 +304,8 @@ void Bootstrap::note_start(Context& context) {
 // A full disk must not keep a node from starting: what is told of it is its start before.
 void Bootstrap::start_not_noted(int error, Context& context) {
     context.warn(
-        "Cannot write identity.json into the data directory: should a copy of it that was made before this start be "
-        "put in its place, nobody would notice",
+        "Cannot write identity.json in the data directory; a rollback of the directory to a copy made before this "
+        "start would not be detected",
         {{"errno", std::to_string(error)}});
     identity_->mutable_starts()->RemoveLast();
     start_transport(context);

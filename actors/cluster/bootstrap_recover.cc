@@ -11,22 +11,21 @@ namespace sandstore {
 void Bootstrap::warn_of_recovery(Context& context) const {
     if (identity_->recover_founding().empty()) return;
     context.warn(
-        "The majority of the cluster is given up: this node goes on alone, as `sandstore cluster recover` says",
+        "Abandoning the lost majority: this node continues as the only voter, as requested by `sandstore cluster "
+        "recover`",
         {{"founding", identity_->recover_founding()}, {"before", identity_->founding()}});
 }
 
 void Bootstrap::refuse_without_log(Context& context) {
-    refuse(
-        str_cat("the log of this node is gone, and it was to go on alone with what that holds (cluster recover): bring "
-                "back the directory ",
-                kLogDirectory, ", or recover another node of the cluster"),
-        context);
+    refuse(str_cat("cannot complete `cluster recover`: this node's Raft log is missing. Restore the directory ",
+                   kLogDirectory, ", or recover another node of the cluster"),
+           context);
 }
 
 // True: it is being written that this was the committed configuration which began anew.
 bool Bootstrap::note_recovery(const pb::RaftConfiguration& committed, Context& context) {
     if (identity_->recover_founding().empty() || committed.founding() != identity_->recover_founding()) return false;
-    context.warn("This node has begun anew, alone: nodes of before come back only as new ones",
+    context.warn("Cluster recovered with this node as its only member; former members can only rejoin as new nodes",
                  {{"founding", committed.founding()}});
     identity_->set_begun(true);
     identity_->set_founding(committed.founding());

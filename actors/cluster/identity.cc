@@ -158,21 +158,21 @@ std::string identity_text(const pb::Identity& identity) {
 
 std::optional<pb::Identity> parse_identity(std::string_view text, std::string* error) {
     if (text.size() > kIdentityBytesMax) {
-        *error = "it is too long";
+        *error = "the file is too long";
         return std::nullopt;
     }
     const std::optional<Json::Value> file = parse_json(text, error);
     if (!file) return std::nullopt;
     if (!file->isObject() || !(*file)["format"].isInt()) {
-        *error = "it has no format number";
+        *error = "the format number is missing";
         return std::nullopt;
     }
     if (const int format = (*file)["format"].asInt(); format != kIdentityFormat) {
-        *error = str_cat("its format is ", format, ", and this version knows format ", kIdentityFormat);
+        *error = str_cat("unsupported format ", format, "; this version reads format ", kIdentityFormat);
         return std::nullopt;
     }
     if (file->isMember("checksum") && (*file)["checksum"] != checksum_of(*file)) {
-        *error = "its checksum does not match";
+        *error = "checksum mismatch";
         return std::nullopt;
     }
     pb::Identity identity;
@@ -220,7 +220,7 @@ std::optional<ChunkMark> parse_chunk_mark(std::string_view text, std::string* er
     const std::optional<Json::Value> file = parse_json(text, error);
     if (!file) return std::nullopt;
     if (!file->isObject() || (*file)["format"] != kChunkMarkFormat) {
-        *error = str_cat("it is not of format ", kChunkMarkFormat);
+        *error = str_cat("unsupported format, expected ", kChunkMarkFormat);
         return std::nullopt;
     }
     const std::optional<std::string> cluster_id = json_string(*file, "cluster_id");

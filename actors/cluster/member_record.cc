@@ -66,7 +66,7 @@ std::string address_problem(std::string_view address) {
     unsigned port = 0;
     const auto [end, failed] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
     if (digits.empty() || failed != std::errc() || end != digits.data() + digits.size() || port == 0 || port > 65535) {
-        return str_cat("the port in the address ", quoted(address), " is not 1..65535");
+        return str_cat("the port in the address ", quoted(address), " is not in the range 1..65535");
     }
     const bool bracketed = host.size() > 2 && host.front() == '[' && host.back() == ']';
     const bool plain = std::all_of(host.begin(), host.end(), [&](char c) {
@@ -107,7 +107,7 @@ std::optional<pb::Member> parse_member_record(std::string_view id_in_key, std::s
     } else if (const std::string problem = address_problem(*address); !problem.empty()) {
         *error = problem;
     } else if (*role != kMemberRole) {
-        *error = str_cat("the role ", quoted(*role), " is not known here (", kMemberRole, ")");
+        *error = str_cat("the role ", quoted(*role), " is not supported (expected ", kMemberRole, ")");
     } else if (!zone || zone->size() > kZoneBytesMax) {
         *error = "metadata must be an object, and its zone a short string";
     } else if (!rack || rack->size() > kZoneBytesMax) {
@@ -162,7 +162,7 @@ std::optional<ClusterRecord> parse_cluster_record(std::string_view text, std::st
     }
     std::sort(cluster.members.begin(), cluster.members.end());
     if (std::adjacent_find(cluster.members.begin(), cluster.members.end()) != cluster.members.end()) {
-        *error = "members names a node twice";
+        *error = "members contains a duplicate node";
         return std::nullopt;
     }
     return cluster;

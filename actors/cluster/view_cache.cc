@@ -29,7 +29,7 @@ std::string view_cache_text(const pb::ClusterView& view) {
 std::optional<pb::ClusterView> parse_view_cache(std::string_view text, std::string* error) {
     const std::optional<Json::Value> file = parse_json(text, error);
     if (!file) return std::nullopt;
-    *error = "not of the expected form";
+    *error = "unexpected format";
     if (!file->isObject() || !(*file)["format"].isInt() || (*file)["format"].asInt() != kViewCacheFormat) {
         return std::nullopt;
     }

@@ -69,7 +69,7 @@ void EtcdPoller::on_start_poller(Message message, Context& context) {
     config_ = std::move(*message->mutable_start_poller());
     if (config_.auto_join()) auto_join_.enable(config_.voters());
     for (const std::string& endpoint : config_.endpoints()) endpoints_.push_back(base_url(endpoint));
-    if (endpoints_.empty()) return context.fail_stop("no etcd endpoint to ask: give --etcd-endpoints or --peers");
+    if (endpoints_.empty()) return context.fail_stop("no etcd endpoint is configured: set --etcd-endpoints or --peers");
     polls_failed(context.metrics());
     polls_answered(context.metrics());
     state_ = State::kReadingCache;
@@ -89,7 +89,7 @@ void EtcdPoller::on_disk_reply(Message message, Context& context) {
     if (message->disk_reply().error() == 0) {
         saved_ = std::move(saving_);
     } else {
-        context.warn("Cannot keep the member list on disk",
+        context.warn("Cannot write the member list cache",
                      {{"file", kViewCacheFile}, {"errno", message->disk_reply().error()}});
     }
     saving_.clear();
@@ -107,10 +107,10 @@ void EtcdPoller::cache_read(const Message& message, Context& context) {
         if (cached_) {
             saved_ = text;
         } else {
-            context.warn("The member list kept on disk cannot be used", {{"file", kViewCacheFile}, {"error", error}});
+            context.warn("The member list cache is unusable", {{"file", kViewCacheFile}, {"error", error}});
         }
     } else if (reply.error() != pb::STATUS_ENOENT) {
-        context.warn("Cannot read the member list kept on disk", {{"file", kViewCacheFile}, {"errno", reply.error()}});
+        context.warn("Cannot read the member list cache", {{"file", kViewCacheFile}, {"errno", reply.error()}});
     }
     begin_round(context);
 }
@@ -159,7 +159,7 @@ void EtcdPoller::on_http_reply(Message message, Context& context) {
     if (message->reply_to() != http_request_) return context.unexpected(message);
     http_request_ = 0;
     const pb::HttpReply& reply = message->http_reply();
-    if (reply.code() == 0) return endpoint_failed(reply.error().empty() ? "no answer" : reply.error(), context);
+    if (reply.code() == 0) return endpoint_failed(reply.error().empty() ? "no response" : reply.error(), context);
     if (reply.code() != 200) {
         return endpoint_failed(etcd_refusal(reply.code(), message.payload.to_string()), context);
     }
@@ -179,15 +179,15 @@ void EtcdPoller::on_request_failed(Message message, Context& context) {
     const std::string& why = message->request_failed().status().message();
     if (request == http_request_) {
         http_request_ = 0;
-        endpoint_failed(why.empty() ? "no answer" : why, context);
+        endpoint_failed(why.empty() ? "no response" : why, context);
     } else if (request == read_request_) {
         read_request_ = 0;
-        context.warn("Cannot read the member list kept on disk", {{"file", kViewCacheFile}, {"error", why}});
+        context.warn("Cannot read the member list cache", {{"file", kViewCacheFile}, {"error", why}});
         begin_round(context);
     } else if (request == write_request_) {
         write_request_ = 0;
         saving_.clear();
-        context.warn("Cannot keep the member list on disk", {{"file", kViewCacheFile}, {"error", why}});
+        context.warn("Cannot write the member list cache", {{"file", kViewCacheFile}, {"error", why}});
     } else {
         context.unexpected(message);
     }
@@ -208,10 +208,10 @@ void EtcdPoller::round_failed(Context& context) {
     polls_failed(context.metrics()).add();
     connected(context.metrics()).set(0);
     if (!answered_) {
-        context.warn("etcd does not answer, trying again",
+        context.warn("etcd is unreachable; retrying",
                      {{"attempt", attempts_}, {"next_in_ms", delay_us / 1000}, {"error", failures_}});
         if (cached_ && !view_) {
-            context.info("Using the member list kept on disk until etcd answers",
+            context.info("Using the cached member list until etcd is reachable",
                          {{"members", cached_->members_size()}});
             view_ = std::move(cached_);
             publish(*view_, context);
@@ -219,7 +219,7 @@ void EtcdPoller::round_failed(Context& context) {
         cached_.reset();
     } else if (!away_) {
         away_ = true;
-        context.warn("etcd does not answer any more; the last member list stays in use", {{"error", failures_}});
+        context.warn("etcd is no longer reachable; the last member list stays in use", {{"error", failures_}});
     }
     state_ = State::kPausing;
     context.arm_timer(delay_us, kTagPoll);
@@ -236,9 +236,9 @@ uint64_t EtcdPoller::backoff_us(Context& context) const {
 
 void EtcdPoller::round_succeeded(const std::vector<EtcdRecord>& records, Context& context) {
     if (!answered_) {
-        context.info("etcd answers", {{"endpoint", endpoints_[endpoint_]}});
+        context.info("Connected to etcd", {{"endpoint", endpoints_[endpoint_]}});
     } else if (away_) {
-        context.info("etcd answers again", {{"endpoint", endpoints_[endpoint_]}});
+        context.info("Reconnected to etcd", {{"endpoint", endpoints_[endpoint_]}});
     }
     answered_ = true;
     away_ = false;
@@ -290,7 +290,7 @@ pb::ClusterView EtcdPoller::read_records(const std::vector<EtcdRecord>& records,
         } else if (record.key.starts_with(kNodesPrefix)) {
             read_member(record, &view, context);
         } else {
-            warn_once(record, "nothing here reads this key", context);
+            warn_once(record, "unrecognized key", context);
         }
     }
     warn_about_shared_addresses(view, context);
@@ -364,7 +364,7 @@ void EtcdPoller::warn_about_shared_addresses(const pb::ClusterView& view, Contex
 
 void EtcdPoller::accept(pb::ClusterView view, Context& context) {
     context.metrics()
-        .gauge("sandstore_etcd_members", "Members with a usable record in etcd.")
+        .gauge("sandstore_etcd_members", "Members with a valid record in etcd.")
         .set(static_cast<double>(view.members_size()));
     if (view_ && !view_->from_cache() && same_view(*view_, view)) {
         if (!confirmed_) context.send(pb::ACTOR_BOOTSTRAP, message_of(*view_));

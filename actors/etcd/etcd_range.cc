@@ -26,17 +26,17 @@ std::optional<std::vector<EtcdRecord>> parse_etcd_range(std::string_view body, s
     const std::optional<Json::Value> answer = parse_json(body, error);
     if (!answer) return std::nullopt;
     if (!answer->isObject()) {
-        *error = "the answer is not a JSON object";
+        *error = "the response is not a JSON object";
         return std::nullopt;
     }
     if (answer->isMember("error")) {
         const std::optional<std::string> text = json_string(*answer, "error");
-        *error = str_cat("etcd says: ", text ? *text : json_line((*answer)["error"]));
+        *error = str_cat("etcd error: ", text ? *text : json_line((*answer)["error"]));
         return std::nullopt;
     }
     // Every answer of etcd has a header; something else that speaks HTTP on that port has not.
     if (!(*answer)["header"].isObject()) {
-        *error = "the answer is not etcd's: it has no header";
+        *error = "not an etcd response: the header is missing";
         return std::nullopt;
     }
     std::vector<EtcdRecord> records;
@@ -72,14 +72,15 @@ std::string etcd_refusal(int http_status, std::string_view body) {
         words = body.substr(0, body.find('\n'));
     }
     std::string text = str_cat("HTTP status ", http_status);
-    if (!words.empty()) str_append(&text, ", etcd says: ", one_line(words.substr(0, kWordsMax)));
+    if (!words.empty()) str_append(&text, ", etcd error: ", one_line(words.substr(0, kWordsMax)));
     const auto has = [&words](std::string_view part) { return words.find(part) != std::string::npos; };
     if (has("HTTPS server")) {
-        str_append(&text, " (it speaks TLS only; give an endpoint that speaks plain HTTP)");
+        str_append(&text, " (the endpoint requires TLS; use a plain HTTP endpoint)");
     } else if (http_status == 401 || http_status == 403 || has("user name") || has("permission denied") ||
                has("auth")) {
         str_append(&text,
-                   " (it wants a user and a password, which are not sent: give an endpoint without authentication)");
+                   " (the endpoint requires a user name and password, which are not supported; use an endpoint without "
+                   "authentication)");
     }
     return text;
 }

@@ -60,7 +60,7 @@ std::string transaction(const std::vector<EtcdRecord>& records, const std::vecto
 }
 
 std::string delete_hint(std::string_view key) {
-    return str_cat("if the new one is meant, remove the old one with `etcdctl del ", key, "` and run this again");
+    return str_cat("to replace it, delete the old record with `etcdctl del ", key, "` and run this again");
 }
 
 }  // namespace
@@ -71,7 +71,7 @@ MemberWriter::Result MemberWriter::write(const ClusterPlan& plan) {
         Result result = attempt(plan, &again);
         if (!again) return result;
     }
-    return {Outcome::kFailed, "somebody else keeps changing the records: run this again when that is over"};
+    return {Outcome::kFailed, "the records are being modified concurrently; run this again later"};
 }
 
 std::string MemberWriter::compare(const ClusterPlan& plan, const std::vector<EtcdRecord>& there,
@@ -86,7 +86,7 @@ std::string MemberWriter::compare(const ClusterPlan& plan, const std::vector<Etc
         if (cluster->members != ids || (!plan.cluster_id.empty() && cluster->id != plan.cluster_id)) {
             return str_cat("etcd already has another cluster, ", cluster->id, " of ", id_list(cluster->members),
                            ": use another etcd; or ", delete_hint(kClusterKey),
-                           " (who votes in a cluster that has started does not change by that)");
+                           " (this does not change the voters of a running cluster)");
         }
         difference->seen.push_back(*record);
     } else {
@@ -100,7 +100,7 @@ std::string MemberWriter::compare(const ClusterPlan& plan, const std::vector<Etc
         } else if (same_record(member, record->value)) {
             difference->seen.push_back(*record);
         } else {
-            return str_cat("the record ", record->key, " has another content: ", record->value, ": ",
+            return str_cat("the record ", record->key, " has different content: ", record->value, ": ",
                            delete_hint(record->key));
         }
     }
@@ -111,23 +111,23 @@ MemberWriter::Result MemberWriter::attempt(const ClusterPlan& plan, bool* again)
     std::string answer;
     std::string error;
     if (!call_("/v3/kv/range", etcd_range_body(kConfigPrefix), &answer)) {
-        return {Outcome::kFailed, "no answer of etcd that is of use: nothing was written"};
+        return {Outcome::kFailed, "no usable response from etcd: nothing was written"};
     }
     const std::optional<std::vector<EtcdRecord>> there = parse_etcd_range(answer, &error);
-    if (!there) return {Outcome::kFailed, str_cat("etcd's answer makes no sense: ", error)};
+    if (!there) return {Outcome::kFailed, str_cat("invalid response from etcd: ", error)};
     Difference difference;
     if (std::string conflict = compare(plan, *there, &difference); !conflict.empty()) {
         return {Outcome::kConflict, std::move(conflict)};
     }
-    if (difference.missing.empty()) return {Outcome::kUnchanged, "the records are there already: nothing changed"};
+    if (difference.missing.empty()) return {Outcome::kUnchanged, "the records already exist: nothing changed"};
 
     if (!call_("/v3/kv/txn", transaction(difference.missing, difference.seen), &answer)) {
-        return {Outcome::kFailed, "etcd does not answer: run this again"};
+        return {Outcome::kFailed, "etcd is not responding: run this again"};
     }
     const std::optional<Json::Value> outcome = parse_json(answer, &error);
-    if (!outcome || !outcome->isObject()) return {Outcome::kFailed, str_cat("etcd's answer makes no sense: ", error)};
+    if (!outcome || !outcome->isObject()) return {Outcome::kFailed, str_cat("invalid response from etcd: ", error)};
     if (outcome->isMember("error")) {
-        return {Outcome::kFailed, str_cat("etcd refuses the records: ", json_line((*outcome)["error"]))};
+        return {Outcome::kFailed, str_cat("etcd rejected the records: ", json_line((*outcome)["error"]))};
     }
     // False is left out by the gateway.
     const Json::Value& succeeded = (*outcome)["succeeded"];

@@ -97,11 +97,11 @@ bool brings_content(const pb::Mutation& mutation) {
 Outcome check_chunk_lengths(const pb::Mutation& mutation) {
     for (const pb::Extent& extent : mutation.commit_extents().extents()) {
         if (extent.chunk_length() > kChunkBytesStored) {
-            return {pb::STATUS_EINVAL, "A chunk is larger than chunks may be"};
+            return {pb::STATUS_EINVAL, "chunk exceeds the maximum chunk size"};
         }
     }
     if (mutation.replace_extents().extent().chunk_length() > kChunkBytesStored) {
-        return {pb::STATUS_EINVAL, "A chunk is larger than chunks may be"};
+        return {pb::STATUS_EINVAL, "chunk exceeds the maximum chunk size"};
     }
     return {};
 }
@@ -279,14 +279,13 @@ std::string FileService::command(pb::Command command, const Context& context) co
 bool FileService::admit(const Origin& origin, bool leader_only, Context& context) {
     const ReplyTo& asker = origin.asker;
     if (!started_) {
-        refuse(origin, pb::STATUS_UNAVAILABLE, "The node is still starting", context);
+        refuse(origin, pb::STATUS_UNAVAILABLE, "the node is still starting", context);
     } else if ((leader_only || is_host()) && role_known_ && role_.role() != pb::RoleChanged::LEADER) {
         refuse(origin, not_leader(role_.leader_id()), context);
     } else if (asker.deadline_us != 0 && asker.deadline_us <= context.now_us()) {
-        refuse(origin, pb::STATUS_DEADLINE_EXCEEDED, "The deadline had passed before the request was looked at",
-               context);
+        refuse(origin, pb::STATUS_DEADLINE_EXCEEDED, "the deadline expired before the request was processed", context);
     } else if (pending_.size() + waiting_.size() >= settings_.requests_max()) {
-        refuse(origin, pb::STATUS_RESOURCE_EXHAUSTED, "The node has too many requests in flight: try again later",
+        refuse(origin, pb::STATUS_RESOURCE_EXHAUSTED, "the node has too many requests in flight; try again later",
                context);
     } else {
         return true;
@@ -317,16 +316,17 @@ Outcome FileService::check_level(const pb::Mutation& mutation) const {
     if (std::max(feature_level_, settings_.feature_level()) >= level_needed(mutation)) return {};
     if (log_is_new_) {
         return {pb::STATUS_UNAVAILABLE,
-                "The cluster is new, and its leader has not heard yet what all first members know: start them all"};
+                "the cluster is new, and its leader does not yet know the feature levels of all initial members; start "
+                "all of them"};
     }
     return {pb::STATUS_INVALID_ARGUMENT,
-            "The log has a feature level without this operation: sandstore cluster raise-features"};
+            "this operation requires a higher feature level; run `sandstore cluster raise-features`"};
 }
 
 void FileService::on_mutation(Message message, Context& context) {
     pb::Mutation& mutation = *message->mutable_mutation();
     const Origin origin = origin_of(message, context);
-    if (!started_) return refuse(origin, pb::STATUS_UNAVAILABLE, "The node is still starting", context);
+    if (!started_) return refuse(origin, pb::STATUS_UNAVAILABLE, "the node is still starting", context);
     Outcome outcome = check(mutation);
     if (outcome.ok()) outcome = check_known(mutation);
     if (outcome.ok()) outcome = check_chunk_lengths(mutation);
@@ -334,12 +334,12 @@ void FileService::on_mutation(Message message, Context& context) {
     const bool is_own = message->from_node().empty() &&
                         (message->from_actor() == pb::ACTOR_GROUPS || message->from_actor() == pb::ACTOR_BALANCER);
     if (mutation.has_change_identities()) {
-        if (!is_from_gate(message)) outcome = {pb::STATUS_INVALID_ARGUMENT, "Only nodes change identities"};
+        if (!is_from_gate(message)) outcome = {pb::STATUS_INVALID_ARGUMENT, "only cluster nodes may change identities"};
     } else if (is_of_the_cluster(mutation) && !is_own && !(mutation.has_change_group() && is_from_gate(message))) {
-        outcome = {pb::STATUS_INVALID_ARGUMENT, "The cluster itself moves and codes chunks"};
+        outcome = {pb::STATUS_INVALID_ARGUMENT, "only the cluster itself may move or erasure-code chunks"};
     }
     if (outcome.ok() && mutation.has_end_job() && mutation.session_id() == 0) {
-        outcome = {pb::STATUS_INVALID_ARGUMENT, "A mutation needs a session: open one first"};
+        outcome = {pb::STATUS_INVALID_ARGUMENT, "a mutation requires a session; open one first"};
     }
     if (!outcome.ok()) return refuse(origin, status_of(outcome), context);
     if (!admit(origin, true, context)) return;
@@ -377,7 +377,7 @@ void FileService::on_mutation(Message message, Context& context) {
     *made.mutable_mutation() = std::move(mutation);
     std::string bytes = command(std::move(made), context);
     if (bytes.size() > kCommandBytesMax) {
-        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "The mutation is too large: split it", context);
+        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "the mutation is too large; split it", context);
     }
     Pending pending;
     pending.origin = origin;
@@ -387,7 +387,7 @@ void FileService::on_mutation(Message message, Context& context) {
 
 // Of this leader's own term it knows which ids were given out.
 Outcome FileService::check_allocated(const pb::Mutation& mutation) const {
-    constexpr std::string_view kNever = "No such chunk was ever allocated";
+    constexpr std::string_view kNever = "the chunk id was never allocated";
     if (!is_leader() || allocation_term_ != role_.term()) return {};
     const auto given_out = [this](const pb::ChunkId& id) {
         return id.term() != allocation_term_ || id.number() < next_number_;
@@ -420,7 +420,7 @@ void FileService::on_query(Message message, Context& context) {
         return refuse(origin, status_of(outcome), context);
     }
     if (message->query().has_read_identities() && !is_from_gate(message)) {
-        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "Only nodes read identities", context);
+        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "only cluster nodes may read identities", context);
     }
     if (!admit(origin, false, context)) return;
     Pending pending;
@@ -479,7 +479,7 @@ void FileService::on_propose_reply(Message message, Context& context) {
     }
     Message reply;
     if (!reply->mutable_mutation_result()->ParseFromString(outcome.result())) {
-        return refuse(pending.origin, pb::STATUS_INTERNAL, "The result cannot be read", context);
+        return refuse(pending.origin, pb::STATUS_INTERNAL, "cannot parse the result", context);
     }
     note_clock(reply->mutation_result().clock_us(), context);
     if (takes_content_) reply->mutable_mutation_result()->set_inline_bytes_max(settings_.inline_bytes_max());
@@ -505,7 +505,7 @@ void FileService::on_read_index_reply(const Message& message, Context& context) 
     const uint64_t watched = pending.query.watch_changes().after_index();
     pending.query.set_minimum_index(std::max(outcome.index(), watched == 0 ? 0 : watched + 1));
     if (pending.origin.asker.deadline_us != 0 && pending.origin.asker.deadline_us <= context.now_us()) {
-        return refuse(pending.origin, pb::STATUS_DEADLINE_EXCEEDED, "The read took too long", context);
+        return refuse(pending.origin, pb::STATUS_DEADLINE_EXCEEDED, "the read timed out", context);
     }
     Message question = message_of(pending.query);
     ask(pb::ACTOR_STATE_MACHINE, std::move(question), std::move(pending), context);
@@ -571,10 +571,10 @@ pb::Status FileService::not_leader(std::string_view leader_id) const {
     status.set_code(pb::STATUS_NOT_LEADER);
     // A leader that has just lost its place may still be named by itself: no hint is better than that one.
     if (leader_id.empty() || leader_id == settings_.node_id()) {
-        status.set_message("This node is not the leader, and knows of none");
+        status.set_message("this node is not the leader, and no leader is known");
         return status;
     }
-    status.set_message(str_cat("This node is not the leader; ", leader_id, " is"));
+    status.set_message(str_cat("this node is not the leader; the leader is ", leader_id));
     status.set_leader_id(std::string(leader_id));
     status.set_leader_address(std::string(nodes_.address_of(leader_id)));
     return status;
@@ -584,7 +584,7 @@ pb::Status FileService::status_for_client(const pb::Status& status) const {
     if (status.code() == pb::STATUS_OK) {
         pb::Status broken;
         broken.set_code(pb::STATUS_INTERNAL);
-        broken.set_message("A failure without a reason");
+        broken.set_message("the request failed without a status code");
         return broken;
     }
     if (status.code() != pb::STATUS_NOT_LEADER) return status;

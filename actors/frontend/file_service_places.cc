@@ -15,17 +15,18 @@ void FileService::on_allocate_chunks(Message message, Context& context) {
     const pb::AllocateChunks& request = message->allocate_chunks();
     const uint32_t count = request.count();
     if (count < 1 || count > kAllocationsPerRequestMax) {
-        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "count is 1 to 64", context);
+        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "count must be between 1 and 64", context);
     }
     if (request.avoid_size() > kReplicasMax) {
-        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "At most 16 nodes can be avoided", context);
+        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "avoid may list at most 16 nodes", context);
     }
     if (!pb::Acknowledge_IsValid(request.acknowledge())) {
-        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "acknowledge is one, quorum or all", context);
+        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "acknowledge must be one, quorum or all", context);
     }
     const FileCoding coding = coding_of(request.coding());
     if (request.has_coding() && (!is_coded(coding) || count != coding.data + coding.parity)) {
-        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "A stripe has 2 to 8 parts and 1 to 4 of parity", context);
+        return refuse(origin, pb::STATUS_INVALID_ARGUMENT,
+                      "a stripe must have 2 to 8 data fragments and 1 to 4 parity fragments", context);
     }
     if (!admit(origin, true, context)) return;
     if (!role_known_) return refuse(origin, not_leader(""), context);
@@ -86,7 +87,8 @@ void FileService::give_parts(const Origin& origin, const pb::AllocateChunks& req
     const uint32_t parts = request.count();
     if (const uint32_t members = nodes_.copies_of(parts); members < parts) {
         return refuse(origin, pb::STATUS_UNAVAILABLE,
-                      str_cat("A stripe of ", parts, " parts needs as many nodes, and there are ", members), context);
+                      str_cat("a stripe of ", parts, " fragments needs as many nodes, but the cluster has ", members),
+                      context);
     }
     const uint64_t part_bytes = std::min(request.chunk_bytes(), settings_.chunk_bytes_max());
     const Placement::Wish wish{parts, part_bytes, {}, pb::ACKNOWLEDGE_ALL};
@@ -98,7 +100,7 @@ void FileService::give_parts(const Origin& origin, const pb::AllocateChunks& req
         wish, [&context] { return context.random(); }, &nodes, &why);
     if (choice != Placement::Choice::kMade) {
         return refuse(origin, pb::STATUS_UNAVAILABLE,
-                      str_cat("A stripe of ", parts, " parts needs as many nodes: ", why), context);
+                      str_cat("a stripe of ", parts, " fragments needs as many nodes: ", why), context);
     }
     pb::AllocateChunksReply reply;
     for (uint32_t i = 0; i < parts; ++i) {

@@ -24,7 +24,7 @@ void FileService::on_confirmation(const Message& reply, Pending pending, Context
         return refuse(pending.origin, not_leader(role_.leader_id()), context);
     }
     if (pending.origin.asker.deadline_us != 0 && pending.origin.asker.deadline_us <= context.now_us()) {
-        return refuse(pending.origin, pb::STATUS_DEADLINE_EXCEEDED, "The read took too long", context);
+        return refuse(pending.origin, pb::STATUS_DEADLINE_EXCEEDED, "the read timed out", context);
     }
     read_stale(std::move(pending), context);
 }

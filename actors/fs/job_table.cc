@@ -17,12 +17,12 @@ bool JobTable::restore(uint64_t id, const Job& job) {
 
 Outcome JobTable::start(pb::JobKind kind, uint64_t index, uint64_t clock_us) {
     if (restore(index, {kind, clock_us})) return {};
-    return {pb::STATUS_EEXIST, "Such a job is under way already"};
+    return {pb::STATUS_EEXIST, "a job of this kind is already in progress"};
 }
 
 Outcome JobTable::end(uint64_t id) {
     if (jobs_.erase(id)) return {};
-    return {pb::STATUS_ENOENT, "The job has ended"};
+    return {pb::STATUS_ENOENT, "the job has already ended"};
 }
 
 uint64_t JobTable::hash() const {

@@ -66,7 +66,7 @@ void LockTable::erase(const Key& key) {
 
 void LockTable::restore_waiting(uint64_t id, const Waiting& waiting) {
     const bool added = waiting_.insert(id, waiting);
-    SANDSTORE_CHECK(added, "two wait with number ", id);
+    SANDSTORE_CHECK(added, "duplicate lock waiter ", id);
     hash_ += hash_of(id, waiting);
 }
 

@@ -110,7 +110,7 @@ Outcome Namespace::check_is_file(const Inode& inode) {
     if (inode.is_file()) return {};
     if (inode.is_directory()) return pb::STATUS_EISDIR;
     if (inode.kind == InodeKind::kSymbolicLink) return pb::STATUS_ELOOP;
-    return {pb::STATUS_EINVAL, "This is no regular file"};
+    return {pb::STATUS_EINVAL, "not a regular file"};
 }
 
 Outcome Namespace::locate_file(const pb::At& at, uint64_t* inode) const {
@@ -284,10 +284,10 @@ Outcome Namespace::remove_file(const pb::RemoveFile& request, const Occasion& wh
     if (place.inode == 0) return pb::STATUS_ENOENT;
     if (inodes_.at(place.inode).is_directory()) return pb::STATUS_EISDIR;
     if (place.wants_directory) return pb::STATUS_ENOTDIR;
-    if (place.parent == 0) return {pb::STATUS_EINVAL, "A file is removed by its name in a directory"};
+    if (place.parent == 0) return {pb::STATUS_EINVAL, "removing a file requires a parent directory and a name"};
     if (Outcome outcome = check_changeable(place.parent); !outcome.ok()) return outcome;
     if (request.inode() != 0 && request.inode() != place.inode) {
-        return {pb::STATUS_ESTALE, "Another file has this name by now: nothing was removed"};
+        return {pb::STATUS_ESTALE, "the name now refers to a different file; nothing was removed"};
     }
     if (!keep_in_trash(place.parent, place.name, place.inode, request.keep_us(), when)) {
         remove_child(place.parent, place.name, place.inode, when);
@@ -305,7 +305,7 @@ Outcome Namespace::remove_directory(const pb::RemoveDirectory& request, const Oc
     const Inode& inode = inodes_.at(place.inode);
     if (!inode.is_directory()) return pb::STATUS_ENOTDIR;
     if (place.parent == 0 || place.ends_in_dot) {
-        return {pb::STATUS_EINVAL, "A directory is removed by its name in its parent"};
+        return {pb::STATUS_EINVAL, "removing a directory requires a parent directory and a name"};
     }
     if (Outcome outcome = check_changeable(place.parent); !outcome.ok()) return outcome;
     if (!is_empty(place.inode)) {
@@ -337,7 +337,7 @@ Outcome Namespace::check_rename(const Located& from, const Located& to, const pb
     if (from.inode == 0 || (to.inode == 0 && request.exchange())) return pb::STATUS_ENOENT;
     if (no_replace && to.inode != 0) return pb::STATUS_EEXIST;
     if (from.parent == 0 || to.parent == 0 || from.ends_in_dot || to.ends_in_dot) {
-        return {pb::STATUS_EINVAL, "A rename needs a name in a directory on both sides"};
+        return {pb::STATUS_EINVAL, "rename requires a parent directory and a name for both source and destination"};
     }
     const Inode& moved = inodes_.at(from.inode);
     if (Outcome outcome = check_changeable(from.parent); !outcome.ok()) return outcome;
@@ -347,7 +347,7 @@ Outcome Namespace::check_rename(const Located& from, const Located& to, const pb
     if (moved.is_apart() || (to.inode != 0 && inodes_.at(to.inode).is_apart())) return pb::STATUS_EBUSY;  // Or a trash.
     const bool to_directory = to.wants_directory && !request.exchange();
     if (!moved.is_directory() && (from.wants_directory || to_directory)) return pb::STATUS_ENOTDIR;
-    constexpr std::string_view kIntoItself = "A directory cannot be moved into itself";
+    constexpr std::string_view kIntoItself = "cannot move a directory into itself";
     if (moved.is_directory() && is_inside(to.parent, from.inode)) return {pb::STATUS_EINVAL, kIntoItself};
     if (to.inode == 0 || to.inode == from.inode) return {};
     const Inode& replaced = inodes_.at(to.inode);

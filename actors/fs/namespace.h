@@ -34,7 +34,7 @@
 namespace sandstore {
 
 inline constexpr std::string_view kSnapshots = ".snapshots";
-inline constexpr std::string_view kHasSnapshots = "There are snapshots in it: remove these first";
+inline constexpr std::string_view kHasSnapshots = "the directory contains snapshots; remove them first";
 
 class Namespace {
  public:

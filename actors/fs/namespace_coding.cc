@@ -128,12 +128,13 @@ Outcome Namespace::code_range(const pb::CodeRange& request, const Occasion& when
     Content content = content_of(*inode);
     const bool same = are_the_extents(content, request.offset(), request.length(), request.digest());
     if (!same && !planted("stale-range-coded")) {
-        return {pb::STATUS_ESTALE, "The file has changed since it was read"};
+        return {pb::STATUS_ESTALE, "the file has changed since it was read"};
     }
     if (content.extents + request.data() > kFileExtentsMax) return pb::STATUS_EFBIG;
     RequestedExtents parts;
     for (const pb::ChunkPlace& place : request.parts()) {
-        if (chunks_.find(key_of(place.id())) != nullptr) return {pb::STATUS_EINVAL, "A part is in use already"};
+        if (chunks_.find(key_of(place.id())) != nullptr)
+            return {pb::STATUS_EINVAL, "a fragment's chunk id is already in use"};
         const uint64_t before = static_cast<uint64_t>(parts.size()) * request.part_bytes();
         pb::Extent& part = *parts.Add();
         *part.mutable_chunk() = place;

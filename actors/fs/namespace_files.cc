@@ -207,34 +207,36 @@ Outcome Namespace::set_attributes(const pb::SetAttributes& request, const Occasi
 
 // A chunk in use is what it is; a new one must be young, or garbage collection may have removed it already.
 Outcome Namespace::check_chunks(const RequestedExtents& extents, const Occasion& when) const {
-    constexpr std::string_view kDifferent = "A chunk of this id has another time or another length";
+    constexpr std::string_view kDifferent = "a chunk with this id exists with a different allocation time or length";
     std::map<ChunkKey, ChunkFacts> fresh;
     uint64_t inline_bytes = inline_.bytes();
     for (const pb::Extent& extent : extents) {
         inline_bytes += extent.data().size();
         if (inline_bytes > kInlineBytesMax) {
-            return {pb::STATUS_ESTALE, "There is no room for more content in the log: store it as a chunk"};
+            return {pb::STATUS_ESTALE, "the cluster's limit on inline data is reached; store the data as a chunk"};
         }
         if (!extent.data().empty()) continue;
         const ChunkKey key = key_of(extent.chunk().id());
         ChunkFacts facts = facts_of(extent);
         if (const ChunkTable::Chunk* chunk = chunks_.find(key); chunk != nullptr) {
             if (!ChunkTable::same_facts(*chunk, facts)) return {pb::STATUS_EINVAL, kDifferent};
-            if (chunks_.is_parity(key)) return {pb::STATUS_EINVAL, "The chunk has no bytes of a file"};
+            if (chunks_.is_parity(key))
+                return {pb::STATUS_EINVAL, "the chunk is a parity fragment and holds no file data"};
             continue;
         }
         // A term has one leader, and that leader counts: no id of a later term than this has been given out.
-        if (when.term != 0 && key.term > when.term) return {pb::STATUS_EINVAL, "No such chunk was ever allocated"};
+        if (when.term != 0 && key.term > when.term) return {pb::STATUS_EINVAL, "the chunk id was never allocated"};
         const uint64_t allocated_us = facts.allocated_at_us;
         if (chunks_.was_collected(key, allocated_us) && !planted("collected-chunk-committed")) {
-            return {pb::STATUS_ESTALE, "The chunk is collected already: write it again to a new place"};
+            return {pb::STATUS_ESTALE, "the chunk has been garbage-collected; allocate a new chunk and write it again"};
         }
         const uint64_t window_us = when.chunk_commit_window_us;
         if (when.clock_us > allocated_us && when.clock_us - allocated_us > window_us) {
-            return {pb::STATUS_ESTALE, "The chunk was placed too long ago: write it again to a new place"};
+            return {pb::STATUS_ESTALE, "the chunk's allocation has expired; allocate a new chunk and write it again"};
         }
         if (allocated_us > when.clock_us && allocated_us - when.clock_us > window_us) {
-            return {pb::STATUS_ESTALE, "The chunk's time is in the future: write it again to a new place"};
+            return {pb::STATUS_ESTALE,
+                    "the chunk's allocation time is in the future; allocate a new chunk and write it again"};
         }
         const auto [at, added] = fresh.try_emplace(key, facts);
         const bool same = added || (at->second.length == facts.length && at->second.replicas == facts.replicas &&
@@ -247,7 +249,7 @@ Outcome Namespace::check_chunks(const RequestedExtents& extents, const Occasion&
 Outcome Namespace::abandon_chunks(const pb::AbandonChunks& request, const Occasion& when) {
     for (const pb::AbandonChunks::Chunk& chunk : request.chunks()) {
         const ChunkKey key = key_of(chunk.id());
-        if (when.term != 0 && key.term > when.term) return {pb::STATUS_EINVAL, "No such chunk was ever allocated"};
+        if (when.term != 0 && key.term > when.term) return {pb::STATUS_EINVAL, "the chunk id was never allocated"};
     }
     for (const pb::AbandonChunks::Chunk& chunk : request.chunks()) {
         const ChunkKey key = key_of(chunk.id());
@@ -292,7 +294,8 @@ Outcome Namespace::commit_extents(const pb::CommitExtents& request, const Occasi
     // An extent put into another one makes two more.
     const size_t old_extents = request.truncate() ? 0 : inode.extents;
     if (old_extents + 2 * static_cast<size_t>(request.extents_size()) > kFileExtentsMax) {
-        return {pb::STATUS_EFBIG, "The file is in too many pieces: write it anew"};
+        return {pb::STATUS_EFBIG,
+                "file has too many extents (limit 1048576); rewrite it sequentially to defragment it"};
     }
     if (Outcome outcome = check_chunks(request.extents(), when); !outcome.ok()) return outcome;
 
@@ -385,7 +388,7 @@ Outcome Namespace::replace_extents(const pb::ReplaceExtents& request, const Occa
     Content content = content_of(inodes_.at(id));
     const pb::Extent& extent = request.extent();
     if (!are_the_extents(content, extent.offset(), extent.length(), request.digest())) {
-        return {pb::STATUS_ESTALE, "The extents have changed: read them again"};
+        return {pb::STATUS_ESTALE, "the file's extents have changed; read them again"};
     }
     RequestedExtents replacement;
     *replacement.Add() = extent;

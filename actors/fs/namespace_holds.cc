@@ -9,20 +9,20 @@ namespace sandstore {
 Outcome Namespace::hold_chunks(const pb::HoldChunks& request, const Occasion& when, pb::MutationResult* result) {
     uint64_t id = request.hold_id();
     if (id == 0) {
-        if (holds_.size() >= kHoldsMax) return {pb::STATUS_EBUSY, "There are too many holds: release one first"};
+        if (holds_.size() >= kHoldsMax) return {pb::STATUS_EBUSY, "too many holds (limit 64); release one first"};
         id = when.index;
         const bool added = holds_.insert(id, 0);
         SANDSTORE_CHECK(added, "a second hold at entry ", id);
     }
     uint64_t* ends_us = holds_.edit(id);
-    if (ends_us == nullptr) return {pb::STATUS_ENOENT, "The hold has ended"};
+    if (ends_us == nullptr) return {pb::STATUS_ENOENT, "the hold has expired or was released"};
     *ends_us = when.clock_us + request.lifetime_us();
     result->set_hold_id(id);
     return {};
 }
 
 Outcome Namespace::release_hold(const pb::ReleaseHold& request) {
-    if (!holds_.erase(request.hold_id())) return {pb::STATUS_ENOENT, "The hold has ended"};
+    if (!holds_.erase(request.hold_id())) return {pb::STATUS_ENOENT, "the hold has expired or was released"};
     return {};
 }
 

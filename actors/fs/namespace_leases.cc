@@ -15,7 +15,7 @@ Outcome Namespace::lease_file(const pb::LeaseFile& request, const Occasion& when
     const uint64_t ends_us = when.clock_us + kLeaseUs;
     if (request.lease_id() != 0) {
         if (find_lease(request.lease_id(), when.clock_us) == nullptr) {
-            return {pb::STATUS_ENOENT, "The lease has ended: it was not prolonged in time"};
+            return {pb::STATUS_ENOENT, "the lease has expired because it was not renewed in time"};
         }
         leases_.edit(request.lease_id())->ends_us = ends_us;
         result->set_lease_id(request.lease_id());
@@ -28,7 +28,7 @@ Outcome Namespace::lease_file(const pb::LeaseFile& request, const Occasion& when
     }
     const bool holds_something = request.upload() || lease.content != 0;
     if (holds_something && leases_.size() >= kLeasesMax) {
-        return {pb::STATUS_EBUSY, "There are too many uploads and reads of long files: try again later"};
+        return {pb::STATUS_EBUSY, "too many concurrent uploads and reads of large files (limit 1024); try again later"};
     }
     if (request.upload()) {
         if (Outcome outcome = make_upload(request.at(), when, &lease.inode); !outcome.ok()) return outcome;
@@ -60,7 +60,8 @@ Outcome Namespace::make_upload(const pb::At& target, const Occasion& when, uint6
 }
 
 Outcome Namespace::end_lease(const pb::EndLease& request) {
-    if (leases_.find(request.lease_id()) == nullptr) return {pb::STATUS_ENOENT, "The lease has ended"};
+    if (leases_.find(request.lease_id()) == nullptr)
+        return {pb::STATUS_ENOENT, "the lease has expired or was released"};
     end_lease(request.lease_id());
     return {};
 }
@@ -143,7 +144,7 @@ void Namespace::take_rights_of_place(uint64_t upload, const Located& place, cons
 Outcome Namespace::publish_file(const pb::PublishFile& request, const Occasion& when, pb::MutationResult* result) {
     const Lease* lease = find_lease(request.lease_id(), when.clock_us);
     if (lease == nullptr || lease->content != 0) {
-        return {pb::STATUS_ENOENT, "The upload has ended, since its lease was not prolonged in time: begin it again"};
+        return {pb::STATUS_ENOENT, "the upload expired because its lease was not renewed in time; restart the upload"};
     }
     const uint64_t id = lease->inode;
     Located place;
@@ -154,7 +155,7 @@ Outcome Namespace::publish_file(const pb::PublishFile& request, const Occasion& 
     if (place.inode != 0) {
         owner = inodes_.at(place.inode);
         if (owner.is_directory()) return pb::STATUS_EISDIR;
-        if (place.parent == 0) return {pb::STATUS_EINVAL, "A file is published under a name in a directory"};
+        if (place.parent == 0) return {pb::STATUS_EINVAL, "publishing a file requires a parent directory and a name"};
     }
     if (Outcome outcome = check_changeable(place.parent); !outcome.ok()) return outcome;
     const TreeAmount replaced = place.inode == 0 ? TreeAmount() : amount_at(place.inode, place.parent);
@@ -224,14 +225,15 @@ size_t Namespace::check_leases() const {
     size_t uploads = 0;
     for (auto at = leases_.begin(); at.valid(); at.next()) {
         const Lease& lease = at.value();
-        SANDSTORE_CHECK(lease.ends_us >= no_lease_ends_before_us_, "lease ", at.key(), " ends unseen");
+        SANDSTORE_CHECK(lease.ends_us >= no_lease_ends_before_us_, "lease ", at.key(),
+                        " expires before the earliest tracked expiry");
         if (lease.content != 0) continue;
         ++uploads;
         const Inode& inode = inodes_.at(lease.inode);
         SANDSTORE_CHECK(!inode.is_directory() && inode.links == 0, "upload ", lease.inode);
     }
     for (auto at = kept_.begin(); at.valid(); at.next()) {
-        SANDSTORE_CHECK(is_leased(at.key()), "content ", at.key(), " is kept by nobody");
+        SANDSTORE_CHECK(is_leased(at.key()), "content ", at.key(), " is retained without a lease");
     }
     return uploads;
 }

@@ -13,10 +13,11 @@ Outcome Namespace::keep_files(const pb::KeepFiles& request, const Occasion& when
     }
     const auto gone = [this](uint64_t inode) { return !open_files_.is_removed(inode); };
     if (std::ranges::any_of(request.opened(), gone)) {
-        return {pb::STATUS_ENOENT, "A removed file is gone: this client was not heard of in time"};
+        return {pb::STATUS_ENOENT,
+                "an unlinked open file was deleted because this client did not renew its lease in time"};
     }
     if (!open_files_.is_client(when.session) && open_files_.client_count() >= kOpenFilesClientsMax) {
-        return {pb::STATUS_EBUSY, "There are too many clients with open files"};
+        return {pb::STATUS_EBUSY, "too many clients have open files"};
     }
     open_files_.renew(when.session, when.clock_us + kOpenFilesClientUs);
     for (const uint64_t inode : request.opened()) open_files_.use(when.session, inode);
@@ -46,10 +47,10 @@ void Namespace::forget_removed_files(size_t files_max) {
 Outcome Namespace::lock_file(const pb::LockFile& request, const Occasion& when, pb::MutationResult* result) {
     if (request.stop_waiting() != 0) {
         if (locks_.stop_waiting(when.session, request.stop_waiting())) return {};
-        return {pb::STATUS_ENOENT, "It no longer waits for this lock"};
+        return {pb::STATUS_ENOENT, "the client is no longer waiting for this lock"};
     }
     if (!open_files_.is_client(when.session)) {
-        return {pb::STATUS_ENOLCK, "A client that locks files says first that it has files open"};
+        return {pb::STATUS_ENOLCK, "a client must register its open files before it can lock files"};
     }
     const uint64_t id = request.lock().inode();
     if (inodes_.find(id) == nullptr) return pb::STATUS_ESTALE;

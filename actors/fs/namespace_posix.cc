@@ -28,7 +28,7 @@ InodeKind kind_of(pb::FileType type) {
     }
 }
 
-constexpr std::string_view kAttributesFull = "There is no room for more extended attributes";
+constexpr std::string_view kAttributesFull = "no space left for extended attributes";
 
 }  // namespace
 
@@ -90,8 +90,7 @@ Outcome Namespace::read_link(const pb::ReadLink& query, pb::QueryResult* result)
     Located place;
     if (Outcome outcome = locate(query.at(), &place); !outcome.ok()) return outcome;
     if (place.inode == 0) return pb::STATUS_ENOENT;
-    if (inodes_.at(place.inode).kind != InodeKind::kSymbolicLink)
-        return {pb::STATUS_EINVAL, "This is no symbolic link"};
+    if (inodes_.at(place.inode).kind != InodeKind::kSymbolicLink) return {pb::STATUS_EINVAL, "not a symbolic link"};
     result->set_value(*attributes_.find(place.inode, AttributeTable::kLinkTarget));
     return {};
 }
@@ -110,7 +109,7 @@ void Namespace::inherit_acl(uint64_t parent, uint64_t child, bool directory, uin
 // An access list is partly the mode: what both say must be the same.
 Outcome Namespace::set_acl(uint64_t id, std::string_view name, const std::string& value, const Occasion& when) {
     const std::optional<PosixAcl> acl = PosixAcl::parse(value);
-    if (!acl) return {pb::STATUS_EINVAL, "This is no access control list"};
+    if (!acl) return {pb::STATUS_EINVAL, "invalid POSIX access control list"};
     if (name == AttributeTable::kDefaultAcl) {
         if (!inodes_.at(id).is_directory()) return pb::STATUS_EACCES;
         attributes_.set(id, name, value);
@@ -143,7 +142,7 @@ Outcome Namespace::set_extended_attribute(const pb::SetExtendedAttribute& reques
     const bool is_link = inodes_.at(id).kind == InodeKind::kSymbolicLink;
     const bool is_plain = inodes_.at(id).is_file() || inodes_.at(id).is_directory();
     if (request.name().starts_with("user.") && !is_plain) {
-        return {pb::STATUS_EPERM, "Only files and directories have attributes of users"};
+        return {pb::STATUS_EPERM, "user extended attributes are allowed only on regular files and directories"};
     }
     const bool is_own = request.name().starts_with(kOwnAttributes);
     // An older log takes any name and value, and whoever restores or repeats it must come to the same.
@@ -204,7 +203,8 @@ Outcome Namespace::change_range(const pb::ChangeRange& request, const Occasion& 
     if (Outcome room = check_size(id, may_grow ? end : 0, when); !room.ok()) return room;
     if (request.change() != pb::RANGE_RESERVE && content.extents > 0) {
         if (content.extents + 1 > kFileExtentsMax)
-            return {pb::STATUS_EFBIG, "The file is in too many pieces: write it anew"};
+            return {pb::STATUS_EFBIG,
+                    "file has too many extents (limit 1048576); rewrite it sequentially to defragment it"};
         ExtentTable::Changes changes;
         extents_.clear(content.id, request.offset(), end, &changes);
         account(id, std::move(changes), &content);

@@ -85,7 +85,7 @@ Outcome Namespace::read_content(const pb::ReadExtents& query, pb::QueryResult* r
     }
     const Kept* kept = kept_.find(query.content());
     if (kept == nullptr || kept->inode != id) {
-        return {pb::STATUS_ESTALE, "The file was replaced or removed while it was read: read it again"};
+        return {pb::STATUS_ESTALE, "the file was replaced or removed during the read; read it again"};
     }
     result->mutable_attributes()->set_inode(id);
     result->mutable_attributes()->set_type(pb::FILE_TYPE_REGULAR);

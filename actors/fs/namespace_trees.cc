@@ -58,7 +58,7 @@ Outcome Namespace::remove_tree(const pb::RemoveTree& request, const Occasion& wh
     if (place.inode == 0) return pb::STATUS_ENOENT;
     if (place.inode == kRootInode) return pb::STATUS_EBUSY;
     if (place.parent == 0 || place.ends_in_dot)
-        return {pb::STATUS_EINVAL, "A tree is removed by its name in a directory"};
+        return {pb::STATUS_EINVAL, "removing a tree requires a parent directory and a name"};
     const Inode& inode = inodes_.at(place.inode);
     if (place.wants_directory && !inode.is_directory()) return pb::STATUS_ENOTDIR;
     const uint64_t parent = place.parent;
@@ -113,7 +113,7 @@ void Namespace::take_removed_apart(size_t names_max) {
 
 Outcome Namespace::check_changeable(uint64_t id) const {
     if (id == 0 || !inodes_.at(id).is_frozen()) return {};
-    return {pb::STATUS_EROFS, "This is part of a snapshot"};
+    return {pb::STATUS_EROFS, "snapshots are read-only"};
 }
 
 // Snapshots count in no directory: `to_parent` is 0.
@@ -121,11 +121,11 @@ Outcome Namespace::check_room_to_copy(uint64_t from, uint64_t to_parent, const O
     const Inode& inode = inodes_.at(from);
     const TreeAmount below = inode.is_directory() ? usage_.below(from) : TreeAmount{inode.size, 0};
     if (below.names > kCopiedNamesMax) {
-        return {pb::STATUS_EFBIG, "More than 1000000 files at once: do it for the directories below, one by one"};
+        return {pb::STATUS_EFBIG, "the tree has more than 1000000 files; process its subdirectories one at a time"};
     }
     if (inodes_.size() + below.names + 2 > kInodesMax) return pb::STATUS_ENOSPC;
     if (attributes_.bytes() >= kAttributeBytesMax) {
-        return {pb::STATUS_ENOSPC, "There is no room for more extended attributes"};
+        return {pb::STATUS_ENOSPC, "no space left for extended attributes"};
     }
     return to_parent == 0 ? Outcome() : check_room(to_parent, {below.bytes, below.names + 1}, {}, when);
 }
@@ -158,7 +158,7 @@ Outcome Namespace::snapshot_directory(const pb::SnapshotDirectory& request, cons
     if (Outcome outcome = check_changeable(id); !outcome.ok()) return outcome;
     uint64_t snapshots = inodes_.find_entry(id, kSnapshots);
     if (snapshots != 0 && !inodes_.at(snapshots).is_apart()) {
-        return {pb::STATUS_EEXIST, "Somebody else has something named .snapshots there: give it another name"};
+        return {pb::STATUS_EEXIST, "an entry named .snapshots exists there and is owned by another user; rename it"};
     }
     if (snapshots != 0 && inodes_.find_entry(snapshots, request.name()) != 0) return pb::STATUS_EEXIST;
     if (Outcome room = check_room_to_copy(id, 0, when); !room.ok()) return room;

@@ -16,7 +16,7 @@ namespace sandstore {
 
 namespace {
 
-constexpr std::string_view kExceeded = "The quota of a directory is used up (sandstore quota show)";
+constexpr std::string_view kExceeded = "directory quota exceeded; see `sandstore quota show`";
 
 bool goes_beyond(unsigned __int128 used, unsigned __int128 more, unsigned __int128 less, unsigned __int128 bound) {
     return bound != 0 && more > less && used + (more - less) > bound;
@@ -192,7 +192,7 @@ Outcome Namespace::check_bound(const Inode& inode, std::string_view name, std::s
     const bool is_number = !value.empty() && value.size() <= TreeUsage::kDigitsMax && value.front() != '0' &&
                            value.find_first_not_of("0123456789") == std::string_view::npos;
     if (is_number) return {};
-    return {pb::STATUS_EINVAL, "A quota is a number from 1 on"};
+    return {pb::STATUS_EINVAL, "a quota must be a positive integer"};
 }
 
 void Namespace::learn_bounds(uint64_t directory) {
@@ -316,8 +316,8 @@ void Namespace::check_usage() const {
         const uint64_t id = at.key();
         if (!at.value().is_directory()) {
             const auto home = homes.find(id);
-            SANDSTORE_CHECK(home_of(id) == (home == homes.end() ? 0 : home->second), "inode ", id, " is at home in ",
-                            home_of(id));
+            SANDSTORE_CHECK(home_of(id) == (home == homes.end() ? 0 : home->second), "inode ", id,
+                            " is accounted to directory ", home_of(id));
             continue;
         }
         const TreeAmount counted = usage_.below(id);

@@ -11,7 +11,7 @@ Outcome parse_path(std::string_view path, ParsedPath* parsed) {
     parsed->wants_directory = !path.empty() && path.back() == '/';
     parsed->ends_in_dot = false;
     if (path.size() > kPathBytesMax) return pb::STATUS_ENAMETOOLONG;
-    if (path.find('\0') != std::string_view::npos) return {pb::STATUS_EINVAL, "A path must not contain a NUL byte"};
+    if (path.find('\0') != std::string_view::npos) return {pb::STATUS_EINVAL, "a path must not contain a NUL byte"};
     size_t begin = 0;
     while (begin < path.size()) {
         if (path[begin] == '/') {
@@ -23,7 +23,7 @@ Outcome parse_path(std::string_view path, ParsedPath* parsed) {
         begin = end;
         parsed->ends_in_dot = part == ".";
         if (part == ".") continue;
-        if (part == "..") return {pb::STATUS_EINVAL, "A path must not contain '..'"};
+        if (part == "..") return {pb::STATUS_EINVAL, "a path must not contain '..'"};
         if (part.size() > kNameBytesMax) return pb::STATUS_ENAMETOOLONG;
         parsed->parts.push_back(part);
     }

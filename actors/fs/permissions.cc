@@ -13,7 +13,7 @@ namespace sandstore {
 namespace {
 
 constexpr int kHomesMax = 64;  // Of a file with names in many directories: so many are tried.
-constexpr std::string_view kNotExported = "This is in none of your exports";
+constexpr std::string_view kNotExported = "the path is outside your exports";
 
 // Of two exports of one directory the more generous one counts, as a user has the rights of all their groups.
 int generosity(const pb::Export* rule) {
@@ -181,7 +181,7 @@ bool Permissions::has_rights(const Reached& what, uint32_t rights) const {
 
 Outcome Permissions::check_exported(const Reached& what, bool to_change) const {
     if (what.rule == nullptr) return {pb::STATUS_EACCES, kNotExported};
-    if (to_change && !what.rule->writable()) return {pb::STATUS_EROFS, "This is exported to you for reading only"};
+    if (to_change && !what.rule->writable()) return {pb::STATUS_EROFS, "the path is exported to you read-only"};
     return {};
 }
 

@@ -9,10 +9,10 @@ namespace sandstore {
 namespace {
 
 constexpr uint32_t kStickyBit = 01000;
-constexpr std::string_view kOwnerOnly = "Only its owner may do this";
-constexpr std::string_view kRootOnly = "This needs the rights of root";
-constexpr std::string_view kOtherGroup = "You are not in that group";
-constexpr std::string_view kHoldsExport = "One of your exports is here, or below";
+constexpr std::string_view kOwnerOnly = "only the owner may do this";
+constexpr std::string_view kRootOnly = "this requires root permissions";
+constexpr std::string_view kOtherGroup = "you are not a member of that group";
+constexpr std::string_view kHoldsExport = "the path is or contains one of your exports";
 
 }  // namespace
 
@@ -214,7 +214,9 @@ Outcome Permissions::may_set(const Place& place, const pb::SetAttributes& reques
     }
     const bool is_for_owner = request.has_mode() || request.has_uid() || request.has_gid() || request.has_copies() ||
                               request.has_coding() || request.has_access_time_us() || request.has_modify_time_us();
-    if (what.is_upload) return is_for_owner ? Outcome(pb::STATUS_EPERM, "An upload has no attributes yet") : Outcome();
+    if (what.is_upload)
+        return is_for_owner ? Outcome(pb::STATUS_EPERM, "an upload has no attributes until it is published")
+                            : Outcome();
     if (is_root(what)) return {};
     if (!owns(what)) {
         if (is_for_owner) return {pb::STATUS_EPERM, kOwnerOnly};
@@ -266,7 +268,9 @@ Outcome Permissions::may_set_attribute(const pb::SetExtendedAttribute& request) 
 
 Outcome Permissions::may_use_lease(uint64_t id) const {
     const Namespace::Lease* lease = files_.leases_.find(id);
-    return lease == nullptr || lease->session == session_ ? Outcome() : Outcome(pb::STATUS_EPERM, "Not your lease");
+    return lease == nullptr || lease->session == session_
+               ? Outcome()
+               : Outcome(pb::STATUS_EPERM, "the lease belongs to another session");
 }
 
 // An upload takes the owner of what it replaces: that is writing to a file, and for its owner alone of anything else.
@@ -319,7 +323,7 @@ Outcome Permissions::check_all_below(const Reached& top, Check check) const {
     if (is_root(top) || !inode_of(top).is_directory()) return {};
     if (files_.usage_.below(top.id).names > kTreeNamesMax) {
         return {pb::STATUS_INVALID_ARGUMENT,
-                "More than 2048 files in one step need the rights of root: do it in parts"};
+                "an operation on more than 2048 files at once requires root permissions; split it up"};
     }
     Outcome outcome;
     for (std::vector<Reached> left = {top}; !left.empty() && outcome.ok();) {
@@ -361,8 +365,9 @@ Outcome Permissions::may_copy_tree(const pb::CopyTree& request) {
     if (above_exports_.contains(from.target.id)) return {pb::STATUS_EPERM, kHoldsExport};
     if (is_squashed(from.target) != is_squashed(to.directory)) return pb::STATUS_EXDEV;
     const auto may_copy = [this](const Place& entry) {
-        return owns(entry.target) ? may(entry.target, kRead)
-                                  : Outcome(pb::STATUS_EPERM, "Only what is your own can be cloned: copy it instead");
+        return owns(entry.target)
+                   ? may(entry.target, kRead)
+                   : Outcome(pb::STATUS_EPERM, "only files that you own can be cloned; copy them instead");
     };
     const Outcome top = may_copy(from);
     return top.ok() ? check_all_below(from.target, may_copy) : top;

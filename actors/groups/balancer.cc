@@ -217,7 +217,7 @@ void Balancer::ask_for_leader(const pb::Group& group, const std::string& node, C
         const bool is_new = !asked_.contains(replica.node()) && up_.contains(replica.node());
         if (next.empty() && is_new) next = replica.node();
     }
-    if (next.empty()) return put_off("nobody knows its leader", context);
+    if (next.empty()) return put_off("the group's leader is unknown", context);
     asked_.insert(next);
     asked_last_ = next;
     ask(Step::kLeader, raft_of(next, group.id()), message_of(pb::RaftStatusRequest()), context);
@@ -270,7 +270,7 @@ void Balancer::split(const pb::Group& group, const pb::RaftStatus& status, Conte
         founder->set_id(voter);
         if (storage != now.storages().end()) founder->set_storage(storage->storage());
     }
-    context.info("A table's group is split", {{"group", group.id()}, {"table", group.name()}});
+    context.info("Splitting a table group", {{"group", group.id()}, {"table", group.name()}});
     propose(group.id(), std::move(mutation), context);
 }
 
@@ -280,12 +280,12 @@ void Balancer::split(const pb::Group& group, const pb::RaftStatus& status, Conte
 void Balancer::bring_to(const pb::Group& group, const pb::RaftStatus& status, Context& context) {
     const pb::RaftConfiguration& now = status.configuration();
     if (!now.old_voters().empty() || status.configuration_index() > status.commit_index()) {
-        return put_off("another change of it is on its way", context);
+        return put_off("another change to the group is in progress", context);
     }
     // It has begun on a majority when an entry of its own is committed, behind the snapshot that it was given.
     const bool is_as_given =
         status.commit_index() == status.snapshot_index() && status.configuration_index() == status.snapshot_index();
-    if (group.begins() && is_as_given) return put_off("it begins", context);
+    if (group.begins() && is_as_given) return put_off("the group is starting", context);
     const std::set<std::string> voters(now.voters().begin(), now.voters().end());
     const std::set<std::string> learners(now.learners().begin(), now.learners().end());
     std::set<std::string> wanted;
@@ -354,14 +354,14 @@ void Balancer::on_propose_reply(const pb::ProposeReply& reply, Context& context)
 
 void Balancer::on_recorded(const pb::Status& status, Context& context) {
     if (status.code() != pb::STATUS_OK) return put_off(status.message(), context);
-    if (!why_.empty()) context.info("A table's replica moves", {{"group", group_}, {"why", why_}});
+    if (!why_.empty()) context.info("Moving a table group replica", {{"group", group_}, {"why", why_}});
     why_.clear();
     go_on_soon(kSoonUs, context);
 }
 
 void Balancer::put_off(std::string_view why, Context& context) {
     why_.clear();
-    context.debug("a group's move waits", {{"group", group_}, {"reason", why}});
+    context.debug("Group move postponed", {{"group", group_}, {"reason", why}});
     put_off_us_[group_] = context.now_us() + kRetryUs;
     go_on_soon(0, context);
 }

@@ -65,15 +65,15 @@ void Balancer::merge(const pb::Group& group, const pb::RaftStatus& status, Conte
         return ask(Step::kMembership, raft_of(asked_last_, group.id()), message_of(std::move(raise)), context);
     }
     const auto upper = groups_.find(merge_->id);
-    if (upper == groups_.end()) return put_off("its neighbour is gone", context);
+    if (upper == groups_.end()) return put_off("the adjacent group no longer exists", context);
     if (group.id() == merge_->into) {
-        if (status.disk_full()) return put_off("there is no room for its neighbour's rows", context);
+        if (status.disk_full()) return put_off("no disk space for the adjacent group's rows", context);
         group_ = merge_->id;
         asked_.clear();
         return ask_for_leader(upper->second, "", context);
     }
-    if (!groups_.contains(merge_->into)) return put_off("its neighbour is gone", context);
-    context.info("Two ranges of a table become one",
+    if (!groups_.contains(merge_->into)) return put_off("the adjacent group no longer exists", context);
+    context.info("Merging two ranges of a table",
                  {{"group", merge_->into}, {"takes", merge_->id}, {"table", group.name()}});
     record_merge(*merge_, false, context);
 }

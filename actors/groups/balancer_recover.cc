@@ -11,17 +11,17 @@ namespace sandstore {
 void Balancer::on_mutation(const Message& message, Context& context) {
     const pb::RecoverGroup& wanted = message->mutation().recover_group();
     const auto group = groups_.find(wanted.id());
-    if (!leads_) return refuse(reply_to(message), pb::STATUS_NOT_LEADER, "This node does not lead", context);
+    if (!leads_) return refuse(reply_to(message), pb::STATUS_NOT_LEADER, "this node is not the leader", context);
     if (recovery_ && recovery_->group.id() == wanted.id()) {  // The same question, sent again.
         recovery_->asker = reply_to(message);
         return;
     }
-    if (recovery_) return refuse(reply_to(message), pb::STATUS_EBUSY, "Another group is being recovered", context);
+    if (recovery_) return refuse(reply_to(message), pb::STATUS_EBUSY, "another group is being recovered", context);
     if (group == groups_.end()) {
-        return refuse(reply_to(message), pb::STATUS_ENOENT, "There is no such group", context);
+        return refuse(reply_to(message), pb::STATUS_ENOENT, "the group does not exist", context);
     }
     if (group->second.epoch() != wanted.epoch()) {
-        return refuse(reply_to(message), pb::STATUS_ESTALE, "Somebody has changed the group since", context);
+        return refuse(reply_to(message), pb::STATUS_ESTALE, "the group was modified concurrently; try again", context);
     }
     recovery_.emplace();
     recovery_->asker = reply_to(message);
@@ -44,7 +44,8 @@ void Balancer::on_recovery_answer(const Message& message, Context& context) {
         const bool may_have_more = replica.phase() != pb::GroupReplica::COMES && up_.contains(replica.node()) &&
                                    !recovery.answers.contains(replica.node());
         if (!may_have_more) continue;
-        const std::string sentence = str_cat(replica.node(), " is up, and has yet to start the group: try again soon");
+        const std::string sentence =
+            str_cat(replica.node(), " is up but has not started the group yet; try again shortly");
         return refuse(recovery.asker, pb::STATUS_EBUSY, sentence, context);
     }
     pb::Status why;

@@ -210,7 +210,7 @@ void GroupHost::confirm(Context& context) {
     step_ = Step::kConfirm;
     confirmed_index_ = known_index_;
     if (is_told_by_others_) {
-        if (first_leader_.empty()) return try_again_later("nobody is known to lead the first group", context);
+        if (first_leader_.empty()) return try_again_later("the root group has no known leader", context);
         pb::Query query;
         query.mutable_list_groups();
         const Address leader(first_leader_, pb::ACTOR_FILES);
@@ -251,9 +251,9 @@ void GroupHost::ask_disk(Step step, uint32_t group, DiskCall call, Context& cont
 // What was begun is begun again from what is known then.
 void GroupHost::try_again_later(std::string_view why, Context& context) {
     if (step_ == Step::kConfirm) {
-        context.debug("The groups of this node wait for the first group's leader", {{"reason", why}});
+        context.debug("Table groups are waiting for the root group's leader", {{"reason", why}});
     } else {
-        context.warn("A group's files cannot be seen to; it is tried again", {{"group", group_}, {"error", why}});
+        context.warn("Cannot access a group's files; retrying", {{"group", group_}, {"error", why}});
     }
     retry_ = context.arm_timer(kRetryUs, kRetryTimer);
 }
@@ -265,8 +265,8 @@ std::string GroupHost::mark_of(uint32_t group) const {
 void GroupHost::on_disk_reply(const pb::DiskReply& reply, Context& context) {
     if (reply.sync_failed()) {
         return context.fail_stop(
-            str_cat("The marks of groups could not be written: ", describe_failure(call_.request, reply),
-                    ". Check the disk, then start the node again"));
+            str_cat("Cannot write the group marker files: ", describe_failure(call_.request, reply),
+                    ". Check the disk, then restart the node"));
     }
     if (reply.error() != 0) return try_again_later(describe_failure(call_.request, reply), context);
     switch (step_) {

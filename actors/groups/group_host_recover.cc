@@ -34,7 +34,7 @@ void GroupHost::end_former_lives(const google::protobuf::RepeatedPtrField<pb::Gr
     for (const pb::Group& group : groups) {
         const auto life = running_.find(group.id());
         if (life == running_.end() || group.recovered_at() <= life->second) continue;
-        context.warn("A group was recovered after its majority was lost: what this node has of it is of before",
+        context.warn("Group was recovered after losing its majority; this node's replica predates the recovery",
                      {{"group", group.id()}, {"goes_on_here", is_survivor(group)}});
         end(group.id(), context);
     }

@@ -10,16 +10,16 @@ namespace sandstore {
 
 GroupMetrics::GroupMetrics(MetricsRegistry& registry)
     : registry_(registry),
-      hosted_(registry.gauge("sandstore_groups", "Replicas of tables' groups on this node.")),
-      led_(registry.gauge("sandstore_groups_led", "Tables' groups that this node leads.")),
-      asleep_(registry.gauge("sandstore_groups_asleep", "Replicas of tables' groups here that sleep.")),
+      hosted_(registry.gauge("sandstore_groups", "Table group replicas on this node.")),
+      led_(registry.gauge("sandstore_groups_led", "Table groups that this node leads.")),
+      asleep_(registry.gauge("sandstore_groups_asleep", "Table group replicas on this node that are idle (quiesced).")),
       leaderless_(registry.gauge("sandstore_groups_leaderless",
-                                 "Replicas of tables' groups here that know of no leader of their group.")) {}
+                                 "Table group replicas on this node that have no known leader.")) {}
 
 GroupMetrics::Counters GroupMetrics::make_counters(const std::string& label) {
-    return {registry_.counter("sandstore_group_commits_total", "Entries committed in the logs of tables' groups here.",
+    return {registry_.counter("sandstore_group_commits_total", "Entries committed in table groups on this node.",
                               {{"group", label}}),
-            registry_.counter("sandstore_group_elections_total", "Terms that began in tables' groups here.",
+            registry_.counter("sandstore_group_elections_total", "Raft terms started in table groups on this node.",
                               {{"group", label}})};
 }
 

@@ -39,15 +39,16 @@ std::string choose_survivor(const pb::Group& group, const std::map<std::string, 
         if (newest == nullptr || known.configuration_index() > newest->configuration_index()) newest = &known;
     }
     if (newest == nullptr) {
-        *why = make_status(pb::STATUS_INVALID_ARGUMENT,
-                           str_cat("No node that answers has anything of group ", group.id()));
+        *why =
+            make_status(pb::STATUS_INVALID_ARGUMENT, str_cat("no reachable node has a replica of group ", group.id()));
         return "";
     }
     const pb::RaftConfiguration& members = newest->configuration();
     const bool has_majority = is_majority(members.voters(), found) &&
                               (members.old_voters().empty() || is_majority(members.old_voters(), found));
     if (has_majority) {
-        *why = make_status(pb::STATUS_EEXIST, str_cat("Group ", group.id(), " has a majority, and goes on by itself"));
+        *why = make_status(pb::STATUS_EEXIST,
+                           str_cat("group ", group.id(), " still has a majority and needs no recovery"));
         return "";
     }
     // Whoever votes has acknowledged entries; who is still learning may lack many. What is known as committed counts

@@ -315,7 +315,7 @@ void GroupLogs::on_request_failed(const Message& message, Context& context) {
     const RequestId request = message->reply_to();
     if (request == back_request_) {
         return context.fail_stop(
-            str_cat("The log of the groups cannot be read back: ", message->request_failed().status().message()));
+            str_cat("Cannot read the table groups' log: ", message->request_failed().status().message()));
     }
     if (request == move_request_) {
         move_request_ = 0;

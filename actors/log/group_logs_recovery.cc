@@ -36,7 +36,7 @@ void GroupLogs::on_close(uint32_t group, const ReplyTo& asker, Context& context)
 
 void GroupLogs::begin(Context& context) {
     if (state_ != State::kIdle) return;
-    SANDSTORE_CHECK(start_, "a group comes before the settings of its log");
+    SANDSTORE_CHECK(start_, "a group was started before the log was configured");
     state_ = State::kRecovering;
     pb::StartLog log = *start_;
     log.set_of_groups(true);

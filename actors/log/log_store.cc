@@ -9,13 +9,13 @@ namespace sandstore {
 
 LogStore::Metrics::Metrics(MetricsRegistry& registry)
     : sync_seconds(registry.histogram("sandstore_wal_fsync_duration_seconds",
-                                      "One write to the log with its sync, on the disk.")),
+                                      "Duration of one write to the Raft log, including its fsync.")),
       bytes(registry.counter("sandstore_wal_append_bytes_total", "Bytes written to the log, block headers included.")),
       blocks(registry.counter("sandstore_wal_blocks_total", "Blocks written to the log: one sync each.")),
       records(registry.counter("sandstore_wal_records_total", "Records written to the log.")),
-      writes(registry.counter("sandstore_wal_writes_total", "Writes of Raft made durable; several may share a block.")),
-      segments_made(registry.counter("sandstore_wal_segments_made_total", "Segments of the log begun.")),
-      segments(registry.gauge("sandstore_wal_segments", "Segments of the log on disk.")),
+      writes(registry.counter("sandstore_wal_writes_total", "Raft writes made durable; several may share a block.")),
+      segments_made(registry.counter("sandstore_wal_segments_made_total", "Log segments created.")),
+      segments(registry.gauge("sandstore_wal_segments", "Log segments on disk.")),
       last_index(registry.gauge("sandstore_wal_last_index", "Last index that is durable on this node.")) {}
 
 LogStore::LogStore() = default;
@@ -52,12 +52,12 @@ void LogStore::on_start_log(const pb::StartLog& start, Context& context) {
     if (start_.segment_bytes() == 0) start_.set_segment_bytes(kSegmentBytesDefault);
     start_.set_segment_bytes(round_up(start_.segment_bytes(), kSegmentHeaderBytes));
     if (start_.segment_bytes() < kSegmentBytesMin || start_.segment_bytes() > kSegmentBytesMax) {
-        return stop(str_cat("The log's segments cannot be ", start.segment_bytes(), " bytes long: from ",
-                            kSegmentBytesMin, " to ", kSegmentBytesMax, " is possible"),
+        return stop(str_cat("Invalid log segment size ", start.segment_bytes(), ": it must be between ",
+                            kSegmentBytesMin, " and ", kSegmentBytesMax, " bytes"),
                     context);
     }
     if (start.cluster_id().size() > kIdBytesMax || start.node_id().size() > kIdBytesMax) {
-        return stop(str_cat("The cluster id and the node id may be ", kIdBytesMax, " bytes long at most"), context);
+        return stop(str_cat("The cluster id and the node id must be at most ", kIdBytesMax, " bytes long"), context);
     }
     metrics_ = std::make_unique<Metrics>(context.metrics());
     state_ = State::kRecovering;
@@ -72,7 +72,7 @@ void LogStore::ask_recovery(Context& context) {
 
 void LogStore::on_recovery_reply(const pb::DiskReply& reply, const Payload& payload, Context& context) {
     if (is_out_of_space(reply) && !reply.sync_failed()) {
-        context.warn("The disk is full; the log waits for space",
+        context.warn("The disk is full; the Raft log is waiting for space",
                      {{"error", describe_failure(recovery_call_.request, reply)}});
         context.arm_timer(kOutOfSpaceRetryUs, kRetryRecovery);
         return;
@@ -148,7 +148,7 @@ void LogStore::on_disk_reply(Message message, Context& context) {
     const bool repeatable = request == write_request_ || request == spare_request_ || request == drop_request_ ||
                             request == recovery_request_;
     if (repeatable && is_passing_disk_error(reply.error()) && !reply.sync_failed()) {
-        context.warn("The disk is short of something for a moment; the log tries again", {{"errno", reply.error()}});
+        context.warn("Temporary resource shortage on the log disk; retrying", {{"errno", reply.error()}});
         if (request == write_request_) forget_roll(reply.failed_operation());
         return ask_again_later(request, context);
     }
@@ -190,8 +190,8 @@ void LogStore::on_request_failed(const Message& message, Context& context) {
     // Refused before it had any effect: there is only a queue to wait for.
     const bool busy = status.code() == pb::STATUS_RESOURCE_EXHAUSTED;
     if (!busy) {
-        return stop(str_cat("The log's disk does not answer: ", status.message(),
-                            ". Check the disk, then start the node again"),
+        return stop(str_cat("The Raft log's disk is not responding: ", status.message(),
+                            ". Check the disk, then restart the node"),
                     context);
     }
     ask_again_later(request, context);

@@ -58,11 +58,11 @@ void LogStore::on_drop_reply(const pb::DiskReply& reply, Context& context) {
     if (reply.error() != 0) {
         const std::string failure = describe_failure(drop_call_.request, reply);
         if (reply.sync_failed()) {
-            return stop(str_cat("An old segment of the log could not be dropped: ", failure,
-                                ". Check the disk, then start the node again"),
-                        context);
+            return stop(
+                str_cat("Cannot remove an old log segment: ", failure, ". Check the disk, then restart the node"),
+                context);
         }
-        context.warn("An old segment of the log could not be dropped; it is tried again", {{"error", failure}});
+        context.warn("Cannot remove an old log segment; retrying", {{"error", failure}});
         drop_waits_for_retry_ = true;
         context.arm_timer(kOutOfSpaceRetryUs, kRetryDrop);
         return;

@@ -23,11 +23,11 @@ void LogStore::on_log_read(const Message& message, Context& context) {
     }
     if (state_ != State::kRunning || read.first_index() < index_.first_index() ||
         read.first_index() >= readable_end()) {
-        return reply_records(to, pb::STATUS_ENOENT, "the log does not hold this entry durably", read.first_index(),
+        return reply_records(to, pb::STATUS_ENOENT, "this entry is not durable in the log", read.first_index(),
                              context);
     }
     if (reads_.size() >= kReadsMax) {
-        return reply_records(to, pb::STATUS_RESOURCE_EXHAUSTED, "too many reads of the log at once", read.first_index(),
+        return reply_records(to, pb::STATUS_RESOURCE_EXHAUSTED, "too many concurrent log reads", read.first_index(),
                              context);
     }
     DiskCall call;
@@ -95,18 +95,19 @@ std::unique_ptr<LogStore::PendingRead> LogStore::plan_read(const pb::LogRead& re
 void LogStore::on_read_reply(const PendingRead& read, const pb::DiskReply& reply, const Payload& payload,
                              Context& context) {
     constexpr std::string_view kAdvice =
-        ". Entries that this node had acknowledged cannot be read. Check the disk; if a majority of the cluster is "
-        "healthy, remove this node's data directory and let it join again";
+        ". Entries that this node acknowledged are unreadable. Check the disk; if a majority of the cluster is "
+        "healthy, remove this node's data directory and let it rejoin";
     if (is_passing_disk_error(reply.error())) {
         const std::string why = describe_failure(read.call.request, reply);
         return reply_records(read.reply_to, pb::STATUS_UNAVAILABLE, why, read.first_index, context);
     }
     if (reply.error() != 0) {
-        return stop(str_cat("The log cannot be read: ", describe_failure(read.call.request, reply), kAdvice), context);
+        return stop(str_cat("Cannot read the Raft log: ", describe_failure(read.call.request, reply), kAdvice),
+                    context);
     }
     const std::string& file = read.call.request.operations(0).read().file();
     if (payload.size() != read.read_bytes) {
-        return stop(str_cat("The log cannot be read: ", file, " is shorter than it was", kAdvice), context);
+        return stop(str_cat("Cannot read the Raft log: ", file, " has been truncated", kAdvice), context);
     }
     Payload records;
     for (const PendingRead::Run& run : read.runs) records.append(payload.slice(run.offset, run.bytes));
@@ -116,7 +117,7 @@ void LogStore::on_read_reply(const PendingRead& read, const pb::DiskReply& reply
     uint64_t expected = read.first_index;
     while (reader.next(&record) && record.index == expected) expected++;
     if (reader.damaged() || expected != read.first_index + read.record_count) {
-        return stop(str_cat("The log is damaged: entry ", expected, " read from ", file, " or after it is wrong",
+        return stop(str_cat("The log is damaged: entry ", expected, " read from ", file, " or later is invalid",
                             reader.damaged() ? ": " : "", reader.problem(), kAdvice),
                     context);
     }

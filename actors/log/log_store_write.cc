@@ -175,14 +175,14 @@ void LogStore::on_write_reply(const pb::DiskReply& reply, Context& context) {
         const std::string failure = describe_failure(write_call_.request, reply);
         // Making the segment is all that may need space.
         if (is_out_of_space(reply) && !reply.sync_failed() && reply.failed_operation() < roll_operations_) {
-            context.warn("The disk is full; the log waits for space", {{"error", failure}});
+            context.warn("The disk is full; the Raft log is waiting for space", {{"error", failure}});
             write_waits_for_retry_ = true;
             tell_space(true, failure, context);
             context.arm_timer(kOutOfSpaceRetryUs, kRetryWrite);
             return;
         }
-        return stop(str_cat("The log could not be written: ", failure,
-                            ". What is on disk is unknown now. Check the disk, then start the node again"),
+        return stop(str_cat("Cannot write the Raft log: ", failure,
+                            ". The state of the data on disk is unknown. Check the disk, then restart the node"),
                     context);
     }
     metrics_->sync_seconds.observe_us(reply.elapsed_us());
@@ -254,12 +254,12 @@ void LogStore::on_spare_reply(const pb::DiskReply& reply, Context& context) {
         case SpareMaker::Progress::kDone:
             return add_spare(std::move(made), context);
         case SpareMaker::Progress::kOutOfSpace: {
-            const std::string why =
-                reply.error() == 0 ? str_cat("only ", reply.free_bytes(), " bytes are free, some of them for snapshots")
-                                   : describe_failure(spare_call_.request, reply);
+            const std::string why = reply.error() == 0 ? str_cat("only ", reply.free_bytes(),
+                                                                 " bytes are free, and some are reserved for snapshots")
+                                                       : describe_failure(spare_call_.request, reply);
             if (!full_ || write_waits_for_spare_) {
-                context.warn(write_waits_for_spare_ ? "The disk is full; writes to the log wait for space"
-                                                    : "The disk is full; the log's next segment cannot be made",
+                context.warn(write_waits_for_spare_ ? "The disk is full; writes to the Raft log are waiting for space"
+                                                    : "The disk is full; cannot create the next log segment",
                              {{"error", why}});
             }
             tell_space(true, why, context);
@@ -267,10 +267,9 @@ void LogStore::on_spare_reply(const pb::DiskReply& reply, Context& context) {
             return;
         }
         case SpareMaker::Progress::kFailed:
-            return stop(
-                str_cat("The log's next segment could not be made: ", describe_failure(spare_call_.request, reply),
-                        ". Check the disk, then start the node again"),
-                context);
+            return stop(str_cat("Cannot create the next log segment: ", describe_failure(spare_call_.request, reply),
+                                ". Check the disk, then restart the node"),
+                        context);
     }
 }
 

@@ -63,7 +63,7 @@ bool RecordReader::next(Record* record) {
     take(header.encoded_bytes(), &record->bytes);
     record->data = record->bytes.slice(kRecordHeaderBytes, header.data_bytes);
     if (crc32c(record->data, header_crc(encoded)) != get_integer<uint32_t>(encoded + kCrcAt)) {
-        return fail(str_cat("the checksum of record ", header.index, " at offset ", start, " is wrong"));
+        return fail(str_cat("checksum mismatch in record ", header.index, " at offset ", start));
     }
     return true;
 }
@@ -79,7 +79,7 @@ bool RecordReader::next_header(RecordHeader* header) {
 
 bool RecordReader::decode_header(const char* encoded, RecordHeader* header) {
     if (left_ < kRecordHeaderBytes) {
-        return fail(str_cat("a record header is cut off at offset ", offset(), ": ", left_, " bytes are left"));
+        return fail(str_cat("a record header is truncated at offset ", offset(), ": ", left_, " bytes are left"));
     }
     header->data_bytes = get_integer<uint32_t>(encoded + kLengthAt);
     header->term = get_integer<uint64_t>(encoded + kTermAt);
@@ -92,7 +92,7 @@ bool RecordReader::decode_header(const char* encoded, RecordHeader* header) {
         return fail(str_cat("the record at offset ", offset(), " has the unknown type ", header->type));
     }
     if (header->encoded_bytes() > left_) {
-        return fail(str_cat("the record at offset ", offset(), " is cut off: ", header->encoded_bytes(),
+        return fail(str_cat("the record at offset ", offset(), " is truncated: ", header->encoded_bytes(),
                             " bytes long, ", left_, " are left"));
     }
     return true;

@@ -14,8 +14,8 @@ namespace {
 constexpr size_t kHeadersInOneRead = LogRecovery::kReadBytes / kSegmentHeaderBytes;
 
 constexpr std::string_view kDamageAdvice =
-    ". Acknowledged entries may be gone, so this node does not start. Restore the file, or if a majority of the "
-    "cluster is healthy, remove this node's data directory and let it join again";
+    ". Acknowledged entries may be lost, so this node refuses to start. Restore the file, or if a majority of the "
+    "cluster is healthy, remove this node's data directory and let it rejoin";
 
 bool same(const pb::HardState& a, const pb::HardState& b) {
     return a.term() == b.term() && a.voted_for() == b.voted_for();
@@ -35,8 +35,8 @@ DiskCall LogRecovery::begin() {
 LogRecovery::Progress LogRecovery::on_reply(const DiskCall& call, const pb::DiskReply& reply, const Payload& payload,
                                             DiskCall* next) {
     if (reply.error() != 0) {
-        return refuse(str_cat("The log cannot be read back: ", describe_failure(call.request, reply),
-                              ". Check the disk, then start the node again"));
+        return refuse(str_cat("Cannot read the Raft log: ", describe_failure(call.request, reply),
+                              ". Check the disk, then restart the node"));
     }
     switch (phase_) {
         case Phase::kList:
@@ -96,7 +96,7 @@ LogRecovery::Progress LogRecovery::on_headers(const Payload& payload, DiskCall* 
         Segment& segment = segments_[place_];
         // A shorter file gave fewer bytes.
         const size_t length = std::min<uint64_t>(segment.size_bytes, kSegmentHeaderBytes);
-        if (offset + length > bytes.size()) return damaged(0, "could be read only in part");
+        if (offset + length > bytes.size()) return damaged(0, "could only be read partially");
         if (!check_header(&segment, std::string_view(bytes).substr(offset, length))) return Progress::kRefused;
         offset += length;
     }
@@ -120,7 +120,7 @@ bool LogRecovery::check_header(Segment* segment, std::string_view bytes) {
         case HeaderCheck::kValid:
             break;
         case HeaderCheck::kUnknownVersion:
-            refuse(str_cat(file, " has format version ", version, ", and this program reads version ",
+            refuse(str_cat(file, " has format version ", version, ", but this binary reads version ",
                            kSegmentFormatVersion, ": run the version of sandstore that wrote it"));
             return false;
         case HeaderCheck::kDamaged:
@@ -129,12 +129,12 @@ bool LogRecovery::check_header(Segment* segment, std::string_view bytes) {
     }
     if (header.cluster_id != start_.cluster_id() || header.node_id != start_.node_id()) {
         refuse(str_cat(file, " belongs to node ", header.node_id, " of cluster ", header.cluster_id,
-                       ", and this is node ", start_.node_id(), " of cluster ", start_.cluster_id(),
+                       ", but this is node ", start_.node_id(), " of cluster ", start_.cluster_id(),
                        ": start it with its own data directory, or with an empty one"));
         return false;
     }
     if (header.number != segment->number) {
-        damaged(0, str_cat("says that it is segment ", header.number));
+        damaged(0, str_cat("has the header of segment ", header.number));
         return false;
     }
     if (header.segment_bytes != segment->size_bytes) {
@@ -149,7 +149,7 @@ bool LogRecovery::check_order() {
     for (size_t i = 1; i < segments_.size(); i++) {
         if (segments_[i].number == segments_[i - 1].number + 1) continue;
         refuse(str_cat(segment_file(start_.directory(), segments_[i - 1].number + 1),
-                       " is missing, and later segments are there", kDamageAdvice));
+                       " is missing, but later segments exist", kDamageAdvice));
         return false;
     }
     return true;
@@ -165,7 +165,7 @@ LogRecovery::Progress LogRecovery::enter_segment(DiskCall* next) {
     if (header.first_sequence != result_.next_sequence || header.first_index != index.last_index() + 1 ||
         header.last_index != index.last_index() || header.last_term != index.last_term() ||
         !same(header.hard_state, result_.hard_state)) {
-        return damaged(0, "does not continue the segment before it");
+        return damaged(0, "does not continue the previous segment");
     }
     window_.clear();
     last_block_.clear();
@@ -210,14 +210,14 @@ LogRecovery::Walk LogRecovery::walk_block() {
     const bool of_a_former_life = header->salt != current().header.salt || header->sequence < result_.next_sequence;
     if (of_a_former_life && !planted("recycled-bytes-taken-for-records")) return bad_block("");
     if (header->sequence > result_.next_sequence) {
-        damaged(position_, str_cat("has block ", header->sequence, " in the place of block ", result_.next_sequence));
+        damaged(position_, str_cat("has block ", header->sequence, " instead of block ", result_.next_sequence));
         return Walk::kRefused;
     }
     if (header->is_seal) return bad_block("");  // The block before it is the last one.
     if (header->block_bytes() > left) return bad_block("it is longer than the file");
     if (!in_window(header->block_bytes())) return Walk::kNeedMore;
     const std::string_view body = bytes.substr(kBlockHeaderBytes, header->body_bytes);
-    if (crc32c(body) != header->body_crc && !planted("torn-tail-accepted")) return bad_block("its checksum is wrong");
+    if (crc32c(body) != header->body_crc && !planted("torn-tail-accepted")) return bad_block("checksum mismatch");
     if (!apply_block(*header, body)) return Walk::kRefused;
 
     if (in_last_segment()) {
@@ -243,7 +243,7 @@ LogRecovery::Walk LogRecovery::bad_block(std::string_view why) {
 // A block whose checksums are right must make sense.
 bool LogRecovery::apply_block(const BlockHeader& header, std::string_view body) {
     if (header.has_unknown_flags) {
-        refuse(str_cat(file_of(current()), " holds a block that this program does not know, at offset ", position_,
+        refuse(str_cat(file_of(current()), " contains a block of an unknown type at offset ", position_,
                        ": run the version of sandstore that wrote it"));
         return false;
     }
@@ -372,7 +372,7 @@ DiskCall LogRecovery::read_more() {
 bool LogRecovery::take_read(const DiskCall& call, const pb::DiskReply&, const Payload& payload) {
     const auto& read = call.request.operations(0).read();
     if (payload.size() != read.length()) {
-        damaged(read.offset(), str_cat("gave ", payload.size(), " bytes instead of ", read.length()));
+        damaged(read.offset(), str_cat("returned ", payload.size(), " bytes instead of ", read.length()));
         return false;
     }
     for (const Payload::Piece& piece : payload.pieces()) window_.append(piece.bytes);

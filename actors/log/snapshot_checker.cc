@@ -16,7 +16,7 @@ SnapshotChecker::SnapshotChecker(std::string cluster_id, uint64_t file_bytes)
 
 SnapshotChecker::Verdict SnapshotChecker::feed(const Payload& bytes) {
     for (const Payload::Piece& piece : bytes.pieces()) {
-        if (verdict_ == Verdict::kWhole) return fail(Verdict::kDamaged, "it is too long");
+        if (verdict_ == Verdict::kWhole) return fail(Verdict::kDamaged, "the file is too long");
         if (verdict_ != Verdict::kMore) return verdict_;
         const uint64_t crc_end = file_bytes_ - sizeof(uint32_t);
         if (position_ < crc_end) file_crc_ = crc32c(piece.bytes.substr(0, crc_end - position_), file_crc_);
@@ -27,7 +27,7 @@ SnapshotChecker::Verdict SnapshotChecker::feed(const Payload& bytes) {
 
 SnapshotChecker::Verdict SnapshotChecker::take(std::string_view bytes) {
     while (!bytes.empty()) {
-        if (phase_ == Phase::kEnd) return fail(Verdict::kDamaged, "it is too long");
+        if (phase_ == Phase::kEnd) return fail(Verdict::kDamaged, "the file is too long");
         const uint64_t wanted = phase_ == Phase::kSectionData ? section_left_ : expected_ - buffer_.size();
         const std::string_view part = bytes.substr(0, wanted);
         bytes.remove_prefix(part.size());
@@ -51,7 +51,7 @@ SnapshotChecker::Verdict SnapshotChecker::parse() {
     switch (phase_) {
         case Phase::kHeaderStart: {
             const std::optional<size_t> length = snapshot_header_bytes(buffer_);
-            if (!length) return fail(Verdict::kDamaged, "it does not begin with a snapshot's header");
+            if (!length) return fail(Verdict::kDamaged, "the snapshot header is missing");
             phase_ = Phase::kHeader;
             expected_ = *length;
             return buffer_.size() == expected_ ? parse_header() : Verdict::kMore;
@@ -75,12 +75,12 @@ SnapshotChecker::Verdict SnapshotChecker::parse_header() {
             return fail(Verdict::kDamaged, "its header is damaged");
         case SnapshotHeaderCheck::kUnknownVersion:
             return fail(Verdict::kUnknownVersion,
-                        str_cat("it has format version ", version, ", and this program reads version ",
+                        str_cat("it has format version ", version, ", but this binary reads version ",
                                 kSnapshotFormatVersion, ": run the version of sandstore that wrote it"));
     }
     if (cluster_id != cluster_id_) {
         return fail(Verdict::kForeign,
-                    str_cat("it belongs to cluster ", cluster_id, ", and this is cluster ", cluster_id_));
+                    str_cat("it belongs to cluster ", cluster_id, ", but this is cluster ", cluster_id_));
     }
     header_bytes_ = checked_bytes_ = position_;
     return begin_section_or_trailer();
@@ -112,7 +112,7 @@ SnapshotChecker::Verdict SnapshotChecker::parse_section_header() {
 
 SnapshotChecker::Verdict SnapshotChecker::end_section() {
     if (section_crc_ != section_.data_crc && !planted("snapshot-checksum-ignored")) {
-        return fail(Verdict::kDamaged, str_cat("the checksum of section ", section_count_, " is wrong"));
+        return fail(Verdict::kDamaged, str_cat("checksum mismatch in section ", section_count_));
     }
     section_count_++;
     checked_bytes_ = position_;
@@ -126,7 +126,7 @@ SnapshotChecker::Verdict SnapshotChecker::parse_trailer() {
     }
     const auto checksum = get_integer<uint32_t>(buffer_.data() + kSnapshotTrailerBytes - sizeof(uint32_t));
     if (checksum != file_crc_ && !planted("snapshot-checksum-ignored")) {
-        return fail(Verdict::kDamaged, "the checksum of the whole is wrong");
+        return fail(Verdict::kDamaged, "whole-file checksum mismatch");
     }
     meta_.set_file_bytes(file_bytes_);
     meta_.set_checksum(checksum);

@@ -36,8 +36,8 @@ SnapshotRecovery::Progress SnapshotRecovery::on_reply(const DiskCall& call, cons
         return Progress::kMore;
     }
     if (reply.error() != 0 && !unreadable) {
-        return refuse(str_cat("The snapshots cannot be read back: ", describe_failure(call.request, reply),
-                              ". Check the disk, then start the node again"));
+        return refuse(str_cat("Cannot read the snapshots: ", describe_failure(call.request, reply),
+                              ". Check the disk, then restart the node"));
     }
     switch (phase_) {
         case Phase::kList:
@@ -114,7 +114,7 @@ SnapshotRecovery::Progress SnapshotRecovery::on_checked(const pb::DiskReply&, co
     const File& file = files_[place_];
     switch (checker_->feed(payload)) {
         case SnapshotChecker::Verdict::kMore:
-            if (payload.empty()) return set_aside("it ends too early", next);
+            if (payload.empty()) return set_aside("it is truncated", next);
             next->read(path(file.file), checker_->fed_bytes(),
                        std::min(kReadBytes, file.bytes - checker_->fed_bytes()));
             return Progress::kMore;
@@ -134,7 +134,7 @@ SnapshotRecovery::Progress SnapshotRecovery::accept(DiskCall* next) {
     const File& file = files_[place_];
     const pb::SnapshotMeta& meta = checker_->meta();
     if (meta.index() != file.name.index || meta.term() != file.name.term) {
-        return set_aside(str_cat("it says that it ends with entry ", meta.index(), " of term ", meta.term()), next);
+        return set_aside(str_cat("its header gives the last entry as ", meta.index(), " of term ", meta.term()), next);
     }
     if (file.is_aside) return take_back(next);
     result_.kept.push_back({meta, checker_->header_bytes()});
@@ -147,8 +147,7 @@ SnapshotRecovery::Progress SnapshotRecovery::take_back(DiskCall* next) {
     const std::string file = aside.substr(0, aside.size() - kDamagedSuffix.size());
     next->rename(aside, file);
     std::erase(result_.damaged, aside);
-    notes_.push_back(
-        str_cat("the snapshot ", aside, " was set aside as damaged, and is intact: it is used again as ", file));
+    notes_.push_back(str_cat("the snapshot ", aside, " was quarantined as damaged but is intact; restored as ", file));
     phase_ = Phase::kTakeBack;
     return Progress::kMore;
 }
@@ -161,7 +160,7 @@ SnapshotRecovery::Progress SnapshotRecovery::set_aside(std::string why, DiskCall
     const std::string file = path(files_[place_].file);
     append_set_aside(next, file, &result_.damaged);
     notes_.push_back(str_cat("the snapshot ", file, " is damaged (", why, ") and is kept as ", result_.damaged.front(),
-                             "; the one before it is used"));
+                             "; using the previous snapshot"));
     phase_ = Phase::kSetAside;
     return Progress::kMore;
 }
@@ -199,8 +198,8 @@ SnapshotRecovery::Progress SnapshotRecovery::on_incoming_bytes(const Payload& pa
     result_.incoming_bytes = verdict == SnapshotChecker::Verdict::kWhole
                                  ? checker_->checked_bytes() - kSnapshotTrailerBytes
                                  : checker_->checked_bytes();
-    notes_.push_back(str_cat("receiving the snapshot of entry ", result_.incoming->index(), " goes on at byte ",
-                             result_.incoming_bytes));
+    notes_.push_back(str_cat("resuming the download of the snapshot at index ", result_.incoming->index(),
+                             " from byte ", result_.incoming_bytes));
     return clean(next);
 }
 

@@ -59,7 +59,7 @@ void SnapshotStore::on_start_snapshots(const pb::StartSnapshots& start, Context&
     start_ = start;
     if (start_.directory().empty()) start_.set_directory(std::string(kSnapshotDirectory));
     if (start_.cluster_id().size() > kClusterIdBytesMax) {
-        return stop(str_cat("The cluster id may be ", kClusterIdBytesMax, " bytes long at most"), context);
+        return stop(str_cat("The cluster id must be at most ", kClusterIdBytesMax, " bytes long"), context);
     }
     state_ = State::kRecovering;
     recovery_ = std::make_unique<SnapshotRecovery>(start_);
@@ -68,7 +68,7 @@ void SnapshotStore::on_start_snapshots(const pb::StartSnapshots& start, Context&
 
 void SnapshotStore::on_boot_reply(const pb::DiskReply& reply, const Payload& payload, Context& context) {
     if ((is_out_of_space(reply) || is_passing_disk_error(reply.error())) && !reply.sync_failed()) {
-        context.warn("The disk is full or short of something; the snapshots wait",
+        context.warn("The disk is full or temporarily out of resources; snapshot recovery is waiting",
                      {{"error", describe_failure(tasks_[kBoot].call->request, reply)}});
         return retry_later(kBoot, kOutOfSpaceRetryUs, context);
     }
@@ -140,8 +140,8 @@ void SnapshotStore::on_disk_reply(const Message& message, Context& context) {
     if (task == tasks_.end()) return context.unexpected(message);
     task->request = 0;
     if (reply.sync_failed()) {
-        return stop(str_cat("A snapshot could not be made durable: ", describe_failure(task->call->request, reply),
-                            ". What is on disk is unknown now. Check the disk, then start the node again"),
+        return stop(str_cat("Cannot sync a snapshot to disk: ", describe_failure(task->call->request, reply),
+                            ". The state of the data on disk is unknown. Check the disk, then restart the node"),
                     context);
     }
     switch (task - tasks_.begin()) {
@@ -168,16 +168,15 @@ void SnapshotStore::on_request_failed(const Message& message, Context& context) 
     }
     if (saving_ != nullptr && request == saving_->piece_request) {
         saving_->piece_request = 0;
-        return fail_save(make_status(status.code(), str_cat("the state could not be read: ", status.message())),
-                         context);
+        return fail_save(make_status(status.code(), str_cat("cannot read the state: ", status.message())), context);
     }
     const auto task = std::find_if(tasks_.begin(), tasks_.end(),
                                    [&](const TaskCall& asked) { return request != 0 && asked.request == request; });
     if (task == tasks_.end()) return;
     task->request = 0;
     if (status.code() != pb::STATUS_RESOURCE_EXHAUSTED) {
-        return stop(str_cat("The disk of the snapshots does not answer: ", status.message(),
-                            ". Check the disk, then start the node again"),
+        return stop(str_cat("The snapshot disk is not responding: ", status.message(),
+                            ". Check the disk, then restart the node"),
                     context);
     }
     // Refused before it had any effect: there is only a queue to wait for.
@@ -221,7 +220,7 @@ void SnapshotStore::retire_next(Context& context) {
 
 void SnapshotStore::on_retire_reply(const pb::DiskReply& reply, Context& context) {
     if (reply.error() != 0) {
-        context.warn("An old snapshot could not be removed; the next start of the node tries again",
+        context.warn("Cannot remove an old snapshot; will retry at the next start",
                      {{"error", describe_failure(tasks_[kRetire].call->request, reply)}});
     }
     retired_.pop_front();

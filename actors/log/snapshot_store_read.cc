@@ -20,7 +20,7 @@ void SnapshotStore::on_snapshot_read(const Message& message, Context& context) {
     reading->asked.set_term(read.term());
     reading->offset = read.offset();
     const KeptSnapshot* snapshot = find(read.index(), read.term());
-    if (snapshot == nullptr) return fail_read(*reading, pb::STATUS_ENOENT, "there is no such snapshot", context);
+    if (snapshot == nullptr) return fail_read(*reading, pb::STATUS_ENOENT, "the snapshot does not exist", context);
     reading->snapshot = *snapshot;
     const uint64_t file_bytes = snapshot->meta.file_bytes();
     const uint64_t left = file_bytes - std::min<uint64_t>(read.offset(), file_bytes);
@@ -35,7 +35,7 @@ void SnapshotStore::on_read_section(const Message& message, Context& context) {
     reading->reply_to = reply_to(message);
     reading->what = Reading::For::kSection;
     const KeptSnapshot* snapshot = find(read.index(), read.term());
-    if (snapshot == nullptr) return fail_read(*reading, pb::STATUS_ENOENT, "there is no such snapshot", context);
+    if (snapshot == nullptr) return fail_read(*reading, pb::STATUS_ENOENT, "the snapshot does not exist", context);
     reading->snapshot = *snapshot;
     reading->offset = read.offset() == 0 ? snapshot->header_bytes : static_cast<uint64_t>(read.offset());
     const uint64_t end = snapshot->meta.file_bytes() - kSnapshotTrailerBytes;
@@ -52,7 +52,7 @@ void SnapshotStore::ask_read(std::unique_ptr<Reading> reading, uint64_t length, 
         return read_later(std::move(reading), context);
     }
     if (reads_.size() >= kReadsMax) {
-        return fail_read(*reading, pb::STATUS_RESOURCE_EXHAUSTED, "too many reads of snapshots at once", context);
+        return fail_read(*reading, pb::STATUS_RESOURCE_EXHAUSTED, "too many concurrent snapshot reads", context);
     }
     const pb::SnapshotMeta& meta = reading->snapshot.meta;
     reading->length = length;
@@ -72,10 +72,10 @@ void SnapshotStore::on_read_reply(std::unique_ptr<Reading> reading, const pb::Di
         return fail_read(*reading, status.code(), status.message(), context);
     }
     if (payload.size() != reading->length && reading->what == Reading::For::kVerify) {
-        return set_aside(std::move(reading), "it is shorter than it was", context);
+        return set_aside(std::move(reading), "the file has been truncated", context);
     }
     if (payload.size() != reading->length) {
-        return fail_read(*reading, pb::STATUS_CORRUPTED, "the snapshot's file is shorter than it was", context);
+        return fail_read(*reading, pb::STATUS_CORRUPTED, "the snapshot file has been truncated", context);
     }
     if (reading->what == Reading::For::kSection) return on_section_bytes(std::move(reading), payload, context);
     if (reading->what == Reading::For::kVerify) return on_verify_bytes(std::move(reading), payload, context);
@@ -123,7 +123,7 @@ void SnapshotStore::on_section_bytes(std::unique_ptr<Reading> reading, const Pay
     Payload data = payload.slice(kSectionHeaderBytes, header->data_bytes);
     if (crc32c(data) != header->data_crc && !planted("snapshot-checksum-ignored")) {
         return fail_read(*reading, pb::STATUS_CORRUPTED,
-                         str_cat("the checksum of the section at offset ", reading->offset, " is wrong"), context);
+                         str_cat("checksum mismatch in the section at offset ", reading->offset), context);
     }
     pb::SnapshotSection section;
     section.mutable_status();
@@ -151,7 +151,7 @@ void SnapshotStore::on_snapshot_verify(const Message& message, Context& context)
     reading->asked.set_index(verify.index());
     reading->asked.set_term(verify.term());
     const KeptSnapshot* snapshot = find(verify.index(), verify.term());
-    if (snapshot == nullptr) return fail_read(*reading, pb::STATUS_ENOENT, "there is no such snapshot", context);
+    if (snapshot == nullptr) return fail_read(*reading, pb::STATUS_ENOENT, "the snapshot does not exist", context);
     reading->snapshot = *snapshot;
     reading->checker.emplace(start_.cluster_id(), snapshot->meta.file_bytes());
     verify_more(std::move(reading), context);
@@ -170,7 +170,7 @@ void SnapshotStore::on_verify_bytes(std::unique_ptr<Reading> reading, const Payl
                           reading->checker->meta().checksum() == reading->snapshot.meta.checksum();
     if (is_right || planted("damaged-snapshot-sent")) return reply_verified(*reading, {}, context);
     const std::string problem = reading->checker->problem();
-    set_aside(std::move(reading), problem.empty() ? "it is another one" : problem, context);
+    set_aside(std::move(reading), problem.empty() ? "the file contains a different snapshot" : problem, context);
 }
 
 void SnapshotStore::set_aside(std::unique_ptr<Reading> reading, std::string problem, Context& context) {
@@ -195,7 +195,7 @@ void SnapshotStore::on_set_aside_reply(const pb::DiskReply& reply, Context& cont
     const pb::SnapshotMeta& meta = found->snapshot.meta;
     const std::string file = path(snapshot_file(meta.index(), meta.term()));
     if (reply.error() != 0) {
-        context.warn("A damaged snapshot could not be set aside",
+        context.warn("Cannot quarantine a damaged snapshot",
                      {{"file", file}, {"error", describe_failure(tasks_[kSetAside].call->request, reply)}});
     }
     std::erase_if(kept_, [&](const KeptSnapshot& kept) {

@@ -27,11 +27,12 @@ void SnapshotStore::on_snapshot_receive(Message message, Context& context) {
     const pb::SnapshotReceive& receive = message->snapshot_receive();
     Arrival arrival{reply_to(message), receive.meta(), receive.offset(), std::move(message.payload)};
     if (state_ != State::kRunning) {
-        const pb::Status status = make_status(pb::STATUS_UNAVAILABLE, "the snapshots are not recovered yet");
+        const pb::Status status = make_status(pb::STATUS_UNAVAILABLE, "snapshot recovery has not finished yet");
         return reply_received(arrival, status, 0, false, context);
     }
     if (arrivals_.size() >= kReceivesMax) {
-        const pb::Status status = make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many pieces wait for the disk");
+        const pb::Status status =
+            make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many snapshot pieces are queued for the disk");
         return reply_received(arrival, status, 0, false, context);
     }
     arrivals_.push_back(std::move(arrival));
@@ -57,14 +58,15 @@ bool SnapshotStore::answer_without_taking(const Arrival& arrival, Context& conte
         return true;
     }
     if (!kept_.empty() && meta.index() <= kept_.front().meta.index() && !planted("old-snapshot-installed")) {
-        reply_received(arrival, make_status(pb::STATUS_ESTALE, "there is a newer snapshot here"), 0, false, context);
+        reply_received(arrival, make_status(pb::STATUS_ESTALE, "this node already has a newer snapshot"), 0, false,
+                       context);
         return true;
     }
     if (arrival.bytes.empty() && planted("heartbeat-restarts-snapshot")) receiving_.reset();
     const uint64_t next_offset = is_received(meta) ? receiving_->next_offset : 0;
     if (meta.index() == 0 || arrival.offset > meta.file_bytes() ||
         arrival.bytes.size() > meta.file_bytes() - arrival.offset) {
-        const pb::Status status = make_status(pb::STATUS_INVALID_ARGUMENT, "the bytes lie outside of the snapshot");
+        const pb::Status status = make_status(pb::STATUS_INVALID_ARGUMENT, "the byte range is outside the snapshot");
         reply_received(arrival, status, next_offset, false, context);
         return true;
     }
@@ -139,14 +141,14 @@ void SnapshotStore::on_read_back(const Payload& payload, Context& context) {
     if (verdict != SnapshotChecker::Verdict::kWhole) {
         const bool wrong_source =
             verdict == SnapshotChecker::Verdict::kForeign || verdict == SnapshotChecker::Verdict::kUnknownVersion;
-        const std::string why = checker.problem().empty() ? "it ends too early" : checker.problem();
+        const std::string why = checker.problem().empty() ? "it is truncated" : checker.problem();
         return give_up_receiving(make_status(wrong_source ? pb::STATUS_INVALID_ARGUMENT : pb::STATUS_CORRUPTED,
-                                             str_cat("the snapshot received cannot be used: ", why)),
+                                             str_cat("the received snapshot is unusable: ", why)),
                                  context);
     }
     if (!same_meta(checker.meta(), receiving_->meta) && !planted("snapshot-checksum-ignored")) {
         return give_up_receiving(
-            make_status(pb::STATUS_CORRUPTED, "the snapshot received is not the one that was announced"), context);
+            make_status(pb::STATUS_CORRUPTED, "the received snapshot differs from the one announced"), context);
     }
     receiving_->step = Receiving::Step::kNaming;
     DiskCall call;
@@ -164,7 +166,7 @@ void SnapshotStore::finish_receiving(Context& context) {
 
 // What has arrived is thrown away before the answer: a full disk has its space back.
 void SnapshotStore::give_up_receiving(pb::Status status, Context& context) {
-    context.warn("A snapshot could not be received", {{"index", receiving_->meta.index()}, {"why", status.message()}});
+    context.warn("Cannot receive a snapshot", {{"index", receiving_->meta.index()}, {"why", status.message()}});
     receiving_->failure = std::move(status);
     receiving_->step = Receiving::Step::kGivingUp;
     DiskCall call;

@@ -16,7 +16,7 @@ void SnapshotStore::on_save_snapshot(const Message& message, Context& context) {
 void SnapshotStore::begin_save(const pb::SaveSnapshot& request, const ReplyTo& to, Context& context) {
     const pb::SnapshotMeta& meta = request.meta();
     if (state_ != State::kRunning) {
-        return reply_saved(to, make_status(pb::STATUS_UNAVAILABLE, "the snapshots are not recovered yet"), meta,
+        return reply_saved(to, make_status(pb::STATUS_UNAVAILABLE, "snapshot recovery has not finished yet"), meta,
                            context);
     }
     if (saving_ != nullptr) {
@@ -24,7 +24,7 @@ void SnapshotStore::begin_save(const pb::SaveSnapshot& request, const ReplyTo& t
     }
     if (const KeptSnapshot* known = find(meta.index(), meta.term())) return reply_saved(to, {}, known->meta, context);
     if (meta.index() == 0 || (!kept_.empty() && meta.index() <= kept_.front().meta.index())) {
-        return reply_saved(to, make_status(pb::STATUS_INVALID_ARGUMENT, "there is a newer snapshot"), meta, context);
+        return reply_saved(to, make_status(pb::STATUS_INVALID_ARGUMENT, "a newer snapshot exists"), meta, context);
     }
     saving_ = std::make_unique<Saving>();
     saving_->reply_to = to;
@@ -56,7 +56,7 @@ void SnapshotStore::on_state_piece(const Message& message, Context& context) {
     if (piece.status().code() != pb::STATUS_OK) return fail_save(piece.status(), context);
     if (piece.piece() != saving_->next_piece || message.payload.size() > kSectionDataBytesMax) {
         return fail_save(make_status(pb::STATUS_CORRUPTED,
-                                     str_cat("the state machine gave piece ", piece.piece(), " of ",
+                                     str_cat("the state machine returned piece ", piece.piece(), " of ",
                                              message.payload.size(), " bytes instead of piece ", saving_->next_piece)),
                          context);
     }
@@ -114,7 +114,7 @@ void SnapshotStore::on_save_reply(const pb::DiskReply& reply, Context& context) 
     }
     if (saving_->failed) {
         const std::unique_ptr<Saving> failed = std::move(saving_);
-        context.warn("A snapshot was not saved", {{"index", failed->meta.index()}, {"why", failed->failed->message()}});
+        context.warn("Cannot save a snapshot", {{"index", failed->meta.index()}, {"why", failed->failed->message()}});
         return reply_saved(failed->reply_to, *failed->failed, failed->meta, context);
     }
     if (reply.error() != 0) return fail_save(status_of_failure(*tasks_[kSave].call, reply), context);

@@ -45,8 +45,7 @@ pb::Status status_of_answer(const Message& reply) {
         case pb::Envelope::kRequestFailed:
             return reply->request_failed().status();
         default:
-            return make_status(pb::STATUS_INTERNAL,
-                               str_cat("an answer of another kind: ", body_name(reply.envelope())));
+            return make_status(pb::STATUS_INTERNAL, str_cat("unexpected response type: ", body_name(reply.envelope())));
     }
 }
 
@@ -75,7 +74,8 @@ void MountActor::receive(Message message, Context& context) {
 void MountActor::on_start_mount(const Message& message, Context& context) {
     settings_ = message->start_mount();
     if (!metrics_) metrics_.emplace(context.metrics(), "mount", operation_names());
-    unstored_bytes_ = &context.metrics().gauge("sandstore_mount_unstored_bytes", "Written by programs, and on its way");
+    unstored_bytes_ = &context.metrics().gauge("sandstore_mount_unstored_bytes",
+                                               "Bytes written by applications and not yet stored in the cluster.");
     starter_ = reply_to(message);
     keep_files(context);
 }

@@ -398,7 +398,7 @@ void MountActor::on_stored(uint64_t inode, const std::vector<Storing>& pieces, u
     forget_ahead(*file);  // It may have been read while this was on its way.
     const pb::Status status = status_of_answer(reply);
     if (status.code() != pb::STATUS_OK) {
-        context.warn("What was written could not be stored", {{"inode", inode}, {"why", status.message()}});
+        context.warn("Cannot store buffered writes", {{"inode", inode}, {"why", status.message()}});
         for (auto& [number, handle] : handles_) {
             if (handle.inode == inode) handle.failure = status;
         }

@@ -40,7 +40,7 @@ void MountActor::on_kept(const pb::Status& status, Context& context) {
         watch(context);
         context.arm_timer(kRenewUs, kRenewTimer);
     } else if (status.code() != pb::STATUS_OK) {
-        context.warn("Files that are removed and open here, and locks, may be lost", {{"why", status.message()}});
+        context.warn("File locks and unlinked open files may be lost", {{"why", status.message()}});
     }
     if (keep_again_) keep_files(context);
 }

@@ -16,7 +16,7 @@ constexpr size_t kRequestBytesMax = RowTable::kValueBytesMax - 4 * kAmendmentByt
 
 Outcome check(const Request& request) {
     if (request.key().empty() || request.key().size() > kObjectKeyBytesMax) {
-        return {pb::STATUS_EINVAL, "A key has 1 to 1024 bytes"};
+        return {pb::STATUS_EINVAL, "an object key must be 1 to 1024 bytes long"};
     }
     if (request.ByteSizeLong() > (request.has_amend() ? kAmendmentBytesMax : kRequestBytesMax)) return pb::STATUS_EFBIG;
     const uint32_t part = request.put_part().part().number();
@@ -25,7 +25,7 @@ Outcome check(const Request& request) {
                           (request.has_put_part() && (part == 0 || part > kPartsMax)) ||
                           (request.has_reserve() && request.reserve().size() != kBlobIdBytes) ||
                           (object.upload() == 0 && object.parts_size() > 1) || !request.begin_upload().parts().empty();
-    return is_wrong ? Outcome(pb::STATUS_EINVAL, "This is no step of an object") : Outcome();
+    return is_wrong ? Outcome(pb::STATUS_EINVAL, "invalid object operation") : Outcome();
 }
 
 class Step {
@@ -293,7 +293,7 @@ class Step {
 Outcome take_batch(const Request& request, const Occasion& when, RowTable* rows, pb::ObjectChanged* result) {
     const auto is_step = [](const Request& step) { return (step.has_put() || step.has_remove()) && check(step).ok(); };
     if (request.batch().steps_size() > kBatchKeysMax || !std::ranges::all_of(request.batch().steps(), is_step)) {
-        return {pb::STATUS_EINVAL, "A batch has at most 100 puts and removals"};
+        return {pb::STATUS_EINVAL, "a batch may contain at most 100 puts and deletes"};
     }
     RowTable draft = *rows;
     for (const Request& step : request.batch().steps()) {

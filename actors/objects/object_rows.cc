@@ -123,7 +123,7 @@ class Listing {
 };
 
 Outcome read_batch(const pb::ReadObjects::Batch& batch, const RowTable& rows, pb::ObjectsRead* result) {
-    if (batch.keys_size() > kBatchKeysMax) return {pb::STATUS_EINVAL, "A batch has at most 100 keys"};
+    if (batch.keys_size() > kBatchKeysMax) return {pb::STATUS_EINVAL, "a batch may contain at most 100 keys"};
     size_t bytes = 0;
     for (const std::string& name : batch.keys()) {
         const KeyRows key(rows, row_of(name));
@@ -135,7 +135,7 @@ Outcome read_batch(const pb::ReadObjects::Batch& batch, const RowTable& rows, pb
         auto found = key.find(kCurrentVersion);
         if (!found || found->object.marker()) continue;
         bytes += found->object.ByteSizeLong();
-        if (bytes > kAnswerBytesMax) return {pb::STATUS_EFBIG, "The objects of a batch have at most 1 MiB"};
+        if (bytes > kAnswerBytesMax) return {pb::STATUS_EFBIG, "the objects of a batch may total at most 1 MiB"};
         *entry->mutable_object() = std::move(found->object);
     }
     return {};

@@ -99,14 +99,14 @@ std::optional<GroupMove> mend(const pb::Group& group, const GroupNodes& nodes, c
         if (!home.empty()) {
             return move_of(
                 group, lost, home,
-                lost.empty() ? str_cat(home, " is free for one more") : str_cat(home, " takes the place of ", lost));
+                lost.empty() ? str_cat(home, " can take an additional replica") : str_cat(home, " replaces ", lost));
         }
     }
     // Whoever leaves the cluster goes without a successor when there is none; who is only away may come back.
     const auto node = nodes.find(lost);
     const bool leaves = !lost.empty() && (node == nodes.end() || !node->second.is_member || node->second.is_leaving);
     if (well < wanted || !leaves || well == 0) return std::nullopt;
-    return move_of(group, lost, "", str_cat(lost, " leaves"));
+    return move_of(group, lost, "", str_cat(lost, " is leaving"));
 }
 
 // From a node with many replicas to the one with fewest, when that makes a difference.
@@ -123,7 +123,7 @@ std::optional<GroupMove> even_out(const std::vector<pb::Group>& groups, const Gr
                 neighbours_in_zone(group, nodes, home, from) <= neighbours_in_zone(group, nodes, from, from);
             if (!is_as_spread) continue;
             most = loads.at(from);
-            found = move_of(group, from, home, str_cat(from, " has many, and ", home, " few"));
+            found = move_of(group, from, home, str_cat("rebalancing from ", from, " to ", home));
         }
     }
     return found;

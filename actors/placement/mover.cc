@@ -58,20 +58,22 @@ void Mover::on_start_mover(const pb::StartMover& start, Context& context) {
     started_ = true;
     settings_ = start;
     MetricsRegistry& metrics = context.metrics();
-    metrics_.too_few =
-        &metrics.gauge("sandstore_chunks_too_few_copies", "On the leader: chunks with fewer copies than promised.");
+    metrics_.too_few = &metrics.gauge("sandstore_chunks_too_few_copies", "On the leader: under-replicated chunks.");
     metrics_.none =
-        &metrics.gauge("sandstore_chunks_without_copy", "On the leader: chunks without an intact copy within reach.");
+        &metrics.gauge("sandstore_chunks_without_copy", "On the leader: chunks with no reachable intact replica.");
     metrics_.moved =
-        &metrics.counter("sandstore_chunks_moved_total", "Chunks whose places this node changed as leader.");
-    metrics_.made = &metrics.counter("sandstore_mover_copies_total", "Copies that this node had made as leader.");
-    metrics_.copied = &metrics.counter("sandstore_mover_copied_bytes_total", "Their bytes.");
-    metrics_.to_make = &metrics.gauge("sandstore_copies_to_make", "On the leader: copies that are missing.");
-    metrics_.to_copy = &metrics.gauge("sandstore_copies_to_make_bytes", "On the leader: their bytes.");
+        &metrics.counter("sandstore_chunks_moved_total", "Chunks whose placement this node changed as leader.");
+    metrics_.made =
+        &metrics.counter("sandstore_mover_copies_total", "Chunk replicas created at this node's request as leader.");
+    metrics_.copied = &metrics.counter("sandstore_mover_copied_bytes_total",
+                                       "Bytes of the replicas created at this node's request as leader.");
+    metrics_.to_make = &metrics.gauge("sandstore_copies_to_make", "On the leader: missing chunk replicas.");
+    metrics_.to_copy =
+        &metrics.gauge("sandstore_copies_to_make_bytes", "On the leader: bytes of missing chunk replicas.");
     metrics_.to_balance = &metrics.gauge("sandstore_rebalance_left_bytes",
-                                         "On the leader: what a rebalancing that is under way has left to move.");
+                                         "On the leader: bytes that the running rebalance has yet to move.");
     metrics_.to_drain = &metrics.gauge("sandstore_drain_left_chunks",
-                                       "On the leader: chunks that still have a place on a node that is emptied.");
+                                       "On the leader: chunks that still have a replica on a draining node.");
     copies_.set_rate(settings_.repair_bytes_per_s());
     up_.insert(settings_.node_id());
     nodes_.set_up(settings_.node_id(), true);
@@ -242,10 +244,10 @@ void Mover::end_round(Context& context) {
         *report.add_nodes() = std::move(count);
     }
     if (report.fewer() != report_.fewer() || report.none() != report_.none()) {
-        context.info("copies counted", {{"chunks", report.chunks()},
-                                        {"too_few", report.fewer()},
-                                        {"none", report.none()},
-                                        {"problem", report.problem().empty() ? "none" : report.problem()}});
+        context.info("Replica count updated", {{"chunks", report.chunks()},
+                                               {"too_few", report.fewer()},
+                                               {"none", report.none()},
+                                               {"problem", report.problem().empty() ? "none" : report.problem()}});
     }
     plan_balance(round, context);
     const bool leaving = !configuration_.configuration().leaving().empty();
@@ -263,7 +265,7 @@ void Mover::end_round(Context& context) {
 }
 
 void Mover::fail_round(std::string_view doing, const pb::Status& status, Context& context) {
-    context.debug("a round of the mover ended early", {{"doing", doing}, {"reason", status.message()}});
+    context.debug("Mover round ended early", {{"doing", doing}, {"reason", status.message()}});
     drop_round(context);
     plan_round(kRetryUs, context);
 }

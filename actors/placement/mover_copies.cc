@@ -229,7 +229,7 @@ void Mover::count(const ChunkKey& key, const Chunk& chunk) {
     if (intact == 0 && !copies.computable) {
         round.report.set_none(round.report.none() + 1);
         if (round.report.problem().empty()) {
-            round.report.set_problem(str_format("no node within reach has an intact copy of chunk %llx-%llx",
+            round.report.set_problem(str_format("no reachable node has an intact replica of chunk %llx-%llx",
                                                 static_cast<unsigned long long>(key.term),
                                                 static_cast<unsigned long long>(key.number)));
         }

@@ -67,7 +67,7 @@ void Mover::plan_balance(Round& round, Context& context) {
         plan_ = std::move(plan);
         return;
     }
-    context.info("chunks are balanced", {{"moved_bytes", balanced_bytes_}, {"left_bytes", plan.left_bytes()}});
+    context.info("Rebalance finished", {{"moved_bytes", balanced_bytes_}, {"left_bytes", plan.left_bytes()}});
     pb::Mutation mutation;
     mutation.mutable_end_job()->set_job_id(job_->id());
     propose(std::move(mutation), context);  // Without an answer the next round, or the next leader, does it again.

@@ -52,12 +52,12 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
     const size_t wanted = std::min<size_t>(wish.copies, homes.size());
     const uint32_t needed = acknowledgements(wish.acknowledge, wanted);
     if (wanted == 0 || up < needed) {
-        *why = str_cat("A new chunk needs ", needed, " nodes and only ", up, " of ", homes.size(), " are up");
-        if (needed > wanted / 2 + 1) str_append(why, ": all copies are to be acknowledged");
+        *why = str_cat("a new chunk needs ", needed, " nodes, but only ", up, " of ", homes.size(), " are up");
+        if (needed > wanted / 2 + 1) str_append(why, ": all replicas must acknowledge the write");
         return Choice::kTooFewUp;
     }
     if (up_with_room < needed) {
-        *why = str_cat("The disks of ", full, " are full: remove files, or give them more space");
+        *why = str_cat("the disks of ", full, " are full; delete files or add space");
         return Choice::kNoRoom;
     }
     const ChunkKey chunk = key_of(place->id());

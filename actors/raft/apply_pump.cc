@@ -16,7 +16,7 @@ constexpr uint64_t kApplyReadTimeoutUs = 30'000'000;
 
 void ApplyPump::set_metrics(MetricsRegistry& metrics) {
     apply_duration_ = &metrics.histogram("sandstore_fsm_apply_duration_seconds",
-                                         "From handing committed entries to the state machine to its answer.");
+                                         "Time that the state machine takes to apply a batch of committed entries.");
 }
 
 void ApplyPump::start(uint64_t applied_index) {
@@ -47,7 +47,7 @@ bool ApplyPump::on_log_answer(Context& context, const Message& message, bool wan
     read_ = 0;
     if (paused_) return true;  // What is in the snapshot need not be applied.
     if (message->body_case() != pb::Envelope::kLogRecords || message->log_records().record_count() == 0) {
-        context.warn("reading committed entries from the log gave nothing, trying again", {{"index", sent_ + 1}});
+        context.warn("Reading committed entries from the log returned nothing; retrying", {{"index", sent_ + 1}});
         return true;
     }
     const pb::LogRecords& records = message->log_records();

@@ -154,56 +154,56 @@ struct NodeSets {
 // One change on the sets. Empty when it is possible, else why it is not.
 std::string apply_change(const Change& change, NodeSets* nodes) {
     const std::string& node = change.node_id();
-    if (node.empty()) return "a change names no node";
+    if (node.empty()) return "a membership change has no node id";
     const bool votes = nodes->voters.contains(node);
     const bool learns = nodes->learners.contains(node);
     const bool hosts = nodes->hosts.contains(node);
     if (change.kind() != Change::LEAVE && change.kind() != Change::STAY) nodes->rejoining.erase(node);
     switch (change.kind()) {
         case Change::ADD_LEARNER:
-            if (votes) return str_cat(node, " is a voter already");
-            if (learns) return str_cat(node, " is a learner already");
+            if (votes) return str_cat(node, " is already a voter");
+            if (learns) return str_cat(node, " is already a learner");
             nodes->hosts.erase(node);  // It gets the log from now on.
             nodes->learners.insert(node);
             return "";
         case Change::ADD_HOST:
-            if (votes || learns) return str_cat(node, " has the log already: remove it first");
-            if (hosts) return str_cat(node, " is a member already");
+            if (votes || learns) return str_cat(node, " is already a voter or learner: remove it first");
+            if (hosts) return str_cat(node, " is already a member");
             nodes->hosts.insert(node);
             return "";
         case Change::PROMOTE:
-            if (votes) return str_cat(node, " is a voter already");
-            if (!learns) return str_cat(node, " is no learner: add it first");
+            if (votes) return str_cat(node, " is already a voter");
+            if (!learns) return str_cat(node, " is not a learner: add it first");
             nodes->learners.erase(node);
             nodes->voters.insert(node);
             return "";
         case Change::DEMOTE:
-            if (!votes) return str_cat(node, " is no voter");
+            if (!votes) return str_cat(node, " is not a voter");
             nodes->voters.erase(node);
             nodes->learners.insert(node);
             return "";
         case Change::REJOIN:
-            if (!votes) return str_cat(node, " is no voter");
+            if (!votes) return str_cat(node, " is not a voter");
             nodes->voters.erase(node);
             nodes->learners.insert(node);
             nodes->rejoining.insert(node);
             return "";
         case Change::REMOVE:
-            if (!votes && !learns && !hosts) return str_cat(node, " is no member");
+            if (!votes && !learns && !hosts) return str_cat(node, " is not a member");
             nodes->voters.erase(node);
             nodes->learners.erase(node);
             nodes->hosts.erase(node);
             nodes->leaving.erase(node);
             return "";
         case Change::LEAVE:
-            if (!votes && !learns && !hosts) return str_cat(node, " is no member");
-            if (!nodes->leaving.insert(node).second) return str_cat(node, " is leaving already");
+            if (!votes && !learns && !hosts) return str_cat(node, " is not a member");
+            if (!nodes->leaving.insert(node).second) return str_cat(node, " is already leaving");
             return "";
         case Change::STAY:
             if (nodes->leaving.erase(node) == 0) return str_cat(node, " is not leaving");
             return "";
         default:
-            return "an unknown kind of change";
+            return "unknown membership change type";
     }
 }
 
@@ -233,11 +233,11 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
     NodeSets nodes{set_of(now.voters()), set_of(now.learners()), set_of(now.message().leaving()),
                    set_of(now.message().rejoining()), set_of(now.hosts())};
     const NodeSet& voters = nodes.voters;
-    *problem = request.changes().empty() ? "no change is named" : "";
+    *problem = request.changes().empty() ? "no membership change was specified" : "";
     for (const Change& change : request.changes()) {
         if (problem->empty()) *problem = apply_change(change, &nodes);
     }
-    if (problem->empty() && voters.empty()) *problem = "the last voter cannot go";
+    if (problem->empty() && voters.empty()) *problem = "cannot remove or demote the last voter";
     if (!problem->empty()) return false;
 
     planned->Clear();

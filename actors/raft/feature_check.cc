@@ -12,8 +12,8 @@ namespace sandstore {
 
 std::string feature_problem(uint32_t log_level, uint32_t known) {
     if (feature_level_of(log_level) <= known || planted("level-beyond-us-ignored")) return "";
-    return str_cat("the log holds records of feature level ", log_level, ", and this version knows level ", known,
-                   ": update this node to the version of the others");
+    return str_cat("the Raft log is at feature level ", log_level, ", but this version supports only level ", known,
+                   ": upgrade this node to the version that the other nodes run");
 }
 
 std::string feature_problem(const pb::LogRecovered& recovered, const pb::SnapshotMeta* snapshot, uint32_t known) {

@@ -59,7 +59,7 @@ void NoOpReplicator::begin_when_ready(Context& context) {
     if (last_write_ != 0 || !start_ || !recovered_ || !state_machine_index_) return;
     if (recovered_->first_index() > 1) {
         return context.fail_stop(
-            "This data directory belonged to a cluster and holds snapshots: start it with --replicator=raft");
+            "This data directory belongs to a Raft cluster and contains snapshots: start with --replicator=raft");
     }
     if (const std::string problem = feature_problem(*recovered_, nullptr, kFeatureLevel); !problem.empty()) {
         return context.fail_stop(problem);
@@ -120,7 +120,7 @@ void NoOpReplicator::on_propose(Message message, Context& context) {
     if (metrics_) metrics_->proposal_arrived();
     if (!started_) return refuse(asker, pb::STATUS_UNAVAILABLE, "this node is starting", context);
     if (unwritten_bytes_ >= kUnwrittenBytesMax) {
-        return refuse(asker, pb::STATUS_RESOURCE_EXHAUSTED, "too much waits for the disk", context);
+        return refuse(asker, pb::STATUS_RESOURCE_EXHAUSTED, "too many writes are queued for the disk", context);
     }
     if (message.payload.size() > kProposalBytesMax) {
         return refuse(asker, pb::STATUS_INVALID_ARGUMENT, "the command is too large for the log", context);

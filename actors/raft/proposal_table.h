@@ -30,7 +30,7 @@ class ProposalTable {
                 reply.set_result(std::move(*applied->mutable_results(next)->mutable_result()));
             } else {
                 *reply.mutable_status() =
-                    make_status(pb::STATUS_INTERNAL, "applied, but the state machine gave no result");
+                    make_status(pb::STATUS_INTERNAL, "applied, but the state machine returned no result");
             }
             context.reply(waiting_.front().asker, message_of(std::move(reply)));
             waiting_.pop_front();

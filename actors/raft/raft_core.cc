@@ -63,20 +63,19 @@ bool RaftCore::stands_first(std::string_view lost) const {
 std::string RaftCore::problem_with(const pb::LogRecovered& recovered, const pb::SnapshotMeta* snapshot) {
     const uint64_t covered = snapshot == nullptr ? 0 : snapshot->index();
     if (recovered.first_index() > covered + 1) {
-        return str_cat(
-            "The log begins with entry ", recovered.first_index(), ", and ",
-            snapshot == nullptr ? "there is no usable snapshot"
-                                : str_cat("the newest usable snapshot ends with entry ", covered),
-            ": what lies between is lost on this node. Remove the node from the cluster, empty its data directory, "
-            "and add it again");
+        return str_cat("The log begins with entry ", recovered.first_index(), ", and ",
+                       snapshot == nullptr ? "there is no usable snapshot"
+                                           : str_cat("the newest usable snapshot ends with entry ", covered),
+                       ": the entries in between are lost on this node. Remove the node from the cluster, empty its "
+                       "data directory, and add it again");
     }
     const int runs = recovered.term_runs_size();
     if (runs > 0 && recovered.term_runs(runs - 1).term() > recovered.hard_state().term()) {
-        return "The log holds entries of a later term than the one it says it is in";
+        return "The log contains entries of a later term than its recorded current term";
     }
-    if (snapshot != nullptr && snapshot->configuration().voters().empty()) return "The snapshot names no voters";
+    if (snapshot != nullptr && snapshot->configuration().voters().empty()) return "The snapshot has no voters";
     if (snapshot == nullptr && recovered.last_index() > 0 && recovered.configurations().empty()) {
-        return "The log holds no configuration";
+        return "The log contains no cluster configuration";
     }
     return "";
 }
@@ -190,9 +189,9 @@ void RaftCore::note_configuration() {
     if (now == noted_configuration_) return;
     noted_configuration_ = now;
     if (has_forgotten()) {
-        effects_.notice =
-            str_cat(options_.node_id, " votes on another storage than this one, by the log: it counts as ",
-                    "absent until it is taken back");
+        effects_.notice = str_cat(options_.node_id,
+                                  " is registered as a voter with a different data directory; it does not count "
+                                  "towards a quorum until it rejoins");
     }
     effects_.configuration_changed = true;
 }

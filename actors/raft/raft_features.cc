@@ -39,17 +39,18 @@ std::string RaftCore::who_does_not_know(uint32_t level, RequestOutcome* outcome)
         const auto peer = peers_.find(node);
         const uint32_t known = peer == peers_.end() ? 0 : peer->second.health.feature_level;
         if (known != 0 && known < level) {
-            str_append(&older, older.empty() ? "" : ", ", node, " knows level ", known);
+            str_append(&older, older.empty() ? "" : ", ", node, " supports level ", known);
         } else if (known == 0 || !is_heard(node)) {
             str_append(&silent, silent.empty() ? "" : ", ", node);
         }
     }
     if (older.empty() && silent.empty()) return "";
     *outcome = older.empty() ? RequestOutcome::kNotNow : RequestOutcome::kImpossible;
-    return str_cat(
-        "not all members are known to understand feature level ", level, ": ", older,
-        older.empty() || silent.empty() ? "" : "; ", silent.empty() ? "" : str_cat("no answer from ", silent),
-        older.empty() ? ". Start them, or remove those that are gone for good" : ". Update them first, or remove them");
+    return str_cat("not all members are known to support feature level ", level, ": ", older,
+                   older.empty() || silent.empty() ? "" : "; ",
+                   silent.empty() ? "" : str_cat("no response from ", silent),
+                   older.empty() ? ". Start them, or remove those that are permanently lost"
+                                 : ". Upgrade them first, or remove them");
 }
 
 // A learner that knows less stops when it reads the level; with a vote it would be missing from then on.
@@ -60,8 +61,8 @@ std::string RaftCore::why_not_promotable(const pb::ChangeMembership& request) co
         const auto peer = peers_.find(change.node_id());
         const uint32_t known = peer == peers_.end() ? 0 : peer->second.health.feature_level;
         if (known == 0 || known >= level) continue;
-        return str_cat(change.node_id(), " gets no vote: the log is of feature level ", level, ", and it knows level ",
-                       known, ". Update it first");
+        return str_cat(change.node_id(), " cannot become a voter: the cluster is at feature level ", level,
+                       ", but the node supports only level ", known, ". Upgrade it first");
     }
     return "";
 }
@@ -70,13 +71,13 @@ std::string RaftCore::why_not_promotable(const pb::ChangeMembership& request) co
 RaftCore::RequestOutcome RaftCore::raise_features(const pb::ChangeMembership& request, std::string* problem) {
     const uint32_t level = request.raise_feature_level();
     if (!request.changes().empty()) {
-        *problem = "the feature level is raised by itself, not along with a change of members";
+        *problem = "cannot raise the feature level and change the membership in one request";
         return RequestOutcome::kImpossible;
     }
     if (level <= configuration().feature_level()) return RequestOutcome::kAccepted;
     if (level > options_.feature_level) {
-        *problem = str_cat("the leader, ", options_.node_id, ", knows feature level ", options_.feature_level,
-                           " and not ", level, ": update it first");
+        *problem = str_cat("the leader, ", options_.node_id, ", supports feature level ", options_.feature_level,
+                           " but not ", level, ": upgrade it first");
         return RequestOutcome::kImpossible;
     }
     RequestOutcome outcome = RequestOutcome::kNotNow;
@@ -88,8 +89,8 @@ RaftCore::RequestOutcome RaftCore::raise_features(const pb::ChangeMembership& re
     pb::RaftConfiguration raised = configuration().message();
     raised.set_feature_level(level);
     append_configuration(raised);
-    effects_.notice = str_cat("the log is of feature level ", level,
-                              " from now on: programs that know less cannot take part any more");
+    effects_.notice =
+        str_cat("Feature level raised to ", level, "; versions that do not support it can no longer join");
     send_appends_to_all();
     advance_commit();
     return RequestOutcome::kAccepted;

@@ -28,8 +28,8 @@ std::string RaftCore::why_no_change_now() const {
         return "the leader is new and has committed nothing yet: try again in a moment";
     }
     if (!is_change_done() && !planted("two-changes-at-once"))
-        return "another change is on its way: try again when it is done";
-    if (!transfer_target_.empty()) return "leadership is being handed over: try again in a moment";
+        return "another membership change is in progress: try again when it has finished";
+    if (!transfer_target_.empty()) return "a leadership transfer is in progress: try again in a moment";
     if (disk_exhausted_) return "the leader's disk is full";
     return "";
 }
@@ -42,8 +42,8 @@ std::string RaftCore::why_not_caught_up(const pb::ChangeMembership& request) con
         const bool close = peer->second.match() + kCaughtUpEntries >= terms_.last_index();
         const bool heard = input_.now_us - peer->second.last_contact_us() < options_.election_timeout_max_us;
         if (peer->second.match() != 0 && close && heard) continue;
-        return str_cat(change.node_id(), " has not caught up: it holds entry ", peer->second.match(), " of ",
-                       terms_.last_index(), heard ? "" : ", and does not answer");
+        return str_cat(change.node_id(), " has not caught up: it is at entry ", peer->second.match(), " of ",
+                       terms_.last_index(), heard ? "" : ", and is not responding");
     }
     return "";
 }
@@ -66,8 +66,8 @@ std::string RaftCore::why_not_committable(const Configuration& planned) const {
         const bool votes = configuration().is_voter(node) || planned.is_voter(node);
         if (votes && !heard(node)) str_append(&silent, silent.empty() ? "" : ", ", node);
     }
-    return str_cat("too few voters would be left to decide anything while these do not answer: ", silent,
-                   ". Start them again, or remove those first that are down");
+    return str_cat("the change would leave no quorum while these voters are not responding: ", silent,
+                   ". Restart them, or first remove the voters that are down");
 }
 
 RaftCore::RequestOutcome RaftCore::change_membership(RaftInput input, const pb::ChangeMembership& request,
@@ -91,7 +91,7 @@ RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& requ
         return change.kind() == pb::ChangeMembership::Change::ADD_HOST;
     });
     if (adds_hosts && configuration().feature_level() < kHostsLevel) {
-        *problem = str_cat("members without the log need feature level ", kHostsLevel,
+        *problem = str_cat("non-voting data nodes require feature level ", kHostsLevel,
                            " (`sandstore cluster raise-features`)");
         return RequestOutcome::kImpossible;
     }
@@ -153,7 +153,7 @@ void RaftCore::finish_change() {
     // Whoever leaves must hear of the commit, or it would have to find out by asking for votes.
     send_heartbeats();
     if (!configuration().is_voter(options_.node_id) && !planted("removed-leader-stays"))
-        resign("this node is no voter any more");
+        resign("this node is no longer a voter");
 }
 
 }  // namespace sandstore

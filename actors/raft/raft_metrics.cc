@@ -5,9 +5,10 @@ namespace sandstore {
 namespace {
 
 constexpr std::string_view kFailedName = "sandstore_raft_proposals_failed_total";
-constexpr std::string_view kFailedHelp = "Proposals that were refused, or whose outcome was lost with the leadership.";
+constexpr std::string_view kFailedHelp =
+    "Proposals that were rejected, or whose outcome is unknown after a leader change.";
 constexpr std::string_view kElectionsName = "sandstore_raft_elections_total";
-constexpr std::string_view kElectionsHelp = "Elections in which this node stood, by how they ended.";
+constexpr std::string_view kElectionsHelp = "Elections in which this node was a candidate, by result.";
 
 std::string_view reason_of(pb::StatusCode code) {
     switch (code) {
@@ -34,15 +35,14 @@ RaftMetrics::RaftMetrics(MetricsRegistry& registry)
       snapshots_damaged(registry.counter("sandstore_snapshot_damaged_total",
                                          "Snapshots that were found damaged when a peer needed them.")),
       transfers_failed(registry.counter("sandstore_snapshot_transfer_failures_total",
-                                        "Transfers of a snapshot to a peer that failed and were put off.")),
+                                        "Snapshot transfers to a peer that failed and were postponed.")),
       snapshot_save(registry.histogram("sandstore_snapshot_save_duration_seconds",
-                                       "From the decision to take a snapshot until it is durable.")),
-      snapshot_install(
-          registry.histogram("sandstore_snapshot_install_duration_seconds",
-                             "From the first piece of a leader's snapshot until the state machine continues from it.")),
+                                       "Time to take a snapshot and make it durable.")),
+      snapshot_install(registry.histogram("sandstore_snapshot_install_duration_seconds",
+                                          "Time to receive and install a snapshot from the leader.")),
       registry_(registry),
-      proposals_(registry.counter("sandstore_raft_proposals_total", "Proposals that arrived here.")),
-      pending_(registry.gauge("sandstore_raft_proposals_pending", "Proposals whose outcome is awaited.")) {
+      proposals_(registry.counter("sandstore_raft_proposals_total", "Proposals received by this node.")),
+      pending_(registry.gauge("sandstore_raft_proposals_pending", "Proposals that are waiting for their outcome.")) {
     for (const pb::StatusCode code : {pb::STATUS_NOT_LEADER, pb::STATUS_RESOURCE_EXHAUSTED, pb::STATUS_ENOSPC,
                                       pb::STATUS_INVALID_ARGUMENT, pb::STATUS_UNAVAILABLE}) {
         proposals_failed(code, 0);
@@ -64,7 +64,7 @@ void RaftMetrics::round_trip(const std::string& peer, uint64_t took_us) {
     Histogram*& times = round_trips_[peer];
     if (times == nullptr) {
         times = &registry_.histogram("sandstore_raft_peer_rtt_seconds",
-                                     "From a leader's heartbeat to the peer's answer.", {{"peer", peer}});
+                                     "Round-trip time of the leader's heartbeats to a peer.", {{"peer", peer}});
         acknowledged_lost(peer, 0);  // There from the first: a rate sees no increase in the first value of a series.
     }
     times->observe_us(took_us);

@@ -201,7 +201,8 @@ void RaftNode::on_propose(Message message, Context& context) {
         if (!why.empty()) return refuse_proposal(asker, pb::STATUS_ENOSPC, why, context);
     }
     if (batch_bytes_ >= core_->room_for_proposals() && !planted("uncommitted-tail-unbounded")) {
-        return refuse_proposal(asker, pb::STATUS_RESOURCE_EXHAUSTED, "too much waits to be committed", context);
+        return refuse_proposal(asker, pb::STATUS_RESOURCE_EXHAUSTED, "too many proposals are waiting to be committed",
+                               context);
     }
     batch_bytes_ += kRecordHeaderBytes + message.payload.size();
     batch_.push_back({RecordType::kCommand, std::move(message.payload)});
@@ -226,11 +227,11 @@ void RaftNode::on_flush(Context& context) {
         case RaftCore::ProposeOutcome::kNotLeader:
             return refuse_all(pb::STATUS_NOT_LEADER, "not the leader");
         case RaftCore::ProposeOutcome::kTransferring:
-            return refuse_all(pb::STATUS_NOT_LEADER, "leadership is being handed over");
+            return refuse_all(pb::STATUS_NOT_LEADER, "a leadership transfer is in progress");
         case RaftCore::ProposeOutcome::kTooMuchUncommitted:
-            return refuse_all(pb::STATUS_RESOURCE_EXHAUSTED, "too much waits to be committed");
+            return refuse_all(pb::STATUS_RESOURCE_EXHAUSTED, "too many proposals are waiting to be committed");
         case RaftCore::ProposeOutcome::kDiskFull:
-            return refuse_all(pb::STATUS_ENOSPC, "the leader's disk has no room for the log");
+            return refuse_all(pb::STATUS_ENOSPC, "the leader's disk has no space for the Raft log");
         case RaftCore::ProposeOutcome::kAccepted:
             for (ReplyTo& asker : askers) proposals_.add(index++, std::move(asker));
             metrics_->set_pending(proposals_.size());
@@ -342,7 +343,7 @@ void RaftNode::carry_out(Context& context) {
     begin_transfers(effects.snapshots_for_peers, context);
     answer_reads(effects, context);
     for (const RaftEffects::RoundTrip& trip : effects.round_trips) metrics_->round_trip(trip.peer, trip.took_us);
-    if (effects.damaged_message) context.warn("a peer's entries did not check out and were ignored");
+    if (effects.damaged_message) context.warn("Ignoring invalid log entries from a peer");
     if (!effects.notice.empty()) context.warn(effects.notice);
     log_losses(effects.losses, context);
     if (effects.new_storage != 0 && context.self().instance == 0) {
@@ -410,7 +411,7 @@ void RaftNode::announce_role(Context& context) {
         metrics_->proposals_failed(pb::STATUS_UNAVAILABLE, proposals_.size());
         metrics_->set_pending(0);
         proposals_.fail_all(context, pb::STATUS_UNAVAILABLE,
-                            "the leader changed before the outcome was known: ask again with the same sequence");
+                            "the leader changed before the outcome was known: retry with the same sequence number");
     }
     count_elections(now);
     announced_ = now;
@@ -445,7 +446,7 @@ void RaftNode::announce_configuration(Context& context) {
     }
     log_members(context);
     const bool is_of_the_cluster = context.self().instance == 0;
-    if (is_removed() && is_of_the_cluster) context.warn("this node is no member of the cluster any more");
+    if (is_removed() && is_of_the_cluster) context.warn("This node is no longer a member of the cluster");
 }
 
 static std::string joined(const Configuration::Nodes& nodes) {
@@ -473,12 +474,14 @@ void RaftNode::log_members(Context& context) {
 void RaftNode::log_losses(const std::vector<RaftEffects::Loss>& losses, Context& context) {
     for (const RaftEffects::Loss& loss : losses) {
         if (loss.repaired) {
-            context.info("a peer has again what it had acknowledged", {{"peer", loss.peer}, {"index", loss.index}});
+            context.info("Peer has recovered the entries that it had lost",
+                         {{"peer", loss.peer}, {"index", loss.index}});
             continue;
         }
         metrics_->acknowledged_lost(loss.peer, 1);
-        context.warn("a peer has lost entries that it had acknowledged; it does not count until it has them again",
-                     {{"peer", loss.peer}, {"acknowledged", loss.index}});
+        context.warn(
+            "Peer lost acknowledged entries; it does not count towards a quorum until they are replicated again",
+            {{"peer", loss.peer}, {"acknowledged", loss.index}});
     }
 }
 
@@ -492,7 +495,7 @@ void RaftNode::log_role(Context& context) {
     } else if (core_->role() == pb::RoleChanged::FOLLOWER && !core_->leader_id().empty()) {
         context.info("Became Follower", {{"term", core_->term()}, {"leader", core_->leader_id()}});
     } else if (goes_by_facts() && !leader_id().empty()) {
-        context.info("Hears of a leader", {{"term", facts_.term()}, {"leader", leader_id()}});
+        context.info("Leader discovered", {{"term", facts_.term()}, {"leader", leader_id()}});
     } else {
         context.debug("role changed", {{"role", pb::RoleChanged::Role_Name(core_->role())}, {"term", core_->term()}});
     }

@@ -24,7 +24,7 @@ void RaftNode::on_read_index(const Message& message, Context& context) {
     };
     if (core_ == nullptr) return refuse(pb::STATUS_UNAVAILABLE, "this node is starting");
     if (reads_.size() + forwarded_reads_.size() >= kReadsMax) {
-        return refuse(pb::STATUS_RESOURCE_EXHAUSTED, "too many reads wait for the leader to be confirmed");
+        return refuse(pb::STATUS_RESOURCE_EXHAUSTED, "too many reads are waiting for leadership confirmation");
     }
     const uint64_t token = next_read_token_++;
     if (core_->read_index(input(context), token)) {
@@ -92,8 +92,8 @@ void RaftNode::on_change_membership(const Message& message, Context& context) {
         return context.reply(reply_to(message), message_of(std::move(reply)));
     }
     change_ = PendingChange{reply_to(message), core_->configuration_index(), core_->term()};
-    context.info("membership is being changed", {{"index", core_->configuration_index()},
-                                                 {"change", message->change_membership().ShortDebugString()}});
+    context.info("Changing membership", {{"index", core_->configuration_index()},
+                                         {"change", message->change_membership().ShortDebugString()}});
     carry_out(context);
 }
 
@@ -108,7 +108,7 @@ void RaftNode::on_transfer_leadership(const Message& message, Context& context) 
         fill_status(code_of(outcome), problem.empty() ? "not the leader" : problem, reply.mutable_status());
         return context.reply(reply_to(message), message_of(std::move(reply)));
     }
-    context.info("leadership is handed over", {{"to", core_->transferring_to()}});
+    context.info("Transferring leadership", {{"to", core_->transferring_to()}});
     transfer_askers_.push_back(reply_to(message));
     carry_out(context);
 }
@@ -122,7 +122,8 @@ void RaftNode::settle_requests(Context& context) {
             pb::MembershipChanged reply;
             if (!done) {
                 fill_status(pb::STATUS_UNAVAILABLE,
-                            "the leader changed before the outcome was known: look at the members, then decide",
+                            "the leader changed before the outcome was known: check `sandstore cluster members` before "
+                            "retrying",
                             reply.mutable_status());
             }
             reply.set_index(core_->configuration_index());
@@ -138,8 +139,8 @@ void RaftNode::settle_requests(Context& context) {
     for (const ReplyTo& asker : transfer_askers_) {
         pb::StatusReply reply;
         if (failed) {
-            fill_status(pb::STATUS_DEADLINE_EXCEEDED, "the other node did not take over in time; this one leads on",
-                        reply.mutable_status());
+            fill_status(pb::STATUS_DEADLINE_EXCEEDED,
+                        "the target node did not take over in time; the leader is unchanged", reply.mutable_status());
         }
         context.reply(asker, message_of(std::move(reply)));
     }

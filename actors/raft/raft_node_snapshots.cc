@@ -124,7 +124,7 @@ void RaftNode::on_snapshot_taken(const Message& message, Context& context) {
         // A leader's snapshot went past it meanwhile.
         context.send(neighbour(pb::ACTOR_STATE_MACHINE, context), message_of(pb::DropSnapshot()));
         pb::Status overtaken;
-        fill_status(pb::STATUS_UNAVAILABLE, "a newer snapshot came in meanwhile", &overtaken);
+        fill_status(pb::STATUS_UNAVAILABLE, "superseded by a newer snapshot", &overtaken);
         return snapshot_failed(overtaken, context);
     }
     pb::SaveSnapshot save;
@@ -157,7 +157,7 @@ void RaftNode::on_snapshot_saved(const Message& message, Context& context) {
 
 void RaftNode::snapshot_failed(pb::Status status, Context& context) {
     metrics_->snapshots_failed.add();
-    context.warn("no snapshot could be taken", {{"why", status.message()}});
+    context.warn("Cannot take a snapshot", {{"why", status.message()}});
     for (const ReplyTo& asker : snapshot_askers_) {
         pb::SnapshotSaved reply;
         *reply.mutable_status() = status;
@@ -208,7 +208,7 @@ void RaftNode::on_snapshot_received(const Message& message, const Sender& sender
     // What arrived is thrown away: it is of no use to send it again at once.
     const bool is_bad = status.code() == pb::STATUS_CORRUPTED || status.code() == pb::STATUS_ENOSPC;
     if (status.code() != pb::STATUS_OK && !is_bad) {
-        context.warn("a leader's snapshot cannot be taken in", {{"why", status.message()}});
+        context.warn("Cannot accept the leader's snapshot", {{"why", status.message()}});
         return;  // The leader asks again.
     }
     if (received.complete()) install(received, context);
@@ -228,7 +228,7 @@ void RaftNode::install(const pb::SnapshotReceived& received, Context& context) {
     snapshots_.assign(received.kept().begin(), received.kept().end());
     const RaftCore::InstallOutcome outcome = core_->install_snapshot(input(context), received.meta());
     if (outcome == RaftCore::InstallOutcome::kRestarted) {
-        context.info("the log begins anew after a leader's snapshot", {{"index", received.meta().index()}});
+        context.info("Log reset to the leader's snapshot", {{"index", received.meta().index()}});
         installing_ = true;
         restore(received.meta(), context);
     } else {
@@ -259,7 +259,7 @@ void RaftNode::on_snapshot_restored(const Message& message, Context& context) {
     if (status.code() != pb::STATUS_OK) {
         return context.fail_stop(
             str_cat("The snapshot up to entry ", restoring_.index(), " cannot be restored: ", status.message(),
-                    ". Remove it to use the older one, or empty the data directory and add this node anew"));
+                    ". Remove it to use the previous snapshot, or empty the data directory and add this node again"));
     }
     SANDSTORE_CHECK(message->snapshot_restored().index() == restoring_.index(), "restored up to ",
                     message->snapshot_restored().index(), " instead of ", restoring_.index());
@@ -290,7 +290,7 @@ void RaftNode::begin_transfers(const std::vector<std::string>& peers, Context& c
 void RaftNode::begin_transfer(const std::string& peer, Context& context) {
     if (snapshots_.empty()) {
         take_fresh_snapshot(context);
-        return transfer_failed(peer, "no good snapshot is left; a fresh one is needed", context);
+        return transfer_failed(peer, "no intact snapshot is left; a new one is needed", context);
     }
     const auto known = transfers_.find(peer);
     if (known != transfers_.end() && known->second.verified() && is_kept(known->second.meta())) {
@@ -318,7 +318,7 @@ void RaftNode::on_snapshot_verified(const Message& message, const std::string& p
     const pb::Status status = status_of(message, verified.status());
     if (status.code() == pb::STATUS_CORRUPTED) {
         metrics_->snapshots_damaged.add();
-        context.error("A snapshot is damaged and was set aside; another one is used", {{"why", status.message()}});
+        context.error("Quarantined a damaged snapshot; using another one", {{"why", status.message()}});
         // The one before it will do when the log goes on from it: not after a leader's snapshot. A fresh one makes two
         // again.
         snapshots_.assign(verified.kept().begin(), verified.kept().end());
@@ -353,7 +353,7 @@ void RaftNode::transfer_failed(const std::string& peer, std::string_view why, Co
     transfers_.erase(peer);
     metrics_->transfers_failed.add();
     const uint64_t wait_us = planted("transfers-repeated-at-once") ? 0 : backoffs_[peer].failed(context.now_us());
-    context.warn("a snapshot could not be sent to a peer",
+    context.warn("Cannot send a snapshot to a peer",
                  {{"peer", peer}, {"why", why}, {"again_in", str_cat(wait_us / 1000, "ms")}});
     if (wait_us == 0 && !snapshots_.empty()) begin_transfer(peer, context);
 }
@@ -393,7 +393,7 @@ void RaftNode::on_snapshot_bytes(const Message& message, const std::string& peer
         return transfer_failed(peer, status.message(), context);
     }
     if (status.code() != pb::STATUS_OK) {
-        context.warn("a snapshot cannot be read for a peer", {{"peer", peer}, {"why", status.message()}});
+        context.warn("Cannot read a snapshot for a peer", {{"peer", peer}, {"why", status.message()}});
         return;  // It stalls, and begins again.
     }
     transfer->second.add_read(bytes.offset(), message.payload);
@@ -420,7 +420,7 @@ void RaftNode::on_install_reply(const Message& message, Context& context) {
     const bool is_about_this = reply.index() == meta.index() && reply.snapshot_term() == meta.term() &&
                                reply.checksum() == meta.checksum() && transfer->second.verified();
     if (goes_on && is_about_this && reply.failed()) {
-        transfer_failed(peer, "it arrived damaged, or there is no room for it", context);
+        transfer_failed(peer, "the snapshot arrived damaged, or the peer has no space for it", context);
     } else if (goes_on && is_about_this) {
         transfer->second.on_reply(reply.next_offset(), context.now_us());
         send_pieces(peer, transfer->second, context);

@@ -91,10 +91,10 @@ void RaftCore::note_owed(const pb::Heartbeat& heartbeat) {
     if (owed.index == 0 || is_up_to(owed, owed_)) return;
     owed_ = owed;
     if (owed_index() == 0) return;
-    effects_.notice = str_cat("entries that this node had acknowledged are gone from its log: it ends with entry ",
+    effects_.notice = str_cat("Acknowledged entries are missing from this node's log: it ends with entry ",
                               terms_.last_index(), " instead of ", owed.index,
-                              "; until the leader has sent them again this node does not lead, and votes for no log "
-                              "without them. Check the disk");
+                              "; until the leader has replicated them again, this node cannot become leader or vote "
+                              "for a candidate that lacks them. Check the disk");
 }
 
 void RaftCore::on_heartbeat_reply(std::string_view from, const pb::HeartbeatReply& reply) {

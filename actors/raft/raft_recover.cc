@@ -98,9 +98,9 @@ void RaftCore::go_on_alone() {
     append_configuration(alone);
     uncommitted_.clear();
     uncommitted_bytes_ = 0;
-    effects_.notice = str_cat(options_.node_id, " goes on alone, by order of its operator, with the ", held,
-                              " entries that its log holds: what only the others held is lost, and what was not ",
-                              "acknowledged may count from now on");
+    effects_.notice = str_cat(options_.node_id, " continues as the only voter after `cluster recover`, with the ", held,
+                              " entries in its log: entries that only other nodes held are lost, and unacknowledged "
+                              "entries may now be committed");
 }
 
 }  // namespace sandstore

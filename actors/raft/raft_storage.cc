@@ -67,9 +67,10 @@ void RaftCore::hear_storage(std::string_view from, uint64_t term, uint64_t stora
     heard->second = storage;
     if (!is_new && peer->second.leaving_at() == 0) peer->second = Progress(terms_.last_index(), input_.now_us);
     if (!has_forgotten(from)) return;
-    effects_.notice =
-        str_cat(from, " comes with another storage than the one its vote is on: it counts as absent until ",
-                "it is taken back (`sandstore cluster rejoin ", from, "`)");
+    effects_.notice = str_cat(from,
+                              " is registered as a voter with a different data directory; it does not count towards a "
+                              "quorum until it rejoins (`sandstore cluster rejoin ",
+                              from, "`)");
 }
 
 // A vote lives on the storage that has caught up for it.
@@ -106,10 +107,11 @@ void RaftCore::hear_known_start(std::string_view from, uint64_t known_start) {
     options_.starts.clear();
     effects_.new_storage = options_.storage;
     if (role_ != pb::RoleChanged::FOLLOWER) become_follower(term_, "");
-    effects_.notice =
-        str_cat("the data directory is an older copy: ", from, " knows of a later start of this node. What ",
-                options_.node_id, " promised since is not in it, so it counts as absent until it is taken ",
-                "back (`sandstore cluster rejoin ", options_.node_id, "`)");
+    effects_.notice = str_cat(
+        "The data directory is an older copy: ", from,
+        " has seen a later start of this node. The votes and acknowledgements of ", options_.node_id,
+        " since then are missing, so it does not count towards a quorum until it rejoins (`sandstore cluster rejoin ",
+        options_.node_id, "`)");
 }
 
 void RaftCore::hear_start(std::string_view from, uint64_t start) {
@@ -155,9 +157,8 @@ void RaftCore::take_back_forgetful() {
         const bool promotes = change->kind() == pb::ChangeMembership::Change::PROMOTE;
         const std::string name = node;  // The change may end this leadership, and the peers with it.
         if (begin_change(request, &problem) != RequestOutcome::kAccepted) continue;
-        effects_.notice = promotes
-                              ? str_cat(name, " has caught up and is given its vote again")
-                              : str_cat(name, " lost its storage: it learns, and votes again when it has caught up");
+        effects_.notice = promotes ? str_cat(name, " has caught up and is promoted to voter again")
+                                   : str_cat(name, " lost its data directory; it is a learner until it has caught up");
         return;
     }
 }

@@ -27,7 +27,8 @@ void RaftCore::on_disk_space(RaftInput input, bool full, bool exhausted) {
 }
 
 std::string RaftCore::why_no_room() const {
-    if (disk_exhausted_) return str_cat("the disk of ", options_.node_id, ", which leads, has no room for the log");
+    if (disk_exhausted_)
+        return str_cat("the disk of the leader, ", options_.node_id, ", has no space for the Raft log");
     std::string full;
     const auto has_room = [&](const std::string& voter) {
         const auto peer = peers_.find(voter);
@@ -37,7 +38,7 @@ std::string RaftCore::why_no_room() const {
     };
     if (configuration().is_quorum(has_room)) return "";
     return str_cat("the disks of ", full,
-                   " have no room for the log, so that no majority has: remove files, or give them ", "more space");
+                   " have no space for the Raft log, so no majority can accept writes; delete files or add space");
 }
 
 // No sync has ended for an election timeout, although there is something to sync.
@@ -74,24 +75,24 @@ RaftCore::RequestOutcome RaftCore::transfer_leadership(RaftInput input, std::str
     std::string chosen(target);
     if (chosen.empty()) chosen = best_successor();
     if (chosen.empty()) {
-        *problem = "no other voter is there that could lead";
+        *problem = "no other voter is available to become leader";
         return RequestOutcome::kNotNow;
     }
     if (is_self(chosen)) {
-        *problem = str_cat(chosen, " leads already");
+        *problem = str_cat(chosen, " is already the leader");
         return RequestOutcome::kImpossible;
     }
     const auto peer = peers_.find(chosen);
     if (peer == peers_.end() || !configuration().is_voter(chosen)) {
-        *problem = str_cat(chosen, " is no voter of this cluster");
+        *problem = str_cat(chosen, " is not a voter of this cluster");
         return RequestOutcome::kImpossible;
     }
     if (!can_lead(chosen, peer->second)) {
-        *problem = str_cat(chosen, " does not answer, is far behind, or shall not lead");
+        *problem = str_cat(chosen, " is not responding, is too far behind, or is not eligible to become leader");
         return RequestOutcome::kNotNow;
     }
     if (!transfer_target_.empty() && transfer_target_ != chosen) {
-        *problem = str_cat("leadership is being handed over to ", transfer_target_);
+        *problem = str_cat("leadership is already being transferred to ", transfer_target_);
         return RequestOutcome::kNotNow;
     }
     begin_transfer(chosen);
@@ -140,7 +141,7 @@ void RaftCore::on_timeout_now(std::string_view from, const pb::TimeoutNow& reque
 
 void RaftCore::resign(std::string why) {
     const std::string successor = best_successor();
-    effects_.notice = str_cat("leadership is given up: ", why, successor.empty() ? "" : ", next: ", successor);
+    effects_.notice = str_cat("Stepping down as leader: ", why, successor.empty() ? "" : ", next: ", successor);
     if (!successor.empty()) send_timeout_now(successor);
     become_follower(term_, "");
 }
@@ -152,7 +153,7 @@ void RaftCore::look_after_leadership() {
         return;
     }
     if (is_disk_slow(input_.now_us) && !best_successor().empty() && !planted("hung-disk-keeps-leading")) {
-        resign("a sync of the log has not ended for an election timeout");
+        resign("a log fsync has taken longer than an election timeout");
         return;
     }
     const uint64_t timeout_us = options_.election_timeout_max_us;

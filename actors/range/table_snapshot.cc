@@ -6,7 +6,7 @@ namespace sandstore {
 
 namespace {
 
-constexpr std::string_view kCutShort = "A record is cut short";
+constexpr std::string_view kCutShort = "A record is truncated";
 
 }  // namespace
 
@@ -126,10 +126,10 @@ void TableStateWriter::write_session() {
 
 StateRestorer::Problem TableStateRestorer::read_record(uint8_t kind, StateDecoder& in) {
     const TableRecord record = static_cast<TableRecord>(kind);
-    if (has_header_ == (record == TableRecord::kHeader)) return "The header is not exactly the first record";
-    if (has_trailer_) return "Something follows the end";
+    if (has_header_ == (record == TableRecord::kHeader)) return "The header is missing or misplaced";
+    if (has_trailer_) return "There is data after the trailer";
     if (sessions_.expects_result() != (record == TableRecord::kResult))
-        return "There are more or fewer results than announced";
+        return "The number of results differs from the declared count";
     if (has_header_ && record != TableRecord::kResult && record < last_) return "Records are out of order";
     if (record != TableRecord::kResult) last_ = record;
     switch (record) {
@@ -151,14 +151,14 @@ StateRestorer::Problem TableStateRestorer::read_record(uint8_t kind, StateDecode
             has_trailer_ = true;
             return {};
     }
-    return "A record is of no known kind";
+    return "Unknown record type";
 }
 
 StateRestorer::Problem TableStateRestorer::read_header(StateDecoder& in) {
     has_header_ = true;
     const uint64_t format = in.number();
     if (format < kTableFormatVersion || format > kTableFormatVersionWithEpoch) {
-        return "It was written by a newer version of this program";
+        return "It was written by a newer version of Sandstore";
     }
     state_.applied_index_ = in.number();
     state_.clock_us_ = in.number();
@@ -169,14 +169,14 @@ StateRestorer::Problem TableStateRestorer::read_header(StateDecoder& in) {
     std::string from(in.text(RowTable::kKeyBytesMax));
     std::string to(in.text(RowTable::kKeyBytesMax));
     if (in.damaged()) return kCutShort;
-    if (!same_settings) return "It was written with other settings of the state machine";
+    if (!same_settings) return "It was written with different state machine settings";
     state_.rows_.restore(version, known_after, std::move(from), std::move(to));
     if (format >= kTableFormatVersionWithMerges) {
         if (const Problem problem = read_merging(in); !problem.empty()) return problem;
     }
     if (format >= kTableFormatVersionWithEpoch) state_.rows_.raise_epoch(in.number());
     if (version > state_.rows_.version_at(state_.applied_index_) || known_after > version) {
-        return "The rows have versions of the future";
+        return "Row versions are newer than the snapshot";
     }
     return {};
 }
@@ -191,7 +191,7 @@ StateRestorer::Problem TableStateRestorer::read_merging(StateDecoder& in) {
     merging.life = in.number();
     const uint64_t taken = in.number();
     if (in.damaged()) return kCutShort;
-    if (closed_into > UINT32_MAX || takes_from > UINT32_MAX) return "A group has too high a number";
+    if (closed_into > UINT32_MAX || takes_from > UINT32_MAX) return "A group id is out of range";
     merging.closed_into = static_cast<uint32_t>(closed_into);
     merging.takes_from = static_cast<uint32_t>(takes_from);
     state_.rows_.restore_merging(std::move(merging));
@@ -210,7 +210,7 @@ StateRestorer::Problem TableStateRestorer::read_lease(StateDecoder& in) {
     const uint64_t ends_us = in.number();
     if (in.damaged()) return kCutShort;
     // Its number may be of another group's log.
-    if (id == 0 || !state_.rows_.restore_lease(id, ends_us)) return "A lease is there twice, or has no number";
+    if (id == 0 || !state_.rows_.restore_lease(id, ends_us)) return "A lease is duplicated or has no id";
     return {};
 }
 
@@ -226,9 +226,9 @@ StateRestorer::Problem TableStateRestorer::read_row(StateDecoder& in) {
     // What is on its way here has versions of another log.
     const bool arrives =
         state_.rows_.merging().takes_from != 0 && !state_.rows_.to().empty() && key >= state_.rows_.to();
-    if (!fits || (row.version > state_.rows_.version() && !arrives)) return "A row's versions are wrong";
+    if (!fits || (row.version > state_.rows_.version() && !arrives)) return "A row has invalid versions";
     if (!state_.rows_.restore_row(key, row)) {
-        return "A row is there twice, or without its lease, or of another range";
+        return "A row is duplicated, lacks its lease, or is outside the range";
     }
     return {};
 }
@@ -250,11 +250,11 @@ StateRestorer::Problem TableStateRestorer::read_change(StateDecoder& in) {
 }
 
 std::string TableStateRestorer::check_whole(uint64_t index) {
-    if (!has_trailer_) return "It ends too early";
+    if (!has_trailer_) return "It is truncated";
     if (state_.applied_index_ != index) {
         return str_cat("It holds the state after entry ", state_.applied_index_, ", not after entry ", index);
     }
-    return state_.hash() == written_hash_ ? "" : "The state's hash is not the one that was written";
+    return state_.hash() == written_hash_ ? "" : "State hash mismatch";
 }
 
 }  // namespace sandstore

@@ -65,7 +65,7 @@ uint64_t TableState::answer(const pb::Query& query, pb::QueryResult* result) con
     } else if (query.has_watch_rows()) {
         outcome = rows_.watch(query.watch_rows(), rows_.version_at(applied_index_), result->mutable_row_changes());
     } else {
-        outcome = {pb::STATUS_INVALID_ARGUMENT, "Not a question about rows"};
+        outcome = {pb::STATUS_INVALID_ARGUMENT, "unsupported query for a table group"};
     }
     fill_status(outcome, result->mutable_status());
     return work + static_cast<uint64_t>(result->rows().rows_size() + result->row_changes().changes_size());
@@ -117,7 +117,7 @@ Outcome TableState::divide(const pb::DivideRows& request, const Occasion& when) 
     // One that was divided off and merged again does not begin once more, however late this is.
     const bool is_late = rows_.is_closed() || rows_.has_taken(request.into());
     if (given_ != nullptr || !is_within || is_late)
-        return {pb::STATUS_ESTALE, "The group is divided already, or elsewhere"};
+        return {pb::STATUS_ESTALE, "the group was already split, or the split key is outside its range"};
     auto given = std::make_shared<TableState>(*this);
     given->dropped_ = nullptr;
     given->rows_ = rows_.cut(request.at());

@@ -238,7 +238,7 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
             case pb::Query::kDigestRows:
             case pb::Query::kExportState:  // The state machine's own affair.
             case pb::Query::OPERATION_NOT_SET:
-                outcome = {pb::STATUS_INVALID_ARGUMENT, "Not a question about the state"};
+                outcome = {pb::STATUS_INVALID_ARGUMENT, "unsupported query for the root group"};
                 break;
         }
     }

@@ -17,11 +17,11 @@ std::string FileStateRestorer::check_whole(uint64_t index) {
     const Namespace& files = state_.namespace_;
     std::string problem;
     if (!has_trailer_) {
-        problem = "It ends too early";
+        problem = "It is truncated";
     } else if (state_.applied_index_ != index) {
         problem = str_cat("It holds the state after entry ", state_.applied_index_, ", not after entry ", index);
     } else if (chunks_unused_ > 0 || lists_unused_ > 0) {
-        problem = "A chunk or a list of replicas is not used by anything";
+        problem = "A chunk or replica list is unreferenced";
     } else if (files.inodes_.entries().size() - further_names_ + 1 + uploads_ + files.open_files_.removed_count() !=
                    files.inodes_.size() ||
                !names_missing_.empty()) {
@@ -29,9 +29,9 @@ std::string FileStateRestorer::check_whole(uint64_t index) {
     } else if (link_targets_ > 0) {
         problem = "A symbolic link has no target";
     } else if (subdirectories_ != subdirectories_expected_) {
-        problem = "A directory has another number of subdirectories than its links say";
+        problem = "A directory's link count does not match its subdirectories";
     } else if (state_.hash() != written_hash_) {
-        problem = "The state's hash is not the one that was written";
+        problem = "State hash mismatch";
     }
     if (planted("sessions-left-out-of-snapshot")) {
         state_.sessions_ = Sessions();
@@ -43,18 +43,19 @@ std::string FileStateRestorer::check_whole(uint64_t index) {
 // --- The order of records --------------------------------------------------------------------------------------------
 
 StateRestorer::Problem FileStateRestorer::begin_record(StateRecord kind) {
-    if (kind < StateRecord::kHeader || kind > StateRecord::kIdentity) return "A record is of no known kind";
+    if (kind < StateRecord::kHeader || kind > StateRecord::kIdentity) return "Unknown record type";
     const bool is_later = (kind > StateRecord::kTrailer && version_ == kStateFormatVersion) ||
                           (kind > StateRecord::kCollectedChunk && version_ < kStateFormatVersionOfLevel3) ||
                           (kind > StateRecord::kStripe && version_ < kStateFormatVersionOfLevel4) ||
                           (kind > StateRecord::kWaitingLock && version_ < kStateFormatVersionOfLevel6) ||
                           (kind > StateRecord::kGroup && version_ < kStateFormatVersionWithIdentities);
-    if (is_later) return "A record is of a later version";
-    if (has_header_ == (kind == StateRecord::kHeader)) return "The header is not exactly the first record";
-    if (has_trailer_) return "Something follows the end";
-    if ((extents_left_ > 0) != (kind == StateRecord::kExtent)) return "There are more or fewer extents than announced";
+    if (is_later) return "A record belongs to a later format version";
+    if (has_header_ == (kind == StateRecord::kHeader)) return "The header is missing or misplaced";
+    if (has_trailer_) return "There is data after the trailer";
+    if ((extents_left_ > 0) != (kind == StateRecord::kExtent))
+        return "The number of extents differs from the declared count";
     if (sessions_.expects_result() != (kind == StateRecord::kResult))
-        return "There are more or fewer results than announced";
+        return "The number of results differs from the declared count";
     if (kind == StateRecord::kExtent || kind == StateRecord::kResult) return {};
     if (order_of(kind) < order_of(last_)) return "Records are out of order";
     last_ = kind;
@@ -126,7 +127,7 @@ StateRestorer::Problem FileStateRestorer::read_fields(StateRecord kind, StateDec
         case StateRecord::kTrailer:
             return read_trailer(in);
     }
-    return "A record is of no known kind";
+    return "Unknown record type";
 }
 
 StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
@@ -134,14 +135,14 @@ StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
     version_ = in.number();
     if (version_ != kStateFormatVersion &&
         (version_ < kStateFormatVersionWithHolds || version_ > kStateFormatVersionWithIdentities)) {
-        return "It was written by a newer version of this program";
+        return "It was written by a newer version of Sandstore";
     }
     state_.applied_index_ = in.number();
     state_.clock_us_ = in.number();
     const bool same_settings = in.number() == state_.chunk_commit_window_us_ &&
                                in.number() == state_.session_timeout_us_ && in.number() == state_.sessions_max_;
-    if (in.damaged()) return "A record is cut short";
-    if (!same_settings) return "It was written with other settings of the state machine";
+    if (in.damaged()) return "A record is truncated";
+    if (!same_settings) return "It was written with different state machine settings";
     state_.namespace_.inodes_.restore_next_id(in.number());
     state_.namespace_.next_content_ = in.number();
     state_.namespace_.chunks_.restore_next_list(in.number());
@@ -151,12 +152,13 @@ StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
         const uint64_t epoch = in.number();
         const uint64_t next_id = in.number();
         const bool has_none = epoch == 0 && version_ < kStateFormatVersionWithIdentities;
-        if (has_none || epoch > state_.applied_index_ || next_id > UINT32_MAX) return "The groups are of the future";
+        if (has_none || epoch > state_.applied_index_ || next_id > UINT32_MAX)
+            return "The group table is newer than the snapshot";
         state_.groups_.restore(epoch, static_cast<uint32_t>(next_id));
     }
     if (version_ >= kStateFormatVersionWithIdentities) {
         const uint64_t changed = in.number();
-        if (changed == 0 || changed > state_.applied_index_) return "The identities are of the future";
+        if (changed == 0 || changed > state_.applied_index_) return "The identity table is newer than the snapshot";
         state_.identities_.restore_version(changed);
     }
     state_.namespace_.clock_us_ = state_.clock_us_;
@@ -169,11 +171,11 @@ StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
 StateRestorer::Problem FileStateRestorer::read_replica_list(StateDecoder& in) {
     const uint64_t id = in.number();
     const uint64_t count = in.number();
-    if (count > kReplicasMax) return "A list of replicas is too long";
+    if (count > kReplicasMax) return "A replica list is too long";
     std::vector<std::string> nodes;
     for (uint64_t i = 0; i < count; ++i) nodes.emplace_back(in.text(kNodeIdBytesMax));
-    if (id <= last_list_ || id >= state_.namespace_.chunks_.next_list()) return "A list of replicas has a wrong id";
-    if (!state_.namespace_.chunks_.restore_list(id, std::move(nodes))) return "A list of replicas is there twice";
+    if (id <= last_list_ || id >= state_.namespace_.chunks_.next_list()) return "A replica list has an invalid id";
+    if (!state_.namespace_.chunks_.restore_list(id, std::move(nodes))) return "A replica list is duplicated";
     last_list_ = id;
     ++lists_unused_;
     return {};
@@ -187,14 +189,14 @@ StateRestorer::Problem FileStateRestorer::read_chunk(StateDecoder& in) {
     chunk.length = in.number();
     chunk.allocated_at_us = in.number();
     chunk.replica_list = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (!is_valid(key) || key <= last_chunk_) return "Chunks are out of order";
     ChunkTable& chunks = state_.namespace_.chunks_;
     const ChunkTable::ReplicaList* list = chunks.replica_lists().find(chunk.replica_list);
-    if (list == nullptr) return "A chunk has no list of replicas";
+    if (list == nullptr) return "A chunk has no replica list";
     if (list->chunks == 0) --lists_unused_;
     const bool added = chunks.restore(key, chunk);
-    SANDSTORE_CHECK(added, "chunks rise, and the list is there");
+    SANDSTORE_CHECK(added, "duplicate chunk or unknown replica list");
     last_chunk_ = key;
     ++chunks_unused_;
     return {};
@@ -206,7 +208,7 @@ StateRestorer::Problem FileStateRestorer::read_stripe(StateDecoder& in) {
     first.number = in.number();
     const uint64_t data = in.number();
     const uint64_t parts = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (first <= last_stripe_end_) return "Stripes are out of order";
     if (data < kCodedDataMin || data > kCodedDataMax || parts <= data || parts > data + kCodedParityMax) {
         return "A stripe has an unknown shape";
@@ -215,7 +217,7 @@ StateRestorer::Problem FileStateRestorer::read_stripe(StateDecoder& in) {
     const ChunkTable::Chunk* one = chunks.find(first);
     for (uint64_t i = 0; i < parts; ++i) {
         const ChunkTable::Chunk* part = chunks.find({first.term, first.number + i});
-        if (part == nullptr || part->length != one->length) return "A stripe lacks a part";
+        if (part == nullptr || part->length != one->length) return "A stripe is missing a fragment";
     }
     chunks.add_stripe(first, {static_cast<uint32_t>(data), static_cast<uint32_t>(parts)});
     last_stripe_end_ = {first.term, first.number + parts - 1};
@@ -225,10 +227,10 @@ StateRestorer::Problem FileStateRestorer::read_stripe(StateDecoder& in) {
 StateRestorer::Problem FileStateRestorer::read_inline_bytes(StateDecoder& in) {
     const uint64_t id = in.number();
     const std::string_view bytes = in.text(kInlineExtentBytesMax);
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     Namespace& files = state_.namespace_;
     if (id <= last_inline_ || id >= files.next_content_) return "Contents are out of order";
-    if (bytes.empty() || files.inline_.bytes() + bytes.size() > kInlineBytesMax) return "There is too much content";
+    if (bytes.empty() || files.inline_.bytes() + bytes.size() > kInlineBytesMax) return "Inline data exceeds the limit";
     files.inline_.add(id, std::string(bytes));
     last_inline_ = id;
     ++chunks_unused_;
@@ -258,14 +260,14 @@ StateRestorer::Problem FileStateRestorer::read_inode(StateDecoder& in) {
         const uint64_t modify_rest_ns = in.number();
         const bool known = kind <= static_cast<uint64_t>(InodeKind::kBlockDevice) &&
                            (static_cast<InodeKind>(kind) == InodeKind::kDirectory) == inode.is_directory();
-        if (!known || access_rest_ns > 999 || modify_rest_ns > 999) return "An inode is of no known kind";
+        if (!known || access_rest_ns > 999 || modify_rest_ns > 999) return "Unknown inode type";
         inode.kind = static_cast<InodeKind>(kind);
         inode.access_time_rest_ns = static_cast<uint16_t>(access_rest_ns);
         inode.modify_time_rest_ns = static_cast<uint16_t>(modify_rest_ns);
         if (!inode.is_directory() && links > 1) names_missing_[id] = links;
         link_targets_ += inode.kind == InodeKind::kSymbolicLink;
     }
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (id <= inode_id_ || id >= state_.namespace_.inodes_.next_id()) return "Inodes are out of order";
     if (inode_id_ == 0 && (id != kRootInode || !inode.is_directory() || place != kRootInode)) return "There is no root";
     const uint64_t bits = version_ < kStateFormatVersionOfLevel5 ? 0 : kFrozenBit | kApartBit;
@@ -289,7 +291,7 @@ StateRestorer::Problem FileStateRestorer::read_inode(StateDecoder& in) {
 StateRestorer::Problem FileStateRestorer::begin_extents(uint64_t content, uint64_t count, uint64_t end_max) {
     if (count > kFileExtentsMax) return "A file has too many extents";
     if ((count == 0) != (content == 0) || content >= state_.namespace_.next_content_)
-        return "A file's content is wrong";
+        return "A file has an invalid content id";
     if (count > 0 && !state_.namespace_.extents_.empty(content)) return "Two files have the same content";
     content_ = content;
     extents_left_ = extents_read_ = count;
@@ -305,7 +307,7 @@ StateRestorer::Problem FileStateRestorer::read_extent(StateDecoder& in) {
     extent.chunk.term = in.number();
     extent.chunk.number = in.number();
     extent.chunk_offset = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (hole > extent_end_max_ - extent_end_ || extent.length == 0 ||
         extent.length > extent_end_max_ - extent_end_ - hole) {
         return "An extent is outside of its file";
@@ -372,7 +374,7 @@ StateRestorer::Problem FileStateRestorer::read_detached(StateDecoder& in) {
     const uint64_t content = in.number();
     const uint64_t inode = in.number();
     const uint64_t extents = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (content <= last_detached_) return "Detached contents are out of order";
     if (extents == 0 || inode >= state_.namespace_.inodes_.next_id()) return "A detached content is empty";
     last_detached_ = content;
@@ -387,7 +389,7 @@ StateRestorer::Problem FileStateRestorer::read_entry(StateDecoder& in) {
     const uint64_t directory = in.number();
     const std::string_view name = in.text(kNameBytesMax);
     const uint64_t child = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (!EntryOrder()(last_entry_, EntryView{directory, name})) return "Entries are out of order";
     const bool is_of_removed = name.empty() && directory == kRootInode && version_ >= kStateFormatVersionOfLevel5;
     if ((name.empty() && !is_of_removed) || name == "." || name == ".." || name.find('/') != std::string_view::npos ||
@@ -403,11 +405,11 @@ StateRestorer::Problem FileStateRestorer::read_entry(StateDecoder& in) {
     const auto linked = names_missing_.find(child);
     const bool is_only_name = inode != nullptr && !inode->is_named && (inode->is_directory() || inode->links == 1);
     const bool fits = inode != nullptr && child != kRootInode && (is_only_name || linked != names_missing_.end());
-    if (!fits) return "An inode has no name, or too many";
+    if (!fits) return "An inode has an invalid number of names";
     further_names_ += inode->is_named;
     inode->is_named = true;
     if (linked != names_missing_.end() && --linked->second == 0) names_missing_.erase(linked);
-    if (inode->is_directory() && inode->parent != directory) return "A directory is not where its parent is";
+    if (inode->is_directory() && inode->parent != directory) return "A directory's parent does not match its entry";
     directory_subdirectories_ += inode->links_to_parent();
     if (is_of_removed) state_.namespace_.removed_trees_ = child;
     ++directory_entries_;
@@ -415,15 +417,15 @@ StateRestorer::Problem FileStateRestorer::read_entry(StateDecoder& in) {
     const Inode* above = inodes.find(directory);
     if (above != nullptr && above->is_apart()) state_.namespace_.trash_.add(directory, name);
     const bool added = inodes.restore_entry(directory, name, child);
-    SANDSTORE_CHECK(added, "entries rise");
+    SANDSTORE_CHECK(added, "duplicate directory entry");
     return {};
 }
 
 StateRestorer::Problem FileStateRestorer::end_directory() {
     if (directory_entries_ == 0) return {};
     Inode* inode = state_.namespace_.inodes_.restored(last_entry_.directory);
-    if (inode == nullptr || !inode->is_directory()) return "An entry is in no directory";
-    if (inode->links != 2 + directory_subdirectories_) return "A directory's links are wrong";
+    if (inode == nullptr || !inode->is_directory()) return "An entry's parent is not a directory";
+    if (inode->links != 2 + directory_subdirectories_) return "A directory has an invalid link count";
     inode->entries = directory_entries_;
     subdirectories_ += directory_subdirectories_;
     directory_entries_ = directory_subdirectories_ = 0;
@@ -435,7 +437,7 @@ StateRestorer::Problem FileStateRestorer::end_directory() {
 StateRestorer::Problem FileStateRestorer::read_hold(StateDecoder& in) {
     const uint64_t id = in.number();
     const uint64_t ends_us = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     // A hold has the number of the entry that made it.
     if (id <= last_hold_ || id > state_.applied_index_) return "Holds are out of order";
     if (state_.namespace_.holds_.size() >= kHoldsMax) return "There are too many holds";
@@ -450,7 +452,7 @@ StateRestorer::Problem FileStateRestorer::read_unused_chunk(StateDecoder& in) {
     unused.key.term = in.number();
     unused.key.number = in.number();
     const uint64_t released_at_us = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (unused.since > state_.applied_index_ || unused <= last_unused_) return "Unused chunks are out of order";
     if (released_at_us > state_.clock_us_) return "An unused chunk was released in the future";
     if (!state_.namespace_.chunks_.restore_unused(unused.key, unused.since, released_at_us)) {
@@ -471,15 +473,15 @@ StateRestorer::Problem FileStateRestorer::read_lease(StateDecoder& in) {
     lease.ends_us = in.number();
     lease.inode = in.number();
     lease.content = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     // A lease has the number of the entry that made it.
     if (id <= last_lease_ || id > state_.applied_index_) return "Leases are out of order";
     if (files.leases_.size() >= kLeasesMax) return "There are too many leases";
-    if (lease.inode >= files.inodes_.next_id() || lease.content >= files.next_content_) return "A lease is of nothing";
+    if (lease.inode >= files.inodes_.next_id() || lease.content >= files.next_content_)
+        return "A lease refers to an invalid inode or content";
     if (lease.content == 0) {
         const Inode* upload = files.inodes_.find(lease.inode);
-        if (upload == nullptr || upload->is_directory() || upload->is_named)
-            return "An upload is no file without a name";
+        if (upload == nullptr || upload->is_directory() || upload->is_named) return "An upload is not an unnamed file";
         ++uploads_;
     }
     files.leases_.insert(id, lease);
@@ -494,10 +496,10 @@ StateRestorer::Problem FileStateRestorer::read_kept(StateDecoder& in) {
     kept.inode = in.number();
     kept.size = in.number();
     kept.extents = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (content <= last_kept_) return "Kept contents are out of order";
     if (kept.extents == 0 || kept.inode >= files.inodes_.next_id()) return "A kept content is empty";
-    if (!files.is_leased(content)) return "A content is kept by nobody";
+    if (!files.is_leased(content)) return "A retained content has no lease";
     last_kept_ = content;
     files.kept_.insert(content, kept);
     files.extents_hash_ += Namespace::hash_of_kept(content, kept);
@@ -509,7 +511,7 @@ StateRestorer::Problem FileStateRestorer::read_collected_chunk(StateDecoder& in)
     collected.allocated_at_us = in.number();
     collected.key.term = in.number();
     collected.key.number = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (!is_valid(collected.key) || collected <= last_collected_) return "Collected chunks are out of order";
     ChunkTable& chunks = state_.namespace_.chunks_;
     if (chunks.collected().size() >= kCollectedMax) return "There are too many collected chunks";
@@ -522,12 +524,11 @@ StateRestorer::Problem FileStateRestorer::read_job(StateDecoder& in) {
     const uint64_t id = in.number();
     const uint64_t kind = in.number();
     const uint64_t began_us = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     // A job has the number of the entry that began it.
     if (id <= last_job_ || id > state_.applied_index_) return "Jobs are out of order";
-    if (kind > static_cast<uint64_t>(pb::JobKind_MAX) || began_us > state_.clock_us_)
-        return "A job is of no known kind";
-    if (!state_.namespace_.jobs_.restore(id, {static_cast<pb::JobKind>(kind), began_us})) return "A job is there twice";
+    if (kind > static_cast<uint64_t>(pb::JobKind_MAX) || began_us > state_.clock_us_) return "Unknown job type";
+    if (!state_.namespace_.jobs_.restore(id, {static_cast<pb::JobKind>(kind), began_us})) return "A job is duplicated";
     last_job_ = id;
     return {};
 }
@@ -538,11 +539,11 @@ StateRestorer::Problem FileStateRestorer::read_wish(StateDecoder& in) {
     InodeTable& inodes = state_.namespace_.inodes_;
     const uint64_t id = in.number();
     const uint64_t number = in.number();
-    if (in.damaged()) return "A record is cut short";
-    if (id <= last_wish_ || inodes.find(id) == nullptr) return "Numbers of copies are out of order";
+    if (in.damaged()) return "A record is truncated";
+    if (id <= last_wish_ || inodes.find(id) == nullptr) return "Replication factors are out of order";
     const auto wish = static_cast<uint32_t>(number);
     const bool known = number == wish && wish != 0 && copies_in(wish) <= kOwnCopiesMax && is_coding(coding_in(wish));
-    if (!known) return "A number of copies is out of bounds";
+    if (!known) return "A replication factor is out of range";
     inodes.set_wish(id, wish);
     last_wish_ = id;
     return {};
@@ -554,17 +555,17 @@ StateRestorer::Problem FileStateRestorer::read_chunk_copies(StateDecoder& in) {
     key.term = in.number();
     key.number = in.number();
     const uint64_t copies = in.number();
-    if (in.damaged()) return "A record is cut short";
-    if (key <= last_chunk_copies_ || chunks.find(key) == nullptr) return "Numbers of copies are out of order";
-    if (copies == 0 || copies > kOwnCopiesMax) return "A number of copies is out of bounds";
+    if (in.damaged()) return "A record is truncated";
+    if (key <= last_chunk_copies_ || chunks.find(key) == nullptr) return "Replication factors are out of order";
+    if (copies == 0 || copies > kOwnCopiesMax) return "A replication factor is out of range";
     chunks.set_copies(key, static_cast<uint32_t>(copies));
     last_chunk_copies_ = key;
     return {};
 }
 
 StateRestorer::Problem FileStateRestorer::read_trailer(StateDecoder& in) {
-    if (version_ != state_.format_version()) return "The version is not that of what it holds";
-    if (!state_.namespace_.sum_usage()) return "A directory is inside of itself, or of none";
+    if (version_ != state_.format_version()) return "The format version does not match the contents";
+    if (!state_.namespace_.sum_usage()) return "The directory tree has a cycle or an orphan";
     written_hash_ = in.number();
     has_trailer_ = true;
     return {};

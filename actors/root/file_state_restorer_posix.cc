@@ -11,17 +11,17 @@ StateRestorer::Problem FileStateRestorer::read_attribute(StateDecoder& in) {
     const uint64_t id = in.number();
     const std::string_view name = in.text(kNameBytesMax);
     const std::string_view value = in.text(kAttributeValueBytesMax);
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     const Inode* inode = files.inodes_.find(id);
     if (inode == nullptr || !EntryOrder()(last_attribute_, EntryView{id, name})) return "Attributes are out of order";
     if (name == AttributeTable::kLinkTarget) {
         if (inode->kind != InodeKind::kSymbolicLink || inode->size != value.size() || value.empty()) {
-            return "A link's target is that of nothing";
+            return "A link target belongs to no symbolic link";
         }
         --link_targets_;
     }
     const bool is_acl = name == AttributeTable::kAccessAcl || name == AttributeTable::kDefaultAcl;
-    if (is_acl && !PosixAcl::parse(value)) return "An access control list is none";
+    if (is_acl && !PosixAcl::parse(value)) return "Invalid access control list";
     files.attributes_.set(id, name, std::string(value));
     if (name.starts_with(kOwnAttributes) && inode->is_directory()) files.learn_bounds(id);
     last_attribute_ = {id, std::string(name)};
@@ -35,9 +35,9 @@ StateRestorer::Problem FileStateRestorer::read_client(StateDecoder& in) {
     OpenFiles::Client client;
     client.seen_index = in.number();
     client.ends_us = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (session <= last_client_ || client.seen_index > state_.applied_index_) return "Clients are out of order";
-    if (!state_.namespace_.open_files_.restore_client(session, client)) return "A client is there twice";
+    if (!state_.namespace_.open_files_.restore_client(session, client)) return "A client is duplicated";
     last_client_ = session;
     return {};
 }
@@ -46,7 +46,7 @@ StateRestorer::Problem FileStateRestorer::read_removed_file(StateDecoder& in) {
     Namespace& files = state_.namespace_;
     const uint64_t id = in.number();
     const uint64_t index = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     const Inode* inode = files.inodes_.find(id);
     if (id <= last_removed_ || index > state_.applied_index_) return "Removed files are out of order";
     const bool removed = inode != nullptr && !inode->is_directory() && inode->links == 0 && !inode->is_named;
@@ -59,9 +59,10 @@ StateRestorer::Problem FileStateRestorer::read_file_use(StateDecoder& in) {
     OpenFiles::Use use;
     use.session = in.number();
     use.inode = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (use <= last_use_) return "Uses of removed files are out of order";
-    if (!state_.namespace_.open_files_.restore_use(use.session, use.inode)) return "A file that is used is not removed";
+    if (!state_.namespace_.open_files_.restore_use(use.session, use.inode))
+        return "An open unlinked file is not recorded as removed";
     last_use_ = use;
     return {};
 }
@@ -75,8 +76,8 @@ StateRestorer::Problem FileStateRestorer::read_lock_fields(StateDecoder& in, Loc
     lock->end = in.number();
     const uint64_t process = in.number();
     const uint64_t flags = in.number();
-    if (in.damaged()) return "A record is cut short";
-    if (lock->begin >= lock->end || process > UINT32_MAX || flags > 3) return "A lock is of nothing";
+    if (in.damaged()) return "A record is truncated";
+    if (lock->begin >= lock->end || process > UINT32_MAX || flags > 3) return "Invalid lock record";
     lock->process = static_cast<uint32_t>(process);
     lock->whole_file = (flags & 2) != 0;
     lock->is_write = (flags & 1) != 0;
@@ -108,7 +109,7 @@ StateRestorer::Problem FileStateRestorer::read_waiting_lock(StateDecoder& in) {
     // It has the number of the entry that made it wait.
     const bool fits = id > last_waiting_ && id <= state_.applied_index_ && files.inodes_.find(waiting.inode) &&
                       files.locks_.waiting().size() < kWaitingLocksMax;
-    if (!fits) return "Locks that wait are out of order";
+    if (!fits) return "Lock waiters are out of order";
     files.locks_.restore_waiting(id, waiting);
     last_waiting_ = id;
     return {};
@@ -132,29 +133,31 @@ StateRestorer::Problem FileStateRestorer::read_group(StateDecoder& in) {
         group.joins = static_cast<uint32_t>(in.number());
         group.gone_at_us = in.number();
     }
-    if (marks > (kGroupBegins | kGroupRecovered) || group.recovered_at > group.epoch) return "A group is in no state";
+    if (marks > (kGroupBegins | kGroupRecovered) || group.recovered_at > group.epoch)
+        return "A group has an invalid state";
     if (parent >= id) return "A group is older than its parent";
     group.parent = static_cast<uint32_t>(parent);
     const uint64_t founders = in.number();
-    if (founders == 0 || founders > GroupTable::kReplicasMax) return "A group began on no nodes, or on too many";
+    if (founders == 0 || founders > GroupTable::kReplicasMax)
+        return "A group has an invalid number of initial replicas";
     for (uint64_t i = 0; i < founders; ++i) {
         GroupTable::Founder& founder = group.founders.emplace_back();
         founder.node = in.text(kNodeIdBytesMax);
         founder.storage = in.number();
     }
     const uint64_t replicas = in.number();
-    if (replicas == 0 || replicas > 2 * GroupTable::kReplicasMax) return "A group is on no nodes, or on too many";
+    if (replicas == 0 || replicas > 2 * GroupTable::kReplicasMax) return "A group has an invalid number of replicas";
     for (uint64_t i = 0; i < replicas; ++i) {
         GroupTable::Replica& replica = group.replicas.emplace_back();
         replica.node = in.text(kNodeIdBytesMax);
         const uint64_t phase = in.number();
-        if (phase > pb::GroupReplica::Phase_MAX) return "A replica is in no phase";
+        if (phase > pb::GroupReplica::Phase_MAX) return "A replica has an invalid phase";
         replica.phase = static_cast<pb::GroupReplica::Phase>(phase);
         replica.since = in.number();
     }
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (kind != pb::GROUP_TABLE || id > UINT32_MAX || group.epoch > state_.groups_.epoch())
-        return "A group is of no kind";
+        return "Invalid group type, id or epoch";
     group.kind = pb::GROUP_TABLE;
     if (!state_.groups_.restore_group(static_cast<uint32_t>(id), std::move(group))) return "Groups are out of order";
     return {};
@@ -163,7 +166,7 @@ StateRestorer::Problem FileStateRestorer::read_group(StateDecoder& in) {
 StateRestorer::Problem FileStateRestorer::read_identity(StateDecoder& in) {
     const std::string path(in.text(IdentityTable::kPathBytesMax));
     const std::string json(in.text(IdentityTable::kRecordBytesMax));
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (!state_.identities_.restore(path, json)) return "Identities are out of order, or too many";
     return {};
 }

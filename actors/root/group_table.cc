@@ -18,17 +18,18 @@ bool GroupTable::is_name(std::string_view name) {
 
 Outcome GroupTable::make_table(const pb::MakeTable& request, uint64_t index, pb::MutationResult* result) {
     if (!is_name(request.name())) {
-        return {pb::STATUS_EINVAL, "A table's name has 1 to 128 letters, digits, '-', '_' and '.'"};
+        return {pb::STATUS_EINVAL, "a table name must consist of 1 to 128 letters, digits, '-', '_' and '.'"};
     }
     std::set<std::string> nodes;
     for (const pb::RaftStorage& replica : request.replicas()) nodes.insert(replica.id());
     if (nodes.empty() || nodes.size() > kReplicasMax || nodes.size() != static_cast<size_t>(request.replicas_size())) {
-        return {pb::STATUS_INVALID_ARGUMENT, "A group is on 1 to 7 nodes"};
+        return {pb::STATUS_INVALID_ARGUMENT, "a group must have 1 to 7 replicas"};
     }
     for (auto at = groups_.begin(); at.valid(); at.next()) {
         if (at.value().name == request.name()) return pb::STATUS_EEXIST;
     }
-    if (groups_.size() >= kGroupsMax) return {pb::STATUS_ENOSPC, "There are 10,000 groups already"};
+    if (groups_.size() >= kGroupsMax)
+        return {pb::STATUS_ENOSPC, "too many Raft groups (limit 10000); remove unused tables or buckets"};
     Group group;
     group.name = request.name();
     group.created = group.epoch = index;
@@ -63,21 +64,22 @@ std::string_view problem_with(const google::protobuf::RepeatedPtrField<pb::Group
     for (const pb::GroupReplica& replica : replicas) {
         nodes.insert(replica.node());
         left += replica.phase() == pb::GroupReplica::GOES ? 0 : 1;
-        if (replica.node().empty() || !pb::GroupReplica::Phase_IsValid(replica.phase())) return "A replica is nowhere";
+        if (replica.node().empty() || !pb::GroupReplica::Phase_IsValid(replica.phase()))
+            return "a replica has no node or an invalid phase";
     }
-    if (nodes.size() != static_cast<size_t>(replicas.size())) return "A node has one replica of a group at most";
+    if (nodes.size() != static_cast<size_t>(replicas.size())) return "a node may hold at most one replica of a group";
     const bool is_possible =
         left >= 1 && left <= GroupTable::kReplicasMax && replicas.size() <= 2 * GroupTable::kReplicasMax;
-    return is_possible ? "" : "A group is on 1 to 7 nodes";
+    return is_possible ? "" : "a group must have 1 to 7 replicas";
 }
 
 }  // namespace
 
 Outcome GroupTable::change(const pb::ChangeGroup& request, uint64_t index, pb::MutationResult* result) {
     const Group* before = groups_.find(request.id());
-    if (before == nullptr) return {pb::STATUS_ENOENT, "There is no such group"};
-    if (before->epoch != request.epoch()) return {pb::STATUS_ESTALE, "Somebody has changed the group since"};
-    if (!is_free(request.id())) return {pb::STATUS_INVALID_ARGUMENT, "The group is being merged"};
+    if (before == nullptr) return {pb::STATUS_ENOENT, "the group does not exist"};
+    if (before->epoch != request.epoch()) return {pb::STATUS_ESTALE, "the group was modified concurrently; try again"};
+    if (!is_free(request.id())) return {pb::STATUS_INVALID_ARGUMENT, "the group is being merged"};
     if (const std::string_view problem = problem_with(request.replicas()); !problem.empty()) {
         return {pb::STATUS_INVALID_ARGUMENT, std::string(problem)};
     }
@@ -128,14 +130,15 @@ bool GroupTable::is_free(uint32_t id) const {
 // From here on the new group has the keys, though its parent may serve them until it has heard of that.
 Outcome GroupTable::split(const pb::SplitGroup& request, uint64_t index, pb::MutationResult* result) {
     const Group* before = groups_.find(request.id());
-    if (before == nullptr) return {pb::STATUS_ENOENT, "There is no such group"};
-    if (before->epoch != request.epoch()) return {pb::STATUS_ESTALE, "Somebody has changed the group since"};
+    if (before == nullptr) return {pb::STATUS_ENOENT, "the group does not exist"};
+    if (before->epoch != request.epoch()) return {pb::STATUS_ESTALE, "the group was modified concurrently; try again"};
     const bool is_within = request.at() > before->from && (before->to.empty() || request.at() < before->to);
     if (!is_within || !is_settled(*before) || !is_free(request.id()) || request.founders().empty() ||
         request.founders_size() > kReplicasMax) {
-        return {pb::STATUS_INVALID_ARGUMENT, "The group cannot be split so"};
+        return {pb::STATUS_INVALID_ARGUMENT, "invalid split for this group"};
     }
-    if (groups_.size() >= kGroupsMax) return {pb::STATUS_ENOSPC, "There are 10,000 groups already"};
+    if (groups_.size() >= kGroupsMax)
+        return {pb::STATUS_ENOSPC, "too many Raft groups (limit 10000); remove unused tables or buckets"};
     Group lower = *before;
     Group upper = lower;
     lower.to = upper.from = request.at();
@@ -161,10 +164,11 @@ Outcome GroupTable::split(const pb::SplitGroup& request, uint64_t index, pb::Mut
 // one from now on has a younger entry to show for it (group_host_recover.cc).
 Outcome GroupTable::recover(const pb::RecoverGroup& request, uint64_t index, pb::MutationResult* result) {
     const Group* before = groups_.find(request.id());
-    if (before == nullptr) return {pb::STATUS_ENOENT, "There is no such group"};
-    if (before->epoch != request.epoch()) return {pb::STATUS_ESTALE, "Somebody has changed the group since"};
+    if (before == nullptr) return {pb::STATUS_ENOENT, "the group does not exist"};
+    if (before->epoch != request.epoch()) return {pb::STATUS_ESTALE, "the group was modified concurrently; try again"};
     const auto survivor = std::ranges::find(before->replicas, request.node(), &Replica::node);
-    if (survivor == before->replicas.end()) return {pb::STATUS_INVALID_ARGUMENT, "That node has nothing of the group"};
+    if (survivor == before->replicas.end())
+        return {pb::STATUS_INVALID_ARGUMENT, "that node has no replica of the group"};
     Group group = *before;
     group.replicas = {{survivor->node, pb::GroupReplica::STAYS, survivor->since}};
     group.epoch = group.recovered_at = epoch_ = index;
@@ -186,16 +190,16 @@ Outcome GroupTable::begin_merge(const pb::MergeGroup& request, const Group& lowe
         are_whole = at.value().name != lower.name || at.value().recovered_at == 0;
     }
     if (are_neighbours && have_keys && are_free && are_whole) return {};
-    return {pb::STATUS_INVALID_ARGUMENT, "The groups cannot be merged now"};
+    return {pb::STATUS_INVALID_ARGUMENT, "the groups cannot be merged now"};
 }
 
 Outcome GroupTable::merge(const pb::MergeGroup& request, uint64_t index, uint64_t clock_us,
                           pb::MutationResult* result) {
     const Group* upper_before = groups_.find(request.id());
     const Group* lower_before = groups_.find(request.into());
-    if (upper_before == nullptr || lower_before == nullptr) return {pb::STATUS_ENOENT, "There is no such group"};
+    if (upper_before == nullptr || lower_before == nullptr) return {pb::STATUS_ENOENT, "the group does not exist"};
     if (upper_before->epoch != request.epoch() || lower_before->epoch != request.into_epoch()) {
-        return {pb::STATUS_ESTALE, "Somebody has changed the groups since"};
+        return {pb::STATUS_ESTALE, "the groups were modified concurrently; try again"};
     }
     Group upper = *upper_before;
     Group lower = *lower_before;
@@ -203,7 +207,7 @@ Outcome GroupTable::merge(const pb::MergeGroup& request, uint64_t index, uint64_
         if (Outcome outcome = begin_merge(request, lower, upper); !outcome.ok()) return outcome;
         upper.joins = request.into();
     } else {
-        if (upper.joins != request.into()) return {pb::STATUS_INVALID_ARGUMENT, "The groups are not being merged"};
+        if (upper.joins != request.into()) return {pb::STATUS_INVALID_ARGUMENT, "the groups are not being merged"};
         upper.joins = 0;
         upper.gone_at_us = clock_us + kAnswersUs;
         lower.to = std::exchange(upper.to, upper.from);  // No key is between the two ends.
@@ -228,7 +232,7 @@ Outcome GroupTable::list(const pb::ListGroups& query, pb::QueryResult* result) c
         if (!query.table().empty() && at.value().name != query.table()) continue;
         fill(at.key(), at.value(), result->add_groups());
     }
-    if (!query.table().empty() && result->groups().empty()) return {pb::STATUS_ENOENT, "There is no such table"};
+    if (!query.table().empty() && result->groups().empty()) return {pb::STATUS_ENOENT, "the table does not exist"};
     return {};
 }
 

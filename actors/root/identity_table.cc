@@ -20,15 +20,17 @@ bool is_path(std::string_view path) {
 }  // namespace
 
 Outcome IdentityTable::change(const pb::ChangeIdentities& change, uint64_t index) {
-    if (change.version() != version_) return {pb::STATUS_ESTALE, "The identities have changed meanwhile"};
+    if (change.version() != version_)
+        return {pb::STATUS_ESTALE, "the identities were modified concurrently; try again"};
     IdentityTable changed = *this;
     for (const pb::IdentityRecord& record : change.records()) {
         if (!is_path(record.path()) || record.json().size() > kRecordBytesMax) {
-            return {pb::STATUS_INVALID_ARGUMENT, "A record has no proper name, or is longer than 32 KiB"};
+            return {pb::STATUS_INVALID_ARGUMENT, "an identity record has an invalid name or exceeds 32 KiB"};
         }
         changed.set(record.path(), record.json());
     }
-    if (changed.bytes_ > kBytesMax) return {pb::STATUS_ENOSPC, "All identities together may take 2 MiB: remove some"};
+    if (changed.bytes_ > kBytesMax)
+        return {pb::STATUS_ENOSPC, "identity records exceed the total limit of 2 MiB; remove some"};
     changed.version_ = index;
     *this = std::move(changed);
     return {};

@@ -14,7 +14,7 @@ namespace sandstore {
 
 namespace {
 
-constexpr std::string_view kRowsElsewhere = "Rows are in the group of their table";
+constexpr std::string_view kRowsElsewhere = "row operations must be sent to the table's group";
 
 Outcome check_at(const pb::At& at) {
     ParsedPath parsed;
@@ -26,16 +26,16 @@ Outcome check_name(const std::string& name) {
     if (name.size() > kNameBytesMax) return pb::STATUS_ENAMETOOLONG;
     const bool is_name = !name.empty() && name != "." && name != ".." && name.find('/') == std::string::npos &&
                          name.find('\0') == std::string::npos;
-    return is_name ? Outcome() : Outcome{pb::STATUS_EINVAL, "This is no name for something in a directory"};
+    return is_name ? Outcome() : Outcome{pb::STATUS_EINVAL, "invalid file name"};
 }
 
 Outcome check_removal(const pb::At& at, uint64_t keep_us) {
-    if (keep_us > kTrashKeptMaxUs) return {pb::STATUS_EINVAL, "What is removed is kept for ten years at most"};
+    if (keep_us > kTrashKeptMaxUs) return {pb::STATUS_EINVAL, "the trash retention period must be at most ten years"};
     return check_at(at);
 }
 
 Outcome check_mode(uint32_t mode) {
-    if ((mode & ~kModeMask) != 0) return {pb::STATUS_EINVAL, "A mode has permission bits only, at most 07777"};
+    if ((mode & ~kModeMask) != 0) return {pb::STATUS_EINVAL, "a mode may contain only permission bits (at most 07777)"};
     return {};
 }
 
@@ -53,15 +53,15 @@ bool is_node_id(std::string_view text) {
 }
 
 Outcome check_replicas(const pb::ChunkId& id, const google::protobuf::RepeatedPtrField<std::string>& replicas) {
-    if (id.term() == 0 || id.number() == 0) return {pb::STATUS_EINVAL, "An extent names no chunk"};
+    if (id.term() == 0 || id.number() == 0) return {pb::STATUS_EINVAL, "an extent has no chunk id"};
     if (replicas.empty() || replicas.size() > kReplicasMax) {
-        return {pb::STATUS_EINVAL, "A chunk has 1 to 16 replicas"};
+        return {pb::STATUS_EINVAL, "a chunk must have 1 to 16 replicas"};
     }
     for (int i = 0; i < replicas.size(); ++i) {
         const std::string& node = replicas.at(i);
-        if (!is_node_id(node)) return {pb::STATUS_EINVAL, "A replica is not a node id"};
+        if (!is_node_id(node)) return {pb::STATUS_EINVAL, "a replica is not a valid node id"};
         for (int j = 0; j < i; ++j) {
-            if (replicas.at(j) == node) return {pb::STATUS_EINVAL, "A chunk names a replica twice"};
+            if (replicas.at(j) == node) return {pb::STATUS_EINVAL, "a chunk's replica list contains a duplicate node"};
         }
     }
     return {};
@@ -69,11 +69,12 @@ Outcome check_replicas(const pb::ChunkId& id, const google::protobuf::RepeatedPt
 
 Outcome check_copies(uint32_t copies) {
     if (copies <= kOwnCopiesMax) return {};
-    return {pb::STATUS_EINVAL, "A file has 1 to 5 copies of its own; 0: as many as the directory above says"};
+    return {pb::STATUS_EINVAL, "the replication factor must be 1 to 5, or 0 to inherit it from the parent directory"};
 }
 
 Outcome check_moves(const pb::MoveChunks& request) {
-    if (request.moves_size() > kMovesPerCommandMax) return {pb::STATUS_INVALID_ARGUMENT, "Too many chunks to move"};
+    if (request.moves_size() > kMovesPerCommandMax)
+        return {pb::STATUS_INVALID_ARGUMENT, "too many chunks to move in one request"};
     for (const pb::MoveChunks::Move& move : request.moves()) {
         if (Outcome outcome = check_replicas(move.id(), move.to()); !outcome.ok()) return outcome;
     }
@@ -81,18 +82,18 @@ Outcome check_moves(const pb::MoveChunks& request) {
 }
 
 Outcome check_extent(const pb::Extent& extent) {
-    if (extent.length() == 0) return {pb::STATUS_EINVAL, "An extent is empty"};
+    if (extent.length() == 0) return {pb::STATUS_EINVAL, "an extent is empty"};
     if (extent.offset() > kFileBytesMax || extent.length() > kFileBytesMax - extent.offset()) return pb::STATUS_EFBIG;
     if (!extent.data().empty()) {
         const bool whole = extent.length() == extent.data().size() && !extent.has_chunk() &&
                            extent.chunk_offset() == 0 && extent.chunk_length() == 0;
-        if (!whole) return {pb::STATUS_EINVAL, "An extent has its bytes with it, or names a chunk"};
+        if (!whole) return {pb::STATUS_EINVAL, "an extent must have either inline data or a chunk"};
         if (extent.length() <= kInlineExtentBytesMax) return {};
-        return {pb::STATUS_EINVAL, "An extent brings at most 64 KiB with it: store them as a chunk"};
+        return {pb::STATUS_EINVAL, "an extent may carry at most 64 KiB of inline data; store the data as a chunk"};
     }
     if (extent.chunk_offset() > extent.chunk_length() ||
         extent.length() > extent.chunk_length() - extent.chunk_offset()) {
-        return {pb::STATUS_EINVAL, "An extent reaches beyond its chunk"};
+        return {pb::STATUS_EINVAL, "an extent extends beyond its chunk"};
     }
     if (Outcome copies = check_copies(extent.chunk().copies()); !copies.ok()) return copies;
     return check_replicas(extent.chunk().id(), extent.chunk().replicas());
@@ -102,10 +103,10 @@ Outcome check_attributes(const pb::SetAttributes& set) {
     if (Outcome at = check_at(set.at()); !at.ok()) return at;
     if (set.has_size() && set.size() > kFileBytesMax) return pb::STATUS_EFBIG;
     if (!is_coding(coding_of(set.coding()))) {
-        return {pb::STATUS_EINVAL, "Files are cut into 2 to 8 parts, with 1 to 4 of parity"};
+        return {pb::STATUS_EINVAL, "erasure coding requires 2 to 8 data fragments and 1 to 4 parity fragments"};
     }
     if (set.access_time_rest_ns() > kRestNanosecondsMax || set.modify_time_rest_ns() > kRestNanosecondsMax) {
-        return {pb::STATUS_EINVAL, "A time has at most 999 nanoseconds beyond its microseconds"};
+        return {pb::STATUS_EINVAL, "the nanosecond remainder of a timestamp must be at most 999"};
     }
     return first_failure(set.has_mode() ? check_mode(set.mode()) : Outcome(), check_copies(set.copies()));
 }
@@ -113,7 +114,7 @@ Outcome check_attributes(const pb::SetAttributes& set) {
 // Of a commit: what concerns bytes does not come with others.
 Outcome check_after_content(const pb::SetAttributes& set) {
     if (set.has_size() || set.has_copies() || set.has_coding() || set.was_read()) {
-        return {pb::STATUS_EINVAL, "A commit sets only mode, owner and times besides"};
+        return {pb::STATUS_EINVAL, "a commit may set only the mode, owner and timestamps"};
     }
     return check_attributes(set);
 }
@@ -121,14 +122,14 @@ Outcome check_after_content(const pb::SetAttributes& set) {
 Outcome check_commit(const pb::CommitExtents& commit) {
     if (Outcome at = check_at(commit.at()); !at.ok()) return at;
     if (commit.extents_size() > kExtentsPerCommandMax) {
-        return {pb::STATUS_EINVAL, "Too many extents in one request: at most 1024"};
+        return {pb::STATUS_EINVAL, "too many extents in one request (limit 1024)"};
     }
     if (commit.has_mode()) {
-        if (!commit.create()) return {pb::STATUS_EINVAL, "A commit has a mode only where it may make the file"};
+        if (!commit.create()) return {pb::STATUS_EINVAL, "a commit may have a mode only if it may create the file"};
         if (Outcome mode = check_mode(commit.mode()); !mode.ok()) return mode;
     }
     if (Outcome then = commit.has_then() ? check_after_content(commit.then()) : Outcome(); !then.ok()) return then;
-    if (commit.append() && commit.offset() != 0) return {pb::STATUS_EINVAL, "An append has no offset"};
+    if (commit.append() && commit.offset() != 0) return {pb::STATUS_EINVAL, "an append must not have an offset"};
     if (commit.offset() > kFileBytesMax) return pb::STATUS_EFBIG;
     std::vector<std::pair<uint64_t, uint64_t>> ranges;
     ranges.reserve(static_cast<size_t>(commit.extents_size()));
@@ -139,7 +140,7 @@ Outcome check_commit(const pb::CommitExtents& commit) {
     }
     std::sort(ranges.begin(), ranges.end());
     for (size_t i = 1; i < ranges.size(); ++i) {
-        if (ranges[i].first < ranges[i - 1].second) return {pb::STATUS_EINVAL, "Extents of one request overlap"};
+        if (ranges[i].first < ranges[i - 1].second) return {pb::STATUS_EINVAL, "the extents of the request overlap"};
     }
     return {};
 }
@@ -150,13 +151,13 @@ Outcome check_coded(const pb::CodeRange& request) {
     const bool fits = is_coded(coding) && request.length() > 0 && request.offset() <= kFileBytesMax &&
                       request.length() <= kFileBytesMax - request.offset() && request.part_bytes() <= kFileBytesMax &&
                       request.part_bytes() * request.data() >= request.length();
-    if (!fits) return {pb::STATUS_INVALID_ARGUMENT, "The parts do not hold the range"};
+    if (!fits) return {pb::STATUS_INVALID_ARGUMENT, "the fragments do not cover the range"};
     for (int i = 0; i < request.parts_size(); ++i) {
         const pb::ChunkPlace& part = request.parts(i);
         if (Outcome outcome = check_replicas(part.id(), part.replicas()); !outcome.ok()) return outcome;
         const pb::ChunkId& first = request.parts(0).id();
         if (part.id().term() != first.term() || part.id().number() != first.number() + static_cast<uint64_t>(i)) {
-            return {pb::STATUS_INVALID_ARGUMENT, "The parts of a stripe have consecutive numbers"};
+            return {pb::STATUS_INVALID_ARGUMENT, "the fragments of a stripe must have consecutive chunk numbers"};
         }
     }
     return {};
@@ -164,11 +165,11 @@ Outcome check_coded(const pb::CodeRange& request) {
 
 Outcome check_abandoned(const pb::AbandonChunks& request) {
     if (request.chunks_size() > kAbandonedPerCommandMax) {
-        return {pb::STATUS_INVALID_ARGUMENT, "Too many chunks in one request: at most 256"};
+        return {pb::STATUS_INVALID_ARGUMENT, "too many chunks in one request (limit 256)"};
     }
     for (const pb::AbandonChunks::Chunk& chunk : request.chunks()) {
         if (chunk.id().term() == 0 || chunk.id().number() == 0) {
-            return {pb::STATUS_INVALID_ARGUMENT, "A chunk to be abandoned has no id"};
+            return {pb::STATUS_INVALID_ARGUMENT, "a chunk to abandon has no id"};
         }
     }
     return {};
@@ -179,13 +180,13 @@ Outcome check_node(const pb::MakeNode& node) {
     if (Outcome at = check_at(node.at()); !at.ok()) return at;
     const bool is_link = node.type() == pb::FILE_TYPE_SYMBOLIC_LINK;
     if (!pb::FileType_IsValid(node.type()) || node.type() < pb::FILE_TYPE_SYMBOLIC_LINK) {
-        return {pb::STATUS_EINVAL, "Files and directories are made by operations of their own"};
+        return {pb::STATUS_EINVAL, "regular files and directories must be created with their own operations"};
     }
     const std::string& target = node.target();
     if (is_link && target.empty()) return pb::STATUS_ENOENT;
     if (target.size() > kLinkTargetBytesMax) return pb::STATUS_ENAMETOOLONG;
     if ((!is_link && !target.empty()) || target.find('\0') != std::string::npos) {
-        return {pb::STATUS_EINVAL, "Only a symbolic link has a target, without NUL bytes"};
+        return {pb::STATUS_EINVAL, "only a symbolic link may have a target, and it must not contain NUL bytes"};
     }
     return check_mode(node.mode());
 }
@@ -193,24 +194,24 @@ Outcome check_node(const pb::MakeNode& node) {
 Outcome check_attribute(const pb::SetExtendedAttribute& set) {
     if (Outcome at = check_at(set.at()); !at.ok()) return at;
     if (set.name().empty() || set.name().size() > kNameBytesMax) {
-        return {pb::STATUS_ERANGE, "The name of an attribute has 1 to 255 bytes"};
+        return {pb::STATUS_ERANGE, "an attribute name must be 1 to 255 bytes long"};
     }
-    if (set.name().find('\0') != std::string::npos) return {pb::STATUS_EINVAL, "A name must not contain a NUL byte"};
+    if (set.name().find('\0') != std::string::npos) return {pb::STATUS_EINVAL, "a name must not contain a NUL byte"};
     if (set.value().size() > kAttributeValueBytesMax) return pb::STATUS_E2BIG;
     return {};
 }
 
 Outcome check_range(const pb::ChangeRange& range) {
     if (Outcome at = check_at(range.at()); !at.ok()) return at;
-    if (range.length() == 0) return {pb::STATUS_EINVAL, "The range is empty"};
+    if (range.length() == 0) return {pb::STATUS_EINVAL, "the range is empty"};
     if (!pb::RangeChange_IsValid(range.change())) return pb::STATUS_EOPNOTSUPP;
     if (range.offset() > kFileBytesMax || range.length() > kFileBytesMax - range.offset()) return pb::STATUS_EFBIG;
     return {};
 }
 
 Outcome check_lock(const pb::Lock& lock) {
-    if (lock.end() != 0 && lock.end() <= lock.begin()) return {pb::STATUS_EINVAL, "The range is empty"};
-    if (!pb::LockType_IsValid(lock.type())) return {pb::STATUS_EINVAL, "There is no such lock"};
+    if (lock.end() != 0 && lock.end() <= lock.begin()) return {pb::STATUS_EINVAL, "the range is empty"};
+    if (!pb::LockType_IsValid(lock.type())) return {pb::STATUS_EINVAL, "unknown lock type"};
     return {};
 }
 
@@ -238,14 +239,14 @@ Outcome check_operation(const pb::Mutation& mutation) {
             return check_commit(mutation.commit_extents());
         case pb::Mutation::kReplaceExtents:
             if (!mutation.replace_extents().extent().data().empty()) {
-                return {pb::STATUS_EINVAL, "Extents are put together in a chunk"};
+                return {pb::STATUS_EINVAL, "a replacement extent must refer to a chunk, not inline data"};
             }
             return first_failure(check_at(mutation.replace_extents().at()),
                                  check_extent(mutation.replace_extents().extent()));
         case pb::Mutation::kHoldChunks:
             if (mutation.hold_chunks().lifetime_us() == 0 ||
                 mutation.hold_chunks().lifetime_us() > kHoldLifetimeMaxUs) {
-                return {pb::STATUS_INVALID_ARGUMENT, "A hold lasts at most a day"};
+                return {pb::STATUS_INVALID_ARGUMENT, "a hold may last at most one day"};
             }
             return {};
         case pb::Mutation::kReleaseHold:
@@ -263,7 +264,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
             return check_abandoned(mutation.abandon_chunks());
         case pb::Mutation::kStartJob:
             if (mutation.start_job().kind() == pb::JOB_NONE || !pb::JobKind_IsValid(mutation.start_job().kind())) {
-                return {pb::STATUS_INVALID_ARGUMENT, "A job of no kind that this version knows"};
+                return {pb::STATUS_INVALID_ARGUMENT, "this version does not support the job type"};
             }
             return {};
         case pb::Mutation::kEndJob:
@@ -278,7 +279,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
             return check_range(mutation.change_range());
         case pb::Mutation::kKeepFiles:
             if (mutation.keep_files().opened_size() + mutation.keep_files().closed_size() > kFilesKeptPerCommandMax) {
-                return {pb::STATUS_INVALID_ARGUMENT, "Too many files in one request: at most 10000"};
+                return {pb::STATUS_INVALID_ARGUMENT, "too many files in one request (limit 10000)"};
             }
             return {};
         case pb::Mutation::kLockFile:
@@ -308,7 +309,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::OPERATION_NOT_SET:
             break;
     }
-    return {pb::STATUS_INVALID_ARGUMENT, "The mutation has no operation that this version knows"};
+    return {pb::STATUS_INVALID_ARGUMENT, "the mutation has no operation that this version supports"};
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
@@ -345,25 +346,28 @@ bool is_of_the_cluster(const pb::Mutation& mutation) {
 
 static Outcome check_caller(const pb::Caller& caller) {
     if (caller.groups_size() <= kCallerListMax && caller.exports_size() <= kCallerListMax) return {};
-    return {pb::STATUS_INVALID_ARGUMENT, "A caller has at most 64 groups and 64 exports"};
+    return {pb::STATUS_INVALID_ARGUMENT, "a caller may have at most 64 groups and 64 exports"};
 }
 
 Outcome check_mutation(const pb::Mutation& mutation) {
     if (Outcome outcome = check_caller(mutation.caller()); !outcome.ok()) return outcome;
     if (mutation.has_open_session()) {
         if (mutation.session_id() == 0) return {};
-        return {pb::STATUS_INVALID_ARGUMENT, "open_session is sent without a session"};
+        return {pb::STATUS_INVALID_ARGUMENT, "open_session must be sent without a session"};
     }
     if (Outcome outcome = check_operation(mutation); !outcome.ok()) return outcome;
     if (is_of_the_cluster(mutation)) {
         if (mutation.session_id() == 0) return {};
-        return {pb::STATUS_INVALID_ARGUMENT, "What the cluster itself does has no session"};
+        return {pb::STATUS_INVALID_ARGUMENT, "cluster-internal operations must be sent without a session"};
     }
     if (mutation.session_id() == 0 && mutation.has_end_job()) return {};  // It is done: the Mover says so.
-    if (mutation.session_id() == 0) return {pb::STATUS_INVALID_ARGUMENT, "A mutation needs a session: open one first"};
-    if ((mutation.umask() & ~0777u) != 0) return {pb::STATUS_INVALID_ARGUMENT, "A umask has permission bits only"};
-    if (mutation.filler().size() > kFillerBytesMax) return {pb::STATUS_INVALID_ARGUMENT, "filler is at most 1 MiB"};
-    if (mutation.sequence() == 0) return {pb::STATUS_INVALID_ARGUMENT, "Sequence numbers start at 1"};
+    if (mutation.session_id() == 0)
+        return {pb::STATUS_INVALID_ARGUMENT, "a mutation requires a session; open one first"};
+    if ((mutation.umask() & ~0777u) != 0)
+        return {pb::STATUS_INVALID_ARGUMENT, "a umask may contain only permission bits"};
+    if (mutation.filler().size() > kFillerBytesMax)
+        return {pb::STATUS_INVALID_ARGUMENT, "filler must be at most 1 MiB"};
+    if (mutation.sequence() == 0) return {pb::STATUS_INVALID_ARGUMENT, "sequence numbers start at 1"};
     if (mutation.oldest_needed() > mutation.sequence()) {
         return {pb::STATUS_INVALID_ARGUMENT, "oldest_needed must not be greater than sequence"};
     }
@@ -377,13 +381,13 @@ Outcome check_query(const pb::Query& query) {
             return check_at(query.stat().at());
         case pb::Query::kListDirectory:
             if (query.list_directory().limit() > kDirectoryEntriesMax) {
-                return {pb::STATUS_INVALID_ARGUMENT, "limit is at most 10000"};
+                return {pb::STATUS_INVALID_ARGUMENT, "limit must be at most 10000"};
             }
             if (query.list_directory().after().size() > kNameBytesMax) return pb::STATUS_ENAMETOOLONG;
             return check_at(query.list_directory().at());
         case pb::Query::kReadExtents:
             if (query.read_extents().content() != 0 && !query.read_extents().at().path().empty()) {
-                return {pb::STATUS_INVALID_ARGUMENT, "A content is read by the inode alone"};
+                return {pb::STATUS_INVALID_ARGUMENT, "reading by content id requires an inode without a path"};
             }
             return check_at(query.read_extents().at());
         case pb::Query::kStatFileSystem:
@@ -392,13 +396,13 @@ Outcome check_query(const pb::Query& query) {
             return check_at(query.copies_at().at());
         case pb::Query::kChunksOfNode:
             if (query.chunks_of_node().node_id().empty() != query.chunks_of_node().every_node()) {
-                return {pb::STATUS_INVALID_ARGUMENT, "No node is named"};
+                return {pb::STATUS_INVALID_ARGUMENT, "the node id is missing"};
             }
             if (query.chunks_of_node().candidates().size() > kAuditCandidatesMax) {
-                return {pb::STATUS_INVALID_ARGUMENT, "Too many chunks are asked about at once"};
+                return {pb::STATUS_INVALID_ARGUMENT, "too many chunks in one request"};
             }
             if (query.chunks_of_node().limit() > kAuditChunksMax) {
-                return {pb::STATUS_INVALID_ARGUMENT, "limit is at most 10000"};
+                return {pb::STATUS_INVALID_ARGUMENT, "limit must be at most 10000"};
             }
             return {};
         case pb::Query::kRangesToCode:
@@ -407,16 +411,18 @@ Outcome check_query(const pb::Query& query) {
         case pb::Query::kReadLink:
             return check_at(query.read_link().at());
         case pb::Query::kGetExtendedAttribute:
-            if (query.get_extended_attribute().name().empty()) return {pb::STATUS_ERANGE, "No attribute is named"};
+            if (query.get_extended_attribute().name().empty())
+                return {pb::STATUS_ERANGE, "the attribute name is missing"};
             return check_at(query.get_extended_attribute().at());
         case pb::Query::kListExtendedAttributes:
             return check_at(query.list_extended_attributes().at());
         case pb::Query::kTestLock:
             return check_lock(query.test_lock().lock());
         case pb::Query::kExportState:
-            if (query.any_node()) return {pb::STATUS_INVALID_ARGUMENT, "The node that leads exports the namespace"};
+            if (query.any_node()) return {pb::STATUS_INVALID_ARGUMENT, "only the leader can export the namespace"};
             if ((query.export_state().export_id() == 0) != (query.export_state().piece() == 0)) {
-                return {pb::STATUS_INVALID_ARGUMENT, "The first piece, and only that, is asked for without an id"};
+                return {pb::STATUS_INVALID_ARGUMENT,
+                        "the export id must be omitted for the first piece and set for all others"};
             }
             return {};
         case pb::Query::kListGroups:
@@ -430,13 +436,13 @@ Outcome check_query(const pb::Query& query) {
         case pb::Query::OPERATION_NOT_SET:
             break;
     }
-    return {pb::STATUS_INVALID_ARGUMENT, "The query has no operation that this version knows"};
+    return {pb::STATUS_INVALID_ARGUMENT, "the query has no operation that this version supports"};
 }
 
 Outcome check_audit(const pb::ChunkAudit& audit) {
-    if (audit.node_id().empty()) return {pb::STATUS_INVALID_ARGUMENT, "No node is named"};
+    if (audit.node_id().empty()) return {pb::STATUS_INVALID_ARGUMENT, "the node id is missing"};
     if (audit.candidates().size() > kAuditCandidatesMax) {
-        return {pb::STATUS_INVALID_ARGUMENT, "Too many chunks are asked about at once"};
+        return {pb::STATUS_INVALID_ARGUMENT, "too many chunks in one request"};
     }
     return {};
 }

@@ -88,7 +88,7 @@ class CowMap {
 
         const Step& leaf() const { return path_[depth_ - 1]; }
         void push(const Node* node, size_t index) {
-            SANDSTORE_CHECK(depth_ < kDepthMax, "a map this deep");
+            SANDSTORE_CHECK(depth_ < kDepthMax, "the map exceeds its maximum depth");
             path_[depth_++] = {node, index};
         }
         // From the last step, which is an inner node, down to a leaf.

@@ -32,9 +32,9 @@ bool holds_unknown_field(const Message& message) {
     return false;
 }
 
-constexpr std::string_view kNoOperation = "The mutation has no operation that this version knows";
+constexpr std::string_view kNoOperation = "the mutation has no operation that this version supports";
 constexpr std::string_view kUnknownField =
-    "The mutation says something that this version does not know: update the nodes, or use an older client";
+    "the mutation has a field that this version does not support; upgrade the nodes or use an older client";
 
 }  // namespace
 
@@ -47,7 +47,7 @@ Outcome check_known(const pb::Mutation& mutation) {
 
 Outcome check_known(const pb::Command& command) {
     if (has_unknown_field(command) || has_unknown_field(command.mutation())) {
-        return {pb::STATUS_INVALID_ARGUMENT, "it has a field that is unknown here"};
+        return {pb::STATUS_INVALID_ARGUMENT, "it has an unknown field"};
     }
     if (command.housekeeping() || command.mutation().operation_case() != pb::Mutation::OPERATION_NOT_SET) return {};
     return {pb::STATUS_INVALID_ARGUMENT, "it has no operation"};

@@ -10,9 +10,9 @@ std::string_view SessionReader::read_session(StateDecoder& in, uint64_t applied_
     const uint64_t last_active_us = in.number();
     const uint64_t forgotten_below = in.number();
     const uint64_t results = in.number();
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (id <= session_ || id > applied_index) return "Sessions are out of order";
-    if (last_active_us > clock_us || forgotten_below == 0) return "A session's times are wrong";
+    if (last_active_us > clock_us || forgotten_below == 0) return "A session has invalid timestamps";
     if (results > kSessionResultsMax || sessions->size() >= sessions->sessions_max()) {
         return "There are too many sessions or results";
     }
@@ -26,7 +26,7 @@ std::string_view SessionReader::read_session(StateDecoder& in, uint64_t applied_
 std::string_view SessionReader::read_result(StateDecoder& in, Sessions* sessions) {
     const uint64_t sequence = in.number();
     const std::string_view result = in.text(kResultBytesMax);
-    if (in.damaged()) return "A record is cut short";
+    if (in.damaged()) return "A record is truncated";
     if (sequence <= last_sequence_) return "Results are out of order";
     sessions->restore_result(session_, sequence, std::string(result));
     last_sequence_ = sequence;

@@ -58,10 +58,10 @@ std::string SessionedState::apply(uint64_t index, std::string_view command_bytes
     work_ += command_bytes.size() / kCommandBytesPerWork;
     pb::Command command;
     const bool read = command.ParseFromArray(command_bytes.data(), static_cast<int>(command_bytes.size()));
-    if (Outcome outcome = read ? check_known(command) : Outcome{pb::STATUS_INVALID_ARGUMENT, "it cannot be read"};
+    if (Outcome outcome = read ? check_known(command) : Outcome{pb::STATUS_INVALID_ARGUMENT, "it cannot be parsed"};
         !outcome.ok() && !planted("unknown-command-skipped")) {
-        problem_ = str_cat("entry ", index, " of the log holds a command that this version does not know (",
-                           outcome.why, "): update this node to the version of the others");
+        problem_ = str_cat("entry ", index, " of the log contains a command that this version does not support (",
+                           outcome.why, "): upgrade this node to the version that the other nodes run");
         return result_of(outcome);
     }
     begin_life(term / kTermsOfALife);
@@ -130,7 +130,7 @@ std::string SessionedState::apply_in_session(const pb::Mutation& mutation, const
         case Sessions::Admission::kForgotten:
             return result_of(
                 {pb::STATUS_INVALID_ARGUMENT,
-                 "The result of this sequence number is no longer kept; whether it was applied is unknown"});
+                 "the result for this sequence number is no longer kept; whether it was applied is unknown"});
         case Sessions::Admission::kNew:
             break;
     }

@@ -186,11 +186,11 @@ uint64_t StateMachine::index_needed(const pb::Query& query) const {
 
 void StateMachine::hold(uint64_t minimum_index, Message request, Context& context) {
     const ReplyTo asker = reply_to(request);
-    if (!started_) return refuse(request, asker, pb::STATUS_UNAVAILABLE, "The node is still starting", context);
+    if (!started_) return refuse(request, asker, pb::STATUS_UNAVAILABLE, "the node is still starting", context);
     if (held_.size() >= kHeldMax) drop_overdue(context);
     if (held_.size() >= kHeldMax) {
         return refuse(request, asker, pb::STATUS_RESOURCE_EXHAUSTED,
-                      "Too many reads wait for the log to be applied: try again later", context);
+                      "too many reads are waiting for the log to be applied; try again later", context);
     }
     held_.emplace(minimum_index, Held{std::move(request), asker});
 }
@@ -294,7 +294,8 @@ void StateMachine::drop_overdue(Context& context) {
             ++at;
             continue;
         }
-        refuse(at->second.request, asker, pb::STATUS_DEADLINE_EXCEEDED, "The log was not applied in time", context);
+        refuse(at->second.request, asker, pb::STATUS_DEADLINE_EXCEEDED, "timed out waiting for the log to be applied",
+               context);
         at = held_.erase(at);
     }
 }

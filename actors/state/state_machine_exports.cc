@@ -12,7 +12,7 @@ void StateMachine::answer_export(const pb::ExportState& query, const ReplyTo& as
     uint64_t id = query.export_id();
     if (id == 0 && exports_.size() >= kExportsMax) forget_export_read_to_its_end();
     if (id == 0 && exports_.size() >= kExportsMax) {
-        fill_status({pb::STATUS_RESOURCE_EXHAUSTED, "Too many clients read the whole namespace: try again later"},
+        fill_status({pb::STATUS_RESOURCE_EXHAUSTED, "too many concurrent namespace exports (limit 4); try again later"},
                     result.mutable_status());
         return context.reply(asker, std::move(reply));
     }
@@ -26,7 +26,7 @@ void StateMachine::answer_export(const pb::ExportState& query, const ReplyTo& as
     }
     const auto found = exports_.find(id);
     if (found == exports_.end() || !give_piece(&found->second.frozen, query.piece(), context)) {
-        fill_status({pb::STATUS_ESTALE, "This export is not held here (any more): begin anew"},
+        fill_status({pb::STATUS_ESTALE, "the export has expired or is unknown on this node; restart it"},
                     result.mutable_status());
         return context.reply(asker, std::move(reply));
     }

@@ -38,7 +38,7 @@ void StateMachine::on_hand_rows(const Message& message, Context& context) {
     hand.mutable_rows()->set_from_group(context.self().instance);
     if (!state_->fill_piece(message->hand_rows().rows().after(), hand.mutable_rows())) {
         return context.reply(reply_to(message),
-                             request_failed(pb::STATUS_UNAVAILABLE, "The group takes changes still"));
+                             request_failed(pb::STATUS_UNAVAILABLE, "the group is still accepting writes"));
     }
     context.reply(reply_to(message), message_of(std::move(hand)));
 }

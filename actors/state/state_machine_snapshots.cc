@@ -13,12 +13,11 @@ namespace sandstore {
 void StateMachine::on_take_snapshot(const Message& message, Context& context) {
     pb::SnapshotTaken taken;
     if (!started_) {
-        fill_status({pb::STATUS_UNAVAILABLE, "The node is still starting"}, taken.mutable_status());
+        fill_status({pb::STATUS_UNAVAILABLE, "the node is still starting"}, taken.mutable_status());
         return context.reply(reply_to(message), message_of(std::move(taken)));
     }
     if (state_->is_dividing() && !planted("snapshot-while-divided")) {
-        fill_status({pb::STATUS_UNAVAILABLE, "Half of the rows are on their way to another group"},
-                    taken.mutable_status());
+        fill_status({pb::STATUS_UNAVAILABLE, "a range split or merge is in progress"}, taken.mutable_status());
         return context.reply(reply_to(message), message_of(std::move(taken)));
     }
     drop_frozen(context);
@@ -35,11 +34,11 @@ void StateMachine::on_read_state(const Message& message, Context& context) {
     answer.set_piece(read.piece());
     Frozen* frozen = frozen_for(message);
     if (frozen == nullptr || frozen->index != read.index()) {
-        fill_status({pb::STATUS_CORRUPTED, "No snapshot at this index is held"}, answer.mutable_status());
+        fill_status({pb::STATUS_CORRUPTED, "no snapshot is held at this index"}, answer.mutable_status());
         return context.reply(reply_to(message), message_of(std::move(answer)));
     }
     if (!give_piece(frozen, read.piece(), context)) {
-        fill_status({pb::STATUS_CORRUPTED, "Pieces are read in order"}, answer.mutable_status());
+        fill_status({pb::STATUS_CORRUPTED, "snapshot pieces must be read in order"}, answer.mutable_status());
         return context.reply(reply_to(message), message_of(std::move(answer)));
     }
     answer.set_last(frozen->writer == nullptr);
@@ -82,9 +81,9 @@ void StateMachine::drop_frozen(Context& context) {
 
 void StateMachine::on_restore_snapshot(const Message& message, Context& context) {
     const pb::SnapshotMeta& meta = message->restore_snapshot().meta();
-    if (restoring_ != nullptr) end_restoring(pb::STATUS_UNAVAILABLE, "Another snapshot is restored instead", context);
+    if (restoring_ != nullptr) end_restoring(pb::STATUS_UNAVAILABLE, "Superseded by another snapshot", context);
     restoring_.reset(new Restoring{meta, reply_to(message), 0, state_->restorer(settings_)});
-    if (!started_) return end_restoring(pb::STATUS_UNAVAILABLE, "The node is still starting", context);
+    if (!started_) return end_restoring(pb::STATUS_UNAVAILABLE, "the node is still starting", context);
     // Reads have been answered from what is here.
     if (meta.index() < state_->applied_index()) {
         return end_restoring(pb::STATUS_INVALID_ARGUMENT, "The state is newer than this snapshot", context);
@@ -142,7 +141,7 @@ void StateMachine::end_restoring(pb::StatusCode code, std::string_view why, Cont
     if (code != pb::STATUS_OK) {
         *restored.mutable_status() =
             make_status(code, str_cat("The snapshot at index ", restoring_->meta.index(), " was not restored: ", why));
-        context.warn("A snapshot was not restored", {{"index", restoring_->meta.index()}, {"why", why}});
+        context.warn("Cannot restore a snapshot", {{"index", restoring_->meta.index()}, {"why", why}});
     }
     context.reply(restoring_->asker, message_of(std::move(restored)));
     let_go(restoring_->restorer->take(), context);

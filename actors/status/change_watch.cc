@@ -49,16 +49,15 @@ void ChangeWatch::on_role(const pb::RoleChanged& role, Context& context) {
     switch (role.role()) {
         case pb::RoleChanged::LEADER:
             if (before.role() == pb::RoleChanged::LEADER && before.term() == role.term()) return;
-            return say(Event::LEADS, str_cat("leads in term ", role.term()));
+            return say(Event::LEADS, str_cat("became leader in term ", role.term()));
         case pb::RoleChanged::CANDIDATE:
             // A node that is alone stands again and again: one line for all of it.
             if (Event* again = events_.repeat(Event::STANDS, started_at_us_, context); again != nullptr) {
                 again->set_term(role.term());
-                again->set_text(
-                    str_cat("stands for election, ", again->count(), " times by now, in term ", role.term()));
+                again->set_text(str_cat("started an election (", again->count(), " so far) in term ", role.term()));
                 return;
             }
-            return say(Event::STANDS, str_cat("stands for election in term ", role.term()));
+            return say(Event::STANDS, str_cat("started an election in term ", role.term()));
         case pb::RoleChanged::FOLLOWER:
         case pb::RoleChanged::PRE_CANDIDATE:
         default:
@@ -66,8 +65,7 @@ void ChangeWatch::on_role(const pb::RoleChanged& role, Context& context) {
             if (!role.leader_id().empty()) {
                 return say(Event::FOLLOWS, str_cat("follows ", role.leader_id(), " in term ", role.term()));
             }
-            if (!before.leader_id().empty())
-                say(Event::NO_LEADER, str_cat("has lost its leader, ", before.leader_id()));
+            if (!before.leader_id().empty()) say(Event::NO_LEADER, str_cat("lost its leader, ", before.leader_id()));
     }
 }
 
@@ -79,21 +77,22 @@ void ChangeWatch::on_configuration(const pb::ConfigurationChanged& changed, Cont
         return;
     }
     if (now.voters().empty()) return;
-    std::string text = str_cat(before ? "has new members: " : "knows the members: ", "voters ", listed(now.voters()));
+    std::string text =
+        str_cat(before ? "applied a membership change: " : "loaded the membership: ", "voters ", listed(now.voters()));
     if (!now.learners().empty()) str_append(&text, "; learners ", listed(now.learners()));
-    if (!now.hosts().empty()) str_append(&text, "; hosts ", listed(now.hosts()));
-    if (!now.old_voters().empty()) str_append(&text, "; on the way from ", listed(now.old_voters()));
-    if (!before && !now.recovered().empty()) str_append(&text, "; the majority was lost once, and it began anew alone");
+    if (!now.hosts().empty()) str_append(&text, "; data nodes ", listed(now.hosts()));
+    if (!now.old_voters().empty()) str_append(&text, "; changing from ", listed(now.old_voters()));
+    if (!before && !now.recovered().empty())
+        str_append(&text, "; the cluster was recovered from a single node after losing its majority");
     add(Event::MEMBERS, std::move(text), context).set_index(changed.index());
 }
 
 void ChangeWatch::on_peer(const std::string& peer, bool up, Context& context) {
     if (up) {
         met_.insert(peer);
-        if (lost_.erase(peer) > 0)
-            add(Event::PEER_BACK, str_cat("reaches ", peer, " again"), context).set_subject(peer);
+        if (lost_.erase(peer) > 0) add(Event::PEER_BACK, str_cat("reconnected to ", peer), context).set_subject(peer);
     } else if (met_.contains(peer) && lost_.insert(peer).second) {
-        add(Event::PEER_LOST, str_cat("has lost the connection to ", peer), context).set_subject(peer);
+        add(Event::PEER_LOST, str_cat("lost the connection to ", peer), context).set_subject(peer);
     }
 }
 
@@ -103,16 +102,17 @@ void ChangeWatch::on_raft(const pb::RaftStatus& raft, Context& context) {
     on_snapshots(*before, raft, context);
     if (raft.disk_full() != before->disk_full()) {
         add(raft.disk_full() ? Event::DISK_FULL : Event::DISK_HAS_ROOM,
-            raft.disk_full() ? "has a full disk: it takes no writes" : "has room on its disk again", context);
+            raft.disk_full() ? "has a full disk and rejects writes" : "has free disk space again", context);
     }
     if (raft.disk_slow() != before->disk_slow()) {
         add(raft.disk_slow() ? Event::DISK_SLOW : Event::DISK_ANSWERS,
-            raft.disk_slow() ? "waits for its disk, longer than an election timeout" : "has a disk that answers again",
+            raft.disk_slow() ? "has a slow disk: a write is taking longer than an election timeout"
+                             : "has a responsive disk again",
             context);
     }
     if (raft.removed() && !before->removed()) add(Event::REMOVED, "was removed from the cluster", context);
     if (raft.transferring_to() != before->transferring_to() && !raft.transferring_to().empty()) {
-        add(Event::TRANSFER, str_cat("hands leadership over to ", raft.transferring_to()), context)
+        add(Event::TRANSFER, str_cat("is transferring leadership to ", raft.transferring_to()), context)
             .set_subject(raft.transferring_to());
     }
 }
@@ -125,11 +125,11 @@ void ChangeWatch::on_copies(const pb::CopiesReport& report, Context& context) {
     const uint64_t id = job_ ? job_->job().id() : 0;
     if (before && before->job().id() != id && report.rounds() > 0) {
         const uint64_t moved_mib = before->moved_bytes() >> 20;
-        add(Event::JOB_ENDED, str_cat("has ended moving ", kWork, ": ", moved_mib, " MiB"), context)
+        add(Event::JOB_ENDED, str_cat("finished moving ", kWork, ": ", moved_mib, " MiB"), context)
             .set_subject("rebalance");
     }
     if (job_ && (!before || before->job().id() != id)) {
-        add(Event::JOB_BEGAN, str_cat("moves ", kWork), context).set_subject("rebalance");
+        add(Event::JOB_BEGAN, str_cat("started moving ", kWork), context).set_subject("rebalance");
     }
 }
 
@@ -139,7 +139,7 @@ void ChangeWatch::on_snapshots(const pb::RaftStatus& before, const pb::RaftStatu
     if (now.snapshot_index() <= before.snapshot_index()) return;
     const bool installed = now.first_index() == now.snapshot_index() + 1;
     Event& event = add(installed ? Event::SNAPSHOT_INSTALLED : Event::SNAPSHOT_TAKEN,
-                       str_cat(installed ? "was sent a snapshot, up to index " : "took a snapshot, up to index ",
+                       str_cat(installed ? "installed a snapshot, up to index " : "took a snapshot, up to index ",
                                now.snapshot_index()),
                        context);
     event.set_index(now.snapshot_index());
@@ -150,11 +150,11 @@ void ChangeWatch::on_chunk_stats(const pb::ChunkStats& stats, Context& context) 
     for (const pb::ChunkDiskStats& disk : stats.disks()) {
         const std::string& directory = disk.directory();
         if (!disk.problem().empty() && disks_out_.insert(directory).second) {
-            add(Event::CHUNK_DISK_LOST, str_cat("has taken out the chunk disk ", directory, ": ", disk.problem()),
+            add(Event::CHUNK_DISK_LOST, str_cat("stopped using the chunk disk ", directory, ": ", disk.problem()),
                 context)
                 .set_subject(directory);
         } else if (disk.problem().empty() && disks_out_.erase(directory) > 0) {
-            add(Event::CHUNK_DISK_BACK, str_cat("uses the chunk disk ", directory, " again"), context)
+            add(Event::CHUNK_DISK_BACK, str_cat("is using the chunk disk ", directory, " again"), context)
                 .set_subject(directory);
         }
     }
@@ -164,19 +164,18 @@ void ChangeWatch::on_figures(const pb::NodeFigures& figures, Context& context) {
     const pb::NodeFigures before = std::exchange(figures_, figures).value_or(pb::NodeFigures());
     if (figures.etcd() != before.etcd()) {
         if (before.etcd() == pb::NodeFigures::ANSWERS) {
-            add(Event::ETCD_LOST, "gets no answer from etcd; the last member list stays in use", context);
+            add(Event::ETCD_LOST, "lost the connection to etcd; the last member list stays in use", context);
         } else if (before.etcd() == pb::NodeFigures::LOST) {
-            add(Event::ETCD_BACK, "hears from etcd again", context);
+            add(Event::ETCD_BACK, "reconnected to etcd", context);
         }
     }
     if (figures.chunks_missing() > before.chunks_missing()) {
-        add(Event::CHUNKS_MISSING, str_cat("lacks ", chunks(figures.chunks_missing()), " that it should hold"), context)
+        add(Event::CHUNKS_MISSING, str_cat("is missing ", chunks(figures.chunks_missing())), context)
             .set_count(figures.chunks_missing());
     }
     if (figures.chunks_repaired() > before.chunks_repaired()) {
         const uint64_t fetched = figures.chunks_repaired() - before.chunks_repaired();
-        add(Event::CHUNKS_REPAIRED, str_cat("fetched ", chunks(fetched), " that it lacked"), context)
-            .set_count(fetched);
+        add(Event::CHUNKS_REPAIRED, str_cat("repaired ", chunks(fetched)), context).set_count(fetched);
     }
 }
 
@@ -185,7 +184,7 @@ void ChangeWatch::on_scrub(const pb::ScrubState& scrub, Context& context) {
     const uint64_t before = std::exchange(damaged_, scrub.damaged()).value_or(scrub.damaged());
     if (scrub.damaged() <= before) return;
     const uint64_t found = scrub.damaged() - before;
-    add(Event::SCRUB_FOUND, str_cat("found damage in ", chunks(found), ": good copies are fetched"), context)
+    add(Event::SCRUB_FOUND, str_cat("found damage in ", chunks(found), "; repairing from intact replicas"), context)
         .set_count(found);
 }
 

@@ -96,12 +96,12 @@ std::string complete(pb::ChangeMembership* request, const OperatorRequests::Addr
     for (Change& change : *request->mutable_changes()) {
         if (!is_node_name(change.node_id())) {
             return str_cat("\"", change.node_id().substr(0, kNodeIdBytesMax),
-                           "\" is not a node id: use letters, digits, '-', '_' and '.'");
+                           "\" is not a valid node id: use letters, digits, '-', '_' and '.'");
         }
         if (change.kind() != Change::ADD_LEARNER) continue;
         if (change.address().empty()) change.set_address(address_of(change.node_id()));
         if (change.address().empty()) {
-            return str_cat("no address of ", change.node_id(), " is known here: give it as host:port");
+            return str_cat("the address of ", change.node_id(), " is unknown: specify it as host:port");
         }
         if (std::string problem = address_problem(change.address()); !problem.empty()) return problem;
     }
@@ -124,15 +124,16 @@ void OperatorRequests::begin(Message message, const AddressOf& address_of, Conte
         forwarded.node =
             message->has_run_repair() ? message->run_repair().node_id() : message->allow_deletions().node_id();
         if (!is_node_name(forwarded.node)) {
-            return refuse(forwarded, pb::STATUS_INVALID_ARGUMENT, "name the node that shall do it", context);
+            return refuse(forwarded, pb::STATUS_INVALID_ARGUMENT, "the request must specify a node", context);
         }
     }
     if (forwarded.node.empty()) {
         return refuse(forwarded, pb::STATUS_NOT_LEADER,
-                      str_cat(self_, " knows no leader: is a majority of the voters up?"), context);
+                      str_cat(self_, " has no known leader: check that a majority of the voters is up"), context);
     }
     if (forwarded_.size() >= kForwardedMax) {
-        return refuse(forwarded, pb::STATUS_RESOURCE_EXHAUSTED, "too many such requests at once: try again", context);
+        return refuse(forwarded, pb::STATUS_RESOURCE_EXHAUSTED,
+                      "too many concurrent administrative requests: try again", context);
     }
     forward(std::move(forwarded), context);
 }
@@ -141,7 +142,8 @@ void OperatorRequests::forward(Forwarded forwarded, Context& context) {
     const uint64_t now_us = context.now_us();
     const uint64_t deadline_us = forwarded.asker.deadline_us;
     if (deadline_us != 0 && deadline_us <= now_us) {
-        return refuse(forwarded, pb::STATUS_DEADLINE_EXCEEDED, "the time for it was over before it was begun", context);
+        return refuse(forwarded, pb::STATUS_DEADLINE_EXCEEDED, "the deadline expired before the request was started",
+                      context);
     }
     const uint64_t timeout_us = deadline_us == 0 ? kDefaultTimeoutUs : deadline_us - now_us;
     const bool for_repairer = is_for_repairer(forwarded.request->body_case());
@@ -161,9 +163,8 @@ bool OperatorRequests::on_answer(const Message& message, Context& context) {
         const bool refused =
             status.code() == pb::STATUS_RESOURCE_EXHAUSTED || status.code() == pb::STATUS_INVALID_ARGUMENT;
         const std::string_view unknown = request == Body::kRunRepair
-                                             ? "; it may still be under way"
-                                             : "; whether it happened is not known: look at `sandstore cluster "
-                                               "members`";
+                                             ? "; it may still be in progress"
+                                             : "; the outcome is unknown: check `sandstore cluster members`";
         refuse(forwarded, status.code() == pb::STATUS_OK ? pb::STATUS_INTERNAL : status.code(),
                str_cat(forwarded.node, ": ", status.message(), refused ? "" : unknown), context);
         return true;

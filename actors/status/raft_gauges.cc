@@ -9,7 +9,7 @@ namespace sandstore {
 void RaftGauges::start(MetricsRegistry& metrics) {
     metrics_ = &metrics;
     term_ = &metrics.gauge("sandstore_raft_term", "Raft's current term.");
-    is_leader_ = &metrics.gauge("sandstore_raft_is_leader", "Whether this node leads.");
+    is_leader_ = &metrics.gauge("sandstore_raft_is_leader", "Whether this node is the leader.");
     has_leader_ = &metrics.gauge("sandstore_raft_has_leader", "Whether this node knows a leader.");
     commit_index_ = &metrics.gauge("sandstore_raft_commit_index", "Last index known to be committed.");
     applied_index_ = &metrics.gauge("sandstore_raft_applied_index", "Last index that the state machine has applied.");
@@ -18,17 +18,17 @@ void RaftGauges::start(MetricsRegistry& metrics) {
     log_entries_ = &metrics.gauge("sandstore_raft_log_entries", "Entries in the log.");
     snapshot_index_ = &metrics.gauge("sandstore_raft_snapshot_index", "Last index in the newest snapshot.");
     voters_ = &metrics.gauge("sandstore_raft_voters", "Voting members.");
-    learners_ = &metrics.gauge("sandstore_raft_learners", "Members that have the log and no vote.");
-    hosts_ = &metrics.gauge("sandstore_raft_hosts", "Members without the log.");
-    votes_ = &metrics.gauge("sandstore_raft_votes", "Whether this node votes.");
-    disk_full_ = &metrics.gauge("sandstore_raft_disk_full", "Whether the disk has no room for the log.");
+    learners_ = &metrics.gauge("sandstore_raft_learners", "Non-voting members that replicate the Raft log.");
+    hosts_ = &metrics.gauge("sandstore_raft_hosts", "Non-voting data nodes, which do not replicate the Raft log.");
+    votes_ = &metrics.gauge("sandstore_raft_votes", "Whether this node is a voter.");
+    disk_full_ = &metrics.gauge("sandstore_raft_disk_full", "Whether the disk has no space for the Raft log.");
     disk_slow_ =
-        &metrics.gauge("sandstore_raft_disk_slow", "Whether a write of the log takes longer than an election timeout.");
-    removed_ = &metrics.gauge("sandstore_raft_removed", "Whether this node is no member any more.");
+        &metrics.gauge("sandstore_raft_disk_slow", "Whether a log write is taking longer than an election timeout.");
+    removed_ = &metrics.gauge("sandstore_raft_removed", "Whether this node has been removed from the cluster.");
     forgot_ = &metrics.gauge("sandstore_raft_forgot",
-                             "Whether this node has another storage than the one on which its vote is.");
+                             "Whether this node is registered as a voter with a different data directory.");
     voters_forgot_ = &metrics.gauge("sandstore_raft_voters_forgot",
-                                    "Voters that lost the storage on which their vote is, on the leader.");
+                                    "On the leader: voters that lost the data directory they were registered with.");
     leader_changes_ = &metrics.counter("sandstore_raft_leader_changes_total", "Changes of leader that this node saw.");
 }
 

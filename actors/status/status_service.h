@@ -99,7 +99,7 @@ class StatusService final : public Actor {
     bool started_ = false;
     uint64_t started_at_us_ = 0;
     pb::StartStatus config_;
-    std::string waiting_for_ = "the start of the node";
+    std::string waiting_for_ = "the node to start";
     std::string cluster_id_;
     pb::Founding founding_;
     pb::ClusterView view_;                       // What discovery says,

@@ -24,7 +24,7 @@ void StatusService::on_cluster_status_request(Message message, Context& context)
     if (gatherings_.size() >= kGatheringsMax) {
         pb::ClusterStatus busy;
         *busy.mutable_status() =
-            make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many status requests at once: try again in a moment");
+            make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many concurrent status requests: try again in a moment");
         return context.reply(requester, message_of(std::move(busy)));
     }
     const uint64_t id = next_gathering_++;
@@ -60,7 +60,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
         line.mutable_chunks()->set_problem("the chunk store is starting");
     } else if (silent_us > kChunksSilentMaxUs) {
         line.mutable_chunks()->set_problem(
-            str_cat("the chunk store has not answered for ", silent_us / 1'000'000, " s"));
+            str_cat("the chunk store has not responded for ", silent_us / 1'000'000, " s"));
     }
     if (!repair_state_.problem().empty()) *line.mutable_repair() = repair_state_;
     if (groups_here_.hosted() > 0) *line.mutable_groups() = groups_here_;
@@ -130,21 +130,21 @@ void StatusService::on_raft_status(Message message, Context& context) {
 // What an operator should know of this node's place in the cluster; empty: it is an ordinary member.
 std::string StatusService::standing_of(const pb::RaftStatus& raft) const {
     if (raft.removed()) {
-        return str_cat("removed from the cluster; it comes back with `sandstore cluster add ", self_id(), "`");
+        return str_cat("removed from the cluster; to add it again, run `sandstore cluster add ", self_id(), "`");
     }
     if (raft.forgot()) {
-        return str_cat("its storage is not the one on which its vote is: it counts as absent; ",
-                       raft.ask_to_rejoin() ? str_cat("take it back with `sandstore cluster rejoin ", self_id(), "`")
-                                            : "it is taken back when a majority of the others answers");
+        return str_cat("registered as a voter with a different data directory, so it does not count towards a quorum; ",
+                       raft.ask_to_rejoin() ? str_cat("run `sandstore cluster rejoin ", self_id(), "`")
+                                            : "it rejoins automatically once a majority of the other voters is up");
     }
     if (raft.voters().empty() && founding_.returned() && raft.first_index() > 0) {
-        return str_cat("its storage is new, and it is a member already: it counts as absent, and waits for a leader, ",
-                       "that is for a majority of the others, to take it back");
+        return "already a member, but its data directory is new, so it does not count towards a quorum; it rejoins "
+               "once a majority of the other voters has elected a leader";
     }
     if (raft.voters().empty() && raft.first_index() > 0) {
         const auto self = members_.find(self_id());
         const bool known = self != members_.end();
-        return str_cat("waits to be added: run `sandstore cluster add ", self_id(), known ? " " : "",
+        return str_cat("waiting to be added: run `sandstore cluster add ", self_id(), known ? " " : "",
                        known ? self->second.address() : "", "`");
     }
     return "";
@@ -168,7 +168,7 @@ void StatusService::on_cluster_status(Message message, Context& context) {
     if (answer.status().code() != pb::STATUS_OK) {
         line.set_detail(answer.status().message());
     } else if (answer.nodes_size() != 1 || answer.nodes(0).id() != asked.node_id) {
-        line.set_detail("it answered for another node");
+        line.set_detail("a different node responded at its address");
     } else {
         const pb::Member known = members_.contains(asked.node_id) ? members_[asked.node_id] : pb::Member();
         line = std::move(*answer.mutable_nodes(0));
@@ -186,8 +186,8 @@ void StatusService::on_request_failed(Message message, Context& context) {
     if (asked.question == Question::kMetrics) return;
     pb::NodeStatus& line = gatherings_[asked.gathering].nodes[asked.node_id];
     const pb::Status& status = message->request_failed().status();
-    const std::string why =
-        status.code() == pb::STATUS_DEADLINE_EXCEEDED ? "no answer in time" : str_cat("no answer: ", status.message());
+    const std::string why = status.code() == pb::STATUS_DEADLINE_EXCEEDED ? "no response before the timeout"
+                                                                          : str_cat("no response: ", status.message());
     if (asked.question == Question::kNode) {
         line.set_up(false);
         line.set_detail(why);

@@ -17,10 +17,11 @@ void Coder::receive(Message message, Context& context) {
             started_ = true;
             settings_ = message->start_coder();
             metrics_.ranges = &context.metrics().counter("sandstore_coder_ranges_total",
-                                                         "Ranges of files that this node had coded as leader.");
-            metrics_.bytes = &context.metrics().counter("sandstore_coder_bytes_total", "Their bytes.");
-            metrics_.failed = &context.metrics().counter("sandstore_coder_failed_total",
-                                                         "Ranges that could not be coded; they are tried again.");
+                                                         "File ranges erasure-coded at this node's request as leader.");
+            metrics_.bytes = &context.metrics().counter("sandstore_coder_bytes_total",
+                                                        "Bytes erasure-coded at this node's request as leader.");
+            metrics_.failed = &context.metrics().counter(
+                "sandstore_coder_failed_total", "File ranges whose erasure coding failed and will be retried.");
             return plan_round(settings_.interval_ms() * 1000, context);
         case Body::kRoleChanged:
             return on_role_changed(message->role_changed(), context);
@@ -85,7 +86,7 @@ void Coder::on_timer_fired(const pb::TimerFired& fired, Context& context) {
 
 // Once.
 void Coder::tell(const pb::Status& problem, Context& context) {
-    if (problem_ != problem.message()) context.info("files are not coded now", {{"reason", problem.message()}});
+    if (problem_ != problem.message()) context.info("Erasure coding is paused", {{"reason", problem.message()}});
     problem_ = problem.message();
 }
 
@@ -253,7 +254,7 @@ void Coder::end_range(uint64_t number, const pb::Status& status, Context& contex
         if (range.mapped().changes != changes_) context.send(pb::ACTOR_MOVER, message_of(pb::EarlierChunks()));
     } else {
         metrics_.failed->add();
-        context.debug("a range was not coded", {{"reason", status.message()}});
+        context.debug("Cannot erasure-code a range", {{"reason", status.message()}});
     }
     go_on(context);
 }

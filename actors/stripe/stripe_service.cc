@@ -68,7 +68,7 @@ void StripeService::on_chunk_get(const Message& message, Context& context) {
     const uint32_t wanted = wanted_part(message->chunk_get(), &why);
     if (!why.empty()) return refuse(pb::STATUS_INVALID_ARGUMENT, std::move(why));
     if (node_id_.empty()) return refuse(pb::STATUS_UNAVAILABLE, "the node is still starting");
-    if (is_full()) return refuse(pb::STATUS_RESOURCE_EXHAUSTED, "too many lost parts are being computed");
+    if (is_full()) return refuse(pb::STATUS_RESOURCE_EXHAUSTED, "too many fragment reconstructions are in progress");
     const uint64_t number = next_number_++;
     Read& read = reads_[number];
     read.reply = reply_to(message);
@@ -105,10 +105,11 @@ void StripeService::read_more(uint64_t number, Context& context) {
     }
     if (read.known.size() == needed) return end_read(number, {}, context);
     if (read.under_way > 0) return;
-    end_read(number,
-             status_of(pb::STATUS_UNAVAILABLE, str_cat("only ", read.known.size(), " of ", needed,
-                                                       " parts of the stripe can be read", read.failures)),
-             context);
+    end_read(
+        number,
+        status_of(pb::STATUS_UNAVAILABLE, str_cat("only ", read.known.size(), " of ", needed,
+                                                  " required fragments of the stripe are readable", read.failures)),
+        context);
 }
 
 void StripeService::on_part(uint64_t number, uint32_t part, const Message& message, const pb::Status& status,
@@ -125,15 +126,15 @@ void StripeService::on_part(uint64_t number, uint32_t part, const Message& messa
         if (read.part_bytes == 0) read.part_bytes = length;
         const uint64_t expected = std::min(read.get.length(), length - std::min(length, offset));
         if (length != read.part_bytes || message.payload.size() != expected || expected == 0) {
-            problem = "it is of another length";
+            problem = "length mismatch";
         } else if (crc32c(message.payload) != answer.payload_crc32c()) {
-            problem = "its bytes do not match their checksum";
+            problem = "checksum mismatch";
         }
     }
     if (problem.empty()) {
         read.known.emplace(part, message.payload.flat());
     } else {
-        str_append(&read.failures, "; part ", part, ": ", problem);
+        str_append(&read.failures, "; fragment ", part, ": ", problem);
     }
     read_more(number, context);
 }

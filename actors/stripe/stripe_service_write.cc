@@ -58,8 +58,9 @@ void StripeService::on_source(uint64_t number, uint32_t index, const Message& me
                         crc32c(message.payload) == message->chunk_get_reply().payload_crc32c();
     if (!intact) {
         if (write.tried[index] < source.chunk().replicas_size()) return read_source(number, index, context);
-        return end_write(
-            number, status_of(pb::STATUS_UNAVAILABLE, str_cat("a chunk cannot be read: ", status.message())), context);
+        return end_write(number,
+                         status_of(pb::STATUS_UNAVAILABLE, str_cat("cannot read a source chunk: ", status.message())),
+                         context);
     }
     write.sources[index] = message.payload;
     if (--write.outstanding == 0) put_parts(number, context);
@@ -98,7 +99,8 @@ void StripeService::on_put(uint64_t number, uint32_t part, const pb::Status& sta
     Write& write = writes_.at(number);
     const std::string& node = write.request.parts(static_cast<int>(part)).replicas(0);
     if (!is_ok(status) && !planted("lost-part-ignored")) {
-        return end_write(number, status_of(status.code(), str_cat(node, " did not store a part: ", status.message())),
+        return end_write(number,
+                         status_of(status.code(), str_cat(node, " did not store its fragment: ", status.message())),
                          context);
     }
     if (--write.outstanding > 0) return;
@@ -117,9 +119,9 @@ void StripeService::on_read_back(uint64_t number, uint32_t part, const Message& 
     Write& write = writes_.at(number);
     const bool same = is_ok(status) && message.payload == write.parts[part];
     if (!same && !planted("lost-part-ignored")) {
-        return end_write(number,
-                         status_of(pb::STATUS_UNAVAILABLE, str_cat("a part is not what it was: ", status.message())),
-                         context);
+        return end_write(
+            number, status_of(pb::STATUS_UNAVAILABLE, str_cat("cannot verify a stored fragment: ", status.message())),
+            context);
     }
     if (--write.outstanding == 0) end_write(number, {}, context);
 }

@@ -13,8 +13,8 @@ namespace sandstore {
 namespace {
 
 Outcome check_key(std::string_view key) {
-    if (key.empty()) return {pb::STATUS_EINVAL, "A key has at least one byte"};
-    if (key.size() > RowTable::kKeyBytesMax) return {pb::STATUS_EINVAL, "A key has at most 4096 bytes"};
+    if (key.empty()) return {pb::STATUS_EINVAL, "a key must not be empty"};
+    if (key.size() > RowTable::kKeyBytesMax) return {pb::STATUS_EINVAL, "a key must be at most 4096 bytes long"};
     return {};
 }
 
@@ -28,12 +28,12 @@ bool is_within(const pb::KeyRange& range, std::string_view key) {
 
 Outcome RowTable::check(const pb::ChangeRows& request) {
     if (static_cast<size_t>(request.changes_size() + request.conditions_size()) > kChangesMax) {
-        return {pb::STATUS_EINVAL, "At most 1000 conditions and changes come together"};
+        return {pb::STATUS_EINVAL, "a request may contain at most 1000 conditions and changes"};
     }
     for (const pb::ChangeRows::Condition& condition : request.conditions()) {
         if (Outcome key = check_key(condition.key()); !key.ok()) return key;
         if (condition.what_case() == pb::ChangeRows::Condition::WHAT_NOT_SET) {
-            return {pb::STATUS_EINVAL, "A condition says a version or a value"};
+            return {pb::STATUS_EINVAL, "a condition must specify a version or a value"};
         }
     }
     for (const pb::ChangeRows::Change& change : request.changes()) {
@@ -41,13 +41,13 @@ Outcome RowTable::check(const pb::ChangeRows& request) {
             case pb::ChangeRows::Change::kPut:
                 if (Outcome key = check_key(change.put().key()); !key.ok()) return key;
                 if (change.put().value().size() > kValueBytesMax) {
-                    return {pb::STATUS_EFBIG, "A value has at most 1 MiB: store it as a file"};
+                    return {pb::STATUS_EFBIG, "a value must be at most 1 MiB; store larger data as a file"};
                 }
                 break;
             case pb::ChangeRows::Change::kRemove:
                 break;
             case pb::ChangeRows::Change::WHAT_NOT_SET:
-                return {pb::STATUS_EINVAL, "A change puts a row or removes some"};
+                return {pb::STATUS_EINVAL, "a change must be a put or a removal"};
         }
     }
     return {};
@@ -95,10 +95,12 @@ Outcome RowTable::check_room(const pb::ChangeRows& request) const {
         }
         for (auto row = rows_.lower_bound(change.remove().from()); row.valid(); row.next()) {
             if (!is_within(change.remove(), row.key())) break;
-            if (++removed > kChangesMax) return {pb::STATUS_E2BIG, "At most 1000 rows are removed at once"};
+            if (++removed > kChangesMax)
+                return {pb::STATUS_E2BIG, "a request may remove at most 1000 rows; use a smaller range"};
         }
     }
-    if (rows_.size() + put > kRowsMax) return {pb::STATUS_ENOSPC, "The table has as many rows as it can have"};
+    if (rows_.size() + put > kRowsMax)
+        return {pb::STATUS_ENOSPC, "the table has too many rows (limit 100000000 per range)"};
     return check_leases(request);
 }
 
@@ -112,8 +114,9 @@ Outcome RowTable::check_leases(const pb::ChangeRows& request) const {
         const size_t first = i;
         while (i < wanted.size() && wanted[i] == wanted[first]) ++i;
         const Lease* lease = leases_.find(wanted[first]);
-        if (lease == nullptr) return {pb::STATUS_ENOENT, "There is no such lease, or it has ended"};
-        if (lease->rows + (i - first) > kRowsOfLeaseMax) return {pb::STATUS_EINVAL, "A lease has at most 1000 rows"};
+        if (lease == nullptr) return {pb::STATUS_ENOENT, "the lease does not exist or has expired"};
+        if (lease->rows + (i - first) > kRowsOfLeaseMax)
+            return {pb::STATUS_EINVAL, "a lease may have at most 1000 rows"};
     }
     return {};
 }
@@ -217,9 +220,9 @@ void RowTable::unhang(const std::string& key, uint64_t lease) {
 }
 
 Outcome RowTable::lease(const pb::LeaseRows& request, uint64_t version, uint64_t clock_us, uint64_t* lease_id) {
-    if (request.lifetime_us() > kLeaseMaxUs) return {pb::STATUS_EINVAL, "A lease lasts at most a day"};
+    if (request.lifetime_us() > kLeaseMaxUs) return {pb::STATUS_EINVAL, "a lease may last at most one day"};
     if (request.lease_id() == 0 && request.lifetime_us() == 0) {
-        return {pb::STATUS_EINVAL, "A new lease lasts for some time"};
+        return {pb::STATUS_EINVAL, "a new lease requires a lifetime greater than 0"};
     }
     if (is_closed()) return {pb::STATUS_ESTALE, kMoved};
     // The table's first group gives the numbers, from its log; the others take up what they are told.
@@ -228,11 +231,11 @@ Outcome RowTable::lease(const pb::LeaseRows& request, uint64_t version, uint64_t
     const uint64_t id = request.lease_id() == 0 ? version : request.lease_id();
     const bool is_adopted = request.adopt() && !is_first && request.lifetime_us() != 0 && leases_.find(id) == nullptr;
     if (request.lease_id() == 0 || is_adopted) {
-        if (leases_.size() >= kLeasesMax) return {pb::STATUS_ENOSPC, "The table has as many leases as it can have"};
+        if (leases_.size() >= kLeasesMax) return {pb::STATUS_ENOSPC, "the table has too many leases (limit 1000000)"};
         const bool is_new = restore_lease(id, clock_us + request.lifetime_us());
         SANDSTORE_CHECK(is_new, "lease=", id);
     } else if (leases_.find(id) == nullptr) {
-        return {pb::STATUS_ENOENT, "There is no such lease, or it has ended"};
+        return {pb::STATUS_ENOENT, "the lease does not exist or has expired"};
     } else if (request.lifetime_us() == 0) {
         end_lease(id, version);
     } else {
@@ -351,7 +354,8 @@ void RowTable::fill(std::string_view key, const RowView& row, bool keys_only, pb
 }
 
 Outcome RowTable::read(const pb::ReadRows& query, pb::QueryResult* result) const {
-    if (query.limit() > kRowsPerAnswerMax) return {pb::STATUS_EINVAL, "At most 10,000 rows are given at once"};
+    if (query.limit() > kRowsPerAnswerMax)
+        return {pb::STATUS_EINVAL, "a request may return at most 10000 rows; lower the limit"};
     if (!has(query.range()) && !planted("moved-rows-read")) return {pb::STATUS_ESTALE, kMoved};
     const size_t limit = query.limit() == 0 ? kRowsPerAnswerDefault : query.limit();
     pb::RowsRead* read = result->mutable_rows();

@@ -38,7 +38,8 @@ class RowTable {
     static constexpr size_t kAnswerBytesMax = size_t{1} << 20;  // Of keys and values; at least one row is given.
     static constexpr size_t kRowsPerAnswerMax = 10'000;
     static constexpr size_t kRowsPerAnswerDefault = 1000;
-    static constexpr std::string_view kMoved = "The keys belong to another group by now: ask the first group for it";
+    static constexpr std::string_view kMoved =
+        "the keys have moved to another group; look up the table's ranges in the root group again";
 
     struct
         RowHash {  // Of all that it has, and its key. As its weight: that of a map is the sum, also of a part of one.

@@ -35,7 +35,7 @@ void RowTable::close(uint32_t into, uint64_t index, uint64_t clock_us) {
 }
 
 void RowTable::fill_piece(std::string_view after, size_t rows_max, pb::TakeRows* piece) const {
-    SANDSTORE_CHECK(is_closed(), "rows are given away that may change");
+    SANDSTORE_CHECK(is_closed(), "rows are transferred while the range still accepts writes");
     piece->mutable_range()->set_from(from_);
     piece->mutable_range()->set_to(to_);
     piece->set_version(version_);
@@ -70,7 +70,7 @@ Outcome RowTable::take(const pb::TakeRows& request, uint64_t index, uint64_t clo
         return {};
     }
     const bool is_next = !is_closed() && !to_.empty() && request.range().from() == to_;
-    if (!is_next) return {pb::STATUS_ESTALE, "These keys do not follow the range"};
+    if (!is_next) return {pb::STATUS_ESTALE, "the keys are not adjacent to this group's range"};
     if (merging_.takes_from != request.from_group()) {
         merging_.takes_from = request.from_group();
         merging_.up_to.clear();

@@ -6,23 +6,23 @@ Outcome check_table_mutation(const pb::Mutation& mutation) {
     switch (mutation.operation_case()) {
         case pb::Mutation::kOpenSession:
             if (mutation.session_id() == 0) return {};
-            return {pb::STATUS_INVALID_ARGUMENT, "open_session is sent without a session"};
+            return {pb::STATUS_INVALID_ARGUMENT, "open_session must be sent without a session"};
         case pb::Mutation::kDivideRows:
         case pb::Mutation::kCloseRows:
         case pb::Mutation::kTakeRows:
             if (mutation.session_id() == 0) return {};
-            return {pb::STATUS_INVALID_ARGUMENT, "What the cluster itself does has no session"};
+            return {pb::STATUS_INVALID_ARGUMENT, "cluster-internal operations must be sent without a session"};
         case pb::Mutation::kCloseSession:
         case pb::Mutation::kChangeObject:
         case pb::Mutation::kChangeRows:
         case pb::Mutation::kLeaseRows:
             break;
         default:
-            return {pb::STATUS_INVALID_ARGUMENT, "This group has rows, no files"};
+            return {pb::STATUS_INVALID_ARGUMENT, "a table group does not support file operations"};
     }
-    if (mutation.session_id() == 0) return {pb::STATUS_INVALID_ARGUMENT, "A mutation needs a session"};
+    if (mutation.session_id() == 0) return {pb::STATUS_INVALID_ARGUMENT, "a mutation requires a session"};
     if (mutation.sequence() == 0 && !mutation.has_close_session()) {
-        return {pb::STATUS_INVALID_ARGUMENT, "A mutation needs a sequence number"};
+        return {pb::STATUS_INVALID_ARGUMENT, "a mutation requires a sequence number"};
     }
     return {};
 }
@@ -33,9 +33,10 @@ Outcome check_table_query(const pb::Query& query) {
     if (query.has_export_state()) {  // For backups: as of the first group.
         const bool begins = query.export_state().export_id() == 0;
         if (!query.any_node() && begins == (query.export_state().piece() == 0)) return {};
-        return {pb::STATUS_INVALID_ARGUMENT, "The leader is asked for the first piece without an id, then with it"};
+        return {pb::STATUS_INVALID_ARGUMENT,
+                "an export must be read from the leader, without an id for the first piece and with it for all others"};
     }
-    return {pb::STATUS_INVALID_ARGUMENT, "This group has rows, no files"};
+    return {pb::STATUS_INVALID_ARGUMENT, "a table group does not support file operations"};
 }
 
 }  // namespace sandstore

@@ -40,7 +40,7 @@ class Access(AccessTest):
             self.ok(ada, "fs", "put", "-", "/users/ada/f", input=content)
             self.assertEqual(self.ok(ada, "fs", "cat", "/users/ada/f"), content)
         self.refused("Permission denied", bob, "fs", "cat", "/users/ada/f")
-        self.refused("none of your exports", ada, "fs", "ls", "/")
+        self.refused("outside your exports", ada, "fs", "ls", "/")
         self.ok(ada, "fs", "mv", "/users/ada/f", "/users/ada/g")
 
         self.refused("cluster:GetStatus for user ada is denied", ada, "status")

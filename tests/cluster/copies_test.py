@@ -67,7 +67,7 @@ class Copies(ClusterTest):
         refused = put("/refused", "all", "2s")
         self.assertEqual(refused.returncode, 1)
         self.assertIn(b"nothing was changed", refused.stderr)
-        self.assertIn(b"A new chunk needs 3 nodes and only 2 of 3 are up: all copies are to be acknowledged",
+        self.assertIn(b"needs 3 nodes, but only 2 of 3 are up: all replicas must acknowledge the write",
                       refused.stderr)
         self.assertEqual(put("/quorum", "quorum").returncode, 0)
         self.assertEqual(put("/one", "one").returncode, 0)

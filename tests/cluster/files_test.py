@@ -117,7 +117,7 @@ class Files(ClusterTest):
         self.assertEqual(cluster.fs("ls", "/site/pages"), b"one\n")
         refused = cluster.sandstore("fs", "put", "-", "/site/.snapshots/monday/pages/one", input=b"x")
         self.assertIn(b"Read-only file system", refused.stderr)
-        self.assertIn(b"There are snapshots in it", cluster.sandstore("fs", "rm", "-r", "/site").stderr)
+        self.assertIn(b"directory contains snapshots", cluster.sandstore("fs", "rm", "-r", "/site").stderr)
         cluster.fs("snapshot", "--remove", "/site", "monday")
         cluster.fs("rm", "-r", "--trash=1h", "/site/pages")
         cluster.fs("rm", "--trash=1h", "/draft/pages/two")

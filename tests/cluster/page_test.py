@@ -92,7 +92,7 @@ class Page(ClusterTest):
         self.assertTrue(self.shows("#verdicts .yes", f"{self.leader.node_id} may be stopped; it is the leader"))
         wait_until("the chunk is counted everywhere", lambda: len([
             text for text in self.browser.texts("#stores li") if "1 chunk, 1 MiB" in text]) == 3)
-        self.assertTrue(self.shows("#events .leads", f"{self.leader.node_id} leads in term"))
+        self.assertTrue(self.shows("#events .leads", f"{self.leader.node_id} became leader in term"))
         if SCREENSHOTS:
             wait_until("a minute is drawn", lambda: self.samples() >= 60, 90)
             self.picture("status-healthy")
@@ -115,11 +115,11 @@ class Page(ClusterTest):
         wait_until("the new leader is shown", lambda: self.rows()[new_leader.node_id]["role"] == "leader")
         row = self.rows()[self.leader.node_id]
         self.assertEqual(row["role"], "down")
-        self.assertIn("no answer", row["remark"])
+        self.assertIn("no response", row["remark"])
         self.assertEqual(self.browser.run("return document.querySelector('#headline').dataset.state"), "warn")
         self.assertTrue(self.shows("#verdicts .moot", f"{self.leader.node_id} is down"))
         self.assertTrue(self.shows("#verdicts .no", f"{new_leader.node_id}: no, without {new_leader.node_id}, only 1"))
-        self.assertTrue(self.shows("#events li", f"has lost the connection to {self.leader.node_id}"))
+        self.assertTrue(self.shows("#events li", f"lost the connection to {self.leader.node_id}"))
         self.assertTrue(self.browser.run("return document.querySelector('svg .gone') !== null"))
         if SCREENSHOTS:
             before = self.samples_of(new_leader)

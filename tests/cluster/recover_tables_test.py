@@ -65,7 +65,7 @@ class RecoverTables(ClusterTest):
         for node in lost:
             wait_until("what is of before is removed", lambda: harness.lines_with(node.log(), "Group removed")
                        and len(harness.lines_with(node.log(), "Group removed")) >= len(stuck))
-            self.assertFalse([line for line in harness.lines_with(node.log(), "goes on alone")])
+            self.assertFalse([line for line in harness.lines_with(node.log(), "continues as the only voter")])
             self.assertTrue(marks[node])
         for table in self.TABLES:
             self.assertEqual(self.kv(cluster, "get", f"--table={table}", "colour"), f"red {table}\n")

@@ -75,7 +75,7 @@ class Recover(ClusterTest):
         self.assertEqual(self.identity(survivor)["founding"], founding)
         self.assertEqual(len(self.identity(survivor)["recovered"]), 1)
         self.assertEqual(self.members(cluster)["voters"], ["node-1"])
-        self.assertTrue(lines_with(survivor.log(), "goes on alone"))
+        self.assertTrue(lines_with(survivor.log(), "continues as the only voter"))
 
         gone.start()
         wait_until("the node of before is refused",

@@ -102,7 +102,7 @@ class Rolling(ClusterTest):
         self.assertIn(b"nodes support different feature levels", cluster.sandstore("status").stdout)
         refused = raise_features()
         self.assertEqual(refused.returncode, 1)
-        self.assertIn(b"node-2 knows level 9, node-3 knows level 9. Update them first", refused.stderr)
+        self.assertIn(b"node-2 supports level 9, node-3 supports level 9. Upgrade them first", refused.stderr)
         for node in cluster.nodes[1:]:
             self.replace(cluster, node, SANDSTORE_NEXT)
         self.assertIn(b"run `sandstore cluster raise-features`", cluster.sandstore("cluster", "members").stdout)
@@ -115,7 +115,7 @@ class Rolling(ClusterTest):
         self.assertEqual(older.terminate()[0], 0)
         older.binary = SANDSTORE
         older.start()
-        self.assertRefused(older, "the log holds records of feature level 99, and this version knows level 9: update")
+        self.assertRefused(older, "log is at feature level 99, but this version supports only level 9: upgrade")
         older.binary = SANDSTORE_NEXT
         older.start()
         cluster.await_caught_up()

@@ -33,7 +33,7 @@ class Scaling(ClusterTest):
 
     def await_waiting(self, node):
         wait_until(f"{node.node_id} says that it waits to be added",
-                   lambda: b"waits to be added: run `sandstore cluster add" in node.get("/readyz")[1])
+                   lambda: b"waiting to be added: run `sandstore cluster add" in node.get("/readyz")[1])
 
     def go_on(self, load):
         load.await_acknowledged(load.acknowledged() + MORE)
@@ -295,7 +295,7 @@ class Scaling(ClusterTest):
         two.start()
         three.start()
         wait_until("the node with the new disk says that it waits",
-                   lambda: b"waits for a leader" in two.get("/status")[1])
+                   lambda: b"has elected a leader" in two.get("/status")[1])
         self.assertIsNone(cluster.leader())
         one.start()
         cluster.await_leader()
@@ -323,7 +323,7 @@ class Scaling(ClusterTest):
         three.start()
         wait_until("it has found out", lambda: self.identity(two)["storage_id"] != storage)
         self.assertIsNone(cluster.leader())
-        self.assertIn("the data directory is an older copy", two.log())
+        self.assertIn("The data directory is an older copy", two.log())
         one.start()
         cluster.await_leader()
         self.assertEqual(cluster.cat("/file"), b"acknowledged by two")
@@ -337,7 +337,7 @@ class Scaling(ClusterTest):
         wait_until("one voter begins at once", first.ready)
         for node in others:
             node.start()
-            self.assertRefused(node, "runs cluster one-name, and " + node.node_id + " is no member of it", "--join")
+            self.assertRefused(node, "is running cluster one-name, and " + node.node_id + " is not a member", "--join")
         self.assertTrue(first.running())
 
     @staticmethod
@@ -364,7 +364,7 @@ class Scaling(ClusterTest):
         node = cluster.join("node-4")
         del node.flags["join"]
         node.start()
-        self.assertRefused(node, "belongs to cluster static-[0-9a-f]*, which runs already", "--join")
+        self.assertRefused(node, "belongs to cluster static-[0-9a-f]*, which is already running", "--join")
         node.flags["join"] = "true"
         node.start()
         self.await_waiting(node)
@@ -373,10 +373,10 @@ class Scaling(ClusterTest):
         cluster = self.cluster(size=1).start()
         cluster.await_leader()
         for arguments, reason in {
-            ("add", "node-9"): "no address of node-9 is known here: give it as host:port",
-            ("remove", "node-1"): "the last voter cannot go",
+            ("add", "node-9"): "the address of node-9 is unknown: specify it as host:port",
+            ("remove", "node-1"): "cannot remove or demote the last voter",
             ("promote", "node-9"): "node-9 is not a member",
-            ("demote", "node-9"): "node-9 is no voter",
+            ("demote", "node-9"): "node-9 is not a voter",
             ("replace", "node-8", "node-9"): "node-8 is not a member",
             ("transfer", "node-9"): "node-9",
         }.items():

@@ -134,7 +134,7 @@ class Top(ClusterTest):
         for node in self.nodes.nodes:
             role = "leader" if node is self.leader else "follower"
             self.assertRegex(text, rf"(?m)^{node.node_id} +{role} +\d+ +\d+")
-        self.assertRegex(text, rf"(?m)^\d\d:\d\d:\d\d {self.leader.node_id} leads in term \d+")
+        self.assertRegex(text, rf"(?m)^\d\d:\d\d:\d\d {self.leader.node_id} became leader in term \d+")
         self.assertTrue(terminal.screen.alternate and terminal.screen.cursor_hidden)
         self.assertFalse(terminal.screen.overflowed)
         terminal.press(b"q")

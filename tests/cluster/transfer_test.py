@@ -37,7 +37,7 @@ class Transfer(ClusterTest):
             status, _ = leader.terminate()
             self.assertEqual(status, 0)
             log = leader.log()[before:]
-            self.assertTrue(lines_with(log, "leadership is handed over"), log)
+            self.assertTrue(lines_with(log, "Transferring leadership"), log)
             self.assertTrue(lines_with(log, rf"Became Follower .*term={term + 1}\b.*leader=node-"), log)
             self.assertLess(log.index("Became Follower"), log.index("Stopped"))
             successor = cluster.await_leader(besides=leader.node_id)
@@ -73,7 +73,7 @@ class Transfer(ClusterTest):
         leader = three.await_leader()
         follower = next(node for node in three.nodes if node is not leader)
         self.assertEqual(follower.terminate()[0], 0)
-        self.assertEqual(lines_with(follower.log(), "leadership is handed over"), [])
+        self.assertEqual(lines_with(follower.log(), "Transferring leadership"), [])
         self.assertIs(three.await_leader(), leader)
 
     def test_a_node_of_priority_zero_never_leads_and_a_higher_one_takes_over(self):

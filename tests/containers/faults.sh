@@ -97,7 +97,7 @@ check_stopping_the_leader() {
     wait "$stopped" || fail "stop $leader"
     is 0 inspect "$leader" '{{.State.ExitCode}}' || fail "$leader did not end with status 0"
     docker logs "$(container "$leader")" >"$log" 2>&1
-    grep -q 'leadership is handed over' "$log" || fail "$leader handed nothing over"
+    grep -q 'Transferring leadership' "$log" || fail "$leader handed nothing over"
     await_progress
     ok "stop of the leader: exit status 0, $(leader_seen_by "$other") leads $took ms after the command, writes go on"
     quietly "start $leader" "${compose[@]}" start "$leader"

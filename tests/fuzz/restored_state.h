@@ -40,7 +40,7 @@ std::unique_ptr<State> restore(std::string_view content, uint64_t hash, uint64_t
     const uint64_t index = header.number();
     const bool whole = restorer->read(with_hash(content, hash)) && restorer->finish(index);
     SANDSTORE_CHECK(whole == restorer->problem().empty(), "problem=", restorer->problem());
-    const bool only_the_hash = restorer->problem() == "The state's hash is not the one that was written";
+    const bool only_the_hash = restorer->problem() == "State hash mismatch";
     std::unique_ptr<ReplicatedState> state = restorer->take();
     *hash_wanted = only_the_hash ? state->hash() : hash;
     if (!whole) return nullptr;

@@ -202,11 +202,11 @@ bool Faults::explains_stop(const std::string& id, const std::string& reason) {
         start_later(id, 100'000);  // It comes back with a newer program.
         return true;
     }
-    if (id == wiped_ && reason.find("already runs as") != std::string::npos) {
+    if (id == wiped_ && reason.find("is already running as") != std::string::npos) {
         start_later(id, 200'000);  // The others have not noticed yet that the one before is gone.
         return true;
     }
-    if (id == wiped_ && !is_member_for_all(id) && reason.find("is no member of it") != std::string::npos) {
+    if (id == wiped_ && !is_member_for_all(id) && reason.find("is not a member: ") != std::string::npos) {
         start_later(id, 200'000);  // Rightly refused, until it is one again.
         return true;
     }

@@ -172,7 +172,7 @@ TEST_F(ChunkGetTest, a_volume_that_vanished_is_missed_with_all_that_was_in_it) {
     store({5, 5}, "x");
     disk.remove_file(record_.file);
     EXPECT_EQ(get_code(kKey), pb::STATUS_ENOENT);
-    EXPECT_TRUE(kit->logged("gone"));
+    EXPECT_TRUE(kit->logged("Chunk file is missing"));
     EXPECT_EQ(list().chunks_size(), 0);
     store(kKey, data_);
     EXPECT_EQ(get_code(kKey), pb::STATUS_OK);

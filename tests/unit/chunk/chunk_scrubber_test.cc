@@ -207,7 +207,7 @@ TEST_F(ChunkScrubberTest, begins_anew_when_nobody_can_tell_where_it_was) {
     disk.put_file(std::string(ChunkScrubber::kFile), "scrub 1 9 9 9 9 9 9 9 9 9 9 1234\n");
     start();
     store(kKey, sample_bytes(1'000));
-    EXPECT_TRUE(kit->logged("begins anew"));
+    EXPECT_TRUE(kit->logged("restarting the scrub"));
     run_passes(1);
     EXPECT_EQ(damaged(), Keys{});
 }

@@ -38,7 +38,7 @@ TEST_F(ChunkSpaceTest, chunks_stop_before_the_reserve_and_say_what_to_do) {
     EXPECT_EQ(put({1, 1}, 90'000).code(), pb::STATUS_OK);
     const pb::Status refused = put({1, 2}, 90'000);  // 200,000 less the first one and the reserve.
     EXPECT_EQ(refused.code(), pb::STATUS_ENOSPC);
-    EXPECT_NE(refused.message().find("remove files"), std::string::npos) << refused.message();
+    EXPECT_NE(refused.message().find("delete files"), std::string::npos) << refused.message();
     EXPECT_EQ(disk.files_with("1-2"), 0u) << "the disk was not even asked";
     EXPECT_EQ(put({1, 3}, 1'000).code(), pb::STATUS_OK) << "a smaller one fits";
 }

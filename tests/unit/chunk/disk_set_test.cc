@@ -124,7 +124,7 @@ TEST_F(DiskSetTest, the_chunks_of_a_disk_that_fails_are_not_said_to_be_here_and_
     EXPECT_EQ(readable(), left);
     EXPECT_EQ(readable(100), kChunks);
     EXPECT_EQ(list().chunks_size(), static_cast<int>(left + kChunks));
-    EXPECT_TRUE(kit->logged("A chunk disk is taken out"));
+    EXPECT_TRUE(kit->logged("Chunk disk taken out of service"));
 }
 
 TEST_F(DiskSetTest, a_failed_sync_takes_out_its_disk_and_what_was_being_written_goes_to_another) {
@@ -132,7 +132,7 @@ TEST_F(DiskSetTest, a_failed_sync_takes_out_its_disk_and_what_was_being_written_
     store_some();
     EXPECT_FALSE(kit->stopped());
     EXPECT_EQ(chunks_on(2), kChunks);
-    EXPECT_NE(stats().disks(0).problem().find("a sync failed"), std::string::npos) << stats().disks(0).problem();
+    EXPECT_NE(stats().disks(0).problem().find("fsync failed"), std::string::npos) << stats().disks(0).problem();
 }
 
 TEST_F(DiskSetTest, a_disk_that_is_gone_or_read_only_is_taken_out_though_nobody_writes) {
@@ -228,7 +228,7 @@ TEST_F(DiskSetTest, the_empty_directory_of_a_disk_that_is_not_mounted_is_not_wri
     const uint64_t left = chunks_on(2);
     MemoryDisk mounted = std::exchange(chunk_disks[1], MemoryDisk());
     use({"/disk1", "/disk2"});
-    EXPECT_TRUE(kit->logged("is its disk not mounted?"));
+    EXPECT_TRUE(kit->logged("Check that the disk is mounted"));
     store_some(100);
     EXPECT_EQ(chunk_disks[1].files_with(""), 0u);
     EXPECT_EQ(readable(), left);
@@ -283,7 +283,7 @@ TEST_F(DiskSetTest, the_disk_of_another_node_is_neither_served_nor_touched) {
     chunk_disks.clear();
     chunk_disks[1] = theirs.clone();
     use({"/disk1", "/disk2"});
-    EXPECT_TRUE(kit->logged("belong to node-1 of cluster cluster-a, and this is node-2"));
+    EXPECT_TRUE(kit->logged("belong to node-1 of cluster cluster-a, but this is node-2"));
     EXPECT_EQ(list().chunks_size(), 0);
     store_some(100);
     EXPECT_EQ(chunks_on(2), kChunks);
@@ -296,7 +296,7 @@ TEST_F(DiskSetTest, chunks_of_an_earlier_cluster_of_the_same_name_are_not_taken_
     disk.put_file(std::string(kIdentityFile), identity("node-1", "cluster-a", 2));
     chunk_disks[2] = MemoryDisk();
     use({"/disk1", "/disk2"});
-    EXPECT_TRUE(kit->logged("of an earlier cluster with the name cluster-a"));
+    EXPECT_TRUE(kit->logged("belong to an earlier cluster named cluster-a"));
     EXPECT_EQ(list().chunks_size(), 0);
 }
 
@@ -320,9 +320,9 @@ TEST_F(DiskSetTest, with_no_disk_left_at_the_start_the_node_says_why) {
     chunk_disks[1].broken = ENOENT;
     chunk_disks[2] = MemoryDisk();
     start();
-    EXPECT_TRUE(kit->logged("/disk1 is missing: mount its disk"));
+    EXPECT_TRUE(kit->logged("/disk1 does not exist; mount its disk"));
     ASSERT_TRUE(kit->stopped());
-    EXPECT_NE(kit->stopped()->find("/disk2 is empty, and this node had chunks there"), std::string::npos);
+    EXPECT_NE(kit->stopped()->find("/disk2 is empty, but this node stored chunks there"), std::string::npos);
 }
 
 }  // namespace

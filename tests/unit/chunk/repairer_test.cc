@@ -339,7 +339,7 @@ TEST_F(RepairerTest, nothing_at_all_is_deleted_after_a_page_that_is_odd_in_one_p
     kit.answer(first_audit(), message_of(odd));
     kit.answer(kit.take(Body::kChunkList), message_of(local({{{1, 1}}, {{1, 3}}, {{1, 4}}})));
     EXPECT_FALSE(kit.has(Body::kChunkAudit)) << "the leader is not even asked what may go";
-    EXPECT_TRUE(kit.logged("nothing is deleted in this round"));
+    EXPECT_TRUE(kit.logged("skipping deletions in this repair round"));
     expect_round_over();
 }
 
@@ -452,7 +452,7 @@ TEST_F(RepairerTest, what_the_leader_said_long_ago_is_not_acted_upon) {
     kit.advance(Repairer::kVerdictsHoldUs + 1);  // A slow disk: the others may have moved here since.
     kit.answer(first, message_of(pb::StatusReply()));
     EXPECT_FALSE(kit.has(Body::kChunkDelete));
-    EXPECT_TRUE(kit.logged("asked about anew"));
+    EXPECT_TRUE(kit.logged("must be audited again"));
 }
 
 TEST_F(RepairerTest, while_a_chunk_cannot_be_fetched_no_copy_of_what_is_in_use_is_given_up) {

@@ -241,7 +241,7 @@ TEST_F(VolumeTest, a_volume_in_which_nothing_became_durable_is_no_alarm) {
     disk.put_file(volume_file(1), std::string(70'000, '\0'));
     disk.put_file(volume_index_file(1), std::string(100, '\0'));
     start();
-    EXPECT_FALSE(kit->logged("cannot be read"));
+    EXPECT_FALSE(kit->logged("Cannot read"));
     EXPECT_FALSE(disk.has(volume_file(1)));
 }
 
@@ -293,7 +293,7 @@ TEST_F(VolumeTest, a_damaged_header_is_made_up_for_by_the_indexs) {
     // Without either nothing can be said; what comes next is stored elsewhere.
     disk.flip_bit(volume_index_file(1), 17);
     start();
-    EXPECT_TRUE(kit->logged("a volume cannot be read"));
+    EXPECT_TRUE(kit->logged("Cannot read a volume"));
     EXPECT_EQ(list().chunks_size(), 0);
     store_some(4, 4, 5'000);
     EXPECT_EQ(record_of({1, 4}).file, volume_file(2));

@@ -86,8 +86,8 @@ TEST_F(FoundingTest, silence_is_waited_for_and_says_of_whom) {
     kit.answer(asked("@b:2"), message_of(fresh("node-2", 22)));
     kit.fail(asked("@c:3"), pb::STATUS_UNAVAILABLE, "connection refused");
     expect_waiting(
-        "an answer of node-3 (node-3: connection refused): the data directory is empty, and only when all first voters "
-        "say the same of theirs is there no cluster that this would be a second of; start them");
+        "a response from node-3 (node-3: connection refused): the data directory is empty, and a new cluster is "
+        "bootstrapped only after all initial voters confirm that theirs are empty too; start them");
     kit.fire_next_timer();
     kit.answer(asked("@b:2"), message_of(fresh("node-2", 22)));
     kit.answer(asked("@c:3"), message_of(fresh("node-3", 33)));
@@ -103,7 +103,7 @@ TEST_F(FoundingTest, a_process_that_died_before_all_had_answered_goes_on_with_th
 
 TEST_F(FoundingTest, the_unfinished_directory_of_another_node_is_refused) {
     start(R"({"format":2,"node_id":"node-2","storage_id":"000000000000000b"})");
-    expect_refused("data directory belongs to node-2, and this is node-1: use another --data-dir, or --node-id=node-2");
+    expect_refused("data directory belongs to node-2, but this is node-1: use another --data-dir, or --node-id=node-2");
 }
 
 TEST_F(FoundingTest, what_another_one_has_begun_with_this_storage_is_taken_over) {
@@ -142,16 +142,17 @@ TEST_F(FoundingTest, a_running_cluster_that_does_not_know_this_node_is_joined_on
     start_fresh();
     kit.answer(asked("@b:2"), message_of(running("node-2", 999, {"node-2", "node-3"})));
     expect_refused(
-        "node-2 runs cluster blue, and node-1 is no member of it: start it with --join, and run `sandstore cluster add "
-        "node-1 a:1`. A cluster begins only once");
+        "node-2 is running cluster blue, and node-1 is not a member: start it with --join, and run `sandstore cluster "
+        "add node-1 a:1`. A cluster can be bootstrapped only once");
 }
 
 TEST_F(FoundingTest, two_ideas_of_the_same_beginning_do_not_begin) {
     start_fresh();
     kit.answer(asked("@b:2"), message_of(fresh("node-2", 22, "green")));
     kit.answer(asked("@c:3"), message_of(fresh("node-3", 33)));
-    EXPECT_TRUE(last_progress().starts_with(
-        "an answer of node-2 (node-2: it would begin cluster green with node-1, node-2, node-3, and this node blue "));
+    EXPECT_TRUE(
+        last_progress().starts_with("a response from node-2 (node-2: would bootstrap cluster green with node-1, "
+                                    "node-2, node-3, but this node blue "));
     EXPECT_FALSE(kit.has(pb::Envelope::kDiskRequest));
 }
 
@@ -161,8 +162,8 @@ TEST_F(FoundingTest, a_member_of_another_running_cluster_is_no_reason_to_begin_a
     other.set_cluster_id("green");
     kit.answer(asked("@b:2"), message_of(other));
     expect_refused(
-        "node-2 belongs to cluster green, which runs already, and this node would begin cluster blue: start it with "
-        "--join to take it into that cluster, or correct the member list or --cluster-id");
+        "node-2 belongs to cluster green, which is already running, but this node would bootstrap cluster blue: use "
+        "--join to join the running cluster, or correct the member list or --cluster-id");
 }
 
 TEST_F(FoundingTest, a_second_process_with_the_name_of_a_running_node_is_told_so) {
@@ -174,12 +175,12 @@ TEST_F(FoundingTest, a_second_process_with_the_name_of_a_running_node_is_told_so
     peer->set_reachable(true);
     kit.answer(asked("@b:2"), message_of(line));
     kit.answer(asked("@c:3"), message_of(fresh("node-3", 33)));
-    EXPECT_TRUE(last_progress().find("it hears another process that runs as node-1") != std::string::npos)
+    EXPECT_TRUE(last_progress().find("is connected to another process running as node-1") != std::string::npos)
         << "it may be the process before this one";
     EXPECT_FALSE(kit.has(pb::Envelope::kDiskRequest));
     kit.advance(5'000'000);
     kit.answer(asked("@b:2"), message_of(line));
-    expect_refused("another process already runs as node-1 at a:1: stop it or choose another --node-id");
+    expect_refused("another process is already running as node-1 at a:1: stop it or choose another --node-id");
 }
 
 TEST_F(FoundingTest, a_known_node_and_one_that_joins_ask_nobody) {
@@ -230,14 +231,14 @@ TEST_F(LostLogTest, a_node_without_its_log_is_another_storage_and_comes_back_wit
     EXPECT_TRUE(written.returned());
     EXPECT_EQ(written.founding(), "founding-of-blue");
     EXPECT_TRUE(written.bootstrap_voters().empty());
-    EXPECT_TRUE(kit.logged("The log is gone"));
+    EXPECT_TRUE(kit.logged("The Raft log is missing"));
 }
 
 TEST_F(LostLogTest, the_only_voter_without_its_log_is_refused) {
     start(begun({"node-1"}));
     list_log({});
     ASSERT_TRUE(kit.stopped());
-    EXPECT_TRUE(kit.stopped()->starts_with("the log of this node is gone from the data directory"));
+    EXPECT_TRUE(kit.stopped()->starts_with("the Raft log is missing from the data directory"));
 }
 
 TEST_F(LostLogTest, a_committed_configuration_marks_the_log_as_begun) {
@@ -342,7 +343,7 @@ TEST(IdentityFile, a_changed_bit_is_damage) {
     EXPECT_TRUE(parse_identity(text, &error)) << error;
     text[text.find("0123456789abcdef")] ^= 1;
     EXPECT_FALSE(parse_identity(text, &error));
-    EXPECT_EQ(error, "its checksum does not match");
+    EXPECT_EQ(error, "checksum mismatch");
 }
 
 // --- More members than voters ----------------------------------------------------------------------------------------
@@ -395,7 +396,7 @@ TEST_F(LargeClusterTest, first_voters_that_know_other_members_do_not_begin) {
     kit.answer(asked("@c:3"), message_of(fresh("node-3", {"node-4", "node-5"})));
     for (const char* host : {"@d:4", "@e:5"}) kit.answer(asked(host), request_failed(pb::STATUS_UNAVAILABLE, "down"));
     EXPECT_FALSE(kit.has(pb::Envelope::kDiskRequest)) << "their logs would begin with different entries";
-    EXPECT_NE(last_progress().find("with the further members node-4, and this node with node-4, node-5"),
+    EXPECT_NE(last_progress().find("with the non-voting members node-4, but this node with node-4, node-5"),
               std::string::npos);
 }
 

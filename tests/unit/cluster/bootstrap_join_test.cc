@@ -62,10 +62,9 @@ TEST_F(JoiningTest, peers_are_asked_one_after_the_other_and_again_until_one_know
     pb::ClusterStatus no_leader;
     no_leader.set_cluster_id("blue");
     kit.answer(second, message_of(no_leader));
-    EXPECT_EQ(
-        last_progress(),
-        "a node of the cluster to say which cluster it is (node-1: connection refused; node-2: it knows no leader "
-        "yet); --cluster-id would say it too");
+    EXPECT_EQ(last_progress(),
+              "a cluster member to report the cluster id (node-1: connection refused; node-2: no leader is known yet); "
+              "alternatively, set --cluster-id");
     EXPECT_FALSE(kit.has(pb::Envelope::kDiskRequest)) << "nothing is claimed on a guess";
     EXPECT_FALSE(kit.has(pb::Envelope::kClusterStatusRequest));
     kit.fire_next_timer();
@@ -156,7 +155,7 @@ TEST_F(JoiningTest, a_joined_nodes_directory_is_no_single_nodes) {
     node.set_single_node(true);
     start(joined_identity());
     ASSERT_TRUE(kit.stopped());
-    EXPECT_TRUE(kit.stopped()->starts_with("data directory belongs to node-4 of cluster blue (which it joined)"));
+    EXPECT_TRUE(kit.stopped()->starts_with("data directory belongs to node-4 of cluster blue (joined later)"));
 }
 
 TEST_F(JoiningTest, an_identity_that_both_joined_and_bootstrapped_is_damaged) {

@@ -92,9 +92,8 @@ TEST_F(RecoverTest, without_its_log_there_is_nothing_to_go_on_with) {
     start(identity_text(recovering()));
     answer_log_list(false);
     expect_refused(
-        "the log of this node is gone, and it was to go on alone with what that holds (cluster recover): bring back "
-        "the "
-        "directory log, or recover another node of the cluster");
+        "cannot complete `cluster recover`: this node's Raft log is missing. Restore the directory log, or recover "
+        "another node of the cluster");
 }
 
 TEST_F(RecoverTest, its_member_list_need_not_name_the_nodes_that_are_lost) {

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <cerrno>
+#include <system_error>
 
 #include "actors/cluster/identity.h"
 #include "actors/cluster/member_record.h"
@@ -142,10 +143,10 @@ TEST_F(BootstrapTest, a_view_that_came_before_the_identity_was_read_is_used) {
 TEST_F(BootstrapTest, it_waits_for_the_records_that_the_cluster_record_names) {
     start();
     kit.deliver(message_of(view_of("node-1=a:1", "blue", {"node-1", "node-2", "node-3"})));
-    expect_waiting("the records of node-2, node-3, which etcd's cluster record names");
-    EXPECT_TRUE(kit.logged("the records of node-2, node-3"));
+    expect_waiting("the member records of node-2, node-3, which are listed in etcd's cluster record");
+    EXPECT_TRUE(kit.logged("the member records of node-2, node-3"));
     kit.deliver(message_of(view_of("node-1=a:1,node-3=c:3", "blue", {"node-1", "node-2", "node-3"})));
-    expect_waiting("the records of node-2, which etcd's cluster record names");
+    expect_waiting("the member records of node-2, which are listed in etcd's cluster record");
     kit.deliver(message_of(view_of(kThreePeers, "blue", {"node-1", "node-2", "node-3"})));
     EXPECT_TRUE(kit.has(pb::Envelope::kDiskRequest));
 }
@@ -160,7 +161,7 @@ TEST_F(BootstrapTest, a_wait_is_said_once) {
 TEST_F(BootstrapTest, without_a_cluster_record_the_list_must_stay_the_same_for_two_polls) {
     start();
     kit.deliver(message_of(view_of("node-1=a:1,node-2=b:2")));
-    expect_waiting("the member list to stay the same for two polls");
+    expect_waiting("the member list to be stable for two polls");
     kit.deliver(message_of(view_of(kThreePeers)));
     EXPECT_FALSE(kit.has(pb::Envelope::kDiskRequest));
     kit.deliver(message_of(view_of(kThreePeers)));
@@ -173,8 +174,8 @@ TEST_F(BootstrapTest, without_a_cluster_record_one_member_is_not_enough) {
     start();
     for (int i = 0; i < 3; ++i) kit.deliver(message_of(view_of("node-1=a:1")));
     expect_waiting(
-        "more members: etcd lists only node-1; write the other records or a cluster record with `sandstore "
-        "cluster init`, or start one node alone with --replicator=noop");
+        "more members: etcd lists only node-1; write the other records or a cluster record with `sandstore cluster "
+        "init`, or run a single node with --replicator=noop");
 }
 
 TEST_F(BootstrapTest, a_cached_view_is_not_enough_for_a_fresh_node) {
@@ -182,7 +183,7 @@ TEST_F(BootstrapTest, a_cached_view_is_not_enough_for_a_fresh_node) {
     pb::ClusterView cached = view_of(kThreePeers, "blue", {"node-1", "node-2", "node-3"});
     cached.set_from_cache(true);
     kit.deliver(message_of(cached));
-    expect_waiting("etcd: the list kept on disk is not enough for this node");
+    expect_waiting("etcd: the cached member list is not sufficient for this node");
     cached.set_from_cache(false);
     kit.deliver(message_of(cached));
     EXPECT_TRUE(kit.has(pb::Envelope::kDiskRequest));
@@ -202,7 +203,7 @@ TEST_F(BootstrapTest, a_cached_view_without_this_node_is_no_reason_to_refuse) {
     pb::ClusterView cached = view_of("node-2=b:2,node-3=c:3");
     cached.set_from_cache(true);
     kit.deliver(message_of(cached));
-    expect_waiting("etcd: the list kept on disk is not enough for this node");
+    expect_waiting("etcd: the cached member list is not sufficient for this node");
 }
 
 // Simulator, seed 2019530: the cluster needed this node for its quorum.
@@ -240,9 +241,8 @@ TEST_F(BootstrapTest, a_node_that_is_not_in_the_list_is_refused) {
     use_peers(kThreePeers);
     start();
     expect_refused(
-        "node-9 is not in the member list (node-1, node-2, node-3): start it with one of these as --node-id, "
-        "or add it to the list (--peers, or `sandstore cluster init` with etcd); a new node of a cluster that runs "
-        "already needs --join");
+        "node-9 is not in the member list (node-1, node-2, node-3): start it with one of these as --node-id, or add it "
+        "to the list (--peers, or `sandstore cluster init` with etcd); a new node of an existing cluster needs --join");
 }
 
 TEST_F(BootstrapTest, a_node_that_is_not_in_etcds_list_is_refused) {
@@ -257,8 +257,8 @@ TEST_F(BootstrapTest, the_directory_of_another_node_is_refused) {
     use_peers(kThreePeers);
     start(identity("blue", "node-2"));
     expect_refused(
-        "data directory belongs to node-2 of cluster blue (node-1, node-2, node-3), and this is node-1: use "
-        "another --data-dir, or --node-id=node-2");
+        "data directory belongs to node-2 of cluster blue (node-1, node-2, node-3), but this is node-1: use another "
+        "--data-dir, or --node-id=node-2");
 }
 
 TEST_F(BootstrapTest, the_directory_of_another_cluster_is_refused) {
@@ -266,7 +266,7 @@ TEST_F(BootstrapTest, the_directory_of_another_cluster_is_refused) {
     node.set_cluster_id("green");
     start(identity("blue"));
     expect_refused(
-        "data directory belongs to node-1 of cluster blue (node-1, node-2, node-3), and this node is to run in "
+        "data directory belongs to node-1 of cluster blue (node-1, node-2, node-3), but this node is configured for "
         "cluster green: use another --data-dir, or --cluster-id=blue");
 }
 
@@ -277,15 +277,15 @@ TEST_F(BootstrapTest, a_cluster_record_of_another_name_in_etcd_does_not_rename_t
     EXPECT_FALSE(kit.stopped());
     note_start();
     EXPECT_EQ(kit.take(pb::Envelope::kStartTransport)->start_transport().cluster_id(), "blue");
-    EXPECT_TRUE(kit.logged("is of another cluster than the data directory"));
+    EXPECT_TRUE(kit.logged("names a different cluster than the data directory"));
 }
 
 TEST_F(BootstrapTest, the_directory_of_a_named_cluster_is_refused_when_the_list_comes_without_the_name) {
     use_peers(kThreePeers);
     start(identity("blue"));
     expect_refused(
-        "data directory belongs to node-1 of cluster blue (node-1, node-2, node-3), and no cluster is named "
-        "here: use another --data-dir, or --cluster-id=blue");
+        "data directory belongs to node-1 of cluster blue (node-1, node-2, node-3), but no cluster id is configured: "
+        "use another --data-dir, or --cluster-id=blue");
 }
 
 TEST_F(BootstrapTest, a_lost_cluster_record_in_etcd_does_no_harm) {
@@ -308,7 +308,7 @@ TEST_F(BootstrapTest, a_list_that_shares_no_other_node_with_the_directory_is_ref
     use_peers("node-1=a:1,node-7=b:2,node-8=c:3");
     start(identity());
     ASSERT_TRUE(kit.stopped());
-    EXPECT_NE(kit.stopped()->find("none of its other nodes is in the member list (node-1, node-7, node-8)"),
+    EXPECT_NE(kit.stopped()->find("none of that cluster's other nodes is in the member list (node-1, node-7, node-8)"),
               std::string::npos);
 }
 
@@ -316,15 +316,15 @@ TEST_F(BootstrapTest, a_single_node_does_not_take_over_a_cluster) {
     node.set_single_node(true);
     start(identity("blue"));
     ASSERT_TRUE(kit.stopped());
-    EXPECT_NE(kit.stopped()->find("start it without --replicator=noop"), std::string::npos);
+    EXPECT_NE(kit.stopped()->find("start without --replicator=noop"), std::string::npos);
 }
 
 TEST_F(BootstrapTest, a_damaged_identity_is_refused) {
     use_peers(kThreePeers);
     start(identity().substr(0, 20));
     ASSERT_TRUE(kit.stopped());
-    EXPECT_TRUE(
-        kit.stopped()->starts_with("cannot tell whose data directory this is: identity.json is damaged: not JSON: "));
+    EXPECT_TRUE(kit.stopped()->starts_with(
+        "cannot determine the owner of the data directory: identity.json is damaged: not JSON: "));
     EXPECT_TRUE(kit.stopped()->ends_with("Restore that file, or start with another --data-dir"));
 }
 
@@ -332,7 +332,7 @@ TEST_F(BootstrapTest, an_identity_of_a_later_format_is_refused) {
     use_peers(kThreePeers);
     start(R"({"format":3,"cluster_id":"blue","node_id":"node-1","bootstrap_voters":["node-1"]})");
     ASSERT_TRUE(kit.stopped());
-    EXPECT_NE(kit.stopped()->find("its format is 3, and this version knows format 2"), std::string::npos);
+    EXPECT_NE(kit.stopped()->find("unsupported format 3; this version reads format 2"), std::string::npos);
 }
 
 TEST_F(BootstrapTest, an_unreadable_identity_is_refused) {
@@ -354,7 +354,8 @@ TEST_F(BootstrapTest, an_unreadable_identity_is_refused) {
         reply.set_error(error);
         other.answer(other.take(pb::Envelope::kDiskRequest), message_of(reply));
         ASSERT_TRUE(other.stopped());
-        EXPECT_EQ(*other.stopped(), str_cat("cannot read identity.json in the data directory (errno ", error, ")"));
+        EXPECT_EQ(*other.stopped(),
+                  str_cat("cannot read identity.json in the data directory: ", std::generic_category().message(error)));
     }
 }
 
@@ -366,7 +367,8 @@ TEST_F(BootstrapTest, a_directory_that_cannot_be_written_is_refused) {
     full.set_error(pb::STATUS_ENOSPC);
     kit.answer(last_write, message_of(full));
     expect_refused(
-        "cannot write identity.json into the data directory (errno 28): check that it is writable and has space");
+        "cannot write identity.json in the data directory: No space left on device; check that it is writable and has "
+        "free space");
 }
 
 TEST_F(BootstrapTest, a_disk_that_does_not_answer_is_refused) {
@@ -374,7 +376,7 @@ TEST_F(BootstrapTest, a_disk_that_does_not_answer_is_refused) {
     start();
     take_identity_write();
     kit.fail(last_write, pb::STATUS_DEADLINE_EXCEEDED, "no reply in time");
-    expect_refused("the disk of the data directory does not answer: no reply in time");
+    expect_refused("the data directory's disk is not responding: no reply in time");
 }
 
 TEST_F(BootstrapTest, a_second_process_with_the_same_node_id_is_refused) {
@@ -386,7 +388,7 @@ TEST_F(BootstrapTest, a_second_process_with_the_same_node_id_is_refused) {
     other.set_address("a:1");
     other.set_instance_id("instance-b");
     kit.deliver(message_of(other));
-    expect_refused("another process already runs as node-1 at a:1: stop it or choose another --node-id");
+    expect_refused("another process is already running as node-1 at a:1: stop it or choose another --node-id");
 }
 
 TEST_F(BootstrapTest, hearing_itself_is_no_duplicate) {
@@ -440,22 +442,22 @@ INSTANTIATE_TEST_SUITE_P(
     Marks, ForeignChunks,
     testing::Values(
         std::pair(R"({"format":1,"cluster_id":"green","node_id":"node-1"})",
-                  "the chunks in the data directory belong to node-1 of cluster green, and this is node-1 of cluster "
-                  "static-0123456789abcdef: bring the directory chunks back to where it belongs, and start this node "
-                  "with its own, or without one"),
+                  "the chunks in the data directory belong to node-1 of cluster green, but this is node-1 of cluster "
+                  "static-0123456789abcdef: move the chunks directory back to its owner, then start this node with its "
+                  "own chunks directory or with none"),
         std::pair(R"({"format":1,"cluster_id":"static-0123456789abcdef","node_id":"node-2"})",
-                  "the chunks in the data directory belong to node-2 of cluster static-0123456789abcdef, and this is "
-                  "node-1 of cluster static-0123456789abcdef: bring the directory chunks back to where it belongs, and "
-                  "start this node with its own, or without one"),
+                  "the chunks in the data directory belong to node-2 of cluster static-0123456789abcdef, but this is "
+                  "node-1 of cluster static-0123456789abcdef: move the chunks directory back to its owner, then start "
+                  "this node with its own chunks directory or with none"),
         std::pair("{}",
-                  "cannot tell whose chunks are in the data directory: chunks/identity.json is damaged: it is not of "
-                  "format 1. If they are this node's, remove that file")));
+                  "cannot determine the owner of the chunks in the data directory: chunks/identity.json is damaged: "
+                  "unsupported format, expected 1. If they belong to this node, remove that file")));
 
 TEST_F(BootstrapTest, a_machine_that_is_short_of_descriptors_delays_the_start) {
     use_peers(kThreePeers);
     start(std::nullopt, EMFILE);
     EXPECT_FALSE(kit.stopped());
-    EXPECT_EQ(last_progress(), "the machine to have what is short: Too many open files at the data directory");
+    EXPECT_EQ(last_progress(), "system resources: Too many open files in the data directory");
     kit.advance(500'000);
     answer_identity(identity());
     note_start();
@@ -487,7 +489,7 @@ TEST_F(BootstrapTest, a_node_id_that_is_no_name_is_refused) {
         node.set_node_id(bad);
         other.deliver(message_of(node));
         ASSERT_TRUE(other.stopped());
-        EXPECT_NE(other.stopped()->find("is not a node id"), std::string::npos);
+        EXPECT_NE(other.stopped()->find("is not a valid node id"), std::string::npos);
     }
 }
 

@@ -169,7 +169,7 @@ TEST_F(EtcdPollerTest, all_endpoints_are_tried_and_the_one_that_answers_is_kept)
     EXPECT_EQ(kit.effects().front().message->http_request().url(), "http://two:2/v3/kv/range");
     answer(three_nodes());
     EXPECT_EQ(take_ids(), kThree);
-    EXPECT_FALSE(kit.logged("trying again"));
+    EXPECT_FALSE(kit.logged("retrying"));
     kit.advance(kPollMs * 1000);
     EXPECT_EQ(kit.take(pb::Envelope::kHttpRequest)->http_request().url(), "http://two:2/v3/kv/range");
 }
@@ -180,7 +180,7 @@ TEST_F(EtcdPollerTest, attempts_before_the_first_answer_back_off_with_jitter_and
     for (int attempt = 1; attempt <= 8; ++attempt) {
         no_answer("refused");
         no_answer("timed out");
-        EXPECT_TRUE(kit.logged(str_cat("etcd does not answer, trying again attempt=", attempt)));
+        EXPECT_TRUE(kit.logged(str_cat("etcd is unreachable; retrying attempt=", attempt)));
         EXPECT_TRUE(kit.logged("error=http://one:1: refused; http://two:2: timed out"));
         kit.expect_nothing();
         EXPECT_EQ(kit.timers(), 1u);
@@ -192,7 +192,7 @@ TEST_F(EtcdPollerTest, attempts_before_the_first_answer_back_off_with_jitter_and
     }
     answer(three_nodes());
     EXPECT_EQ(take_ids(), kThree);
-    EXPECT_TRUE(kit.logged("etcd answers"));
+    EXPECT_TRUE(kit.logged("Connected to etcd"));
 }
 
 TEST_F(EtcdPollerTest, every_kind_of_bad_answer_is_a_failed_attempt) {
@@ -206,7 +206,7 @@ TEST_F(EtcdPollerTest, every_kind_of_bad_answer_is_a_failed_attempt) {
     int attempt = 0;
     for (const auto& [body, code] : bad) {
         answer_text(body, code);
-        EXPECT_TRUE(kit.logged(str_cat("trying again attempt=", ++attempt)));
+        EXPECT_TRUE(kit.logged(str_cat("retrying attempt=", ++attempt)));
         kit.expect_nothing();
         kit.fire_next_timer();
     }
@@ -220,7 +220,7 @@ TEST_F(EtcdPollerTest, an_outage_later_changes_nothing_and_is_one_warning_and_on
     take_view();
     kit.advance(kPollMs * 1000);
     no_answer();
-    EXPECT_TRUE(kit.logged("etcd does not answer any more"));
+    EXPECT_TRUE(kit.logged("etcd is no longer reachable"));
     for (int i = 0; i < 5; ++i) {
         kit.fire_next_timer();
         no_answer("still away");
@@ -229,7 +229,7 @@ TEST_F(EtcdPollerTest, an_outage_later_changes_nothing_and_is_one_warning_and_on
     EXPECT_FALSE(kit.logged("still away"));
     kit.fire_next_timer();
     answer(three_nodes());
-    EXPECT_TRUE(kit.logged("etcd answers again"));
+    EXPECT_TRUE(kit.logged("Reconnected to etcd"));
     EXPECT_EQ(kit.take(pb::Envelope::kClusterView)->to_actor(), pb::ACTOR_BOOTSTRAP);
     kit.expect_nothing();
 }
@@ -363,7 +363,7 @@ TEST_F(EtcdPollerTest, etcds_own_word_follows_a_cached_view_also_when_it_is_the_
 
 TEST_F(EtcdPollerTest, a_damaged_cache_is_warned_about_and_left_alone) {
     start({"etcd:1"}, "{\"format\":1");
-    EXPECT_TRUE(kit.logged("kept on disk cannot be used"));
+    EXPECT_TRUE(kit.logged("cache is unusable"));
     no_answer();
     kit.expect_nothing();
 }
@@ -422,7 +422,7 @@ TEST_F(EtcdPollerTest, a_failed_write_of_the_view_is_a_warning) {
     pb::DiskReply full;
     full.set_error(pb::STATUS_ENOSPC);
     kit.answer(kit.take(pb::Envelope::kDiskRequest), message_of(full));
-    EXPECT_TRUE(kit.logged("Cannot keep the member list on disk"));
+    EXPECT_TRUE(kit.logged("Cannot write the member list cache"));
     EXPECT_FALSE(kit.stopped());
     kit.expect_nothing();
 }

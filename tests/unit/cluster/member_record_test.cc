@@ -65,9 +65,9 @@ TEST(MemberRecord, each_kind_of_bad_record_has_its_reason) {
     EXPECT_EQ(member_error(R"({"id":"node-1","address":"a","role":"metadata-raft-member"})"),
               "the address \"a\" is not host:port");
     EXPECT_EQ(member_error(R"({"id":"node-1","address":"a:0","role":"metadata-raft-member"})"),
-              "the port in the address \"a:0\" is not 1..65535");
+              "the port in the address \"a:0\" is not in the range 1..65535");
     EXPECT_EQ(member_error(R"({"id":"node-1","address":"a:1","role":"proxy"})"),
-              "the role \"proxy\" is not known here (metadata-raft-member)");
+              "the role \"proxy\" is not supported (expected metadata-raft-member)");
     EXPECT_EQ(member_error(R"({"id":"node-1","address":"a:1","role":"metadata-raft-member","metadata":7})"),
               "metadata must be an object, and its zone a short string");
     EXPECT_EQ(member_error(R"({"id":"node-1","address":"a:1","role":"metadata-raft-member","metadata":{"rack":7}})"),
@@ -237,7 +237,7 @@ TEST(IdentityFile, every_cut_of_it_is_refused) {
 TEST(IdentityFile, another_format_is_named) {
     std::string error;
     EXPECT_FALSE(parse_identity(R"({"format":3})", &error));
-    EXPECT_EQ(error, "its format is 3, and this version knows format 2");
+    EXPECT_EQ(error, "unsupported format 3; this version reads format 2");
 }
 
 TEST(IdentityFile, clusters_of_one_name_differ_in_their_founding) {

@@ -95,7 +95,7 @@ TEST_F(MemberWriterTest, a_second_run_changes_nothing) {
     const auto before = records;
     const auto result = init();
     EXPECT_EQ(result.outcome, MemberWriter::Outcome::kUnchanged);
-    EXPECT_EQ(result.text, "the records are there already: nothing changed");
+    EXPECT_EQ(result.text, "the records already exist: nothing changed");
     EXPECT_EQ(records, before);
     EXPECT_EQ(transactions, 1);
 }

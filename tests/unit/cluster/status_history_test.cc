@@ -138,9 +138,8 @@ TEST_F(StatusHistoryTest, elections_and_leaders_are_events_with_term_and_time) {
     role(pb::RoleChanged::FOLLOWER, 4, "node-2");
     role(pb::RoleChanged::FOLLOWER, 4, "node-2");
     role(pb::RoleChanged::PRE_CANDIDATE, 4);
-    EXPECT_EQ(said(),
-              (Texts{"started, version 0.1.0", "stands for election in term 3", "leads in term 3",
-                     "has lost its leader, node-1", "follows node-2 in term 4", "has lost its leader, node-2"}));
+    EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "started an election in term 3", "became leader in term 3",
+                             "lost its leader, node-1", "follows node-2 in term 4", "lost its leader, node-2"}));
     const pb::NodeStatus node = line(0, 100);
     const pb::NodeEvent& leads = node.events(2);
     EXPECT_EQ(leads.kind(), pb::NodeEvent::LEADS);
@@ -155,7 +154,7 @@ TEST_F(StatusHistoryTest, a_node_that_is_alone_stands_again_and_again_in_one_eve
         role(pb::RoleChanged::PRE_CANDIDATE, term - 1);
         role(pb::RoleChanged::CANDIDATE, term);
     }
-    EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "stands for election, 20 times by now, in term 24"}));
+    EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "started an election (20 so far) in term 24"}));
     EXPECT_EQ(line(0, 1).events(0).count(), 20u);
 }
 
@@ -168,8 +167,8 @@ TEST_F(StatusHistoryTest, members_are_told_when_they_change_and_not_when_the_cha
     kit.deliver(message_of(changed));
     changed.set_committed(true);
     kit.deliver(message_of(changed));
-    EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "knows the members: voters node-1, node-2",
-                             "has new members: voters node-1, node-2; learners node-3"}));
+    EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "loaded the membership: voters node-1, node-2",
+                             "applied a membership change: voters node-1, node-2; learners node-3"}));
     EXPECT_EQ(line(0, 1).events(0).index(), 9u);
 }
 
@@ -182,7 +181,7 @@ TEST_F(StatusHistoryTest, a_peer_is_lost_once_and_only_after_it_was_met) {
         kit.deliver(is_up ? message_of(peer_up) : message_of(peer_down));
     };
     for (const bool is_up : {false, true, false, false, true, true}) up(is_up);
-    EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "has lost the connection to node-2", "reaches node-2 again"}));
+    EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "lost the connection to node-2", "reconnected to node-2"}));
 }
 
 TEST_F(StatusHistoryTest, snapshots_of_its_own_and_those_it_was_sent_are_told_apart) {
@@ -192,7 +191,7 @@ TEST_F(StatusHistoryTest, snapshots_of_its_own_and_those_it_was_sent_are_told_ap
     second(raft_at(900, 900, 901));
     second(raft_at(901, 900, 901));
     EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "took a snapshot, up to index 100",
-                             "took a snapshot, up to index 200", "was sent a snapshot, up to index 900"}));
+                             "took a snapshot, up to index 200", "installed a snapshot, up to index 900"}));
 }
 
 TEST_F(StatusHistoryTest, what_was_so_at_the_first_look_is_no_event) {
@@ -214,10 +213,10 @@ TEST_F(StatusHistoryTest, a_full_or_hanging_disk_removal_and_transfer_are_events
     raft = raft_at(10);
     raft.set_removed(true);
     second(raft);
-    EXPECT_EQ(said(),
-              (Texts{"started, version 0.1.0", "has a full disk: it takes no writes",
-                     "waits for its disk, longer than an election timeout", "hands leadership over to node-3",
-                     "has room on its disk again", "has a disk that answers again", "was removed from the cluster"}));
+    EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "has a full disk and rejects writes",
+                             "has a slow disk: a write is taking longer than an election timeout",
+                             "is transferring leadership to node-3", "has free disk space again",
+                             "has a responsive disk again", "was removed from the cluster"}));
 }
 
 TEST_F(StatusHistoryTest, etcd_and_repairs_are_noticed_in_the_figures) {
@@ -232,9 +231,8 @@ TEST_F(StatusHistoryTest, etcd_and_repairs_are_noticed_in_the_figures) {
     figures.set_chunks_repaired(1);
     second(raft_at(10), figures);
     second(raft_at(10), figures);
-    EXPECT_EQ(said(),
-              (Texts{"started, version 0.1.0", "gets no answer from etcd; the last member list stays in use",
-                     "lacks 3 chunks that it should hold", "hears from etcd again", "fetched 1 chunk that it lacked"}));
+    EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "lost the connection to etcd; the last member list stays in use",
+                             "is missing 3 chunks", "reconnected to etcd", "repaired 1 chunk"}));
 }
 
 TEST_F(StatusHistoryTest, what_the_scrub_finds_is_told_once_and_not_again_by_the_next_process) {
@@ -249,8 +247,8 @@ TEST_F(StatusHistoryTest, what_the_scrub_finds_is_told_once_and_not_again_by_the
     found_so_far(3);
     found_so_far(0);  // A pass ended, and the next one is under way.
     found_so_far(2);
-    EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "found damage in 1 chunk: good copies are fetched",
-                             "found damage in 2 chunks: good copies are fetched"}));
+    EXPECT_EQ(said(), (Texts{"started, version 0.1.0", "found damage in 1 chunk; repairing from intact replicas",
+                             "found damage in 2 chunks; repairing from intact replicas"}));
 }
 
 }  // namespace

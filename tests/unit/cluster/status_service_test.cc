@@ -161,8 +161,8 @@ TEST_F(StatusServiceTest, a_member_without_an_answer_is_a_line_with_the_reason) 
     ASSERT_EQ(status.nodes_size(), 3);
     EXPECT_FALSE(status.nodes(1).up());
     EXPECT_EQ(status.nodes(1).address(), "node-2:8080");
-    EXPECT_EQ(status.nodes(1).detail(), "no answer in time");
-    EXPECT_EQ(status.nodes(2).detail(), "no answer: connection refused");
+    EXPECT_EQ(status.nodes(1).detail(), "no response before the timeout");
+    EXPECT_EQ(status.nodes(2).detail(), "no response: connection refused");
 }
 
 TEST_F(StatusServiceTest, a_raft_that_does_not_answer_is_said_in_the_line) {
@@ -171,7 +171,7 @@ TEST_F(StatusServiceTest, a_raft_that_does_not_answer_is_said_in_the_line) {
     kit.fail(kit.take(pb::Envelope::kRaftStatusRequest), pb::STATUS_DEADLINE_EXCEEDED);
     const pb::ClusterStatus status = take(id);
     EXPECT_TRUE(status.nodes(0).up());
-    EXPECT_EQ(status.nodes(0).detail(), "raft: no answer in time");
+    EXPECT_EQ(status.nodes(0).detail(), "raft: no response before the timeout");
 }
 
 TEST_F(StatusServiceTest, another_nodes_line_under_a_wrong_name_is_not_taken) {
@@ -185,7 +185,7 @@ TEST_F(StatusServiceTest, another_nodes_line_under_a_wrong_name_is_not_taken) {
     kit.answer(kit.take(pb::Envelope::kClusterStatusRequest), message_of(wrong));
     const pb::ClusterStatus status = take(id);
     EXPECT_FALSE(status.nodes(1).up());
-    EXPECT_EQ(status.nodes(1).detail(), "it answered for another node");
+    EXPECT_EQ(status.nodes(1).detail(), "a different node responded at its address");
 }
 
 TEST_F(StatusServiceTest, a_voter_that_discovery_does_not_know_is_a_line_of_its_own) {
@@ -258,7 +258,7 @@ TEST_F(StatusServiceTest, a_chunk_store_that_has_not_begun_or_says_nothing_any_m
     EXPECT_EQ(problem(), "");
     kit.advance(20'000'000);
     kit.drop_effects();
-    EXPECT_EQ(problem(), "the chunk store has not answered for 20 s");
+    EXPECT_EQ(problem(), "the chunk store has not responded for 20 s");
     chunks.set_problem("write: Input/output error");
     kit.deliver(message_of(chunks));
     EXPECT_EQ(problem(), "write: Input/output error");
@@ -335,7 +335,7 @@ TEST_F(StatusServiceTest, a_node_that_waits_to_be_added_says_with_which_command)
     pb::RaftStatus raft;
     raft.set_first_index(1);
     answer_raft(raft);
-    EXPECT_EQ(take(id).nodes(0).detail(), "waits to be added: run `sandstore cluster add node-1 node-1:8080`");
+    EXPECT_EQ(take(id).nodes(0).detail(), "waiting to be added: run `sandstore cluster add node-1 node-1:8080`");
 }
 
 TEST_F(StatusServiceTest, a_removed_node_says_so) {
@@ -345,7 +345,7 @@ TEST_F(StatusServiceTest, a_removed_node_says_so) {
     raft.set_removed(true);
     answer_raft(raft);
     EXPECT_EQ(take(id).nodes(0).detail(),
-              "removed from the cluster; it comes back with `sandstore cluster add node-1`");
+              "removed from the cluster; to add it again, run `sandstore cluster add node-1`");
 }
 
 TEST_F(StatusServiceTest, a_node_that_lost_its_storage_says_so_and_what_brings_it_back) {
@@ -358,7 +358,8 @@ TEST_F(StatusServiceTest, a_node_that_lost_its_storage_says_so_and_what_brings_i
     raft.set_first_index(1);
     answer_raft(raft);
     const pb::NodeStatus line = take(id).nodes(0);
-    EXPECT_TRUE(line.detail().starts_with("its storage is new, and it is a member already: it counts as absent"));
+    EXPECT_TRUE(line.detail().starts_with(
+        "already a member, but its data directory is new, so it does not count towards a quorum"));
     EXPECT_EQ(line.founding().storage(), 7u) << "others ask for it";
 
     id = request(true);
@@ -367,8 +368,8 @@ TEST_F(StatusServiceTest, a_node_that_lost_its_storage_says_so_and_what_brings_i
     raft.set_ask_to_rejoin(true);
     answer_raft(raft);
     EXPECT_EQ(take(id).nodes(0).detail(),
-              "its storage is not the one on which its vote is: it counts as absent; take it back with `sandstore "
-              "cluster rejoin node-1`");
+              "registered as a voter with a different data directory, so it does not count towards a quorum; run "
+              "`sandstore cluster rejoin node-1`");
 }
 
 // --- What operators ask ---------------------------------------------------------------------------------------------
@@ -444,7 +445,7 @@ TEST_F(OperatorTest, without_a_leader_the_answer_says_so_at_once) {
     const uint64_t id = ask(adding("node-4", "far:4"));
     const pb::MembershipChanged reply = take_changed(id);
     EXPECT_EQ(reply.status().code(), pb::STATUS_NOT_LEADER);
-    EXPECT_EQ(reply.status().message(), "node-1 knows no leader: is a majority of the voters up?");
+    EXPECT_EQ(reply.status().message(), "node-1 has no known leader: check that a majority of the voters is up");
 }
 
 TEST_F(OperatorTest, a_lost_answer_is_told_as_an_unknown_outcome_and_not_sent_again) {
@@ -453,7 +454,7 @@ TEST_F(OperatorTest, a_lost_answer_is_told_as_an_unknown_outcome_and_not_sent_ag
     kit.fail(kit.take(pb::Envelope::kChangeMembership), pb::STATUS_UNAVAILABLE, "connection lost");
     const pb::MembershipChanged reply = take_changed(id);
     EXPECT_EQ(reply.status().code(), pb::STATUS_UNAVAILABLE);
-    EXPECT_NE(reply.status().message().find("whether it happened is not known"), std::string::npos);
+    EXPECT_NE(reply.status().message().find("the outcome is unknown"), std::string::npos);
     EXPECT_FALSE(kit.has(pb::Envelope::kChangeMembership));
 }
 
@@ -463,7 +464,7 @@ TEST_F(OperatorTest, a_learner_without_an_address_gets_the_one_that_is_known_her
     EXPECT_EQ(kit.take(pb::Envelope::kChangeMembership)->change_membership().changes(0).address(), "node-3:8080");
     const uint64_t id = ask(adding("node-4"));
     EXPECT_FALSE(kit.has(pb::Envelope::kChangeMembership));
-    EXPECT_EQ(take_changed(id).status().message(), "no address of node-4 is known here: give it as host:port");
+    EXPECT_EQ(take_changed(id).status().message(), "the address of node-4 is unknown: specify it as host:port");
 }
 
 TEST_F(OperatorTest, names_and_addresses_that_are_none_never_reach_the_log) {
@@ -522,7 +523,7 @@ TEST_F(OperatorTest, a_repair_is_asked_of_the_repairer_of_the_node_named) {
     kit.fail(asked, pb::STATUS_DEADLINE_EXCEEDED);
     const pb::Status status = kit.take_answer(id)->status_reply().status();
     EXPECT_EQ(status.code(), pb::STATUS_DEADLINE_EXCEEDED);
-    EXPECT_NE(status.message().find("may still be under way"), std::string::npos);
+    EXPECT_NE(status.message().find("may still be in progress"), std::string::npos);
 }
 
 TEST_F(StatusServiceTest, raft_becomes_gauges_each_second) {

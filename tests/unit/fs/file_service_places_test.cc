@@ -103,7 +103,8 @@ TEST_F(FileServicePlacesTest, a_write_says_how_many_copies_it_waits_for) {
     request.set_acknowledge(pb::ACKNOWLEDGE_ALL);
     const pb::Status status = refusal(request);
     EXPECT_EQ(status.code(), pb::STATUS_UNAVAILABLE) << "clients try again: it may be back in a moment";
-    EXPECT_EQ(status.message(), "A new chunk needs 3 nodes and only 2 of 3 are up: all copies are to be acknowledged");
+    EXPECT_EQ(status.message(),
+              "a new chunk needs 3 nodes, but only 2 of 3 are up: all replicas must acknowledge the write");
 }
 
 TEST_F(FileServicePlacesTest, the_mover_is_told_of_chunks_that_only_one_node_has) {

@@ -53,7 +53,7 @@ TEST_F(FileServiceTest, what_a_later_version_says_in_a_mutation_is_refused_where
     pb::Mutation deep = mkdir("/d");
     with_unknown(deep.mutable_make_directory()->mutable_at());
     EXPECT_EQ(refusal(deep).code(), pb::STATUS_INVALID_ARGUMENT);
-    EXPECT_NE(refusal(deep).message().find("this version does not know"), std::string::npos);
+    EXPECT_NE(refusal(deep).message().find("this version does not support"), std::string::npos);
     pb::Mutation list;
     list.set_session_id(5);
     list.set_sequence(1);

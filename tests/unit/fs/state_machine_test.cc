@@ -45,10 +45,9 @@ TEST_F(StateMachineTest, a_command_that_cannot_be_read_stops_the_node) {
     replica_.add(RecordType::kCommand, "\xff\xff\xff");
     replica_.add(open_session());
     replica_.send_apply();
-    EXPECT_EQ(
-        kit_.stopped(),
-        "entry 2 of the log holds a command that this version does not know (it cannot be read): update this node "
-        "to the version of the others");
+    EXPECT_EQ(kit_.stopped(),
+              "entry 2 of the log contains a command that this version does not support (it cannot be parsed): upgrade "
+              "this node to the version that the other nodes run");
     EXPECT_FALSE(kit_.has(pb::Envelope::kApplied)) << "nothing after it is applied";
 }
 

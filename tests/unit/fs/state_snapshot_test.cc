@@ -169,12 +169,12 @@ TEST_F(DamagedSnapshotTest, other_settings_are_refused) {
     pb::StartStateMachine settings = test_settings();
     settings.set_session_timeout_us(1);
     FileState state;
-    EXPECT_EQ(restore(pieces_, index_, &state, settings), "It was written with other settings of the state machine");
+    EXPECT_EQ(restore(pieces_, index_, &state, settings), "It was written with different state machine settings");
 }
 
 TEST_F(DamagedSnapshotTest, an_unknown_version_is_refused) {
     pieces_[0][1] = 99;
-    EXPECT_EQ(restore(pieces_, index_), "It was written by a newer version of this program");
+    EXPECT_EQ(restore(pieces_, index_), "It was written by a newer version of Sandstore");
 }
 
 TEST_F(DamagedSnapshotTest, any_single_byte_that_differs_is_noticed) {

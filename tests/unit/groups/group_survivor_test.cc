@@ -43,8 +43,8 @@ TEST(GroupSurvivor, is_none_where_a_majority_answers_or_nobody_has_anything) {
     EXPECT_NE(
         choose({{"a", status_of(7, 7, {"a", "b", "c"})}, {"b", status_of(7, 7, {"a", "b", "c"})}}).find("majority"),
         std::string::npos);
-    EXPECT_NE(choose({{"a", status_of(0, 0, {})}}).find("No node"), std::string::npos);
-    EXPECT_NE(choose({}).find("No node"), std::string::npos);
+    EXPECT_NE(choose({{"a", status_of(0, 0, {})}}).find("no reachable node"), std::string::npos);
+    EXPECT_NE(choose({}).find("no reachable node"), std::string::npos);
     Answers forgetful = {{"a", status_of(7, 7, {"a", "b", "c"})}, {"b", status_of(7, 7, {"a", "b", "c"})}};
     forgetful["b"].set_forgot(true);  // Its vote does not count.
     EXPECT_EQ(choose(forgetful), "a");

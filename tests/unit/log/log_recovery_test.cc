@@ -366,7 +366,7 @@ TEST(LogRecovery, only_the_block_with_the_next_sequence_continues_the_log) {
     skipped.replace(places[1], places[3] - places[2], whole.substr(places[2], places[3] - places[2]));
     disk.set_contents(kFirstSegment, skipped);
     log.start();
-    EXPECT_NE(log.reason().find("has block 3 in the place of block 2"), std::string::npos) << log.reason();
+    EXPECT_NE(log.reason().find("has block 3 instead of block 2"), std::string::npos) << log.reason();
 }
 
 // --- Recycled files

@@ -160,7 +160,7 @@ TEST(SnapshotStore, a_failed_sync_stops_the_node) {
     store.set_pieces(state_pieces(10));
     store.ask_save(10);
     store.run();
-    EXPECT_NE(store.reason().find("durable"), std::string::npos) << store.reason();
+    EXPECT_NE(store.reason().find("Cannot sync a snapshot"), std::string::npos) << store.reason();
 }
 
 // --- Damage
@@ -418,7 +418,7 @@ TEST(SnapshotVerify, asked_twice_at_once_sets_aside_once) {
     store.run();
     EXPECT_EQ(store.kit().take_answer(first)->snapshot_verified().status().code(), pb::STATUS_CORRUPTED);
     EXPECT_EQ(store.kit().take_answer(second)->snapshot_verified().status().code(), pb::STATUS_CORRUPTED);
-    EXPECT_FALSE(store.kit().logged("could not be set aside"));
+    EXPECT_FALSE(store.kit().logged("Cannot quarantine"));
 }
 
 TEST(SnapshotVerify, keeps_the_newest_of_the_damaged_files) {

@@ -119,7 +119,7 @@ TEST_F(PlacementTest, without_a_majority_up_there_is_no_place) {
     members(3);
     known_.set_up("node-1", false);
     known_.set_up("node-2", false);
-    EXPECT_EQ(refusal(), "A new chunk needs 2 nodes and only 1 of 3 are up");
+    EXPECT_EQ(refusal(), "a new chunk needs 2 nodes, but only 1 of 3 are up");
     known_.set_up("node-2", true);
     choose();
 }
@@ -385,7 +385,7 @@ TEST_F(PlacementTest, all_copies_are_acknowledged_by_others_when_there_are_enoug
     known_.set_up("node-2", false);
     EXPECT_EQ(nodes(choose()), (Nodes{"node-1", "node-3", "node-4"}));
     known_.set_up("node-3", false);
-    EXPECT_EQ(refusal(), "A new chunk needs 3 nodes and only 2 of 4 are up: all copies are to be acknowledged");
+    EXPECT_EQ(refusal(), "a new chunk needs 3 nodes, but only 2 of 4 are up: all replicas must acknowledge the write");
     acknowledge_ = pb::ACKNOWLEDGE_ONE;
     known_.set_up("node-4", false);
     EXPECT_EQ(choose().replicas(0), "node-1") << "one is enough";

@@ -140,8 +140,8 @@ TEST_F(Features, it_is_refused_while_a_member_knows_less_and_that_one_is_named) 
         cluster.run_for(kSecond);
     }
     EXPECT_EQ(raise(2), Outcome::kImpossible);
-    EXPECT_EQ(cluster.refusal(), "not all members are known to understand feature level 2: " + older +
-                                     " knows level 1. Update them first, or remove them");
+    EXPECT_EQ(cluster.refusal(), "not all members are known to support feature level 2: " + older +
+                                     " supports level 1. Upgrade them first, or remove them");
     EXPECT_TRUE(all_at(1));
 }
 
@@ -151,7 +151,7 @@ TEST_F(Features, it_is_refused_while_a_member_is_not_heard) {
     cluster.crash(away);
     cluster.run_for(kSecond);
     EXPECT_EQ(raise(2), Outcome::kNotNow);
-    EXPECT_NE(cluster.refusal().find("no answer from " + away), std::string::npos) << cluster.refusal();
+    EXPECT_NE(cluster.refusal().find("no response from " + away), std::string::npos) << cluster.refusal();
     cluster.restart(away);
     cluster.run_for(kSecond);
     EXPECT_EQ(raise(2), Outcome::kAccepted) << cluster.refusal();
@@ -159,7 +159,7 @@ TEST_F(Features, it_is_refused_while_a_member_is_not_heard) {
 
 TEST_F(Features, a_leader_that_knows_less_refuses_and_says_so) {
     EXPECT_EQ(raise(2), Outcome::kImpossible);
-    EXPECT_EQ(cluster.refusal(), "the leader, " + leader() + ", knows feature level 1 and not 2: update it first");
+    EXPECT_EQ(cluster.refusal(), "the leader, " + leader() + ", supports feature level 1 but not 2: upgrade it first");
 }
 
 TEST_F(Features, it_is_raised_alone) {
@@ -188,10 +188,9 @@ TEST_F(Features, a_node_that_goes_back_stops_at_its_own_log) {
     const std::string older = follower();
     levels[older] = 1;
     restart(older);
-    EXPECT_EQ(
-        cluster.stopped(older),
-        "the log holds records of feature level 2, and this version knows level 1: update this node to the version "
-        "of the others");
+    EXPECT_EQ(cluster.stopped(older),
+              "the Raft log is at feature level 2, but this version supports only level 1: upgrade this node to the "
+              "version that the other nodes run");
     levels.clear();
     cluster.restart(older);
     EXPECT_EQ(cluster.stopped(older), "");

@@ -310,7 +310,7 @@ TEST(LeavingMembers, keep_their_vote_until_they_are_removed_or_stay) {
     EXPECT_EQ(planned.leaving(0), "n2");
     EXPECT_FALSE(leaving == Configuration(first));
     EXPECT_FALSE(plan_change(leaving, one_change(Change::LEAVE, "n2"), &planned, &problem));
-    EXPECT_EQ(problem, "n2 is leaving already");
+    EXPECT_EQ(problem, "n2 is already leaving");
     EXPECT_FALSE(plan_change(leaving, one_change(Change::LEAVE, "n9"), &planned, &problem));
     ASSERT_TRUE(plan_change(leaving, one_change(Change::DEMOTE, "n1"), &planned, &problem));
     EXPECT_EQ(planned.leaving_size(), 1) << "another change does not forget it";

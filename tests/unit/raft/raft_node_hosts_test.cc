@@ -102,7 +102,7 @@ TEST_F(HostsTest, a_host_stops_when_the_cluster_is_of_a_level_that_it_does_not_k
     facts.set_term(5);
     facts.mutable_configuration()->set_feature_level(kFeatureLevel + 1);
     kit.deliver(message_of(std::move(facts)), peer("node-2"));
-    EXPECT_NE(kit.stopped().value_or("").find("update this node"), std::string::npos);
+    EXPECT_NE(kit.stopped().value_or("").find("upgrade this node"), std::string::npos);
 }
 
 TEST_F(HostsTest, a_leader_that_falls_silent_is_none) {

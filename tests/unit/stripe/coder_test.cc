@@ -120,7 +120,7 @@ TEST_F(CoderTest, what_there_are_too_few_nodes_for_does_not_hold_up_the_rest) {
     pb::AllocateChunksReply refused;
     *refused.mutable_status() = make_status(pb::STATUS_UNAVAILABLE, "too few");
     kit.answer(kit.take(Body::kAllocateChunks), message_of(refused));
-    EXPECT_TRUE(kit.logged("files are not coded now"));
+    EXPECT_TRUE(kit.logged("Erasure coding is paused"));
     give_places();  // For the other one.
     kit.answer(kit.take(Body::kStripeWrite), message_of(pb::StatusReply()));
     EXPECT_TRUE(kit.has(Body::kPropose));

@@ -146,7 +146,8 @@ TEST_F(StripeServiceTest, a_lost_part_is_computed_from_those_that_are_left) {
     stored.erase({"node-6", kFirstPart + 5});
     const pb::Status refused = read(read_request(1, 4, 6, 0, 3))->chunk_get_reply().status();
     EXPECT_EQ(refused.code(), pb::STATUS_UNAVAILABLE);
-    EXPECT_TRUE(refused.message().starts_with("only 3 of 4 parts of the stripe can be read")) << refused.message();
+    EXPECT_TRUE(refused.message().starts_with("only 3 of 4 required fragments of the stripe are readable"))
+        << refused.message();
 }
 
 TEST_F(StripeServiceTest, a_node_that_hangs_is_replaced_before_whoever_asks_gives_up) {
