@@ -2,7 +2,6 @@
 
 #include <gflags/gflags.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -24,7 +23,6 @@ namespace sandstore {
 namespace {
 
 constexpr size_t kKeyBytesMax = 4096;
-constexpr size_t kIdBytesMax = 128;
 
 std::string read_key(FILE* file, int (*close)(FILE*), const std::string& where) {
     if (file == nullptr) throw std::runtime_error(str_cat("cannot read the key from ", where, ": ", strerror(errno)));
@@ -71,7 +69,7 @@ std::optional<AccessKey> access_key_of(const std::string& id, const std::string&
         throw std::runtime_error(str_cat(prefix, "access-key and ", prefix, "secret-key (or ", prefix,
                                          "secret-key-file) must be set together"));
     }
-    if (id.size() > kIdBytesMax || !std::ranges::all_of(id, [](char c) { return c > ' ' && c <= '~' && c != ':'; })) {
+    if (!is_valid_access_key_id(id)) {
         throw std::runtime_error(
             str_cat(prefix, "access-key must be at most 128 ASCII characters, without spaces or colons"));
     }

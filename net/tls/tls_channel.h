@@ -8,13 +8,10 @@
 #include <string>
 
 #include "net/channel.h"
+#include "net/tls/openssl_objects.h"
 
 namespace sandstore {
 
-template <auto Free>
-struct OpensslFree {
-    void operator()(auto* object) const { Free(object); }
-};
 using SslPointer = std::unique_ptr<SSL, OpensslFree<SSL_free>>;
 
 // What OpenSSL says went wrong, and forgets it.

@@ -10,21 +10,6 @@ namespace {
 constexpr size_t kIdLetters = 20;
 constexpr size_t kSecretBytes = 20;
 
-class KeyCredentials final : public Credentials {
- public:
-    explicit KeyCredentials(AccessKey key) : key_(std::move(key)) {}
-
-    const std::string& access_key() const override { return key_.id; }
-    std::string draw_nonce() const override { return random_bytes(kKeyBytes); }
-    std::string prove(std::string_view transcript) const override { return Signer(key_.secret).sign(transcript); }
-    bool verifies(std::string_view transcript, std::string_view proof) const override {
-        return same_secret(prove(transcript), proof);
-    }
-
- private:
-    const AccessKey key_;
-};
-
 }  // namespace
 
 AccessKey draw_access_key() {
@@ -32,10 +17,6 @@ AccessKey draw_access_key() {
     std::string id = "SK";
     for (const unsigned char byte : random_bytes(kIdLetters - id.size())) id += kLetters[byte % kLetters.size()];
     return {id, to_hex(random_bytes(kSecretBytes))};
-}
-
-std::shared_ptr<const Credentials> credentials_of(AccessKey key) {
-    return std::make_shared<KeyCredentials>(std::move(key));
 }
 
 std::string ClusterKey::derive(std::string_view use) const {

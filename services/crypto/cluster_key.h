@@ -2,21 +2,15 @@
 // it, one for each use. It is on no data disk and in no message. Whoever has it can be a node, and so is root.
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "net/gate.h"
+#include "net/tls/access_key.h"
 
 namespace sandstore {
 
-struct AccessKey {
-    std::string id;
-    std::string secret;
-};
 AccessKey draw_access_key();  // Of 20 and 40 letters, as S3 clients expect them.
-std::shared_ptr<const Credentials> credentials_of(AccessKey key);
 
 class ClusterKey {
  public:
