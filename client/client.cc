@@ -8,6 +8,7 @@
 
 #include "actors/objects/view_places.h"
 #include "client/client_actor.h"
+#include "client/security.h"
 #include "client/settings.h"
 #include "net/transport.h"
 #include "runtime/event_runtime.h"
@@ -32,6 +33,19 @@ pb::At at_path(std::string_view path) {
     return at;
 }
 
+// Replaces the ClientActor when the options are unusable, so that no request can reach the network.
+class FailingActor final : public Actor {
+ public:
+    explicit FailingActor(ClientStatus status) : status_(std::move(status)) {}
+
+    void receive(Message message, Context& context) override {
+        context.reply(reply_to(message), request_failed(status_.code, status_.message));
+    }
+
+ private:
+    const ClientStatus status_;
+};
+
 }  // namespace
 
 struct Client::Inside {
@@ -41,19 +55,26 @@ struct Client::Inside {
     EventRuntime runtime{{.node_id = "client", .may_be_stopped = true}, logger, metrics};
     const ClientActor* actor = nullptr;  // The runtime's.
     bool told_silence = false;
+    bool has_view = false;
 };
 
 Client::Client(ClientOptions options) : options_(std::move(options)), inside_(std::make_unique<Inside>()) {
     EventRuntime& runtime = inside_->runtime;
+    TransportOptions transport = TransportOptions::of_client(pb::Hello::CLIENT);
+    if (const ClientStatus status = configure_security(options_, &transport); !status.ok()) {
+        runtime.dispatcher().add_actor(
+            {LocalAddress{pb::ACTOR_CLIENT}, [status] { return std::make_unique<FailingActor>(status); }});
+        return;
+    }
     runtime.dispatcher().add_actor({LocalAddress{pb::ACTOR_CLIENT}, [this] {
                                         auto actor = std::make_unique<ClientActor>();
                                         inside_->actor = actor.get();
                                         return actor;
                                     }});
     runtime.own_port(LocalAddress{pb::PORT_TRANSPORT},
-                     std::make_unique<Transport>(runtime.base(), runtime.dispatcher(),
-                                                 TransportOptions::of_client(pb::Hello::CLIENT)));
-    if (options_.add_view != nullptr) options_.add_view(runtime, options_.timeout_us);
+                     std::make_unique<Transport>(runtime.base(), runtime.dispatcher(), std::move(transport)));
+    inside_->has_view = options_.add_view != nullptr;
+    if (inside_->has_view) options_.add_view(runtime, options_.timeout_us);
     pb::StartClient start;
     for (const std::string& server : options_.servers) start.add_servers(server);
     start.set_uid(geteuid());
@@ -73,7 +94,7 @@ Client::~Client() {
 }
 
 void Client::submit(Message request, std::function<void(Message)> done, uint64_t timeout_us) {
-    const bool is_for_view = options_.add_view != nullptr && place_in_view(request.envelope());
+    const bool is_for_view = inside_->has_view && place_in_view(request.envelope());
     inside_->runtime.dispatcher().ask({pb::ACTOR_CLIENT, is_for_view ? kViewAddress.instance : 0}, std::move(request),
                                       timeout_us == 0 ? options_.timeout_us : timeout_us, std::move(done));
 }
@@ -98,6 +119,7 @@ Message Client::call(Message request, uint64_t timeout_us) {
 }
 
 void Client::tell_silence(uint64_t timeout_us) {
+    if (inside_->actor == nullptr) return;
     const LeaderFinder& finder = inside_->actor->finder();
     if (finder.heard_anybody() || std::exchange(inside_->told_silence, true)) return;
     std::string servers;

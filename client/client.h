@@ -2,6 +2,8 @@
 // and submit() for programs that keep many requests under way. Inside is one event loop with the ClientActor and the
 // transport on it; the loop runs only while a call of this class does. For one thread.
 //
+// docs/client-library.md has the contract of each method.
+//
 // Paths count from the root of the namespace. A mutation whose status is DEADLINE_EXCEEDED or UNAVAILABLE may or may
 // not have happened; its message says so.
 #pragma once
@@ -23,7 +25,19 @@ namespace sandstore {
 class EventRuntime;
 class FileLease;
 
-class EventRuntime;
+// Paths of the PEM files for TLS 1.3. If any is set, the client never connects without TLS. The files must stay
+// readable, because a Table opens further connections later. Changed files are reloaded.
+struct ClientTls {
+    std::string ca_file = {};           // The cluster's certificate authority (CA). Required.
+    std::string certificate_file = {};  // The client certificate. Optional, but only together with `key_file`.
+    std::string key_file = {};          // The certificate's private key, without a passphrase.
+};
+
+// An access key from `sandstore key add`. Set both fields or neither. The secret is never sent to a server.
+struct ClientCredentials {
+    std::string access_key = {};
+    std::string secret_key = {};
+};
 
 struct ClientOptions {
     std::vector<std::string> servers;  // host:port of any nodes; the leader is found.
@@ -38,6 +52,11 @@ struct ClientOptions {
     uint32_t group = 0;          // Not 0: a group that has rows instead of files (table.h).
     void (*add_view)(EventRuntime& runtime,
                      uint64_t timeout_us) = nullptr;  // Of /.buckets. Null: that is a name like others.
+    // Both apply to every connection of the Client and of the tables, watches and locks that use it. Left empty, each
+    // comes from the flags in Sandstore's own programs, and is unused in any other program. With unusable settings
+    // every call fails at once: with EINVAL, or with EOPNOTSUPP if the library was built or linked without TLS.
+    ClientTls tls = {};
+    ClientCredentials credentials = {};
 };
 
 // Fills the buffer from the source: the number of bytes, 0 at the end, or a negated errno. -EAGAIN: nothing within a
@@ -45,6 +64,7 @@ struct ClientOptions {
 using ByteSource = std::function<int64_t(char* buffer, size_t size)>;
 // Takes the next bytes: how many of them, or a negated errno. -EAGAIN: none within a second or so, offer them again;
 // what the client keeps open in the cluster is looked after meanwhile.
+// A result of 0 means that the sink took all of the bytes.
 using ByteSink = std::function<int64_t(const Payload& bytes)>;
 // Bytes done so far.
 using TransferProgress = std::function<void(uint64_t done_bytes)>;

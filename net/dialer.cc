@@ -112,6 +112,7 @@ bool Dialer::try_without_tls(const std::string& why) {
 
 void Dialer::on_closed(Connection&, const std::string& why) {
     if (try_without_tls(why)) return;
+    tls_failed_ = net_.security != nullptr && !timed_out_ && (connected_ || connection_->failed_at_greeting());
     plain_ = false;
     if (!connected_ && next_address_ < addresses_.size()) return try_next_address();
     if (connected_ && why == str_cat("bad frame: ", to_string(FrameError::kHttp))) {
@@ -121,6 +122,7 @@ void Dialer::on_closed(Connection&, const std::string& why) {
 }
 
 void Dialer::on_timeout() {
+    timed_out_ = true;
     if (!start_failure_.empty()) return fail(std::move(start_failure_));
     if (!connection_) return fail(str_cat("cannot resolve ", address_, ": timeout"));
     connection_->close();
@@ -142,6 +144,7 @@ void Dialer::fail(std::string why) {
     result.peer_absent = !connected_ && !(connection_ && connection_->failed_at_greeting());
     if (connection_) connection_->close();
     result.error = std::move(why);
+    result.tls_failed = tls_failed_;
     if (!tls_problem_.empty()) str_append(&result.error, " (and with TLS: ", tls_problem_, ")");
     finish(std::move(result));
 }

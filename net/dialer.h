@@ -30,6 +30,7 @@ class Dialer : private ConnectionOwner {
         std::string tls_problem;                 // Why it had to be without TLS, where that is optional.
         std::string error;
         bool peer_absent = false;  // The failure is that of a peer that is not running, or is still starting.
+        bool tls_failed = false;   // The TLS handshake failed, or the server closed the connection right after it.
     };
     // Called once, from the loop; the dialer may be destroyed in it.
     using Done = std::function<void(Result)>;
@@ -64,6 +65,8 @@ class Dialer : private ConnectionOwner {
     std::shared_ptr<Connection> connection_;
     bool connected_ = false;
     bool plain_ = false;
+    bool timed_out_ = false;
+    bool tls_failed_ = false;
     std::string tls_problem_;
     std::string start_failure_;
 };

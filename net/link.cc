@@ -84,6 +84,12 @@ void Link::on_dialed(Dialer::Result result) {
             give_back(std::move(message), "not_connected", pb::STATUS_EACCES, result.reply.status().message());
         }
     }
+    const bool refused = result.tls_failed || result.reply.status().code() == pb::STATUS_EACCES;
+    if (options_.give_up_after_dial && options_.give_up_after_dial(address_, refused)) {
+        for (Message& message : std::exchange(pending_, {})) {
+            give_back(std::move(message), "not_connected", pb::STATUS_EACCES, result.error);
+        }
+    }
     if (!result.connection) return dial_failed(result.error, result.peer_absent);
     connection_ = std::move(result.connection);
     connection_->set_owner(this);

@@ -4,6 +4,7 @@
 #include <climits>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -22,6 +23,10 @@ struct TransportOptions {
     std::shared_ptr<const Credentials> credentials = program_credentials();  // Null: none.
     std::shared_ptr<Gate> gate;             // Of a node, which has credentials then. Null: everybody is believed.
     std::vector<std::string> name_servers;  // Empty: as the system is configured.
+
+    // Called after every outgoing connection attempt. `refused`: the server denied access, or TLS failed. If it
+    // returns true, the waiting requests fail with EACCES instead of UNAVAILABLE, which callers would retry.
+    std::function<bool(const std::string& address, bool refused)> give_up_after_dial = nullptr;
 
     // What a program calls itself where it is nobody's peer: CLIENT or OPERATOR.
     pb::Hello::Kind client_kind = pb::Hello::CLIENT;
