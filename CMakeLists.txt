@@ -19,6 +19,9 @@ set(SANDSTORE_COMMIT "" CACHE STRING "Commit to report; empty: ask git")
 option(SANDSTORE_STATIC "Link programs statically (docs/images.md)" OFF)
 option(SANDSTORE_TESTS "Build the tests and benchmarks" ${PROJECT_IS_TOP_LEVEL})
 option(SANDSTORE_UNITY "Compile the files of a folder in a few large units" ON)
+if(NOT PROJECT_IS_TOP_LEVEL AND NOT SANDSTORE_TESTS)
+    set(SANDSTORE_CLIENT_ONLY TRUE)
+endif()
 
 include(scripts/cmake/dependencies.cmake)
 include(scripts/cmake/compiler.cmake)
@@ -27,7 +30,7 @@ include(scripts/cmake/messages.cmake)
 
 # --- One library per folder, lowest first (scripts/cmake/libraries.cmake explains the arguments) ----------------------
 sandstore_library(runtime USES messages LINK PkgConfig::ISAL PkgConfig::LIBEVENT spdlog::spdlog gflags Threads::Threads
-                  ALONE build_facts version logging)
+                  ALONE build_facts version logging flags flag_rules)
 sandstore_library(runtime/disk USES runtime ALONE default_disk_cipher)
 sandstore_library(runtime/json USES runtime LINK jsoncpp_lib)
 sandstore_library(runtime/trace USES runtime)
@@ -58,7 +61,22 @@ sandstore_library(actors/root USES actors/fs actors/objects)
 sandstore_library(actors/frontend USES actors/placement actors/root)
 sandstore_library(actors/groups USES actors/frontend actors/range)
 
-sandstore_library(client USES net actors/fs actors/objects)
+sandstore_library(client USES net actors/fs actors/objects ALONE no_tls)
+include(scripts/cmake/client-library.cmake)
+
+# Only this file knows the commit, so that a new commit rebuilds nothing else. The image build has no .git.
+if(SANDSTORE_COMMIT STREQUAL "")
+    execute_process(COMMAND git -C ${PROJECT_SOURCE_DIR} rev-parse --short=12 HEAD
+                    OUTPUT_VARIABLE SANDSTORE_COMMIT OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+endif()
+set_source_files_properties(runtime/version.cc PROPERTIES COMPILE_DEFINITIONS
+                            "SANDSTORE_VERSION=\"${PROJECT_VERSION}\";SANDSTORE_COMMIT=\"${SANDSTORE_COMMIT}\"")
+
+if(SANDSTORE_CLIENT_ONLY)
+    sandstore_precompile_headers(sandstore_precompiled)
+    set_property(DIRECTORY PROPERTY EXCLUDE_FROM_ALL ON)  # Compiles only what the enclosing project links.
+    return()
+endif()
 
 sandstore_library(services/policy USES runtime/json)
 sandstore_library(services/status COLD USES net/http LINK jsoncpp_lib)
@@ -89,14 +107,6 @@ sandstore_library(apps/s3 COLD USES apps/common services/s3/protocol NEEDS opens
 sandstore_library(apps/gateways COLD USES apps/common services/api NEEDS openssl)
 sandstore_library(apps/sandstore COLD USES apps/cluster apps/fs apps/smoke)
 
-# Only this file knows the commit, so that a new commit rebuilds nothing else. The image build has no .git.
-if(SANDSTORE_COMMIT STREQUAL "")
-    execute_process(COMMAND git -C ${PROJECT_SOURCE_DIR} rev-parse --short=12 HEAD
-                    OUTPUT_VARIABLE SANDSTORE_COMMIT OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
-endif()
-set_source_files_properties(runtime/version.cc PROPERTIES COMPILE_DEFINITIONS
-                            "SANDSTORE_VERSION=\"${PROJECT_VERSION}\";SANDSTORE_COMMIT=\"${SANDSTORE_COMMIT}\"")
-
 # The web console is embedded in the program.
 set(page_folder ${PROJECT_SOURCE_DIR}/services/status/page)
 set(page_source ${PROJECT_BINARY_DIR}/generated/page_files.cc)
@@ -111,6 +121,7 @@ target_sources(sandstore_services_status PRIVATE ${page_source})
 # --- Programs ---------------------------------------------------------------------------------------------------------
 include(scripts/cmake/programs.cmake)
 sandstore_programs("" SELECTED)
+include(scripts/cmake/install-library.cmake)
 if(PROJECT_IS_TOP_LEVEL AND NOT SANDSTORE_STATIC)
     include(scripts/cmake/image-program.cmake)
 endif()

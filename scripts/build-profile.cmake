@@ -34,7 +34,14 @@ endfunction()
 
 # --- The selection of this configuration: SELECTED_PROFILE, SELECTED_COMMUNICATOR, ... -------------------------------
 string(REPLACE ";" " " SANDSTORE_OTHER_SETTINGS "${SANDSTORE_OTHER_SETTINGS_LIST}")
+execute_process(COMMAND ${SANDSTORE_PROFILE_TOOL} --names OUTPUT_VARIABLE SANDSTORE_CHOICES
+                OUTPUT_STRIP_TRAILING_WHITESPACE)
+separate_arguments(SANDSTORE_CHOICES)
 get_cmake_property(given CACHE_VARIABLES)
+if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)  # An enclosing project may have SANDSTORE_ names of its own.
+    string(JOIN "|" known ${SANDSTORE_CHOICES})
+    list(FILTER given INCLUDE REGEX "^SANDSTORE_(${known})$")
+endif()
 set(choices)
 foreach(name ${given})
     if(name MATCHES "^SANDSTORE_")
@@ -46,9 +53,6 @@ sandstore_resolve(SELECTED ${choices})
 string(STRIP "${SELECTED_REMARKS}" SELECTED_REMARKS)
 message(STATUS "${SELECTED_REMARKS}")
 
-execute_process(COMMAND ${SANDSTORE_PROFILE_TOOL} --names OUTPUT_VARIABLE SANDSTORE_CHOICES
-                OUTPUT_STRIP_TRAILING_WHITESPACE)
-separate_arguments(SANDSTORE_CHOICES)
 execute_process(COMMAND ${SANDSTORE_PROFILE_TOOL} --values OUTPUT_VARIABLE SANDSTORE_VALUES
                 OUTPUT_STRIP_TRAILING_WHITESPACE)
 string(REPLACE "\n" ";" SANDSTORE_VALUES "${SANDSTORE_VALUES}")

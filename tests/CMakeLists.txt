@@ -295,6 +295,9 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     set_tests_properties(trace_command PROPERTIES LABELS sim TIMEOUT 300
                          ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
     add_dependencies(programs sandstore_next cluster_load chaos_load chaos_check)
+    add_test(NAME library COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/library/library_test.py)
+    set_tests_properties(library PROPERTIES LABELS "cluster;processes" TIMEOUT 600
+                         ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
         set(tls_tests access cert encryption etcd_https tls)
