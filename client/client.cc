@@ -114,8 +114,8 @@ Message Client::call(Message request, uint64_t timeout_us) {
     // The request ends by itself; the second is only for a loop that hangs.
     run_until(answered, timeout_us + 1'000'000);
     if (answer->has_value()) return std::move(**answer);
-    return request_failed(pb::STATUS_INTERNAL,
-                          inside_->runtime.dispatcher().stop_reason().value_or("the client did not answer itself"));
+    return request_failed(pb::STATUS_INTERNAL, inside_->runtime.dispatcher().stop_reason().value_or(
+                                                   "internal client error: the request was not completed"));
 }
 
 void Client::tell_silence(uint64_t timeout_us) {
@@ -125,8 +125,8 @@ void Client::tell_silence(uint64_t timeout_us) {
     std::string servers;
     for (const std::string& server : options_.servers) str_append(&servers, servers.empty() ? "" : ", ", server);
     const std::string& why = finder.last_failure();
-    options_.on_silence(str_cat("no answer yet from ", servers, why.empty() ? "" : str_cat(" (", why, ")"),
-                                "; going on for up to ", timeout_us / 1'000'000, " s (--timeout)"));
+    options_.on_silence(str_cat("no response yet from ", servers, why.empty() ? "" : str_cat(" (", why, ")"),
+                                "; retrying for up to ", timeout_us / 1'000'000, " s (--timeout)"));
 }
 
 Result<pb::MutationResult> Client::mutate_fully(pb::Mutation mutation, uint64_t timeout_us) {
