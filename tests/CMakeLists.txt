@@ -229,8 +229,10 @@ sandstore_test(etcd_test etcd cluster LINK sandstore_net_curl sandstore_actors_e
 # self-sufficient is compiled alone, by `make test-long`.
 add_test(NAME tidy COMMAND ${CMAKE_SOURCE_DIR}/scripts/tidy)
 add_test(NAME guardrails COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/profiles/guardrails_test.py)
+add_test(NAME tidy_rules COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/docs/tidy_test.py)
 add_test(NAME s3_table COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/s3/conformance.py)
-set_tests_properties(tidy guardrails s3_table PROPERTIES LABELS tidy TIMEOUT 60 ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
+set_tests_properties(tidy tidy_rules guardrails s3_table PROPERTIES LABELS tidy TIMEOUT 180
+                     ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
 
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/runtime/*.h
      ${CMAKE_SOURCE_DIR}/net/*.h ${CMAKE_SOURCE_DIR}/actors/*.h ${CMAKE_SOURCE_DIR}/client/*.h
@@ -266,14 +268,20 @@ foreach(name default-etcd static single-node http-etcd minimal memory)
     endforeach()
 endforeach()
 add_test(NAME profiles COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/profiles/profiles_test.py)
-set_tests_properties(profiles PROPERTIES LABELS cluster RUN_SERIAL ON TIMEOUT 300 ENVIRONMENT
+set_tests_properties(profiles PROPERTIES LABELS cluster TIMEOUT 300 ENVIRONMENT
                      "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
 
 # What the tests labelled `processes` run. They mostly wait, so `make test` compiles all else meanwhile.
 add_custom_target(programs DEPENDS sandstore smoke)
 
-# Clusters of real processes on loopback. Alone, because they measure times and kill things. They need what the default
-# build has, however it speaks.
+# sandstore_process_test(<name> <script>): a Python test that runs the programs. It uses ports and folders of its own.
+function(sandstore_process_test name script)
+    add_test(NAME ${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/${script})
+    set_tests_properties(${name} PROPERTIES LABELS "cluster;processes" TIMEOUT 900
+                         ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+endfunction()
+
+# Clusters of real processes on loopback. They need the modules of the default build, with either communicator.
 if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELECTED_TRACE} ${SELECTED_TOOLS}"
    STREQUAL "etcd raft disk on all")
     add_executable(cluster_load cluster/load.cc)
@@ -295,32 +303,21 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     set_tests_properties(trace_command PROPERTIES LABELS sim TIMEOUT 300
                          ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
     add_dependencies(programs sandstore_next cluster_load chaos_load chaos_check)
-    add_test(NAME library COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/library/library_test.py)
-    set_tests_properties(library PROPERTIES LABELS "cluster;processes" TIMEOUT 600
-                         ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+    sandstore_process_test(library library/library_test.py)
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
         set(tls_tests access cert encryption etcd_https tls)
         foreach(name api clients cluster commands consistency operations protocol)
-            add_test(NAME s3_${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/s3/${name}_test.py)
-            set_tests_properties(s3_${name} PROPERTIES LABELS "cluster;processes" TIMEOUT 900
-                                 ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+            sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()
     endif()
     foreach(name backup chaos coding commands copies demo differential discovery disks doctor durability events files
             full_disk fuzz kv limits lock metrics mount page readme recover recover_tables rolling scaling scrub smoke
             top transfer volumes ${tls_tests})
-        add_test(NAME cluster_${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/cluster/${name}_test.py)
-        set_tests_properties(cluster_${name} PROPERTIES LABELS cluster RUN_SERIAL ON TIMEOUT 900
-                             ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
-        if(NOT name STREQUAL "readme")  # It builds, too.
-            set_property(TEST cluster_${name} APPEND PROPERTY LABELS processes)
-        endif()
-        # These wait more than they work, and share nothing: two at a time.
-        if(name MATCHES "^(access|backup|coding|copies|differential|disks|files|kv|recover.*|scaling|transfer)$")
-            set_tests_properties(cluster_${name} PROPERTIES RUN_SERIAL OFF)
-        endif()
+        sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()
+    set_tests_properties(cluster_readme PROPERTIES LABELS cluster)  # It runs the simulator, which `programs` lacks.
+    set_tests_properties(cluster_demo cluster_smoke PROPERTIES RUN_SERIAL ON)  # They time start-up and shutdown.
 endif()
 
 # Alert rules, dashboards and the page of all metrics, without any node.
