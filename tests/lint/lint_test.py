@@ -1,0 +1,95 @@
+"""scripts/lint, with the project's configuration and the real linters, on small trees of its own."""
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+SOURCE_DIR = Path(__file__).resolve().parents[2]
+
+NULL_AS_ZERO = "int* nothing() {\n    return 0;\n}\n"
+UNUSED_IMPORT = "import os\n"
+UNTYPED = "def twice(number):\n    return 2 * number\n"
+UNQUOTED = "#!/bin/sh\ncat $1\n"
+
+# A file, its content, and the finding.
+FAULTS = [
+    ("runtime/new.cc", NULL_AS_ZERO, "modernize-use-nullptr"),
+    ("runtime/new.h", "#pragma once\ninline " + NULL_AS_ZERO, "modernize-use-nullptr"),
+    ("tests/unit/new_test.cc", NULL_AS_ZERO, "modernize-use-nullptr"),
+    ("tests/new_test.py", UNUSED_IMPORT, "F401"),
+    ("tests/python-script", "#!/usr/bin/env python3\n" + UNUSED_IMPORT, "F401"),
+    ("scripts/untyped.py", UNTYPED, "no-untyped-def"),
+    ("scripts/untyped-script", "#!/usr/bin/python3\n" + UNTYPED, "no-untyped-def"),
+    ("tests/new.sh", UNQUOTED, "SC2086"),
+    ("scripts/shell-script", UNQUOTED, "SC2086"),
+    ("services/new.js", "let a;\n", "ESLint"),
+    ("services/new.ts", "let a;\n", "ESLint"),
+]
+
+
+class LintTest(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.root / "scripts").mkdir()
+        for name in (".clang-tidy", "ruff.toml", "mypy.ini", "scripts/lint", "scripts/lint-requirements.txt"):
+            shutil.copy(SOURCE_DIR / name, self.root / name)
+        self.exempt()
+
+    def write(self, name, content):
+        (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / name).write_text(content)
+
+    def exempt(self, *names):
+        self.write("scripts/lint-exempt.txt", "\n".join(["# A comment.", "scripts/lint", *names]) + "\n")
+
+    def lint(self, status, *paths):
+        done = subprocess.run([self.root / "scripts/lint", "--venv", SOURCE_DIR / "build/lint/venv", *paths],
+                              cwd=self.root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        self.assertEqual(done.returncode, status, done.stdout)
+        return done.stdout
+
+    def test_fault_in_new_file_fails(self):
+        for name, content, finding in FAULTS:
+            with self.subTest(name):
+                self.write(name, content)
+                output = self.lint(1)
+                (self.root / name).unlink()
+                self.assertIn(name, output)
+                self.assertIn(finding, output)
+
+    def test_fault_in_exempt_file_passes_even_when_new_code_uses_the_file(self):
+        for name, content, _ in FAULTS:
+            self.write(name, content)
+        self.exempt(*(name for name, _, _ in FAULTS))
+        self.write("apps/user.cc", '#include "runtime/new.h"\n')
+        self.write("scripts/user.py", "import untyped\n\nprint(untyped.__name__)\n")
+        self.assertIn("clang-tidy 1, ruff 1, mypy 1, shellcheck 0", self.lint(0))
+
+    def test_clean_files_pass_and_tests_need_no_types(self):
+        self.write("runtime/clean.h", "#pragma once\nconstexpr int kOne = 1;\ninline int one() {\n    return 1;\n}\n")
+        self.write("tests/untyped_test.py", UNTYPED)
+        self.write("scripts/clean", '#!/bin/sh\ncat "$1"\n')
+        self.assertIn("clang-tidy 1, ruff 1, mypy 0, shellcheck 1", self.lint(0))
+
+    def test_exempt_path_that_does_not_exist_fails(self):
+        self.exempt("runtime/moved.cc")
+        self.assertIn("runtime/moved.cc does not exist", self.lint(1))
+
+    def test_checkout_includes_untracked_files_but_not_ignored_ones(self):
+        subprocess.run(["git", "init", "--quiet", self.root], check=True)
+        self.write(".gitignore", "/ignored.sh\n")
+        self.write("ignored.sh", UNQUOTED)
+        self.lint(0)
+        self.write("untracked.sh", UNQUOTED)
+        self.assertIn("untracked.sh", self.lint(1))
+
+    def test_paths_limit_the_check(self):
+        self.write("scripts/faulty.sh", UNQUOTED)
+        self.write("tests/clean.sh", "#!/bin/sh\ntrue\n")
+        self.assertIn("shellcheck 1", self.lint(0, "tests"))
+        self.assertIn("is not in the project", self.lint(1, "misspelled"))
+
+
+if __name__ == "__main__":
+    unittest.main()
