@@ -124,6 +124,7 @@ sandstore_programs("" SELECTED)
 include(scripts/cmake/install-library.cmake)
 if(PROJECT_IS_TOP_LEVEL AND NOT SANDSTORE_STATIC)
     include(scripts/cmake/image-program.cmake)
+    include(scripts/cmake/install-program.cmake)
 endif()
 sandstore_precompile_headers(sandstore_precompiled)
 

@@ -55,12 +55,10 @@ programs: ## install the build dependencies and build the programs in build/rele
 
 install: programs ## install the program, man pages, systemd unit and client library under PREFIX (/usr/local)
 	@$(SETUP) --package
-	@cmake --build --preset release --parallel $(JOBS) --target installed_files
 	@cmake --install build/release --prefix $(PREFIX)
 
 package: programs ## build the Debian packages in build/release
 	@$(SETUP) --package
-	@cmake --build --preset release --parallel $(JOBS) --target installed_files
 	@cd build/release && cpack
 
 setup: ## install the Debian packages that the build and the tests need

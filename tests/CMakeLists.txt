@@ -233,6 +233,10 @@ add_test(NAME tidy_rules COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/docs/tidy_t
 add_test(NAME s3_table COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/s3/conformance.py)
 set_tests_properties(tidy tidy_rules guardrails s3_table PROPERTIES LABELS tidy TIMEOUT 180
                      ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
+add_test(NAME reference COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/docs/reference_test.py)
+add_test(NAME lint_rules COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint/lint_test.py)
+set_tests_properties(reference lint_rules PROPERTIES LABELS tidy TIMEOUT 300
+                     ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
 
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/runtime/*.h
      ${CMAKE_SOURCE_DIR}/net/*.h ${CMAKE_SOURCE_DIR}/actors/*.h ${CMAKE_SOURCE_DIR}/client/*.h

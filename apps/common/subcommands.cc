@@ -15,10 +15,11 @@ namespace {
 std::string overview(const CommandFamily& family, std::span<const Command> commands) {
     std::string text = str_cat("sandstore ", family.name, ": ", family.summary, "\n\nUsage: sandstore ", family.name,
                                " COMMAND ", family.arguments, "\n\n");
+    const auto usage = [](const Command& command) { return command.usage.empty() ? command.name : command.usage; };
     size_t width = 0;
-    for (const Command& command : commands) width = std::max(width, command.usage.size());
+    for (const Command& command : commands) width = std::max(width, usage(command).size());
     for (const Command& command : commands) {
-        str_append(&text, "  ", command.usage, std::string(width + 2 - command.usage.size(), ' '), command.summary,
+        str_append(&text, "  ", usage(command), std::string(width + 2 - usage(command).size(), ' '), command.summary,
                    "\n");
     }
     return str_cat(text, "\n", family.notes, "\n");
