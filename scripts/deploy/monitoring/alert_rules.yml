@@ -70,7 +70,7 @@ groups:
           summary: "Frequent leader changes"
           description: >-
             {{ $value | printf "%.0f" }} leader changes in 15 minutes. Each one pauses all writes.
-          runbook: docs/troubleshooting.md#leadership-changes-often
+          runbook: docs/troubleshooting.md#frequent-leader-changes
       - alert: SandstoreElectionsLost
         expr: increase(sandstore_raft_elections_total{job="sandstore", result="lost"}[15m]) >= 3
         labels:
@@ -78,7 +78,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} keeps losing elections"
           description: "The node cannot reach the current leader, or the vote is split repeatedly."
-          runbook: docs/troubleshooting.md#leadership-changes-often
+          runbook: docs/troubleshooting.md#frequent-leader-changes
       - alert: SandstoreMembersMissing
         expr: >-
           sandstore_raft_voters{job="sandstore"} + sandstore_raft_learners{job="sandstore"} +
@@ -161,7 +161,7 @@ groups:
           description: >-
             Timers fire up to {{ $value | humanizeDuration }} late: the machine is pausing, or the event loop is
             overloaded.
-          runbook: docs/troubleshooting.md#leadership-changes-often
+          runbook: docs/troubleshooting.md#frequent-leader-changes
       - alert: SandstoreProposalsFailing
         expr: sum by (job) (rate(sandstore_raft_proposals_failed_total{job="sandstore"}[5m])) > 0.1
         for: 10m
@@ -220,7 +220,7 @@ groups:
           description: >-
             {{ $value }} chunks have been under-replicated for 15 minutes. `sandstore repair status` shows what
             blocks the repair, or how long it will take.
-          runbook: docs/troubleshooting.md#chunks-with-too-few-copies
+          runbook: docs/troubleshooting.md#under-replicated-chunks
       - alert: SandstoreChunksWithoutCopy
         expr: max by (job) (sandstore_chunks_without_copy{job="sandstore"}) > 0
         for: 5m
@@ -229,7 +229,7 @@ groups:
         annotations:
           summary: "Files cannot be read"
           description: "{{ $value }} chunks have no intact replica on any reachable node."
-          runbook: docs/troubleshooting.md#chunks-with-too-few-copies
+          runbook: docs/troubleshooting.md#under-replicated-chunks
       - alert: SandstoreRepairStalled
         expr: >-
           increase(sandstore_repair_rounds_total{job="sandstore"}[1h]) == 0 and on (job, instance) (time() -
@@ -240,7 +240,7 @@ groups:
         annotations:
           summary: "Chunk repair is stalled on {{ $labels.instance }}"
           description: "No repair round has completed in the last hour."
-          runbook: docs/troubleshooting.md#chunks-with-too-few-copies
+          runbook: docs/troubleshooting.md#under-replicated-chunks
       - alert: SandstoreCorruptChunks
         expr: >-
           increase(sandstore_chunk_corrupt_total{job="sandstore"}[1h]) > 0 or
@@ -252,7 +252,7 @@ groups:
           description: >-
             Chunks failed checksum verification during a read or a scrub. Other replicas are used instead. Check
             the disk.
-          runbook: docs/troubleshooting.md#damaged-chunks
+          runbook: docs/troubleshooting.md#corrupt-chunks
       # The default rate goes around four terabytes in six weeks. A node that was never through counts from its start.
       - alert: SandstoreScrubOverdue
         expr: >-
@@ -268,7 +268,7 @@ groups:
           description: >-
             No full scrub for {{ $value | humanizeDuration }}, so corruption is detected late. Raise
             --scrub-rate.
-          runbook: docs/troubleshooting.md#damaged-chunks
+          runbook: docs/troubleshooting.md#corrupt-chunks
       - alert: SandstoreDiskNearlyFull
         expr: node:sandstore_store_free:ratio < 0.1
         for: 5m
@@ -305,7 +305,7 @@ groups:
         annotations:
           summary: "Clock skew on {{ $labels.instance }}"
           description: "The clock differs from that of Prometheus by {{ $value | humanizeDuration }}."
-          runbook: docs/troubleshooting.md#clocks
+          runbook: docs/troubleshooting.md#clock-skew
       - alert: SandstoreChunkDiskOut
         expr: sandstore_chunk_disks_out{job="sandstore"} > 0
         for: 1m
@@ -314,7 +314,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has taken {{ $value }} of its disks out of service"
           description: "The affected chunks are being restored from other nodes onto the remaining disks."
-          runbook: docs/troubleshooting.md#a-chunk-disk-is-out
+          runbook: docs/troubleshooting.md#a-chunk-disk-is-offline
       - alert: SandstoreRestartLoop
         expr: changes(process_start_time_seconds{job="sandstore"}[15m]) >= 3
         labels:
@@ -357,7 +357,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach etcd"
           description: "The cluster stays available, but nodes cannot join or discover changed addresses."
-          runbook: docs/troubleshooting.md#etcd-is-away
+          runbook: docs/troubleshooting.md#etcd-is-unreachable
       - alert: SandstoreCertificateEnds
         expr: 0 < sandstore_tls_certificate_expires_seconds{job="sandstore"} < time() + 14 * 86400
         for: 10m
