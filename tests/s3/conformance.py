@@ -1,19 +1,20 @@
-"""The table at the end of docs/s3.md is the names of the tests here. --write makes it anew; without, it is compared."""
+"""The table of supported operations in docs/s3.md lists exactly the operations of services/s3/operations.cc."""
 import pathlib
 import re
 import sys
 
-HERE = pathlib.Path(__file__).resolve().parent
-PAGE = HERE.parent.parent / "docs" / "s3.md"
-HEAD = "| | what holds | in `tests/s3/` |\n|---|---|---|\n"
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 
-rows = ""
-for name in ("operations", "protocol", "cluster", "consistency", "clients", "commands", "api"):
-    for suite in (HERE / f"{name}_test.py").read_text().split("\nclass ")[1:]:
-        for test in re.findall(r"def test_(\w+)", suite):
-            rows += f"| {suite.split('(')[0]} | {test.replace('_', ' ')} | {name} |\n"
-wanted = PAGE.read_text().split(HEAD)[0] + HEAD + rows
-if sys.argv[1:] == ["--write"]:
-    PAGE.write_text(wanted)
-elif PAGE.read_text() != wanted:
-    sys.exit("docs/s3.md is out of date: python3 tests/s3/conformance.py --write")
+source = (ROOT / "services" / "s3" / "operations.cc").read_text()
+implemented = set(re.findall(r'\{"(\w+)",\s+"[A-Z]+",\s+k(?:Service|Bucket|Object),', source))
+
+section = (ROOT / "docs" / "s3.md").read_text().partition("\n## Supported operations\n")[2].partition("\n## ")[0]
+cells = [line.split("|")[2] for line in section.splitlines() if line.startswith("|")]
+documented = set(re.findall(r"`(\w+)`", " ".join(cells)))
+
+if not implemented:
+    sys.exit("found no operations in services/s3/operations.cc")
+problems = [f"docs/s3.md does not list {name}" for name in sorted(implemented - documented)]
+problems += [f"docs/s3.md lists {name}, which is not implemented" for name in sorted(documented - implemented)]
+if problems:
+    sys.exit("\n".join(problems))
