@@ -16,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "client/byte_sink.h"
 #include "client/result.h"
 #include "messages/envelope.pb.h"
 #include "runtime/message.h"
@@ -62,10 +63,6 @@ struct ClientOptions {
 // Fills the buffer from the source: the number of bytes, 0 at the end, or a negated errno. -EAGAIN: nothing within a
 // second or so, ask again; what the client keeps open in the cluster is looked after meanwhile.
 using ByteSource = std::function<int64_t(char* buffer, size_t size)>;
-// Takes the next bytes: how many of them, or a negated errno. -EAGAIN: none within a second or so, offer them again;
-// what the client keeps open in the cluster is looked after meanwhile.
-// A result of 0 means that the sink took all of the bytes.
-using ByteSink = std::function<int64_t(const Payload& bytes)>;
 // Bytes done so far.
 using TransferProgress = std::function<void(uint64_t done_bytes)>;
 

@@ -67,11 +67,8 @@ int hand_over(const ByteSink& sink, Payload bytes, const std::function<void()>& 
     while (!bytes.empty()) {
         const int64_t count = sink(bytes);
         if (count < 0 && count != -EAGAIN) return static_cast<int>(-count);
-        // Sinks written for the first release return 0 when they took everything, and a positive errno on failure.
-        if (count == 0) break;
-        if (count > static_cast<int64_t>(bytes.size())) return static_cast<int>(count);
         if (count > 0) bytes = bytes.slice(static_cast<size_t>(count), bytes.size());
-        if (count < 0) meanwhile();
+        if (count <= 0) meanwhile();
     }
     return 0;
 }

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <utility>
 #include <vector>
 
 #include "client/calls.h"
@@ -45,6 +46,7 @@ void check_sinks_with(Client& client, size_t file_bytes) {
     int calls = 0;
     const auto returns_count = [&](const Payload& bytes) -> int64_t {
         if (++calls == 1) return -EAGAIN;
+        if (calls == 2) return 0;  // None consumed.
         const size_t count = std::max<size_t>(1, bytes.size() / 2);
         received += bytes.slice(0, count).to_string();
         return static_cast<int64_t>(count);
@@ -53,7 +55,8 @@ void check_sinks_with(Client& client, size_t file_bytes) {
     SANDSTORE_CHECK(received == content, "received ", received.size(), " bytes");
 
     for (const int error : {-ENOSPC, ENOSPC}) {
-        const auto fails = [error](const Payload&) { return error; };
+        // It fails only once, so taking the errno for a count would lose bytes without an error.
+        const auto fails = [next = error](const Payload&) mutable { return std::exchange(next, 0); };
         expect("sink that fails", client.read_file("/sinks", fails).status(), pb::STATUS_ENOSPC);
     }
 }
