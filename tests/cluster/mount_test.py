@@ -1,5 +1,5 @@
 """A mounted cluster under programs that people have: what they made of it must be right, also when the leader is killed
-meanwhile, and two mounts must see each other as posix.md says. Left out where this machine has no /dev/fuse."""
+meanwhile, and two mounts must see each other as mount.md says. Left out where this machine has no /dev/fuse."""
 import contextlib
 import errno
 import fcntl
@@ -184,8 +184,8 @@ class Programs(MountTest):
         tree = os.path.join(cluster.folder, "tree")
         shutil.copytree(os.path.join(SOURCE_DIR, "docs"), tree)
         os.symlink("images/nowhere", os.path.join(tree, "link"))
-        os.link(os.path.join(tree, "posix.md"), os.path.join(tree, "other name"))
-        os.chmod(os.path.join(tree, "posix.md"), 0o640)
+        os.link(os.path.join(tree, "mount.md"), os.path.join(tree, "other name"))
+        os.chmod(os.path.join(tree, "mount.md"), 0o640)
         archive = os.path.join(mounted, "tree.tar")
         unpacked = os.path.join(mounted, "unpacked")
         os.makedirs(unpacked)
@@ -195,7 +195,7 @@ class Programs(MountTest):
         synced = os.path.join(mounted, "synced")
         checked("rsync", "-aHX", tree + "/", synced)
         self.assertEqual(digests(tree), digests(synced))
-        self.assertEqual(os.stat(os.path.join(synced, "posix.md")).st_nlink, 2)
+        self.assertEqual(os.stat(os.path.join(synced, "mount.md")).st_nlink, 2)
         self.assertEqual(checked("rsync", "-aHXi", "--checksum", tree + "/", synced), b"", "nothing is left to be done")
 
     def test_written_blocks_are_read_back(self):

@@ -8,7 +8,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <utility>
 #include <vector>
 
 #include "client/calls.h"
