@@ -14,7 +14,7 @@ constexpr uint64_t kAttemptUs = 2'000'000;
 constexpr uint64_t kPauseUs = 50'000;
 constexpr size_t kCallsMax = 256;
 constexpr size_t kNamedBytesMax = 256;
-constexpr uint32_t kBadRequest = 400, kUnavailable = 503, kOutcomeUnknown = 504;
+constexpr uint32_t kCallBadRequest = 400, kUnavailable = 503, kOutcomeUnknown = 504;
 
 bool has_happened(const pb::ChangeIdentities& change, const Directory& directory) {
     return std::ranges::all_of(change.records(), [&](const pb::IdentityRecord& record) {
@@ -37,8 +37,8 @@ struct Gatekeeper::Call {
 
 void Gatekeeper::call(const Guest& guest, pb::AccessCall asked, std::string request_id, CallDone done) {
     if (asked.ByteSizeLong() > kAccessCallBytesMax)
-        return done(
-            {}, access_error(kBadRequest, str_cat("the request is too large (limit ", kAccessCallBytesMax, " bytes)")));
+        return done({}, access_error(kCallBadRequest,
+                                     str_cat("the request is too large (limit ", kAccessCallBytesMax, " bytes)")));
     const auto call =
         std::make_shared<Call>(Call{guest, std::move(asked), std::move(done), dispatcher_.now_us() + kCallUs});
     cache_.renew([this, call, request_id = std::move(request_id)](bool known) {
@@ -86,7 +86,7 @@ void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
     const AccessPlan& plan = *call->plan;
     if (plan.change.records().empty()) {
         return end_call(*call,
-                        make_status(plan.reply.code() < kBadRequest ? pb::STATUS_OK : pb::STATUS_INVALID_ARGUMENT),
+                        make_status(plan.reply.code() < kCallBadRequest ? pb::STATUS_OK : pb::STATUS_INVALID_ARGUMENT),
                         plan.reply);
     }
     call->pass.event.subject = plan.subject;
@@ -99,7 +99,7 @@ void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
             const pb::StatusCode code = status.code();
             if (code == pb::STATUS_OK) return succeed();
             if ((code == pb::STATUS_INVALID_ARGUMENT || code == pb::STATUS_ENOSPC) && !call->may_have_happened) {
-                return end_call(*call, status, access_error(kBadRequest, status.message()));
+                return end_call(*call, status, access_error(kCallBadRequest, status.message()));
             }
             call->may_have_happened |= code == pb::STATUS_UNAVAILABLE || code == pb::STATUS_DEADLINE_EXCEEDED;
             try_again(call, status);

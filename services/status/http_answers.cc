@@ -13,7 +13,7 @@
 namespace sandstore {
 namespace {
 
-constexpr int kPreconditionFailed = 412, kUnavailable = 503;
+constexpr int kPreconditionFailed = 412, kServiceUnavailable = 503;
 constexpr uint32_t kSecondsMax = 600, kSecondsUsual = 300;
 constexpr uint32_t kEventsMax = 256, kEventsUsual = 100;
 
@@ -61,7 +61,7 @@ HttpAnswerText ready_answer(const std::vector<ReadyCheck>& checks, const QueryPa
     }
     const bool verbose = query.contains("verbose");
     if (why.empty()) return text_answer(200, verbose ? text + "ready\n" : "ok\n");
-    return text_answer(kUnavailable, verbose ? text + "not ready\n" : why + "\n");
+    return text_answer(kServiceUnavailable, verbose ? text + "not ready\n" : why + "\n");
 }
 
 std::vector<ReadyCheck> ready_checks_of(const pb::ClusterStatus* local_status, const std::string& error) {
@@ -83,11 +83,11 @@ HttpAnswerText health(const pb::ClusterStatus& status, const std::string& self, 
     if (query.contains("maintenance")) return verdict_answer(may_be_stopped(status, self), status, kPreconditionFailed);
     const Verdict serves = cluster_serves(status);
     const Verdict intact = copies_are_intact(status);
-    return verdict_answer(serves.yes && !intact.yes ? intact : serves, status, kUnavailable);
+    return verdict_answer(serves.yes && !intact.yes ? intact : serves, status, kServiceUnavailable);
 }
 
 HttpAnswerText health_failure(const std::string& error, const QueryParameters& query) {
-    return text_answer(query.contains("maintenance") ? kPreconditionFailed : kUnavailable, error + "\n");
+    return text_answer(query.contains("maintenance") ? kPreconditionFailed : kServiceUnavailable, error + "\n");
 }
 
 HttpAnswerText status_answer(const pb::ClusterStatus& status, const std::string&, const QueryParameters&) {
