@@ -293,7 +293,8 @@ int run_filtered(CommandSpec spec, int argc, char** argv,
     return run_command(std::move(spec), argc, argv, work);
 }
 
-CommandSpec spec_of(std::string_view name, std::string_view summary, std::string_view usage, std::string_view flag) {
+CommandSpec copy_spec_of(std::string_view name, std::string_view summary, std::string_view usage,
+                         std::string_view flag) {
     return {.name = name,
             .summary = summary,
             .usage = usage,
@@ -307,20 +308,21 @@ CommandSpec spec_of(std::string_view name, std::string_view summary, std::string
 
 int copy_command(int argc, char** argv) {
     return run_filtered(
-        spec_of("s3 cp", "Copy files and objects. FROM and TO are s3://BUCKET/KEY, a local path, or - for a pipe.",
-                "sandstore s3 cp FROM TO [flags]", "recursive=s3_recursive"),
+        copy_spec_of("s3 cp", "Copy files and objects. FROM and TO are s3://BUCKET/KEY, a local path, or - for a pipe.",
+                     "sandstore s3 cp FROM TO [flags]", "recursive=s3_recursive"),
         argc, argv, std::bind_front(copy, false));
 }
 
 int move_command(int argc, char** argv) {
-    return run_filtered(spec_of("s3 mv", "Move files and objects: copy, then delete the source unless it has changed.",
-                                "sandstore s3 mv FROM TO [flags]", "recursive=s3_recursive"),
-                        argc, argv, std::bind_front(copy, true));
+    return run_filtered(
+        copy_spec_of("s3 mv", "Move files and objects: copy, then delete the source unless it has changed.",
+                     "sandstore s3 mv FROM TO [flags]", "recursive=s3_recursive"),
+        argc, argv, std::bind_front(copy, true));
 }
 
 int sync_command(int argc, char** argv) {
-    return run_filtered(spec_of("s3 sync", "Copy files and objects that are missing or differ in size or time.",
-                                "sandstore s3 sync FROM TO [flags]", "delete=s3_delete"),
+    return run_filtered(copy_spec_of("s3 sync", "Copy files and objects that are missing or differ in size or time.",
+                                     "sandstore s3 sync FROM TO [flags]", "delete=s3_delete"),
                         argc, argv, sync);
 }
 

@@ -285,7 +285,7 @@ StepOutcome own_subtree(Client& client, const std::string& directory) {
                        client.rename(directory + "/outer", directory + "/outer/inner/moved"));
 }
 
-StepOutcome not_empty(Client& client, const std::string& directory) {
+StepOutcome directory_not_empty(Client& client, const std::string& directory) {
     return expect_code("rmdir of a directory that is not empty", pb::STATUS_ENOTEMPTY,
                        client.remove_directory(directory + "/outer"));
 }
@@ -328,7 +328,7 @@ std::vector<SmokeStep> smoke_steps() {
         {"bad names, paths and offsets are refused", bad_names},
         {"files and directories are not taken for each other", wrong_kinds},
         {"a directory cannot move into itself", own_subtree},
-        {"a directory that is not empty stays", not_empty},
+        {"a directory that is not empty stays", directory_not_empty},
         {"remove", remove},
     };
 }
