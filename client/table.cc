@@ -69,8 +69,7 @@ ClientStatus Table::learn() {
     pb::Query query;
     query.mutable_list_groups()->set_table(name_);
     const Result<pb::QueryResult> found = client_.query(std::move(query));
-    if (found.code() == pb::STATUS_ENOENT)
-        return ClientStatus(found.code(), str_cat("table ", name_, " does not exist"));
+    if (found.code() == pb::STATUS_ENOENT) return ClientStatus(found.code(), "the table does not exist");
     if (!found.ok()) return found.status();
     groups_.assign(found->groups().begin(), found->groups().end());
     std::erase_if(groups_, [](const pb::Group& group) { return group.gone_at_us() != 0; });

@@ -18,6 +18,7 @@
 #include "apps/backup/tar_stream.h"
 #include "apps/common/files.h"
 #include "apps/common/remote_path.h"
+#include "apps/common/table_errors.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
 #include "runtime/event_runtime.h"
@@ -225,7 +226,7 @@ ClientStatus stream_tables(Client& client, HoldKeeper& hold, const ClusterTables
         const ClientStatus status = source.give(
             client, name, add, [](size_t) { return false; }, go_on);
         if (status.code == pb::STATUS_ENOENT && !has_rows) continue;  // Somebody has dropped it.
-        if (!status.ok()) return ClientStatus(status.code, str_cat("table ", name, ": ", status.text()));
+        if (!status.ok()) return ClientStatus(status.code, str_cat("table ", name, ": ", table_error_text(status)));
         if (!has_rows) tar.rows(name, "");
     }
     return {};

@@ -1,6 +1,7 @@
 #include "apps/backup/table_restore.h"
 
 #include "apps/backup/table_export.h"
+#include "apps/common/table_errors.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
 
@@ -14,7 +15,8 @@ ClientStatus TableRestore::check(const std::vector<std::string>& names) {
     for (const std::string& name : names) {
         if (Table(client_, name).get(kRestoreMark).code() != pb::STATUS_ENOENT) there.insert(name);
         const Result<bool> found = has_mark(name);
-        if (!found.ok()) return ClientStatus(found.code(), str_cat("table ", name, ": ", found.text()));
+        if (!found.ok())
+            return ClientStatus(found.code(), str_cat("table ", name, ": ", table_error_text(found.status())));
         if (*found) marked.insert(name);
     }
     for (const std::string& name : names) {
@@ -38,7 +40,7 @@ ClientStatus TableRestore::check_place(const std::string& name) {
     if (mark.ok() && *mark) return {};
     const Result<pb::RowsRead> rows = Table(client_, name).read(Table::all(), 1, true);
     if (rows.code() == pb::STATUS_ENOENT) return {};
-    if (!rows.ok()) return ClientStatus(rows.code(), str_cat("table ", name, ": ", rows.text()));
+    if (!rows.ok()) return ClientStatus(rows.code(), str_cat("table ", name, ": ", table_error_text(rows.status())));
     if (rows->rows().empty()) return {};
     return ClientStatus(pb::STATUS_EEXIST, str_cat("table ", name, " already exists: drop it (`sandstore kv drop`), ",
                                                    "or restore only the files with --only=files"));

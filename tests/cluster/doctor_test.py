@@ -85,7 +85,7 @@ class Doctor(ClusterTest):
         self.addCleanup(os.rmdir, folder)
         done = run(["sh", "-c", "ulimit -n 200; exec \"$@\"", "sh", SANDSTORE, "doctor", *self.flags(folder)])
         self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stdout.decode(), r"fail +nofile +200 files")
+        self.assertRegex(done.stdout.decode(), r"fail +nofile +200 open files")
         self.assertIn("-> raise", done.stdout.decode())
 
     def test_an_interrupted_doctor_leaves_nothing_in_the_data_directory(self):

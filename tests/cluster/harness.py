@@ -330,7 +330,7 @@ class ClusterTest(unittest.TestCase):
     """Shows the logs of the clusters it made when a test fails."""
 
     def cluster(self, **options):
-        cluster = Cluster(**options)
+        cluster = Cluster(**{"repair-interval": "1s", **options})
         self.addCleanup(self._close, cluster)
         return cluster
 
