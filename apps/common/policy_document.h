@@ -1,4 +1,4 @@
-// A policy document from a file, for the commands that check or store one (policy_command.cc).
+// A policy document from a file, for the commands that check or store one.
 #pragma once
 
 #include <optional>

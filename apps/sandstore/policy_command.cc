@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <fstream>
 
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
@@ -110,15 +109,6 @@ int policy_check(int argc, char** argv) {
 }
 
 }  // namespace
-
-std::optional<std::string> read_policy_document(const std::string& path) {
-    std::ifstream file(path == "-" ? "/dev/stdin" : path, std::ios::binary);
-    std::string text(kPolicyBytesMax + 1, '\0');
-    file.read(text.data(), static_cast<std::streamsize>(text.size()));
-    if (!file.is_open() || file.bad()) return std::nullopt;
-    text.resize(static_cast<size_t>(file.gcount()));
-    return text;
-}
 
 int policy_command(int argc, char** argv) {
     constexpr CommandFamily kFamily = {"policy", "manage and check access policies.", "[flags]",

@@ -150,7 +150,7 @@ class Certificates(unittest.TestCase):
         found = json.loads(self.cert("show", "--json", self.path("ca.crt"), self.path("bob.crt")))
         self.assertEqual([(one["kind"], one["name"], one["signed_by"]) for one in found],
                          [("authority", "Sandstore CA", "Sandstore CA"), ("client", "bob", "Sandstore CA")])
-        self.assertEqual((found[0]["warning"], found[1]["warning"][:4]), ("", "ends"))
+        self.assertEqual((found[0]["warning"], found[1]["warning"][:7]), ("", "expires"))
         digest = self.openssl("x509", "-noout", "-fingerprint", "-sha256", "-in", self.path("ca.crt")).stdout
         self.assertEqual(digest.strip().split("=")[1], found[0]["sha256"])
 
