@@ -186,7 +186,7 @@ class Top(ClusterTest):
         nobody = harness.run([SANDSTORE, "top", "--timeout=1s"],
                              env=clean_environment(SANDSTORE_SERVERS=f"127.0.0.1:{harness.free_port()}"))
         self.assertEqual(nobody.returncode, 1)
-        self.assertIn(b"no node answers", nobody.stderr)
+        self.assertIn(b"cannot get the cluster status", nobody.stderr)
 
     def test_the_table_of_status_tells_each_node_in_a_line(self):
         done = self.nodes.sandstore("status")

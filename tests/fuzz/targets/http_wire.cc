@@ -48,8 +48,8 @@ void try_http_frames(std::string_view frames) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const std::string_view bytes = sandstore::text_of(data, size);
-    sandstore::try_stream(bytes, sandstore::WireSide::kAccepted);
-    sandstore::try_stream(bytes, sandstore::WireSide::kDialled);
-    sandstore::try_frames(sandstore::seal_frames(bytes));
+    sandstore::try_http_stream(bytes, sandstore::WireSide::kAccepted);
+    sandstore::try_http_stream(bytes, sandstore::WireSide::kDialled);
+    sandstore::try_http_frames(sandstore::seal_frames(bytes));
     return 0;
 }

@@ -58,7 +58,7 @@ int run_one(const Schedule& schedule, const SimCommand& command, const std::stri
     return 1;
 }
 
-int run_seed(uint64_t seed, const SimCommand& command) {
+int run_one_seed(uint64_t seed, const SimCommand& command) {
     return run_one(draw_schedule(seed, command.limits), command, str_cat("seed-", seed),
                    str_cat(command.program, " --seed ", seed, command.limits_text()));
 }
@@ -71,7 +71,7 @@ int run_many(const SimCommand& command) {
               << result.figures.text() << "\n";
     if (result.failed.empty()) return 0;
     for (const uint64_t seed : result.failed) std::cout << "failed seed " << seed << "\n";
-    run_seed(result.failed.front(), command);
+    run_one_seed(result.failed.front(), command);
     return 1;
 }
 
@@ -135,7 +135,7 @@ int run(const SimCommand& command) {
         case SimCommand::Action::kMany:
             return run_many(command);
         case SimCommand::Action::kOne:
-            return run_seed(command.from, command);
+            return run_one_seed(command.from, command);
         case SimCommand::Action::kShrink:
             return shrink_seed(command);
         case SimCommand::Action::kSchedule:
