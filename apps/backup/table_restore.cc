@@ -42,8 +42,12 @@ ClientStatus TableRestore::check_place(const std::string& name) {
     if (rows.code() == pb::STATUS_ENOENT) return {};
     if (!rows.ok()) return ClientStatus(rows.code(), str_cat("table ", name, ": ", table_error_text(rows.status())));
     if (rows->rows().empty()) return {};
-    return ClientStatus(pb::STATUS_EEXIST, str_cat("table ", name, " already exists: drop it (`sandstore kv drop`), ",
-                                                   "or restore only the files with --only=files"));
+    return ClientStatus(
+        pb::STATUS_EEXIST,
+        str_cat("table ", name,
+                " already exists and has rows: restore into a new cluster, or restore only the files with --into or "
+                "--only=files. To discard the table's current rows, run `sandstore kv drop ",
+                name, "` first"));
 }
 
 // A name of a damaged stream may be that of somebody's table.

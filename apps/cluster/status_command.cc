@@ -193,7 +193,10 @@ int health_command(int argc, char** argv) {
     const char* scheme = program_security() ? "https://" : "http://";
     const HttpAnswer answer = http_call(str_cat(scheme, address, question), "", kHealthTimeoutMs);
     if (answer.code == 0) {
-        std::fprintf(stderr, "sandstore health: request to %s failed: %s\n", address.c_str(), answer.error.c_str());
+        std::fprintf(stderr,
+                     "sandstore health: request to %s failed: %s; check that the node is running and that --http is "
+                     "its --http-listen address\n",
+                     address.c_str(), answer.error.c_str());
         return 1;
     }
     std::fputs(answer.body.c_str(), answer.code == 200 ? stdout : stderr);

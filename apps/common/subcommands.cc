@@ -34,7 +34,7 @@ int unknown(const CommandFamily& family, std::span<const Command> commands, std:
     std::vector<std::string_view> names;
     for (const Command& command : commands) names.push_back(command.name);
     const std::string_view match = nearest_match(name, names);
-    const std::string hint = match.empty() ? str_cat("(sandstore ", family.name, " --help lists the commands)")
+    const std::string hint = match.empty() ? str_cat("`sandstore ", family.name, " --help` lists the commands")
                                            : str_cat("did you mean ", match, "?");
     const std::string line = str_cat("sandstore ", family.name, ": unknown command \"", name, "\": ", hint, "\n");
     std::fputs(line.c_str(), stderr);

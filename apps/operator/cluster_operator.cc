@@ -186,7 +186,8 @@ std::string ClusterOperator::add_learner(const std::string& node, const std::str
         return standing_of(now, node) != Standing::kNone && standing_of(now, node) != Standing::kHost;
     };
     if (has_log(leader().configuration())) {
-        note(str_cat(node, " is already a member: ", standing_name(standing_of(leader().configuration(), node))));
+        note(str_cat(node, " is already a member: ", standing_name(standing_of(leader().configuration(), node)),
+                     "; its address is unchanged"));
         return take_back(node);
     }
     std::string problem = change({{Change::ADD_LEARNER, node, address}}, has_log);

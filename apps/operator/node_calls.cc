@@ -112,7 +112,7 @@ void NodeCalls::learn(const pb::ClusterStatus& status) {
 std::string why_no_status(const std::string& error) {
     return error.starts_with(kDenied)
                ? error
-               : str_cat("no node answers or accepts the connection (", error, "); check --servers");
+               : str_cat("cannot get the cluster status from any node (", error, "); check --servers and --timeout");
 }
 
 }  // namespace sandstore

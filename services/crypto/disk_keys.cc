@@ -286,7 +286,8 @@ std::shared_ptr<DiskKeys> open_disk_keys(const std::string& directory, const Mas
         std::optional<DataKeys> known = open_with(*file, master.former);
         if (!known) {
             *error = str_cat(directory,
-                             " was encrypted with a different key: check --encryption-key-file. Nothing was changed");
+                             " was encrypted with a different key: check --encryption-key-file. Nothing was changed. "
+                             "To rotate the key, also pass the old one as --encryption-former-key-file");
             return nullptr;
         }
         keys = std::move(*known);

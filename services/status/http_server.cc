@@ -153,7 +153,9 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
 
     void on_request(HttpSession& session) override {
         if (options_.security && options_.security->use() == Security::Use::kRequired && !session.secure()) {
-            return send(session, error_answer(kBadRequest, "this port accepts only HTTPS (--tls=required)"));
+            return send(session, error_answer(kBadRequest,
+                                              "this port accepts only HTTPS (--tls=required): use https://, or set "
+                                              "--tls-ca for `sandstore health`"));
         }
         if (std::ranges::count(kMethods, session.head().first) == 0) {
             return send(session, error_answer(kUnknownMethod, "unsupported HTTP method"));
