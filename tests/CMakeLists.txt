@@ -169,7 +169,8 @@ target_link_libraries(chaos_load PRIVATE sandstore_communicator_${communicator} 
 add_library(sandstore_fuzz_kit STATIC fuzz/seals.cc fuzz/served_group.cc unit/chunk/memory_disk.cc)
 sandstore_optimize(sandstore_fuzz_kit)
 target_link_libraries(sandstore_fuzz_kit PUBLIC sandstore_sim_disk sandstore_test_kit sandstore_actors_frontend
-                                                sandstore_apps_backup sandstore_apps_trace sandstore_services_s3)
+                                                sandstore_apps_backup sandstore_apps_trace sandstore_actors_etcd
+                                                sandstore_services_s3)
 file(GLOB fuzz_targets CONFIGURE_DEPENDS fuzz/targets/*.cc)
 if(SANDSTORE_SANITIZE MATCHES "fuzzer")
     foreach(source ${fuzz_targets})
