@@ -87,8 +87,10 @@ std::string ClusterOperator::out_of_time(std::string_view doing) const {
 
 std::string ClusterOperator::look() {
     std::string error;
-    std::optional<pb::ClusterStatus> status =
-        calls_.cluster_status(false, std::min(kStatusTimeoutUs, time_left_us()), &error);
+    // Once a node has responded, the deadline does not cut a status request short: that failure would blame the
+    // servers and hide what the operation was waiting for. The callers check the deadline between requests.
+    const uint64_t timeout_us = status_.nodes().empty() ? std::min(kStatusTimeoutUs, time_left_us()) : kStatusTimeoutUs;
+    std::optional<pb::ClusterStatus> status = calls_.cluster_status(false, timeout_us, &error);
     if (!status) return why_no_status(error);
     status_ = std::move(*status);
     calls_.learn(status_);
@@ -270,12 +272,13 @@ std::string ClusterOperator::promote(const std::string& node) {
 
 std::string ClusterOperator::remove(const std::string& node, bool force) {
     if (std::string problem = move_chunks_off(node, force); !problem.empty()) return problem;
+    const bool was_member = standing_of(leader().configuration(), node) != Standing::kNone;
     if (std::string problem = give_up_leadership_of(node); !problem.empty()) return problem;
     std::string problem = change({{Change::REMOVE, node, ""}}, [&](const pb::RaftConfiguration& now) {
         return standing_of(now, node) == Standing::kNone;
     });
     if (!problem.empty()) return problem;
-    note(str_cat(node, " is no longer a member"));
+    note(str_cat(node, was_member ? " is no longer a member" : " is not a member; nothing was changed"));
     const pb::RaftConfiguration& now = leader().configuration();
     if (static_cast<uint32_t>(now.voters_size()) < status_.voters() && !now.hosts().empty()) {
         note(str_cat(now.voters_size(), " voters remain, of a target of ", status_.voters(),
