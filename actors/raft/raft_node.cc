@@ -446,7 +446,11 @@ void RaftNode::announce_configuration(Context& context) {
     }
     log_members(context);
     const bool is_of_the_cluster = context.self().instance == 0;
-    if (is_removed() && is_of_the_cluster) context.warn("This node is no longer a member of the cluster");
+    if (core_->configuration().is_member(core_->options().node_id)) was_in_configuration_ = true;
+    // The leader first sends a joining node the configurations from before that node was added.
+    const bool is_joining = !was_in_configuration_ && !core_->leader_id().empty();
+    if (is_removed() && is_of_the_cluster && !is_joining)
+        context.warn("This node is no longer a member of the cluster");
 }
 
 static std::string joined(const Configuration::Nodes& nodes) {

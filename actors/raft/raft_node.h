@@ -183,6 +183,8 @@ class RaftNode final : public Actor {
     uint64_t tick_at_us_ = 0;
     pb::RoleChanged announced_;
     std::string told_members_;  // In the log of the node.
+    // Since this start, a configuration in the Raft log has included this node.
+    bool was_in_configuration_ = false;
 
     pb::ClusterFacts facts_;       // As this leader told them last, or as a host heard them,
     std::string facts_from_;       // and of whom. Empty: nobody leads, for all it knows.

@@ -245,6 +245,7 @@ class Scaling(ClusterTest):
         self.change(cluster, "promote", "node-4")
         self.change(cluster, "demote", "node-4")
         self.change(cluster, "remove", "node-4")
+        wait_until("the removed node logs its removal", lambda: "no longer a member" in node.log())
         self.assertEqual(self.configuration(cluster), (["node-1", "node-2", "node-3"], []))
 
     def test_a_node_that_lost_its_directory_is_taken_back(self):
@@ -387,6 +388,12 @@ class Scaling(ClusterTest):
                           ("remove", "a", "b")):
             done = cluster.sandstore("cluster", *arguments)
             self.assertEqual(done.returncode, 2, arguments)
+        done = cluster.sandstore("cluster", "remove", "node-9")
+        self.assertEqual(done.returncode, 0)
+        self.assertIn("node-9 is not a member; nothing was changed", done.stderr.decode())
+        done = cluster.sandstore("cluster", "add", "node-4", f"127.0.0.1:{harness.free_port()}", "--timeout=2s")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("timed out: node-4 has not caught up", done.stderr.decode())
 
     def await_log_beginning_after(self, cluster, index):
         """Writes until no running node's log holds the entry any more."""
@@ -418,6 +425,7 @@ class Scaling(ClusterTest):
             wait_until(f"{node.node_id} says so", lambda: lines_with(
                 node.log(), r"raft Snapshot installed index=\d+ term=\d+ bytes=\d+$"))
         self.assertTrue(lines_with(new.log(), "Snapshot received"), "it could not have caught up from the log")
+        self.assertNotIn("no longer a member", new.log())
         self.go_on(load)
         for node in (new, away):
             node.kill()
