@@ -144,7 +144,11 @@ std::optional<CallEnd> Calls::on_reply(Message reply, Context& context) {
         pause(id, call, uint64_t{status.retry_after_ms()} * 1000 + backoff_us(call.failures++, context), context);
         return std::nullopt;
     }
-    switch (judge(call, status, from_runtime, context)) {
+    const Next next = judge(call, status, from_runtime, context);
+    if (call.request.owner.kind == CallOwner::Kind::kSession) {
+        session_error_ = status.code() == pb::STATUS_OK ? "" : call.last_error;
+    }
+    switch (next) {
         case Next::kAtOnce:
             attempt(id, call, context);
             return std::nullopt;
@@ -172,6 +176,7 @@ Calls::Next Calls::judge(Call& call, const pb::Status& status, bool from_runtime
             call.any_index++;
             if (from_runtime) {
                 finder_.failed(call.server, now_us, call.last_error);
+                if (repeated) call.last_error = finder_.last_failure();
             } else if (repeated) {
                 finder_.refused(call.server, now_us);
             }

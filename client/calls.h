@@ -59,6 +59,8 @@ class Calls {
     uint64_t backoff_us(unsigned failures, Context& context, uint64_t longest_us = 0) const;
     bool distrusted(std::string_view server, uint64_t now_us) const { return finder_.distrusted(server, now_us); }
     const LeaderFinder& finder() const { return finder_; }
+    // Why the latest attempt to open a session failed; empty if it succeeded or none has ended.
+    const std::string& session_error() const { return session_error_; }
     size_t open() const { return calls_.size(); }
 
  private:
@@ -87,6 +89,7 @@ class Calls {
     std::unordered_map<RequestId, uint64_t> attempts_;  // Request under way -> call id.
     uint64_t next_call_ = 1;
     size_t next_in_turn_ = 0;
+    std::string session_error_;
 };
 
 // The status of any reply a server can give; INTERNAL for a body that is none.

@@ -7,6 +7,17 @@
 
 namespace sandstore {
 
+namespace {
+
+constexpr uint64_t kRefusalPrecedenceUs = 10'000'000;  // Long enough to try the other servers in between.
+
+// The transport reports all failed connections as UNAVAILABLE, so only the text identifies a rejected handshake.
+bool is_handshake_refusal(std::string_view why) {
+    return why.find(": refused: ") != std::string_view::npos || why.find("TLS") != std::string_view::npos;
+}
+
+}  // namespace
+
 bool is_server_address(std::string_view text) {
     const size_t colon = text.rfind(':');
     if (colon == std::string_view::npos || colon == 0 || text.size() > 300) return false;
@@ -38,6 +49,7 @@ bool LeaderFinder::learn(const std::string& address, size_t* index) {
 
 void LeaderFinder::answered(std::string_view server) {
     heard_anybody_ = true;
+    if (last_failure_.starts_with(server)) refusal_until_us_ = 0;
     const auto found = distrusted_until_us_.find(server);
     if (found != distrusted_until_us_.end()) distrusted_until_us_.erase(found);
 }
@@ -66,7 +78,9 @@ void LeaderFinder::refused(std::string_view server, uint64_t now_us) {
 }
 
 void LeaderFinder::failed(std::string_view server, uint64_t now_us, std::string_view why) {
-    last_failure_ = why;
+    const bool is_refusal = is_handshake_refusal(why);
+    if (is_refusal || now_us >= refusal_until_us_) last_failure_ = why;
+    if (is_refusal) refusal_until_us_ = now_us + kRefusalPrecedenceUs;
     if (distrusted_until_us_.size() < 4 * kServersMax || distrusted_until_us_.contains(server)) {
         distrusted_until_us_[std::string(server)] = now_us + kDistrustUs;
     } else {

@@ -39,7 +39,8 @@ class LeaderFinder {
     void failed(std::string_view server, uint64_t now_us, std::string_view why = {});
     bool distrusted(std::string_view server, uint64_t now_us) const;
 
-    // For a person who waits: whether any server ever answered, and why the last one did not.
+    // For a person who waits: whether any server ever answered, and why the last one did not. A recent refusal by a
+    // running node (TLS, authentication) takes precedence over later failures to reach other servers.
     bool heard_anybody() const { return heard_anybody_; }
     const std::string& last_failure() const { return last_failure_; }
 
@@ -53,6 +54,7 @@ class LeaderFinder {
     bool leader_known_ = false;
     bool heard_anybody_ = false;
     std::string last_failure_;
+    uint64_t refusal_until_us_ = 0;  // Until then, only another refusal replaces last_failure_.
 };
 
 // "host:port" with a port of 1..65535; "[::1]:80" too.

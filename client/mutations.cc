@@ -84,11 +84,14 @@ void Mutations::send(uint64_t id, Calls& calls, Context& context) {
     calls.begin(std::move(request), context);
 }
 
-std::optional<CallEnd> Mutations::on_timer(uint64_t mutation_id) {
+std::optional<CallEnd> Mutations::on_timer(uint64_t mutation_id, const Calls& calls) {
     const auto found = pending_.find(mutation_id);
     if (found == pending_.end() || found->second.sent) return std::nullopt;
     CallEnd end;
-    end.status = make_status(pb::STATUS_DEADLINE_EXCEEDED, "timed out opening a session");
+    const std::string& why = calls.session_error();
+    end.status =
+        make_status(pb::STATUS_DEADLINE_EXCEEDED,
+                    str_cat("timed out opening a session", why.empty() ? "" : str_cat(" (last error: ", why, ")")));
     return finish(mutation_id, std::move(end));
 }
 

@@ -95,6 +95,12 @@ class Tls(ClusterTest):
         wait_until("the node is ready", lambda: self.ready(node))
         self.assertEqual(self.ask(cluster, "fs", "ls", "/", **self.client()).returncode, 0)
 
+        # The refusal is reported even if the last attempt went to a node that is down.
+        servers = ",".join([node.address, *(f"127.0.0.1:{harness.free_port()}" for _ in range(5))])
+        for command in ("ls", "mkdir"):
+            done = self.ask(cluster, "fs", command, "/d", f"--servers={servers}", "--timeout=2s")
+            self.assertIn(b"this node requires TLS", done.stderr.splitlines()[-1], command)
+
         # Whatever speaks with a cluster takes the flags of TLS.
         for command in ("status", "cluster members", "cluster groups", "cluster rebalance --dry-run", "repair status",
                         "kv tables", "fsck --settle=0s", "quota show", "top --once", "bench meta --duration=1s"):
