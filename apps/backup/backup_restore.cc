@@ -2,6 +2,7 @@
 #include <gflags/gflags.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
@@ -199,6 +200,9 @@ int restore_from_directory(const std::string& path, Client& client) {
     const std::vector<std::string> ids = directory->backup_ids();
     if (ids.empty()) return backup_failed(str_cat(path, ": contains no complete backup"));
     const std::string id = FLAGS_backup.empty() ? ids.back() : FLAGS_backup;
+    if (std::ranges::find(ids, id) == ids.end()) {
+        return backup_failed(str_cat(path, ": no such backup: ", id, "; `sandstore backup list` shows the IDs"));
+    }
     pb::BackupEntry root;
     if (!check_manifest(*directory, id, &root, &error)) return backup_failed(error);
     OpenBackup backup{*directory, id, nullptr, {}};

@@ -1,8 +1,10 @@
 // sandstore kv: tables of keys and values.
 #include <gflags/gflags.h>
 
+#include <cerrno>
 #include <cinttypes>
 #include <cstdio>
+#include <cstring>
 
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
@@ -54,7 +56,9 @@ void add_conditions(const std::string& key, pb::ChangeRows* changes) {
 // A missing table or lease is reported against the table; any other failure against `subject`.
 void report_failure(std::string_view table, std::string_view subject, const ClientStatus& status, FsErrors& errors) {
     if (status.code != pb::STATUS_ENOENT) return errors.say(subject, status);
-    errors.say(str_cat("table ", table), status.message.empty() ? "the table does not exist" : status.message);
+    // Without a more specific message, the server sends the errno text, which speaks of files.
+    const bool is_generic = status.message.empty() || status.message == std::strerror(ENOENT);
+    errors.say(str_cat("table ", table), is_generic ? "the table does not exist" : status.message);
 }
 
 // The server checks conditions in the order of add_conditions() and returns the row that failed one.

@@ -189,6 +189,8 @@ class Backup(ClusterTest):
         writer.end()
         self.backup(cluster, "verify", self.directory)
         fresh.await_leader()
+        missing = self.backup(fresh, "restore", self.directory, "--backup=1", status=1)
+        self.assertIn(b"no such backup: 1", missing.stderr)
         steps = []
         for i, moment in enumerate(moments):
             self.backup(fresh, "restore", self.directory, f"--backup={moment}", f"--into=/{i}")
