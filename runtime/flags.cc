@@ -101,6 +101,10 @@ std::vector<std::string> environment_names(const std::string& flag) {
     return names;
 }
 
+bool reads_environment(const CommandSpec& spec, std::string_view flag) {
+    return std::ranges::find(spec.command_line_only, flag) == spec.command_line_only.end();
+}
+
 std::string expected_value(const FlagInfo& flag) {
     const auto rule = rules().find(flag.defined);
     if (rule != rules().end()) return rule->second.expected;
@@ -303,7 +307,7 @@ class Parser {
 
     void apply_environment() {
         for (const auto& [name, flag] : flags_) {
-            if (sources()[name] != "default") continue;
+            if (sources()[name] != "default" || !reads_environment(spec_, name)) continue;
             for (const std::string& variable : environment_names(name)) {
                 const auto found = environment_.find(variable);
                 if (found == environment_.end() || found->second.empty()) continue;
@@ -381,8 +385,7 @@ void append_flag_help(std::string* text, const CommandSpec& spec, const FlagInfo
         if (underscored(name) == flag.name) str_append(text, ", -", letter);
     }
     str_append(text, "\n      ", flag.description, "\n      Environment: ");
-    const std::vector<std::string> names = environment_names(flag.name);
-    for (size_t i = 0; i < names.size(); ++i) str_append(text, i == 0 ? "" : ", ", names[i]);
+    str_append(text, reads_environment(spec, flag.name) ? joined(environment_names(flag.name), ", ") : "none");
     const bool required = std::find_if(spec.required.begin(), spec.required.end(), [&](std::string_view name) {
                               return underscored(name) == flag.name;
                           }) != spec.required.end();

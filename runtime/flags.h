@@ -79,6 +79,7 @@ struct CommandSpec {
     std::string_view notes = {};                                  // Ends the help text.
     std::string_view program = "sandstore";                       // "smoke" for the smoke client.
     std::vector<AbsentFlag> absent = {};
+    std::vector<std::string_view> command_line_only = {};  // Flags that are not read from the environment: "in_flight".
 };
 
 struct ParsedCommandLine {

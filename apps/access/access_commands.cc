@@ -52,6 +52,18 @@ constexpr struct {
 enum Collection { kUsers, kGroups, kKeys, kPolicies, kLimits };
 constexpr std::string_view kCollections[] = {"users", "groups", "keys", "policies", "limits"};
 
+// The lines in the list of subcommands, by Collection and Verb.
+constexpr std::string_view kRecordSummaries[][5] = {
+    {"create a user", "change a user's role, IDs or permissions", "list all users", "show a user",
+     "remove a user and their access keys"},
+    {"create a group of users", "change a group's role, ID or permissions", "list all groups", "show a group",
+     "remove a group"},
+    {"create a key and show its secret once", "disable or enable an access key", "list all access keys",
+     "show an access key without its secret", "remove an access key"},
+    {"create a policy from a JSON file", "replace a policy's document", "list all policies",
+     "print a policy's document", "remove a policy"},
+    {"create a rate limit", "change a rate limit", "list all rate limits", "show a rate limit", "remove a rate limit"}};
+
 constexpr std::string_view kNotes =
     "A change is in effect on every node when the command returns. See docs/authentication.md.";
 constexpr std::string_view kLimitNotes =
@@ -79,6 +91,10 @@ Json::Value value_of_flag(const RecordField& field) {
         return list;
     }
     const std::optional<uint64_t> number = parse_size(text);
+    if (!number && std::string_view(field.name) == "bytes") {
+        throw std::runtime_error(str_cat("bad value \"", one_line(text),
+                                         "\" for --bytes: expected a size such as 4096 or 10MiB; 0 means unlimited"));
+    }
     return number ? Json::Value(Json::UInt64{*number}) : Json::Value(text);
 }
 
@@ -90,7 +106,6 @@ Json::Value document_in(const std::string& path) {
     return parse_json(*text, &error).value();
 }
 
-// Not from the environment: a SANDSTORE_UID that is there for a mount must not change a user.
 Json::Value record_of(const RecordKind& kind, Verb verb, const std::vector<std::string>& words) {
     Json::Value record(Json::objectValue);
     for (const RecordField& field : kind.fields) {
@@ -171,9 +186,9 @@ int run(Collection collection, Verb verb, int argc, char** argv) {
                         .positionals_max = words,
                         .positionals_name = arguments,
                         .notes = collection == kLimits ? kLimitNotes : kNotes};
-    if (!flags.empty())
-        spec.groups.insert(spec.groups.begin(),
-                           {"Fields (not read from the environment)", {flags.begin(), flags.end()}});
+    if (!flags.empty()) spec.groups.insert(spec.groups.begin(), {"Fields", {flags.begin(), flags.end()}});
+    // A SANDSTORE_UID that is set for a mount must not change a user.
+    for (const RecordField& field : kind.fields) spec.command_line_only.emplace_back(field.name);
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     std::string path(kind.collection);
@@ -201,18 +216,17 @@ int run(int argc, char** argv) {
 template <Collection kOf>
 std::vector<Command> commands_for() {
     constexpr bool kKey = kOf == kKeys;
-    return {{"add", run<kOf, kAdd>, kKey ? "create a key and show its secret once" : "create an entry",
+    return {{"add", run<kOf, kAdd>, kRecordSummaries[kOf][kAdd],
              kKey               ? "add USER"
              : kOf == kPolicies ? "add NAME FILE"
                                 : "add NAME"},
-            {"set", run<kOf, kSet>, "change an entry",
+            {"set", run<kOf, kSet>, kRecordSummaries[kOf][kSet],
              kKey               ? "set KEY"
              : kOf == kPolicies ? "set NAME FILE"
                                 : "set NAME"},
-            {"list", run<kOf, kList>, "list all entries", "list"},
-            {"show", run<kOf, kShow>, "show one entry", kKey ? "show KEY" : "show NAME"},
-            {"remove", run<kOf, kRemove>, kOf == kUsers ? "remove a user and their access keys" : "remove an entry",
-             kKey ? "remove KEY" : "remove NAME"}};
+            {"list", run<kOf, kList>, kRecordSummaries[kOf][kList], "list"},
+            {"show", run<kOf, kShow>, kRecordSummaries[kOf][kShow], kKey ? "show KEY" : "show NAME"},
+            {"remove", run<kOf, kRemove>, kRecordSummaries[kOf][kRemove], kKey ? "remove KEY" : "remove NAME"}};
 }
 
 int user_command(int argc, char** argv) {

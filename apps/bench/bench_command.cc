@@ -19,7 +19,7 @@ DEFINE_string(groups, "",
               "raft workload: numbers of tables (Raft groups) to write concurrently; one run for each; empty: use the "
               "root group");
 DEFINE_string(duration, "5s", "measured duration of each run, after a warm-up");
-DECLARE_string(size);
+DEFINE_string(bench_size, "256", "raft and kv workloads: size of each log entry or value, 16 bytes to 1MiB");
 
 namespace sandstore {
 
@@ -46,6 +46,8 @@ const FlagRule kClientsRule("clients", {"number,number,..., each 1 to 4096", [](
 const FlagRule kGroupsRule("groups", {"number,number,..., each 1 to 64", [](std::string_view text) {
                                           return text.empty() || parse_numbers(text, kBenchGroupsMax).has_value();
                                       }});
+const FlagRule kBenchSizeRule("bench_size", {"size such as 256 or 64KiB",
+                                             [](std::string_view text) { return parse_size(text).has_value(); }});
 const FlagRule kDurationRule("duration", duration_between(100'000, 3'600'000'000));
 
 CommandSpec bench_spec() {
@@ -53,7 +55,8 @@ CommandSpec bench_spec() {
     spec.name = "bench";
     spec.summary = "Measure the throughput and latency of a cluster.";
     spec.usage = "sandstore bench raft|kv|meta|io [flags]";
-    spec.groups = {{"Load", {"clients", "groups", "duration", "size"}}, {"Output", {"json"}}, cluster_flags()};
+    spec.groups = {
+        {"Load", {"clients", "groups", "duration", "size=bench_size"}}, {"Output", {"json"}}, cluster_flags()};
     spec.positionals_min = 1;
     spec.positionals_max = 1;
     spec.positionals_name = "raft|kv|meta|io";
@@ -146,12 +149,11 @@ bool measure(Client& client, BenchWorkload& workload, size_t clients, uint64_t d
 }  // namespace
 
 int bench_command(int argc, char** argv) {
-    gflags::SetCommandLineOptionWithMode("size", "256", gflags::SET_FLAGS_DEFAULT);
     const CommandSpec spec = bench_spec();
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::string& name = parsed.positionals.front();
-    const uint64_t size = parse_size(FLAGS_size).value_or(0);
+    const uint64_t size = parse_size(FLAGS_bench_size).value_or(0);
     if ((name == "raft" || name == "kv") && (size < kRaftSizeMin || size > kRaftSizeMax)) {
         return usage_error(spec, str_cat("--size must be ", kRaftSizeMin, " to ", kRaftSizeMax, " bytes"));
     }

@@ -22,7 +22,7 @@ DEFINE_bool(learner, false, "keep the node as a learner, which replicates the lo
 DEFINE_bool(force_removal, false,
             "remove the node even if its chunks cannot be moved; data stored only on that node is lost");
 DEFINE_bool(undo, false, "cancel the drain, so that the node receives chunks again");
-DEFINE_string(change_timeout, "10m", "timeout for the whole membership change");
+DEFINE_string(change_timeout, "10m", "timeout for the whole command");
 
 namespace sandstore {
 
@@ -30,6 +30,7 @@ namespace {
 
 const FlagRule kChangeTimeoutRule("change_timeout", duration_between(100'000, 86'400'000'000));
 
+constexpr std::string_view kMembersNotes = "Exit status: 0 success, 1 failure, 2 usage error.";
 constexpr std::string_view kNotes =
     "Running the command again is safe and resumes the change. Exit status: 0 success, 1 failure, 2 usage error.";
 
@@ -44,7 +45,7 @@ CommandSpec spec_of(std::string_view name, std::string_view summary, std::string
     spec.positionals_min = least;
     spec.positionals_max = most;
     spec.positionals_name = positionals;
-    spec.notes = kNotes;
+    spec.notes = kMembersNotes;
     return spec;
 }
 
@@ -177,7 +178,8 @@ int run(int argc, char** argv, const CommandSpec& spec, size_t names, const Oper
 }
 
 // A change, and then what is there.
-int run_change(int argc, char** argv, const CommandSpec& spec, size_t names, const Operation& operation) {
+int run_change(int argc, char** argv, CommandSpec spec, size_t names, const Operation& operation) {
+    spec.notes = kNotes;
     return run(argc, argv, spec, names, [&](ClusterOperator& cluster, const std::vector<std::string>& words) {
         std::string problem = operation(cluster, words);
         if (problem.empty()) problem = cluster.look();

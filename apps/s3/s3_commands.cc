@@ -151,17 +151,23 @@ std::string document_of(const std::string& setting, std::string_view given) {
     return text.str();
 }
 
+std::string_view summary_of_setting(std::string_view setting) {
+    if (setting == "versioning") return "Show, enable or suspend the versioning of a bucket.";
+    if (setting == "policy") return "Show, set or delete a bucket policy. FILE is an S3 policy in JSON.";
+    if (setting == "cors") return "Show, set or delete a bucket's CORS rules. FILE is an S3 CORSConfiguration in XML.";
+    if (setting == "lifecycle") {
+        return "Show, set or delete a bucket's lifecycle rules. FILE is an S3 LifecycleConfiguration in XML.";
+    }
+    return "Show or set a bucket's consistency levels for reads and writes: one, quorum or all.";
+}
+
 int configure(int argc, char** argv) {
     const std::string setting = argv[0];
     const bool is_words = setting == "versioning" || setting == "consistency";
     const char* value = !is_words ? "FILE" : setting == "versioning" ? "enable|suspend" : "READS[,WRITES]";
     const std::string name = "s3 " + setting;
     const std::string usage = str_cat("sandstore ", name, " s3://BUCKET [", value, "] [flags]");
-    CommandSpec spec = spec_of(
-        name,
-        is_words ? "Show or change this bucket setting."
-                 : "Show or change this bucket setting. FILE is in the S3 format: JSON for a policy, otherwise XML.",
-        usage);
+    CommandSpec spec = spec_of(name, summary_of_setting(setting), usage);
     if (!is_words) spec.groups.push_back({"Options", {"delete=s3_unset"}});
     spec.positionals_max = 2;
     return run_command(spec, argc, argv, [&](Endpoint& endpoint, const Arguments& given) {
@@ -230,11 +236,9 @@ int run_command(CommandSpec spec, int argc, char** argv, const std::function<voi
     spec.groups.push_back(
         {"Service (credentials default to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
          {"endpoint_url", "region", "access_key", "secret_key", "secret_key_file", "no_sign_request", "ca_bundle"}});
-    spec.notes =
-        "--force, --delete and --recursive are not read from the environment.\n"
-        "Exit status: 0 success, 1 partial or complete failure, 2 usage error.";
+    spec.notes = "Exit status: 0 success, 1 partial or complete failure, 2 usage error.";
     // Set for `sandstore fs`, these would have a command delete what it was only to show.
-    for (const char* name : {"SANDSTORE_FORCE", "SANDSTORE_DELETE", "SANDSTORE_RECURSIVE"}) unsetenv(name);
+    spec.command_line_only = {"force", "delete", "recursive"};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     signal(SIGPIPE, SIG_IGN);

@@ -95,6 +95,6 @@ def _flag(entry: str) -> Flag:
         value=match["value"] or "",
         letters=tuple(re.findall(r"-(\w)", match["letters"])),
         description=" ".join(match["description"].split()),
-        variables=tuple(match["variables"].split(", ")),
+        variables=() if match["variables"] == "none" else tuple(match["variables"].split(", ")),
         default=match["default"],
     )

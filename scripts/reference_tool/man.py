@@ -42,7 +42,7 @@ def _flag(flag: Flag) -> Iterator[str]:
     yield _text(flag.description)
     yield ".br"
     default = "Required." if flag.default is None else f"Default: {flag.default}"
-    yield _text(f"Environment: {', '.join(flag.variables)}. {default}")
+    yield _text(f"Environment: {', '.join(flag.variables) or 'none'}. {default}")
 
 
 def _text(text: str) -> str:

@@ -102,7 +102,7 @@ def _flag_table(flags: Iterable[Flag]) -> str:
     rows = [[", ".join(f"`{spelling}`" for spelling in flag.spellings),
              _escaped(flag.value) or "boolean",
              {None: "required", "none": "none"}.get(flag.default, f"`{flag.default}`"),
-             ", ".join(f"`{variable}`" for variable in flag.variables),
+             ", ".join(f"`{variable}`" for variable in flag.variables) or "none",
              _escaped(flag.description)] for flag in flags]
     return _table(["flag", "value", "default", "environment", "description"], rows)
 

@@ -285,6 +285,7 @@ class Access(AccessTest):
         self.assertGreater(time.monotonic() - began, 1.9)  # No machine is too slow for this.
         self.assertEqual(self.ok(ada, "fs", "cat", "/users/ada/f"), content)
         self.await_audit(user="ada", result="RESOURCE_EXHAUSTED")
+        self.refused("such as 4096 or 10MiB", self.root, "limit", "set", "user:ada", "--bytes=fast")
         self.ok(self.root, "limit", "set", "user:ada", "--bytes=0", "--requests=1")
 
         def slowed():

@@ -163,6 +163,11 @@ class UnknownHelpTest(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("| `--size` | bytes | `1` | `SANDSTORE_SIZE` | the size |", page)
 
+    def test_flag_without_a_variable_lists_none(self):
+        done, page = self.generate(flags=self.FLAG.replace("SANDSTORE_SIZE", "none"))
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("| `--size` | bytes | `1` | none | the size |", page)
+
     def test_unknown_layout_fails_and_writes_nothing(self):
         for change, message in [({"listing": "  run: Run it\n"}, "run: Run it"),
                                 ({"listing": "  run  Run it\n\nMore\n  walk  Walk\n"}, "walk"),

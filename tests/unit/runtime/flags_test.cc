@@ -332,6 +332,15 @@ TEST(Flags, a_variable_for_a_flag_of_gflags_is_unknown) {
     EXPECT_EQ(node({}, {{"SANDSTORE_FLAGFILE", "/x"}}).warnings.size(), 1u);
 }
 
+TEST(Flags, a_command_line_only_flag_ignores_the_environment_and_its_help_says_so) {
+    CommandSpec spec = list_spec();
+    spec.command_line_only = {"recursive"};
+    const Arguments given = {"/"};
+    ASSERT_FALSE(parse_flags(given, {{"SANDSTORE_RECURSIVE", "true"}}, spec).exit_code);
+    EXPECT_FALSE(FLAGS_recursive);
+    EXPECT_NE(help_text(spec).find("Environment: none. Default: false"), std::string::npos);
+}
+
 TEST(Flags, a_flag_may_have_another_name_in_one_command) {
     CommandSpec spec = list_spec();
     spec.groups = {{"Listing", {"level=log_level"}}};
