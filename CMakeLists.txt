@@ -31,13 +31,13 @@ include(scripts/cmake/messages.cmake)
 # --- One library per folder, lowest first (scripts/cmake/libraries.cmake explains the arguments) ----------------------
 sandstore_library(runtime USES messages LINK PkgConfig::ISAL PkgConfig::LIBEVENT spdlog::spdlog gflags Threads::Threads
                   ALONE build_facts version logging flags flag_rules)
-sandstore_library(runtime/disk USES runtime ALONE default_disk_cipher)
+sandstore_library(runtime/disk USES runtime ALONE default_disk_cipher memory_port)
 sandstore_library(runtime/json USES runtime LINK jsoncpp_lib)
 sandstore_library(runtime/trace USES runtime)
 sandstore_library(runtime/sim USES runtime/trace)
 
 sandstore_library(net USES runtime/disk runtime/trace ALONE default_security default_wire)
-sandstore_library(net/http USES net)
+sandstore_library(net/http USES net ALONE http_wire)
 sandstore_library(net/http_stream USES net/http NEEDS openssl)
 sandstore_library(net/tls USES net LINK PkgConfig::OPENSSL NEEDS openssl)
 sandstore_library(net/curl USES net LINK PkgConfig::LIBCURL NEEDS curl)

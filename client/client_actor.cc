@@ -194,7 +194,7 @@ void ClientActor::on_timer_fired(const pb::TimerFired& timer, Context& context) 
     std::vector<CallEnd> ended;
     std::optional<CallEnd> end;
     if (timer.tag() == Calls::kTimerTag) end = calls_.on_timer(timer.data(), context);
-    if (timer.tag() == Mutations::kTimerTag) end = mutations_.on_timer(timer.data(), calls_);
+    if (timer.tag() == Mutations::kTimerTag) end = mutations_.on_timer(timer.data(), calls_.session_error());
     if (end) ended.push_back(std::move(*end));
     settle(std::move(ended), context);
 }

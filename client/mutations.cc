@@ -84,14 +84,13 @@ void Mutations::send(uint64_t id, Calls& calls, Context& context) {
     calls.begin(std::move(request), context);
 }
 
-std::optional<CallEnd> Mutations::on_timer(uint64_t mutation_id, const Calls& calls) {
+std::optional<CallEnd> Mutations::on_timer(uint64_t mutation_id, std::string_view session_error) {
     const auto found = pending_.find(mutation_id);
     if (found == pending_.end() || found->second.sent) return std::nullopt;
     CallEnd end;
-    const std::string& why = calls.session_error();
-    end.status =
-        make_status(pb::STATUS_DEADLINE_EXCEEDED,
-                    str_cat("timed out opening a session", why.empty() ? "" : str_cat(" (last error: ", why, ")")));
+    end.status = make_status(pb::STATUS_DEADLINE_EXCEEDED,
+                             str_cat("timed out opening a session",
+                                     session_error.empty() ? "" : str_cat(" (last error: ", session_error, ")")));
     return finish(mutation_id, std::move(end));
 }
 

@@ -50,7 +50,7 @@ class Mutations {
     // For ends whose owner is a mutation or the session. Appends what that ends for the operations.
     void on_call_ended(CallEnd end, Calls& calls, Context& context, std::vector<CallEnd>* ended);
     // A mutation waited for the session until its time was over.
-    std::optional<CallEnd> on_timer(uint64_t mutation_id, const Calls& calls);
+    std::optional<CallEnd> on_timer(uint64_t mutation_id, std::string_view session_error = {});
     // The mutation that ends the session, for the last call; none when there is nothing to end.
     std::optional<pb::Mutation> close_session();
     const Session& session() const { return session_; }

@@ -409,7 +409,7 @@ TEST(BackupStream, a_map_of_holes_that_does_not_end_is_not_read_for_ever) {
     ASSERT_TRUE(tar.begin(&header, &tables)) << tar.problem();
     for (TarMember member; tar.next(&member);) {
     }
-    EXPECT_NE(tar.problem().find("holes"), std::string::npos) << tar.problem();
+    EXPECT_NE(tar.problem().find("sparse file"), std::string::npos) << tar.problem();
     EXPECT_LT(given, map + 4 * kTarBlockBytes);
 }
 

@@ -249,7 +249,7 @@ TEST(Maintenance, copies_are_intact_when_each_chunk_has_as_many_as_promised) {
     EXPECT_TRUE(copies_are_intact(status).yes);
     EXPECT_EQ(copies_are_intact(status).why, "all 10 chunks are fully replicated");
     report_of(status).set_fewer(4);
-    EXPECT_EQ(copies_are_intact(status).why, "4 of 10 chunks have fewer than 3 copies");
+    EXPECT_EQ(copies_are_intact(status).why, "4 of 10 chunks have fewer than 3 replicas");
     report_of(status).set_none(2);
     report_of(status).set_problem("node-4: its disk is full");
     EXPECT_EQ(
