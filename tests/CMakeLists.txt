@@ -135,7 +135,7 @@ endforeach()
 # The seeds depend on the commit, so that every commit tries others; a failure names its seed.
 add_test(NAME sim COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/run_seeds.sh $<TARGET_FILE:sim> 150)
 add_test(NAME planted_faults COMMAND sim_planted --quick --jobs 2)
-set_tests_properties(sim planted_faults PROPERTIES LABELS sim TIMEOUT 1200)
+set_tests_properties(sim planted_faults PROPERTIES LABELS sim TIMEOUT 1200 PROCESSORS 2)
 if(SANDSTORE_SANITIZE)
     set_tests_properties(planted_faults PROPERTIES TIMEOUT 3600)
 endif()
@@ -321,7 +321,11 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             top transfer volumes ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()
-    set_tests_properties(cluster_readme PROPERTIES LABELS cluster)  # It runs the simulator, which `programs` lacks.
+    # It runs `make run`, which may relink the programs, and the simulator, which `programs` lacks.
+    set_tests_properties(cluster_readme PROPERTIES LABELS cluster RUN_SERIAL ON)
+    # The longest tests start first.
+    set_tests_properties(cluster_mount cluster_files PROPERTIES COST 200)
+    set_tests_properties(cluster_scaling cluster_differential cluster_lock PROPERTIES COST 100)
     set_tests_properties(cluster_demo cluster_smoke PROPERTIES RUN_SERIAL ON)  # They time start-up and shutdown.
 endif()
 
@@ -332,5 +336,10 @@ set_tests_properties(monitoring PROPERTIES LABELS unit TIMEOUT 300 ENVIRONMENT P
 # The files that the container image is made from; the image itself is tested in tests/containers/.
 add_test(NAME image_files COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/images/image_files_test.py)
 set_tests_properties(image_files PROPERTIES LABELS tidy TIMEOUT 60)
+
+if(SANDSTORE_SANITIZE)  # Instrumented tests are slower, so each takes a whole core (scripts/run-tests).
+    get_property(all_tests DIRECTORY PROPERTY TESTS)
+    set_tests_properties(${all_tests} PROPERTIES PROCESSORS 2)
+endif()
 
 sandstore_precompile_headers(sandstore_precompiled_tests GTEST_HAS_PTHREAD=1)

@@ -14,8 +14,6 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # -Wrestrict: g++ 12 reports overlaps that cannot happen in inlined std::string code (GCC bug 105329).
     # -Wsubobject-linkage: it takes the files of a unity build for headers.
     list(APPEND SANDSTORE_WARNINGS -Wno-restrict -Wno-subobject-linkage)
-    # Collect garbage less often: large units compile faster, in about 1 GB of memory.
-    add_compile_options(--param=ggc-min-heapsize=786432)
 elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # Else a compiler cache takes each precompiled header for another one.
     add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
 endif()

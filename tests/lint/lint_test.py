@@ -49,6 +49,13 @@ class LintTest(unittest.TestCase):
         self.assertEqual(done.returncode, status, done.stdout)
         return done.stdout
 
+    def test_header_is_checked_with_its_source_file_unless_exempt(self):
+        self.write("runtime/new.h", "#pragma once\ninline " + NULL_AS_ZERO)
+        self.write("runtime/new.cc", '#include "runtime/new.h"\n')
+        self.assertRegex(self.lint(1), r"runtime/new\.h:.*modernize-use-nullptr")
+        self.exempt("runtime/new.h")
+        self.lint(0)
+
     def test_fault_in_new_file_fails(self):
         for name, content, finding in FAULTS:
             with self.subTest(name):
