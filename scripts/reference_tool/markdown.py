@@ -18,6 +18,7 @@ build, and run `scripts/reference`. [Other builds](builds.md) have fewer command
 
 - Write a flag as `--name=value` or `--name value`. Turn a boolean flag off with `--no-name`.
 - The command line takes precedence over the environment. Of a flag's variables, the first that is not empty is used.
+- Flags that all subcommands of a command take are named once, in that command's section.
 - Every command accepts `--help`, and every command without subcommands accepts `--version`."""
 
 
@@ -29,7 +30,7 @@ def page(program: Command, helpers: Sequence[Command], other_builds: Sequence[Fl
     for heading, group in shared.items():
         blocks += [f"### {heading}", *_flag_tables([group])]
     for command in top_level:
-        blocks += _section(command, shared, 2, "")
+        blocks += _section(command, shared, 2, "", [])
     if other_builds:
         blocks.append("## Flags of other builds")
     for group in other_builds:
@@ -60,25 +61,26 @@ def _shared_groups(commands: Sequence[Command]) -> dict[str, FlagGroup]:
     return shared
 
 
-def _section(command: Command, shared: dict[str, FlagGroup], level: int, parent_notes: str) -> Iterator[str]:
+def _section(command: Command, shared: dict[str, FlagGroup], level: int, parent_notes: str,
+             inherited: Sequence[str]) -> Iterator[str]:
+    """`inherited` has the headings of the shared flags that an enclosing section has already named."""
     yield f"{'#' * level} {command.name}"
     yield _prose(capitalized(command.summary))
     if not command.subcommands:
         yield _code("\n".join(command.usage))
-    used = [heading for heading, group in shared.items() if group.flags[0] in command.flags]
+    leaves = [below for below in command.walk() if not below.subcommands]
+    used = [heading for heading, group in shared.items() if all(group.flags[0] in leaf.flags for leaf in leaves)]
     listed = {flag for heading in used for flag in shared[heading].flags}
     own = [FlagGroup(group.title, tuple(flag for flag in group.flags if flag not in listed))
            for group in command.groups]
     yield from _flag_tables([group for group in own if group.flags])
-    if used:
-        yield "Shared flags: " + ", ".join(_link(heading, heading) for heading in used) + "."
+    if links := [_link(heading, heading) for heading in used if heading not in inherited]:
+        yield ("All subcommands take " if command.subcommands else "Also takes ") + ", ".join(links) + "."
     if command.notes != parent_notes:
         for is_preformatted, text in note_blocks(command.notes):
             yield _code(text) if is_preformatted else _prose(text)
-    if len(command.subcommands) > 1:
-        yield _command_table(command.subcommands)
     for subcommand in command.subcommands:
-        yield from _section(subcommand, shared, level + 1, command.notes)
+        yield from _section(subcommand, shared, level + 1, command.notes, used)
 
 
 def _flag_tables(groups: Sequence[FlagGroup]) -> Iterator[str]:

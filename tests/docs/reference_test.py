@@ -32,9 +32,13 @@ def flags_in(text):
 
 
 def documented_flags(command):
-    """The flags in a command's section of the page, and in the shared sections that it links to."""
+    """The flags in a command's section of the page, and in the shared sections that apply to it."""
     sections = dict(re.findall(r"^#+ (.+)\n((?:(?!#+ ).*\n)*)", PAGE.read_text(), re.MULTILINE))
-    shared = re.findall(r"\[(.+?)\]", "".join(re.findall(r"^Shared flags: .*", sections[command], re.MULTILINE)))
+    lines = re.findall(r"^Also takes .*", sections[command], re.MULTILINE)
+    if not any(title.startswith(command + " ") for title in sections):
+        enclosing = "".join(text for title, text in sections.items() if command.startswith(title + " "))
+        lines += re.findall(r"^All subcommands take .*", enclosing, re.MULTILINE)
+    shared = re.findall(r"\[(.+?)\]", "".join(lines))
     return flags_in("".join(sections[title] for title in [command, *shared]))
 
 
