@@ -75,10 +75,11 @@ check: ## check the selection, the rules of scripts/tidy and the CMake configura
 	@$(CONFIGURE_PROGRAMS)
 	@echo "check: all fine"
 
+# It has its own build directory, for the generated headers, so that it can run beside other targets.
 lint: setup ## run clang-tidy, ruff, mypy and shellcheck on the files that are not exempt
-	@$(CONFIGURE)
-	@cmake --build --preset release --parallel $(JOBS) --target sandstore_message_headers
-	@scripts/lint
+	@$(call configure,release,-B build/lint/cmake)
+	@cmake --build build/lint/cmake --parallel $(JOBS) --target sandstore_message_headers >/dev/null
+	@scripts/lint --jobs $(JOBS)
 
 reference: programs ## regenerate docs/commands.md from the program's help
 	@scripts/reference
@@ -93,6 +94,8 @@ test-long: build ## run the long tests (hours): other ways to build, SEEDS=20000
 	@cmake --build --preset non-unity --parallel $(JOBS) --target all header_check
 	@python3 -B tests/library/fetch_content_test.py
 	@tests/containers/run image compose
+	@SANDSTORE_TEST_OPERATIONS=100000 SANDSTORE_TEST_ROUNDS=20 \
+	    scripts/run-tests release -R '^cluster_(mount|differential)$$'
 	@build/release/tests/sim --seeds $(SEEDS) --from $$(date +%s) --jobs $(JOBS)
 	@build/release/tests/sim_planted --all --jobs $(JOBS)
 	@SANDSTORE_POSIX_OPERATIONS=1000000 build/release/tests/sim_test --gtest_filter='SimPosix*'

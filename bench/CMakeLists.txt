@@ -25,4 +25,7 @@ endforeach()
 add_executable(s3_load s3_load.cc)  # Of bench/s3.
 target_link_libraries(s3_load PRIVATE sandstore_services_s3)
 
-sandstore_precompile_headers(sandstore_precompiled_bench)
+get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
+foreach(target ${targets})
+    target_precompile_headers(${target} REUSE_FROM sandstore_precompiled)
+endforeach()

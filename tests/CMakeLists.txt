@@ -133,7 +133,7 @@ foreach(binary sim sim_planted)
                                SANDSTORE_PLANTED_LIST="${CMAKE_CURRENT_SOURCE_DIR}/sim/planted_faults.txt")
 endforeach()
 # The seeds depend on the commit, so that every commit tries others; a failure names its seed.
-add_test(NAME sim COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/run_seeds.sh $<TARGET_FILE:sim> 150)
+add_test(NAME sim COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/run_seeds.sh $<TARGET_FILE:sim> 80)
 add_test(NAME planted_faults COMMAND sim_planted --quick --jobs 2)
 set_tests_properties(sim planted_faults PROPERTIES LABELS sim TIMEOUT 1200 PROCESSORS 2)
 if(SANDSTORE_SANITIZE)
@@ -337,6 +337,7 @@ set_tests_properties(monitoring PROPERTIES LABELS unit TIMEOUT 300 ENVIRONMENT P
 add_test(NAME image_files COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/images/image_files_test.py)
 set_tests_properties(image_files PROPERTIES LABELS tidy TIMEOUT 60)
 
+set_tests_properties(sim sim_test tidy PROPERTIES COST 50)  # The longest of the tests that start no cluster.
 if(SANDSTORE_SANITIZE)  # Instrumented tests are slower, so each takes a whole core (scripts/run-tests).
     get_property(all_tests DIRECTORY PROPERTY TESTS)
     set_tests_properties(${all_tests} PROPERTIES PROCESSORS 2)

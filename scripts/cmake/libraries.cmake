@@ -32,9 +32,10 @@ endfunction()
 #   LINK <target>...   third-party libraries that it depends on
 #   NEEDS <part>       defines the library only in builds with curl, fuse or openssl
 #   COLD               optimizes less, because the code is not on the path of a request
+#   UNIT_FILES <n>     lowers the limit of files in a unit, for a folder that is slow to compile
 #   ALONE <name>...    files that keep an object of their own, so that the linker can leave them out or replace them
 function(sandstore_library folder)
-    cmake_parse_arguments(ARG "COLD" "NEEDS" "USES;LINK;ALONE" ${ARGN})
+    cmake_parse_arguments(ARG "COLD" "NEEDS;UNIT_FILES" "USES;LINK;ALONE" ${ARGN})
     if(ARG_NEEDS AND NOT needs_${ARG_NEEDS})
         return()
     endif()
@@ -50,6 +51,9 @@ function(sandstore_library folder)
     foreach(name ${ARG_ALONE})
         list(REMOVE_ITEM sources ${PROJECT_SOURCE_DIR}/${folder}/${name}.cc)
     endforeach()
+    if(ARG_UNIT_FILES)
+        set(SANDSTORE_UNIT_FILES_MAX ${ARG_UNIT_FILES})
+    endif()
     string(REPLACE "/" "_" group ${folder})
     sandstore_unity(${target} ${group} ${sources})
     set_property(GLOBAL APPEND PROPERTY SANDSTORE_LIBRARIES ${target})

@@ -41,7 +41,8 @@ def clean_environment(**extra):
 
 def wait_until(what, happened, seconds=None):
     """Gives the first true value of happened(); it may raise OSError while the time is not yet come."""
-    deadline = time.monotonic() + (seconds or PATIENCE_S)
+    began = time.monotonic()
+    deadline = began + (seconds or PATIENCE_S)
     last = None
     while True:
         try:
@@ -52,7 +53,8 @@ def wait_until(what, happened, seconds=None):
             last = error
         if time.monotonic() > deadline:
             raise AssertionError(f"waited {seconds or PATIENCE_S:.0f} s for: {what} (last seen: {last!r})")
-        time.sleep(0.02)
+        # Many checks start a program, so a long wait polls less often and leaves the CPUs to other tests.
+        time.sleep(min(0.25, max(0.02, (time.monotonic() - began) / 20)))
 
 
 def port_is_free(port):
