@@ -38,7 +38,10 @@ class DescriptorsTaken : public testing::Test {
  protected:
     void SetUp() override {
         getrlimit(RLIMIT_NOFILE, &before_);
-#ifdef __SANITIZE_ADDRESS__
+#ifndef __has_feature
+#define __has_feature(feature) 0  // g++ 12 lacks it; clang lacks __SANITIZE_ADDRESS__.
+#endif
+#if defined(__SANITIZE_ADDRESS__) || __has_feature(address_sanitizer)
         // It looks at objects through a pipe, and takes one that it cannot look at for a bad one.
         GTEST_SKIP() << "the sanitizer needs descriptors itself";
 #endif
