@@ -115,6 +115,9 @@ class Top(ClusterTest):
         cls.nodes = harness.Cluster(size=3).start()
         cls.addClassCleanup(cls.nodes.close)
         cls.leader = cls.nodes.await_leader()
+        cls.nodes.await_caught_up()
+        wait_until("the leader has counted the replicas",
+                   lambda: b"is the leader" in cls.nodes.sandstore("top", "--once").stdout)
 
     def environment(self, **extra):
         usual = {"SANDSTORE_SERVERS": self.nodes.servers(), "TERM": "xterm-256color", "LC_ALL": "C.UTF-8"}
@@ -128,9 +131,8 @@ class Top(ClusterTest):
 
     def test_eighty_by_twenty_four_holds_all_and_q_leaves_the_terminal_as_it_was(self):
         terminal = self.top()
-        text = terminal.shows("3 of 3 nodes up", f"{self.leader.node_id} is the leader", "requests/s",
-                              "fsync p99", "q quits")
-        self.assertIsNotNone(text, terminal.read().text())
+        text = wait_until("a whole frame of the healthy cluster", lambda: terminal.shows(
+            "3 of 3 nodes up", f"{self.leader.node_id} is the leader", "requests/s", "fsync p99", "q quits"))
         for node in self.nodes.nodes:
             role = "leader" if node is self.leader else "follower"
             self.assertRegex(text, rf"(?m)^{node.node_id} +{role} +\d+ +\d+")
