@@ -16,6 +16,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     list(APPEND SANDSTORE_WARNINGS -Wno-restrict -Wno-subobject-linkage)
 elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # Else a compiler cache takes each precompiled header for another one.
     add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
+    # In a unity build, one file's DECLARE of a gflag can follow another file's DEFINE.
+    list(APPEND SANDSTORE_WARNINGS -Wno-ignored-attributes)
 endif()
 if(SANDSTORE_SANITIZE)
     # The checks that they add make g++ 12 doubt the standard library's own code (std::regex).
