@@ -70,9 +70,11 @@ Travels between_nodes(Body body) {
         case Body::kGroupFigures:
         case Body::kHandRows:
         case Body::kRowsMoved:
+        case Body::kGroupsCensus:
             return Travels::kFreely;
 
         case Body::kRequestFailed:
+        case Body::kGroupsReport:
         case Body::kStatusReply:
         case Body::kProposeReply:
         case Body::kReadIndexReply:
@@ -171,6 +173,14 @@ Travels between_nodes(Body body) {
         case Body::kOpenGroupLog:
         case Body::kCloseGroupLog:
         case Body::kGroupsHere:
+        case Body::kReplicaState:
+        case Body::kResourceLimits:
+        case Body::kGroupUsage:
+        case Body::kNodeResources:
+        case Body::kMemoryStatus:
+        case Body::kReleaseLogMemory:
+        case Body::kGroupLimits:
+        case Body::kRemoveOlderSnapshots:
         case Body::kStartBalancer:
         case Body::kGroupShape:
         case Body::kAccessCall:

@@ -87,6 +87,16 @@ namespace sandstore {
     X(HandRows, hand_rows)                           \
     X(RowsTaken, rows_taken)                         \
     X(RowsMoved, rows_moved)                         \
+    X(ReplicaState, replica_state)                   \
+    X(GroupsCensus, groups_census)                   \
+    X(GroupsReport, groups_report)                   \
+    X(ResourceLimits, resource_limits)               \
+    X(GroupUsage, group_usage)                       \
+    X(NodeResources, node_resources)                 \
+    X(MemoryStatus, memory_status)                   \
+    X(ReleaseLogMemory, release_log_memory)          \
+    X(GroupLimits, group_limits)                     \
+    X(RemoveOlderSnapshots, remove_older_snapshots)  \
     X(ClusterFacts, cluster_facts)                   \
     X(ClusterView, cluster_view)                     \
     X(StartPoller, start_poller)                     \
