@@ -58,6 +58,16 @@ void DiskCall::list(std::string_view directory) {
     request.add_operations()->mutable_list()->set_directory(std::string(directory));
 }
 
+void DiskCall::list_directories(std::string_view directory) {
+    auto* operation = request.add_operations()->mutable_list();
+    operation->set_directory(std::string(directory));
+    operation->set_directories(true);
+}
+
+void DiskCall::remove_directory(std::string_view directory) {
+    request.add_operations()->mutable_remove_directory()->set_directory(std::string(directory));
+}
+
 void DiskCall::zero(std::string_view file, uint64_t offset, uint64_t length) {
     auto* operation = request.add_operations()->mutable_zero();
     operation->set_file(std::string(file));
@@ -92,6 +102,8 @@ std::string describe_operation(const pb::DiskOperation& operation) {
             return str_cat("the removal of ", operation.remove().file());
         case pb::DiskOperation::kMakeDirectory:
             return str_cat("the creation of the directory ", operation.make_directory().directory());
+        case pb::DiskOperation::kRemoveDirectory:
+            return str_cat("the removal of the directory ", operation.remove_directory().directory());
         case pb::DiskOperation::kList:
             return str_cat("the listing of the directory ", operation.list().directory());
         case pb::DiskOperation::kZero:

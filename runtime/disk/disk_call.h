@@ -23,6 +23,8 @@ struct DiskCall {
     void remove(std::string_view file);
     void make_directory(std::string_view directory);
     void list(std::string_view directory);
+    void list_directories(std::string_view directory);
+    void remove_directory(std::string_view directory);
     void zero(std::string_view file, uint64_t offset, uint64_t length);
     void punch(std::string_view file, uint64_t offset, uint64_t length);
 };

@@ -48,6 +48,26 @@ bool split_path(std::string_view path, std::vector<std::string>* parts) {
     }
 }
 
+// Appends the names in the directory, except "." and "..". Returns an errno, or 0.
+int read_names(int directory, std::vector<std::string>* names) {
+    const int duplicate = fcntl(directory, F_DUPFD_CLOEXEC, 0);  // fdopendir takes one over.
+    if (duplicate < 0) return errno;
+    const std::unique_ptr<DIR, int (*)(DIR*)> stream(fdopendir(duplicate), closedir);
+    if (stream == nullptr) {
+        const int error = errno;
+        close(duplicate);
+        return error;
+    }
+    rewinddir(stream.get());  // The duplicate of a descriptor goes on where that one stopped.
+    errno = 0;
+    while (const dirent* entry = readdir(stream.get())) {
+        const std::string_view name = entry->d_name;
+        if (name != "." && name != "..") names->emplace_back(name);
+        errno = 0;
+    }
+    return errno;
+}
+
 }  // namespace
 
 FileDescriptor& FileDescriptor::operator=(FileDescriptor&& other) noexcept {
@@ -162,8 +182,10 @@ DiskFiles::Result DiskFiles::carry_out(const pb::DiskOperation& operation, Paylo
             return remove(operation.remove().file());
         case pb::DiskOperation::kMakeDirectory:
             return make_directory(operation.make_directory().directory());
+        case pb::DiskOperation::kRemoveDirectory:
+            return remove_directory(operation.remove_directory().directory());
         case pb::DiskOperation::kList:
-            return list(operation.list().directory(), reply);
+            return list(operation.list(), reply);
         case pb::DiskOperation::kSpace:
             return space(reply);
         case pb::DiskOperation::kPunch:
@@ -413,32 +435,44 @@ uint64_t DiskFiles::length_in(int directory, const char* name, int64_t size_on_d
     return file.open() ? SealedFile::length_of(file.number(), size) : size;
 }
 
-DiskFiles::Result DiskFiles::list(const std::string& path, pb::DiskReply* reply) {
-    if (cipher_) reply->set_seals(true);
+DiskFiles::Result DiskFiles::remove_directory(const std::string& path) {
+    Place place;
     FileDescriptor directory;
-    const int missing = open_directory(path, &directory);
+    int missing = find_place(path, &place);
+    if (missing == 0) missing = open_directory(path, &directory);
     if (missing == ENOENT) return {};
     if (missing != 0) return {missing};
-    const int duplicate = fcntl(directory.number(), F_DUPFD_CLOEXEC, 0);  // fdopendir takes one over.
-    if (duplicate < 0) return {errno};
-    const std::unique_ptr<DIR, int (*)(DIR*)> stream(fdopendir(duplicate), closedir);
-    if (stream == nullptr) {
-        const int error = errno;
-        close(duplicate);
-        return {error};
+    std::vector<std::string> names;
+    if (const int error = read_names(directory.number(), &names)) return {error};
+    // The temporary files that a crash has left are never listed, so the caller cannot have removed them.
+    const auto is_temporary = [](const std::string& name) { return name.starts_with(kTemporaryPrefix); };
+    if (!std::ranges::all_of(names, is_temporary)) return {ENOTEMPTY};
+    for (const std::string& name : names) {
+        if (unlinkat(directory.number(), name.c_str(), 0) != 0 && errno != ENOENT) return {errno};
     }
-    rewinddir(stream.get());  // The duplicate of a descriptor goes on where that one stopped.
+    if (unlinkat(place.directory.number(), place.name.c_str(), AT_REMOVEDIR) != 0 && errno != ENOENT) return {errno};
+    const int error = sync_descriptor(place.directory.number());
+    return {error, error != 0};
+}
+
+DiskFiles::Result DiskFiles::list(const pb::DiskOperation::List& operation, pb::DiskReply* reply) {
+    if (cipher_) reply->set_seals(true);
+    FileDescriptor directory;
+    const int missing = open_directory(operation.directory(), &directory);
+    if (missing == ENOENT) return {};
+    if (missing != 0) return {missing};
+    std::vector<std::string> names;
+    if (const int error = read_names(directory.number(), &names)) return {error};
     std::vector<std::pair<std::string, uint64_t>> files;
-    errno = 0;
-    while (const dirent* entry = readdir(stream.get())) {
+    for (const std::string& name : names) {
         struct stat status {};
-        const bool there = fstatat(directory.number(), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) == 0;
-        if (there && S_ISREG(status.st_mode) && !std::string_view(entry->d_name).starts_with(kTemporaryPrefix)) {
-            files.emplace_back(entry->d_name, length_in(directory.number(), entry->d_name, status.st_size));
+        if (fstatat(directory.number(), name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) continue;
+        if (operation.directories()) {
+            if (S_ISDIR(status.st_mode)) files.emplace_back(name + "/", 0);
+        } else if (S_ISREG(status.st_mode) && !name.starts_with(kTemporaryPrefix)) {
+            files.emplace_back(name, length_in(directory.number(), name.c_str(), status.st_size));
         }
-        errno = 0;
     }
-    if (errno != 0) return {errno};
     std::sort(files.begin(), files.end());
     for (auto& [name, size] : files) {
         pb::DiskFile* file = reply->add_files();

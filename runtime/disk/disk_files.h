@@ -86,7 +86,8 @@ class DiskFiles {
     Result rename(const std::string& from, const std::string& to);
     Result remove(const std::string& path);
     Result make_directory(const std::string& path);
-    Result list(const std::string& path, pb::DiskReply* reply);
+    Result remove_directory(const std::string& path);
+    Result list(const pb::DiskOperation::List& operation, pb::DiskReply* reply);
     Result space(pb::DiskReply* reply);
     Result punch(const pb::DiskOperation::Punch& operation);
     Result zero(const pb::DiskOperation::Zero& operation);

@@ -4,6 +4,7 @@
 #include <cerrno>
 
 #include "runtime/check.h"
+#include "runtime/disk/implied_directories.h"
 
 namespace sandstore {
 
@@ -66,8 +67,14 @@ int MemoryFiles::carry_out(const pb::DiskOperation& operation, Source* source, p
             return 0;
         case pb::DiskOperation::kMakeDirectory:
             return 0;
+        case pb::DiskOperation::kRemoveDirectory:
+            return remove_implied_directory(files_, operation.remove_directory().directory());
         case pb::DiskOperation::kList:
-            list(operation.list().directory(), reply);
+            if (operation.list().directories()) {
+                list_implied_directories(files_, operation.list().directory(), reply);
+            } else {
+                list(operation.list().directory(), reply);
+            }
             return 0;
         case pb::DiskOperation::kSpace:
             reply->set_total_bytes(bytes_max_);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "runtime/disk/implied_directories.h"
 #include "runtime/planted.h"
 #include "tests/sim/toy_blocks.h"
 
@@ -45,6 +46,8 @@ std::string file_of(const pb::DiskOperation& operation) {
             return operation.remove().file();
         case pb::DiskOperation::kMakeDirectory:
             return operation.make_directory().directory();
+        case pb::DiskOperation::kRemoveDirectory:
+            return operation.remove_directory().directory();
         case pb::DiskOperation::kList:
             return operation.list().directory();
         case pb::DiskOperation::kPunch:
@@ -135,8 +138,14 @@ int SimDisk::carry_out(const pb::DiskOperation& operation, bool interrupted, con
         case pb::DiskOperation::kMakeDirectory:
             if (!interrupted) sync_directory_of(file + "/");
             return 0;
+        case pb::DiskOperation::kRemoveDirectory:
+            return remove_implied_directory(names_, file);
         case pb::DiskOperation::kList:
-            list(file, reply);
+            if (operation.list().directories()) {
+                list_implied_directories(names_, file, reply);
+            } else {
+                list(file, reply);
+            }
             reply->set_seals(has_key_);
             return 0;
         case pb::DiskOperation::kSpace:
