@@ -4,6 +4,7 @@
 #include <iterator>
 #include <map>
 #include <system_error>
+#include <tuple>
 #include <utility>
 
 #include "actors/cluster/identity.h"
@@ -407,16 +408,21 @@ std::vector<std::string> Bootstrap::first_members() const {
     return members;
 }
 
-// Of each zone one after the other: none has a majority, if that can be had.
+// Of each zone one after the other, and within a zone of each rack: none has a majority, if that can be had.
 std::vector<std::string> Bootstrap::first_voters() const {
     std::vector<std::string> members = first_members();
     if (node_.voters() == 0 || members.size() <= node_.voters()) return members;
-    std::map<std::string, size_t> zones;
-    std::vector<std::pair<size_t, std::string>> turns;
+    std::map<std::pair<std::string, std::string>, size_t> racks;
+    std::vector<std::tuple<size_t, std::string, std::string>> rack_turns;  // With id and zone.
     for (std::string& id : members) {
         const auto known = std::ranges::find(view_->members(), id, &pb::Member::id);
-        turns.emplace_back(zones[known == view_->members().end() ? "" : known->zone()]++, std::move(id));
+        const pb::Member& member = known == view_->members().end() ? pb::Member::default_instance() : *known;
+        rack_turns.emplace_back(racks[{member.zone(), member.rack()}]++, std::move(id), member.zone());
     }
+    std::ranges::sort(rack_turns);
+    std::map<std::string, size_t> zones;
+    std::vector<std::pair<size_t, std::string>> turns;
+    for (auto& [turn, id, zone] : rack_turns) turns.emplace_back(zones[zone]++, std::move(id));
     std::ranges::sort(turns);
     std::vector<std::string> voters;
     for (size_t i = 0; i < node_.voters(); ++i) voters.push_back(std::move(turns[i].second));

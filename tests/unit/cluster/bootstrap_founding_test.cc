@@ -400,6 +400,17 @@ TEST_F(LargeClusterTest, first_voters_that_know_other_members_do_not_begin) {
               std::string::npos);
 }
 
+TEST_F(LargeClusterTest, the_first_voters_are_in_different_racks) {
+    for (int i = 0; i < node.static_members_size(); ++i) {
+        node.mutable_static_members(i)->set_rack(std::string(1, "xxyyz"[i]));
+    }
+    node.set_ask_members(false);
+    start();
+    const pb::Identity written = take_identity_write();
+    EXPECT_EQ(std::vector<std::string>(written.bootstrap_voters().begin(), written.bootstrap_voters().end()),
+              (std::vector<std::string>{"node-1", "node-3", "node-5"}));
+}
+
 TEST_F(LargeClusterTest, one_that_does_not_vote_joins) {
     node.set_node_id("node-4");
     start();
