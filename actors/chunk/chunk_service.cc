@@ -248,7 +248,9 @@ void ChunkService::on_cluster_view(const pb::ClusterView& view, Context& context
     members_.clear();
     for (const pb::Member& member : view.members()) {
         if (member.id() != node_id_ && is_node_id(member.id())) members_.push_back(member.id());
+        if (member.id() == node_id_) own_view_ = view;
     }
+    if (node_id_.empty()) own_view_ = view;  // The first view precedes StartChunks.
     if (phase_ == Phase::kServing) disks_.ask_space(context);
 }
 

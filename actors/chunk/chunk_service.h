@@ -264,6 +264,7 @@ class ChunkService final : public Actor {
     uint64_t chunk_bytes_max_ = 0;
     uint64_t stats_interval_us_ = 0;
     std::vector<std::string> members_;  // Of the last view, this node left out.
+    pb::ClusterView own_view_;          // The last view that listed this node, for its zone and rack.
     std::set<std::string> peers_up_;
     enum Operation : size_t { kPutOperation, kReplicateOperation, kGetOperation };
     Metrics metrics_;

@@ -22,6 +22,11 @@ void ChunkService::tell_stats(Context& context) {
     metrics_.index_memory->set(static_cast<double>(disks_.memory_bytes()));
     metrics_.moved_bytes->set(static_cast<double>(disks_.moved_bytes()));
     stats.set_node_id(node_id_);
+    for (const pb::Member& member : own_view_.members()) {
+        if (member.id() != node_id_) continue;
+        stats.set_zone(member.zone());
+        stats.set_rack(member.rack());
+    }
     stats.set_takes_parts(true);
     stats.set_chunk_count(disks_.intact());
     stats.set_chunk_bytes(disks_.intact_bytes());
