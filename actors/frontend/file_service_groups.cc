@@ -10,19 +10,37 @@
 
 namespace sandstore {
 
-// Of the voters, those that are up before the others, and for each table beginning with another one.
+// Of the voters, those that are up before the others, then in different zones and racks, and for each table beginning
+// with another one. If only a node that is down or does not vote would spread the table, the Balancer moves a replica
+// there later.
 void FileService::choose_replicas(pb::MakeTable* table) const {
-    std::vector<const pb::RaftStorage*> found;
+    std::vector<const pb::RaftStorage*> voters;
     for (const pb::RaftStorage& storage : configuration_.storages()) {
-        if (std::ranges::count(configuration_.leaving(), storage.id()) == 0) found.push_back(&storage);
+        if (std::ranges::count(configuration_.leaving(), storage.id()) == 0) voters.push_back(&storage);
     }
     const uint64_t drawn = StateHasher(StateHasher::Kind::kGroup).add(table->name()).value();
-    if (!found.empty()) std::ranges::rotate(found, found.begin() + static_cast<ptrdiff_t>(drawn % found.size()));
-    std::ranges::stable_partition(found, [this](const pb::RaftStorage* storage) {
+    const SpreadRule rule = nodes_.domains().rule_for_voters(kGroupReplicas);
+    if (rule.by_zone || rule.by_rack) {
+        // In a mere rotation, the first node of each zone would be chosen far more often than its neighbors.
+        std::ranges::sort(voters, {}, [drawn](const pb::RaftStorage* storage) {
+            return StateHasher(StateHasher::Kind::kGroup).add(drawn).add(storage->id()).value();
+        });
+    } else if (!voters.empty()) {
+        std::ranges::rotate(voters, voters.begin() + static_cast<ptrdiff_t>(drawn % voters.size()));
+    }
+    std::vector<const pb::RaftStorage*> found;
+    Locations locations;
+    const auto rank = [&](const pb::RaftStorage* storage) {
         const auto node = nodes_.all().find(storage->id());
-        return node != nodes_.all().end() && node->second.is_up;
-    });
-    if (found.size() > kGroupReplicas) found.resize(kGroupReplicas);
+        const bool is_down = node == nodes_.all().end() || !node->second.is_up;
+        return std::pair(is_down, rule.crowding(nodes_.location_of(storage->id()), locations));
+    };
+    while (found.size() < kGroupReplicas && !voters.empty()) {
+        const auto best = std::ranges::min_element(voters, {}, rank);
+        found.push_back(*best);
+        locations.push_back(nodes_.location_of((*best)->id()));
+        voters.erase(best);
+    }
     table->clear_replicas();
     for (const pb::RaftStorage* storage : found) {
         pb::RaftStorage* added = table->add_replicas();

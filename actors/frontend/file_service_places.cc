@@ -81,17 +81,16 @@ uint64_t FileService::allocation_time_us(Context& context) const {
     return clock_us == 0 ? context.wall_us() : clock_us;
 }
 
-// The parts of one stripe: the loss of a node shall cost it no more than one of them.
+// The parts of one stripe: the loss of a node shall cost it no more than one of them, and the loss of a zone or rack no
+// more than its parity. Otherwise the request is refused, and the file keeps its replicas.
 void FileService::give_parts(const Origin& origin, const pb::AllocateChunks& request, Context& context) {
     if (!is_leader()) return refuse(origin, not_leader(role_.leader_id()), context);
     const uint32_t parts = request.count();
-    if (const uint32_t members = nodes_.copies_of(parts); members < parts) {
-        return refuse(origin, pb::STATUS_UNAVAILABLE,
-                      str_cat("a stripe of ", parts, " fragments needs as many nodes, but the cluster has ", members),
-                      context);
-    }
+    const uint32_t parity = request.coding().parity();
+    const std::string obstacle = placement_.stripe_obstacle(parts - parity, parity, Placement::Among::kWritable);
+    if (!obstacle.empty()) return refuse(origin, pb::STATUS_UNAVAILABLE, obstacle, context);
     const uint64_t part_bytes = std::min(request.chunk_bytes(), settings_.chunk_bytes_max());
-    const Placement::Wish wish{parts, part_bytes, {}, pb::ACKNOWLEDGE_ALL};
+    const Placement::Wish wish{parts, part_bytes, {}, pb::ACKNOWLEDGE_ALL, parity};
     pb::ChunkPlace nodes;
     nodes.mutable_id()->set_term(allocation_term_);
     nodes.mutable_id()->set_number(next_number_);
@@ -100,7 +99,7 @@ void FileService::give_parts(const Origin& origin, const pb::AllocateChunks& req
         wish, [&context] { return context.random(); }, &nodes, &why);
     if (choice != Placement::Choice::kMade) {
         return refuse(origin, pb::STATUS_UNAVAILABLE,
-                      str_cat("a stripe of ", parts, " fragments needs as many nodes: ", why), context);
+                      str_cat("a stripe of ", parts, " fragments cannot be placed: ", why), context);
     }
     pb::AllocateChunksReply reply;
     for (uint32_t i = 0; i < parts; ++i) {

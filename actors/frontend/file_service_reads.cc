@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "actors/frontend/file_service.h"
+#include "actors/fs/file_coding.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 
@@ -51,6 +52,10 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, const P
         result->set_disk_total_bytes(nodes_.disk_total_bytes());
         result->set_disk_free_bytes(nodes_.disk_free_bytes());
         result->set_copies(nodes_.copies_of(settings_.copies()));
+        if (const FileCoding coding = coding_of(pending.query.stat_file_system().coding()); is_coded(coding)) {
+            result->set_coding_obstacle(
+                placement_.stripe_obstacle(coding.data, coding.parity, Placement::Among::kWritable));
+        }
     }
     const pb::StatusCode code = result->status().code();
     answer(pending.origin, code, message_of(std::move(*result), std::move(payload)), context);

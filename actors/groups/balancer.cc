@@ -39,9 +39,10 @@ void Balancer::receive(Message message, Context& context) {
             tell_hosts(context);
             return go_on_soon(kSoonUs, context);
         case pb::Envelope::kClusterView:
-            zones_.clear();
-            for (const pb::Member& member : message->cluster_view().members()) zones_[member.id()] = member.zone();
-            return;
+            return labels_.set_view(message->cluster_view());
+        case pb::Envelope::kChunkStats:
+            if (!message->from_node().empty()) return context.unexpected(message);
+            return labels_.set_reported(message->chunk_stats());
         case pb::Envelope::kSplitWanted:
             return on_split_wanted(message->split_wanted(), context);
         case pb::Envelope::kMutation:
@@ -150,7 +151,9 @@ GroupNodes Balancer::known_nodes(Context& context) {
         GroupNode& node = nodes[name];
         node.is_member = true;
         node.is_up = up_.contains(name);
-        if (const auto zone = zones_.find(name); zone != zones_.end()) node.zone = zone->second;
+        NodeLabels::Labels labels = labels_.of(name);
+        node.zone = std::move(labels.zone);
+        node.rack = std::move(labels.rack);
         if (node.is_up) continue;
         const uint64_t since_us = away_since_us_.try_emplace(name, context.now_us()).first->second;
         node.is_away = !maintenance_ && context.now_us() - since_us >= settings_->replace_delay_us();

@@ -5,6 +5,7 @@
 //       (from its RaftNode); SplitWanted, GroupFigures and RowsMoved (from GroupHosts), ClusterView, PeerUp, PeerDown,
 //       TimerFired; RaftStatus, MembershipChanged, ProposeReply, MutationResult and RequestFailed, to its own requests
 //       Mutation (RecoverGroup), a request of the FileService: which replica goes on?
+//       ChunkStats (from the Mover): the zone and rack that a node reports
 // Out   Propose (ChangeGroup, SplitGroup) to the first group's RaftNode, Mutation (MergeGroup) to its FileService
 //       RaftStatusRequest and ChangeMembership to the RaftNodes of other groups, on any node
 //       GroupsChanged to the GroupHosts of members without the first group's log: what concerns them
@@ -28,6 +29,7 @@
 #include <vector>
 
 #include "actors/groups/merge_plan.h"
+#include "actors/placement/failure_domains.h"
 #include "actors/placement/group_plan.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
@@ -96,7 +98,7 @@ class Balancer final : public Actor {
     uint64_t groups_index_ = 0;  // The entry after which they are so.
     uint64_t told_hosts_us_ = 0;
     pb::RaftConfiguration members_;
-    std::map<std::string, std::string> zones_;
+    NodeLabels labels_;
     std::set<std::string> up_;
     std::map<std::string, uint64_t> away_since_us_;
 

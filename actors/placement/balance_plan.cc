@@ -47,7 +47,7 @@ size_t BalancePlan::zone_uses(const std::vector<std::string>& places, const std:
 }
 
 std::optional<BalancePlan::Move> BalancePlan::move(const std::vector<std::string>& places, uint64_t bytes,
-                                                   const std::vector<std::string>& avoided) {
+                                                   const std::vector<std::string>& avoided, const Allows& allows) {
     if (balanced_ || bytes == 0) return std::nullopt;
     const auto fuller = [](const auto* a, const auto* b) { return a->second.surplus_bytes > b->second.surplus_bytes; };
     std::vector<std::pair<const std::string, Line>*> givers;
@@ -67,6 +67,7 @@ std::optional<BalancePlan::Move> BalancePlan::move(const std::vector<std::string
             // Whoever was fuller stays so: no chunk goes back and forth.
             if (from->second.surplus_bytes - to->second.surplus_bytes < 2 * length) break;
             if (zone_uses(places, from->first, to->second.zone) > uses) continue;
+            if (allows && !allows(from->first, to->first)) continue;
             from->second.surplus_bytes -= length;
             to->second.surplus_bytes += length;
             return Move{from->first, to->first};

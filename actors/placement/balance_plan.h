@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -43,8 +44,10 @@ class BalancePlan {
 
     // Who of those that have the chunk gives it to whom, and it counts as moved. Nothing: it stays, since no such move
     // brings two nodes closer to their shares and keeps the copies in as many zones. Those to be avoided get nothing.
+    // `allows`, if set, can veto each move.
+    using Allows = std::function<bool(const std::string& from, const std::string& to)>;
     std::optional<Move> move(const std::vector<std::string>& places, uint64_t bytes,
-                             const std::vector<std::string>& avoided = {});
+                             const std::vector<std::string>& avoided = {}, const Allows& allows = {});
 
  private:
     size_t zone_uses(const std::vector<std::string>& places, const std::string& without, const std::string& zone) const;

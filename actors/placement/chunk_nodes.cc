@@ -1,6 +1,7 @@
 #include "actors/placement/chunk_nodes.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "runtime/members.h"
 
@@ -20,9 +21,8 @@ void ChunkNodes::set_members(const pb::ClusterView& view) {
         Node& node = nodes_[member.id()];
         node.is_listed = true;
         node.address = member.address();
-        node.zone = member.zone();
-        node.rack = member.rack();
     }
+    labels_.set_view(view);
     decide_members();
 }
 
@@ -39,12 +39,15 @@ void ChunkNodes::set_configuration(const pb::RaftConfiguration& configuration) {
 }
 
 void ChunkNodes::decide_members() {
-    member_count_ = 0;
+    Locations members;
     for (auto& [id, node] : nodes_) {
+        relabel(id, &node);
         node.is_member =
             has_configuration_ ? node.is_configured && !node.is_leaving && !node.address.empty() : node.is_listed;
-        member_count_ += node.is_member;
+        if (node.is_member) members.push_back({id, node.zone, node.rack});
     }
+    member_count_ = members.size();
+    domains_ = FailureDomains(members);
     // Whether a node is up is kept: it may become a member again, and the transport will not tell twice. One that left
     // is still asked for the chunks that it holds, as long as it is there.
     std::erase_if(nodes_, [](const auto& entry) {
@@ -53,12 +56,28 @@ void ChunkNodes::decide_members() {
     });
 }
 
+bool ChunkNodes::relabel(std::string_view id, Node* node) {
+    NodeLabels::Labels labels = labels_.of(id);
+    if (labels.zone == node->zone && labels.rack == node->rack) return false;
+    node->zone = std::move(labels.zone);
+    node->rack = std::move(labels.rack);
+    ++labels_version_;
+    return true;
+}
+
+Location ChunkNodes::location_of(std::string_view node) const {
+    const auto found = nodes_.find(node);
+    if (found == nodes_.end()) return {node, "", ""};
+    return {found->first, found->second.zone, found->second.rack};
+}
+
 void ChunkNodes::set_up(std::string_view node, bool up) {
     Node* known = known_or_new(node);
     if (known != nullptr) known->is_up = up;
 }
 
 void ChunkNodes::set_stats(const pb::ChunkStats& stats) {
+    labels_.set_reported(stats);
     if (member_count_ > 0 && !nodes_.contains(stats.node_id())) return;
     Node* node = known_or_new(stats.node_id());
     if (node == nullptr) return;
@@ -70,6 +89,7 @@ void ChunkNodes::set_stats(const pb::ChunkStats& stats) {
     node->disk_free_bytes = stats.disk_free_bytes();
     node->disk_reserve_bytes = stats.disk_reserve_bytes();
     node->promised_bytes = 0;
+    if (relabel(stats.node_id(), node) && node->is_member) decide_members();
 }
 
 void ChunkNodes::promise(std::string_view node, uint64_t chunk_bytes) {

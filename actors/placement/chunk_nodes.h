@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "actors/placement/failure_domains.h"
 #include "messages/chunk.pb.h"
 #include "messages/cluster.pb.h"
 #include "messages/raft.pb.h"
@@ -62,14 +63,23 @@ class ChunkNodes {
     uint64_t disk_total_bytes() const;                         // Over all members that have reported.
     uint64_t disk_free_bytes() const;
 
+    // The result refers to `node` and to this object, and is valid until the next change to either.
+    Location location_of(std::string_view node) const;
+    const FailureDomains& domains() const { return domains_; }   // Of the members, up or down.
+    uint64_t labels_version() const { return labels_version_; }  // Rises whenever a node's zone or rack changes.
+
  private:
     static constexpr uint64_t kNearlyFullPercent = 5;  // Of the disk free: such a node comes last.
     static constexpr size_t kNodesKeptMax = 4096;      // Heard of before the members are known.
 
     void decide_members();
+    bool relabel(std::string_view id, Node* node);  // Returns whether the labels changed.
     Node* known_or_new(std::string_view node);
 
     Nodes nodes_;
+    NodeLabels labels_;
+    FailureDomains domains_;
+    uint64_t labels_version_ = 0;
     size_t member_count_ = 0;
     bool has_configuration_ = false;
 };

@@ -62,8 +62,14 @@ std::vector<std::string> surplus_places(const ChunkCopies& chunk, const CopyHome
 
 std::vector<std::string> next_places(const ChunkCopies& chunk, const CopyHomes& nodes, const ChooseAnother& choose,
                                      const ChooseSurplus& choose_surplus) {
-    const auto staying = static_cast<size_t>(
-        std::ranges::count_if(chunk.places, [&](const std::string& node) { return nodes.stays(node); }));
+    // A leaving node is released only against verified replicas. One on a node that is down cannot be verified, so it
+    // gets a substitute now rather than after the repair delay.
+    const bool has_leaver =
+        std::ranges::any_of(chunk.places, [&](const std::string& node) { return !nodes.homes.contains(node); });
+    const auto counts = [&](const std::string& node) {
+        return nodes.stays(node) && (!has_leaver || nodes.answers(node));
+    };
+    const auto staying = static_cast<size_t>(std::ranges::count_if(chunk.places, counts));
     const size_t wanted = nodes.copies_of(chunk);
     if (!chunk.can_be_copied() || wanted == 0) return chunk.places;
     std::vector<std::string> places = chunk.places;
@@ -83,6 +89,11 @@ std::vector<std::string> next_places(const ChunkCopies& chunk, const CopyHomes& 
         if (const std::optional<std::string> one = choose_surplus(surplus)) std::erase(places, *one);
     }
     return places;
+}
+
+bool is_whole(const ChunkCopies& chunk, const CopyHomes& nodes) {
+    const auto is_intact = [&](const std::string& node) { return nodes.stays(node) && chunk.holders.contains(node); };
+    return chunk.places.size() == nodes.copies_of(chunk) && std::ranges::all_of(chunk.places, is_intact);
 }
 
 bool has_too_few_copies(const ChunkCopies& chunk, const CopyHomes& nodes) {

@@ -49,6 +49,9 @@ using ChooseSurplus = std::function<std::optional<std::string>(const std::vector
 std::vector<std::string> next_places(const ChunkCopies& chunk, const CopyHomes& nodes, const ChooseAnother& choose,
                                      const ChooseSurplus& choose_surplus);
 
+// Returns whether the chunk has exactly the places that it should, each with an intact replica on a node that stays.
+bool is_whole(const ChunkCopies& chunk, const CopyHomes& nodes);
+
 // Whether fewer copies than promised are where they should be. A node counts that is away for a short time.
 bool has_too_few_copies(const ChunkCopies& chunk, const CopyHomes& nodes);
 

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "actors/placement/failure_domains.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -33,27 +34,84 @@ Loads loads_of(const std::vector<pb::Group>& groups, const GroupNodes& nodes) {
     return loads;
 }
 
-// How many replicas that stay, but for the one on `but`, are in the zone of the node.
-size_t neighbours_in_zone(const pb::Group& group, const GroupNodes& nodes, const std::string& node,
-                          const std::string& but) {
-    const std::string& zone = nodes.at(node).zone;
-    return static_cast<size_t>(std::ranges::count_if(group.replicas(), [&](const pb::GroupReplica& replica) {
-        const auto other = nodes.find(replica.node());
-        return replica.phase() != Phase::GOES && replica.node() != but && other != nodes.end() && !zone.empty() &&
-               other->second.zone == zone;
-    }));
+// Moves that only improve the spread leave the Balancer's other slots to replacements.
+constexpr size_t kSpreadMovesMax = 2;
+// Of the nodes with the same labels, this many with the fewest replicas include one that a group is not on.
+constexpr size_t kTargetsPerDomainMax = 8;
+
+Location location_of_node(const GroupNodes& nodes, const std::string& node) {
+    const auto found = nodes.find(node);
+    if (found == nodes.end()) return {node, "", ""};
+    return {node, found->second.zone, found->second.rack};
 }
 
-// For a replica in the place of the one on `but`: in a zone of its own if that can be, then where there are fewest.
-std::string best_home(const pb::Group& group, const GroupNodes& nodes, const Loads& loads, const std::string& but) {
+Locations staying_members(const GroupNodes& nodes) {
+    Locations members;
+    members.reserve(nodes.size());
+    for (const auto& [id, node] : nodes) {
+        if (node.is_member && !node.is_leaving) members.push_back({id, node.zone, node.rack});
+    }
+    return members;
+}
+
+Locations without_piece(Locations pieces, size_t index) {
+    pieces.erase(pieces.begin() + static_cast<ptrdiff_t>(index));
+    return pieces;
+}
+
+// What one plan needs to know of the nodes, computed once for all groups.
+struct Layout {
+    struct Target {
+        Location location;
+        size_t load = 0;
+    };
+
+    Loads loads;
+    SpreadRule rule;
+    std::vector<Target> targets;  // Homes that are up, fewest replicas first; a few of each zone and rack.
+};
+
+Layout layout_of(const std::vector<pb::Group>& groups, const GroupNodes& nodes) {
+    Layout layout{loads_of(groups, nodes), FailureDomains(staying_members(nodes)).rule_for_voters(kGroupReplicas), {}};
+    std::vector<Layout::Target> homes;
+    for (const auto& [id, node] : nodes) {
+        if (node.is_home() && node.is_up) homes.push_back({{id, node.zone, node.rack}, layout.loads.at(id)});
+    }
+    std::ranges::stable_sort(homes, {}, &Layout::Target::load);
+    std::map<std::pair<std::string_view, std::string_view>, size_t> seen;
+    for (const Layout::Target& home : homes) {
+        if (++seen[{home.location.zone, home.location.rack}] <= kTargetsPerDomainMax) layout.targets.push_back(home);
+    }
+    return layout;
+}
+
+Locations replica_locations(const pb::Group& group, const GroupNodes& nodes) {
+    Locations replicas;
+    replicas.reserve(static_cast<size_t>(group.replicas_size()));
+    for (const pb::GroupReplica& replica : group.replicas())
+        replicas.push_back(location_of_node(nodes, replica.node()));
+    return replicas;
+}
+
+bool holds_piece(const Locations& pieces, const Location& location) {
+    return std::ranges::count(pieces, location.node, &Location::node) > 0;
+}
+
+// For one more replica: in a zone and rack of its own if that can be, then where there are fewest.
+std::string best_home(const pb::Group& group, const GroupNodes& nodes, const Layout& layout) {
+    Locations staying;
+    for (const pb::GroupReplica& replica : group.replicas()) {
+        const bool stays = replica.phase() != Phase::GOES && is_home(nodes, replica.node());
+        if (stays) staying.push_back(location_of_node(nodes, replica.node()));
+    }
     std::string best;
-    std::tuple<size_t, size_t> best_rank;
-    for (const auto& [node, load] : loads) {
+    std::tuple<Crowding, size_t> best_rank;
+    for (const auto& [node, load] : layout.loads) {
         const auto own = std::ranges::find(group.replicas(), node, &pb::GroupReplica::node);
         const bool has_one = own != group.replicas().end();
         if ((has_one && own->phase() != Phase::GOES) || !nodes.at(node).is_up) continue;
         // One that is on its way out has everything still.
-        const std::tuple rank(neighbours_in_zone(group, nodes, node, but), has_one ? 0 : load + 1);
+        const std::tuple rank(layout.rule.crowding(location_of_node(nodes, node), staying), has_one ? 0 : load + 1);
         if (!best.empty() && rank >= best_rank) continue;
         best = node;
         best_rank = rank;
@@ -82,7 +140,7 @@ GroupMove move_of(const pb::Group& group, const std::string& from, const std::st
 }
 
 // What the group lacks on the nodes that it has.
-std::optional<GroupMove> mend(const pb::Group& group, const GroupNodes& nodes, const Loads& loads) {
+std::optional<GroupMove> mend(const pb::Group& group, const GroupNodes& nodes, const Layout& layout) {
     size_t well = 0;
     std::string lost;
     for (const pb::GroupReplica& replica : group.replicas()) {
@@ -93,9 +151,9 @@ std::optional<GroupMove> mend(const pb::Group& group, const GroupNodes& nodes, c
             lost = replica.node();
         }
     }
-    const size_t wanted = std::min(kGroupReplicas, loads.size());
+    const size_t wanted = std::min(kGroupReplicas, layout.loads.size());
     if (well < wanted) {
-        const std::string home = best_home(group, nodes, loads, lost);
+        const std::string home = best_home(group, nodes, layout);
         if (!home.empty()) {
             return move_of(
                 group, lost, home,
@@ -109,21 +167,77 @@ std::optional<GroupMove> mend(const pb::Group& group, const GroupNodes& nodes, c
     return move_of(group, lost, "", str_cat(lost, " is leaving"));
 }
 
-// From a node with many replicas to the one with fewest, when that makes a difference.
-std::optional<GroupMove> even_out(const std::vector<pb::Group>& groups, const GroupNodes& nodes, const Loads& loads) {
+// Moves the most crowded replica to the least crowded location, if that is an improvement. All replicas must be up: a
+// group that is short of one is not burdened with a move as well.
+std::optional<GroupMove> spread_out(const pb::Group& group, const GroupNodes& nodes, const Layout& layout) {
+    const Locations replicas = replica_locations(group, nodes);
+    size_t count = 0;
+    const std::string where = layout.rule.overloaded_domain(replicas, &count);
+    const auto is_well = [&](const pb::GroupReplica& replica) {
+        return is_home(nodes, replica.node()) && nodes.at(replica.node()).is_up;
+    };
+    if (where.empty() || !std::ranges::all_of(group.replicas(), is_well)) return std::nullopt;
+    const Location* from = nullptr;
+    const Location* to = nullptr;
+    std::tuple<Crowding, size_t> from_rank;
+    for (size_t i = 0; i < replicas.size(); ++i) {
+        const Locations others = without_piece(replicas, i);
+        Crowding least = layout.rule.crowding(replicas[i], others);
+        const std::tuple rank(least, layout.loads.at(std::string(replicas[i].node)));
+        if (least == Crowding{} || (from != nullptr && rank <= from_rank)) continue;
+        for (const Layout::Target& target : layout.targets) {
+            const Crowding crowding = layout.rule.crowding(target.location, others);
+            if (crowding >= least || holds_piece(replicas, target.location)) continue;
+            least = crowding;
+            from = &replicas[i];
+            from_rank = rank;
+            to = &target.location;
+        }
+    }
+    if (from == nullptr) return std::nullopt;
+    return move_of(group, std::string(from->node), std::string(to->node),
+                   str_cat(count, " of its ", replicas.size(), " replicas are ", where));
+}
+
+// From a node with many replicas to the one with fewest, when that makes a difference and the group stays as spread.
+std::optional<GroupMove> even_out(const std::vector<pb::Group>& groups, const GroupNodes& nodes, const Layout& layout) {
+    if (layout.targets.empty()) return std::nullopt;
     std::optional<GroupMove> found;
-    size_t most = 0;
+    size_t most = layout.targets.front().load + 1;
     for (const pb::Group& group : groups) {
-        for (const pb::GroupReplica& replica : group.replicas()) {
-            const std::string& from = replica.node();
-            if (!is_home(nodes, from) || loads.at(from) <= most) continue;
-            const std::string home = best_home(group, nodes, loads, from);
-            if (home.empty() || loads.at(home) + 2 > loads.at(from)) continue;
-            const bool is_as_spread =
-                neighbours_in_zone(group, nodes, home, from) <= neighbours_in_zone(group, nodes, from, from);
-            if (!is_as_spread) continue;
-            most = loads.at(from);
-            found = move_of(group, from, home, str_cat("rebalancing from ", from, " to ", home));
+        for (int i = 0; i < group.replicas_size(); ++i) {
+            const std::string& from = group.replicas(i).node();
+            const auto load = layout.loads.find(from);
+            if (load == layout.loads.end() || load->second <= most) continue;
+            const Locations others = without_piece(replica_locations(group, nodes), static_cast<size_t>(i));
+            const Crowding now = layout.rule.crowding(location_of_node(nodes, from), others);
+            for (const Layout::Target& target : layout.targets) {
+                if (target.load + 2 > load->second) break;
+                if (holds_piece(others, target.location) || layout.rule.crowding(target.location, others) > now)
+                    continue;
+                most = load->second;
+                const std::string home(target.location.node);
+                found = move_of(group, from, home, str_cat("rebalancing from ", from, " to ", home));
+                break;
+            }
+        }
+    }
+    return found;
+}
+
+// A voter and a member that is none, whose exchange would spread the voters better.
+std::optional<std::pair<Location, Location>> better_exchange(const Locations& voters, const Locations& members,
+                                                             const SpreadRule& rule) {
+    std::optional<std::pair<Location, Location>> found;
+    for (size_t i = 0; i < voters.size() && !found; ++i) {
+        const Locations others = without_piece(voters, i);
+        Crowding least = rule.crowding(voters[i], others);
+        for (const Location& member : members) {
+            if (least == Crowding{}) break;
+            const Crowding crowding = rule.crowding(member, others);
+            if (crowding >= least || holds_piece(voters, member)) continue;
+            least = crowding;
+            found.emplace(voters[i], member);
         }
     }
     return found;
@@ -159,20 +273,62 @@ bool is_shedding(const pb::Group& group, const GroupNodes& nodes) {
     return !group.begins() && is_moving(group) && std::ranges::all_of(group.replicas(), is_well);
 }
 
+std::string group_exposure(const pb::Group& group, const GroupNodes& nodes) {
+    if (group.gone_at_us() != 0) return "";  // It holds no keys any more.
+    Locations voters;
+    for (const pb::GroupReplica& replica : group.replicas()) {
+        if (replica.phase() != Phase::COMES) voters.push_back(location_of_node(nodes, replica.node()));
+    }
+    size_t count = 0;
+    // Most groups are settled here, without a look at the other nodes.
+    if (SpreadRule{.by_zone = true, .by_rack = true}.overloaded_domain(voters, &count).empty()) return "";
+    const Locations members = staying_members(nodes);
+    const SpreadRule rule = FailureDomains(members).rule_for_voters(kGroupReplicas);
+    if (!better_exchange(voters, members, rule)) return "";
+    const std::string where = rule.overloaded_domain(voters, &count);
+    return str_cat(count, " of its ", voters.size(), " replicas are ", where);
+}
+
+std::string voters_exposure(const std::vector<std::string>& voters, const GroupNodes& nodes) {
+    Locations locations;
+    locations.reserve(voters.size());
+    for (const std::string& voter : voters) locations.push_back(location_of_node(nodes, voter));
+    const Locations members = staying_members(nodes);
+    const FailureDomains domains(members);
+    const SpreadRule rule = domains.rule_for_voters(voters.size());
+    size_t count = 0;
+    const std::string where = rule.overloaded_domain(locations, &count);
+    if (where.empty()) return "";
+    const std::string fact = str_cat(count, " of its ", voters.size(), " voters are ", where);
+    if (const auto exchange = better_exchange(locations, members, rule)) {
+        return str_cat(fact, "; promote ", exchange->second.node, " and demote ", exchange->first.node);
+    }
+    // Four voters in three zones lose their majority with the zone that has two. Three voters would not.
+    constexpr size_t kFewestVoters = 3;
+    if (domains.rule_for_voters(kFewestVoters).capacity(members, kFewestVoters) < kFewestVoters) return "";
+    return str_cat(fact, "; keep three voters that share no zone or rack, or add voters elsewhere");
+}
+
 std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, const GroupNodes& nodes) {
-    const Loads loads = loads_of(groups, nodes);
+    const Layout layout = layout_of(groups, nodes);
     std::set<uint32_t> splitting;  // Or merging. Both stay where they are.
     for (const pb::Group& group : groups) {
         if (group.begins()) splitting.insert({group.id(), group.parent()});
         if (group.joins() != 0) splitting.insert({group.id(), group.joins()});
     }
-    bool all_settled = true;
+    size_t unsettled = 0;
     for (const pb::Group& group : groups) {
-        all_settled = all_settled && !is_moving(group) && group.joins() == 0;
+        unsettled += is_moving(group) || group.joins() != 0 ? 1 : 0;
         if (splitting.contains(group.id()) || is_shedding(group, nodes)) continue;
-        if (std::optional<GroupMove> move = mend(group, nodes, loads)) return move;
+        if (std::optional<GroupMove> move = mend(group, nodes, layout)) return move;
     }
-    return all_settled ? even_out(groups, nodes, loads) : std::nullopt;
+    if (unsettled < kSpreadMovesMax && (layout.rule.by_zone || layout.rule.by_rack)) {
+        for (const pb::Group& group : groups) {
+            if (splitting.contains(group.id()) || is_moving(group) || group.gone_at_us() != 0) continue;
+            if (std::optional<GroupMove> move = spread_out(group, nodes, layout)) return move;
+        }
+    }
+    return unsettled == 0 ? even_out(groups, nodes, layout) : std::nullopt;
 }
 
 std::vector<GroupMove> plan_group_moves(std::vector<pb::Group> groups, const GroupNodes& nodes, size_t moves_max) {

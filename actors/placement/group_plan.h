@@ -18,7 +18,8 @@ struct GroupNode {
     bool is_leaving = false;  // But not for long.
     bool is_away = false;     // For longer than it is waited for.
     bool is_up = false;
-    std::string zone;  // Empty: not known.
+    std::string zone;       // Empty: not known.
+    std::string rack = {};  // Local to the zone. Empty: not known.
     bool is_home() const { return is_member && !is_leaving && !is_away; }
 };
 using GroupNodes = std::map<std::string, GroupNode>;
@@ -42,9 +43,18 @@ std::string founding_of_recovered(const pb::Group& group);
 std::string choose_survivor(const pb::Group& group, const std::map<std::string, pb::RaftStatus>& answers,
                             pb::Status* why);
 
-// The next change: a successor for a replica whose node is no home any more, another one where there are too few, or,
-// when all is well, a step towards even shares. `why` is a sentence for the log. Nothing: all is as it should be, or
-// there is no node to do better with.
+// Returns "" if the group's voters are spread over zones and racks as well as the members allow, and otherwise a clause
+// such as "2 of its 3 replicas are in zone a". Members that are down count as possible locations, leaving ones do not.
+// A move in progress counts when it is complete.
+std::string group_exposure(const pb::Group& group, const GroupNodes& nodes);
+
+// The same for the root group, whose voters only an operator changes. The clause ends with the remedy: "2 of its 3
+// voters are in zone a; promote node-5 and demote node-1".
+std::string voters_exposure(const std::vector<std::string>& voters, const GroupNodes& nodes);
+
+// The next change: a successor for a replica whose node is no home any more, another one where there are too few, a
+// move out of a zone or rack that holds a group's majority (failure_domains.h), or, when all is well, a step towards
+// even shares. `why` is a sentence for the log. Nothing: all is as it should be, or there is no node to do better with.
 struct GroupMove {
     pb::ChangeGroup change;
     std::string why;

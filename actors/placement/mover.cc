@@ -19,7 +19,7 @@ void Mover::receive(Message message, Context& context) {
         case Body::kConfigurationChanged:
             return on_configuration_changed(message->configuration_changed(), context);
         case Body::kClusterView:
-            return on_cluster_view(message->cluster_view());
+            return on_cluster_view(message->cluster_view(), context);
         case Body::kPeerUp:
             return on_peer(message->peer_up().node_id(), true, context);
         case Body::kPeerDown:
@@ -61,6 +61,10 @@ void Mover::on_start_mover(const pb::StartMover& start, Context& context) {
     metrics_.too_few = &metrics.gauge("sandstore_chunks_too_few_copies", "On the leader: under-replicated chunks.");
     metrics_.none =
         &metrics.gauge("sandstore_chunks_without_copy", "On the leader: chunks with no reachable intact replica.");
+    metrics_.exposed_chunks =
+        &metrics.gauge("sandstore_chunks_exposed", "On the leader: chunks with all replicas in one zone or rack.");
+    metrics_.exposed_stripes = &metrics.gauge(
+        "sandstore_stripes_exposed", "On the leader: stripes with too many fragments in one node, rack or zone.");
     metrics_.moved =
         &metrics.counter("sandstore_chunks_moved_total", "Chunks whose placement this node changed as leader.");
     metrics_.made =
@@ -100,10 +104,11 @@ void Mover::on_configuration_changed(const pb::ConfigurationChanged& change, Con
     begin_anew(kSoonUs, context);
 }
 
-void Mover::on_cluster_view(const pb::ClusterView& view) {
+void Mover::on_cluster_view(const pb::ClusterView& view, Context& context) {
     nodes_.set_members(view);
     listed_.clear();
     for (const pb::Member& member : view.members()) listed_.insert(member.id());
+    recount_if_relabeled(context);
 }
 
 // A node may lose copies without going away: with one of its disks, or as its scrub finds out.
@@ -111,6 +116,7 @@ void Mover::on_chunk_stats(const pb::ChunkStats& stats, Context& context) {
     nodes_.set_stats(stats);
     if (stats_.size() >= kNodesKeptMax && !stats_.contains(stats.node_id())) return;
     const pb::ChunkStats before = std::exchange(stats_[stats.node_id()], stats);
+    note_labels(before, stats, context);
     const auto disks_out = [](const pb::ChunkStats& of) {
         return std::ranges::count_if(of.disks(), [](const auto& disk) { return !disk.problem().empty(); });
     };

@@ -9,6 +9,7 @@
 //       TimerFired
 // Out   ReadIndex and Propose (MoveChunks) to RaftNode; Query to the StateMachine; ChunkList and ChunkFetch to the
 //       ChunkServices of all nodes that are up; CopiesReport to the StatusService of its node
+//       ChunkStats with only the labels that a node reports, to the Balancer of its node
 // Disk  nothing
 //
 // A round walks all chunks of the namespace, page by page. For each page all nodes are asked what they hold, whoever
@@ -85,6 +86,7 @@ class Mover final : public Actor {
         uint64_t bytes = 0;             // As the holders say.
         std::set<std::string> refused;  // Nodes that could not get a copy in this round.
         uint32_t homeless = 0;          // Copies that need a new home, which a later round looks for.
+        bool lacks_node = false;        // It needs another place, and no node can take it.
         std::string giver;              // It is moved away from there.
         // The stripe that it is a part of, all of which is on the page.
         ChunkKey stripe;
@@ -123,7 +125,7 @@ class Mover final : public Actor {
     void on_start_mover(const pb::StartMover& start, Context& context);
     void on_role_changed(const pb::RoleChanged& role, Context& context);
     void on_configuration_changed(const pb::ConfigurationChanged& change, Context& context);
-    void on_cluster_view(const pb::ClusterView& view);
+    void on_cluster_view(const pb::ClusterView& view, Context& context);
     void on_chunk_stats(const pb::ChunkStats& stats, Context& context);
     void on_peer(const std::string& node, bool up, Context& context);
     void on_earlier_chunks(Context& context);
@@ -158,6 +160,7 @@ class Mover final : public Actor {
     void move_chunks(Context& context);
     std::vector<std::string> places_for(const ChunkKey& key, Chunk& chunk, Context& context);
     void propose(pb::Mutation mutation, Context& context);
+    std::string why_no_node(const Chunk& chunk) const;
     void count_page();
     void count(const ChunkKey& key, const Chunk& chunk);
 
@@ -166,12 +169,25 @@ class Mover final : public Actor {
     uint32_t parts_there(const Chunk& chunk, std::string_view but = "") const;
     uint64_t bytes_of_others(const Chunk& chunk) const;
     std::vector<std::string> places_of_others(const ChunkKey& key, const Chunk& chunk) const;  // In its stripe.
-    void part_company(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places, Context& context);
     void fill_stripe(const Chunk& chunk, pb::Stripe* stripe) const;
+
+    // --- mover_domains.cc: failure domains
+    void note_labels(const pb::ChunkStats& before, const pb::ChunkStats& stats, Context& context);
+    void recount_if_relabeled(Context& context);
+    SpreadRule spread_rule(const Chunk& chunk) const;
+    // Returns the locations of `places` except `without`; for a fragment, those of the stripe's other fragments.
+    Locations neighbors_of(const ChunkKey& key, const Chunk& chunk, const std::vector<std::string>& places,
+                           std::string_view without) const;
+    // Returns the candidates, which are places of the chunk, whose removal leaves it best spread.
+    std::vector<std::string> most_crowded(const ChunkKey& key, const Chunk& chunk,
+                                          const std::vector<std::string>& candidates) const;
+    bool keeps_spread(const ChunkKey& key, const Chunk& chunk, const std::string& from, const std::string& to) const;
+    void spread(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places, Context& context);
+    void count_exposure(const ChunkKey& key, const Chunk& chunk);
 
     // --- mover_jobs.cc: rebalancing, and what is told
     void note_jobs(const pb::QueryResult& page, Context& context);
-    void balance(Chunk& chunk, const std::vector<std::string>& avoided, std::vector<std::string>* places);
+    void balance(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places);
     void plan_balance(Round& round, Context& context);
     void report(Context& context);
 
@@ -184,6 +200,7 @@ class Mover final : public Actor {
     bool leads_ = false;
     ChunkNodes nodes_;
     Placement placement_{nodes_};
+    uint64_t labels_version_ = 0;  // Of nodes_, as the round at hand knows them.
     pb::ConfigurationChanged configuration_;
     std::set<std::string> listed_;                 // By discovery: the members, where there is no configuration.
     std::map<std::string, pb::ChunkStats> stats_;  // Of members.
@@ -215,6 +232,8 @@ class Mover final : public Actor {
     struct {
         Gauge* too_few = nullptr;
         Gauge* none = nullptr;
+        Gauge* exposed_chunks = nullptr;
+        Gauge* exposed_stripes = nullptr;
         Counter* moved = nullptr;
         Counter* made = nullptr;
         Counter* copied = nullptr;

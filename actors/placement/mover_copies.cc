@@ -97,7 +97,7 @@ std::vector<std::string> Mover::places_for(const ChunkKey& key, Chunk& chunk, Co
     const bool later = is_for_later(chunk);
     chunk.homeless = 0;
     const auto random = [&context] { return context.random(); };
-    const std::vector<std::string> others = places_of_others(key, chunk);
+    chunk.lacks_node = false;
     const auto choose = [&](const std::vector<std::string>& taken) -> std::optional<std::string> {
         if (later) {
             const CopyHomes& nodes = round_->nodes;
@@ -107,27 +107,24 @@ std::vector<std::string> Mover::places_for(const ChunkKey& key, Chunk& chunk, Co
             if (std::ranges::any_of(nodes.answering, is_free)) ++chunk.homeless;
             return std::nullopt;
         }
-        std::vector<std::string> avoided = taken;
-        avoided.insert(avoided.end(), others.begin(), others.end());
-        std::optional<std::string> another =
-            placement_.choose_another({key, chunk.bytes, std::move(avoided), round_->nodes.gone}, random);
-        // Two parts on one node are better than one part less.
-        if (another || others.empty()) return another;
-        return placement_.choose_another({key, chunk.bytes, taken, round_->nodes.gone}, random);
+        // A crowded piece is better than a missing one.
+        std::optional<std::string> another = placement_.choose_another(
+            {key, chunk.bytes, taken, round_->nodes.gone, spread_rule(chunk), neighbors_of(key, chunk, taken, "")},
+            random);
+        chunk.lacks_node = !another;
+        return another;
     };
     // Who gives up a place: as the plan of a job wants it, or else the one that the placement misses least.
-    const auto choose_surplus = [&](const std::vector<std::string>& places) -> std::optional<std::string> {
-        if (std::ranges::count(places, chunk.giver) > 0) return chunk.giver;
-        for (const std::string& node : places) {
-            if (std::ranges::count(others, node) > 0) return node;
-        }
+    const auto choose_surplus = [&](const std::vector<std::string>& surplus) -> std::optional<std::string> {
+        if (std::ranges::count(surplus, chunk.giver) > 0) return chunk.giver;
+        const std::vector<std::string> places = most_crowded(key, chunk, surplus);
         const std::vector<std::string> kept = placement_.choose_kept(key, places, places.size() - 1, random);
         if (kept.size() != places.size() - 1) return std::nullopt;  // Some of the nodes are not known yet.
         return *std::ranges::find_if(places, [&](const auto& node) { return std::ranges::count(kept, node) == 0; });
     };
     std::vector<std::string> places = next_places(chunk.copies, round_->nodes, choose, choose_surplus);
-    if (places == chunk.copies.places) part_company(key, chunk, &places, context);
-    if (places == chunk.copies.places) balance(chunk, others, &places);
+    if (places == chunk.copies.places) spread(key, chunk, &places, context);
+    if (places == chunk.copies.places) balance(key, chunk, &places);
     return places;
 }
 
@@ -207,6 +204,23 @@ void Mover::on_propose_reply(const Message& message, Context& context) {
 
 // --- Counting --------------------------------------------------------------------------------------------------------
 
+// Names the members that could take a replica of the chunk if they were up and had free space.
+std::string Mover::why_no_node(const Chunk& chunk) const {
+    constexpr size_t kNamedMax = 5;
+    std::string causes;
+    size_t found = 0;
+    for (const auto& [id, node] : nodes_.all()) {
+        if (!node.is_member || chunk.copies.holders.contains(id)) continue;
+        std::string_view cause;
+        if (node.nearly_full()) cause = " is full or nearly full";
+        if (!node.takes_writes) cause = " cannot write to its disk";
+        if (!round_->nodes.answers(id)) cause = " is down";
+        if (!cause.empty() && ++found <= kNamedMax) str_append(&causes, causes.empty() ? "" : ", ", id, cause);
+    }
+    if (found > kNamedMax) str_append(&causes, ", and ", found - kNamedMax, " more");
+    return causes.empty() ? causes : str_cat("too few nodes can take a replica: ", causes);
+}
+
 void Mover::count_page() {
     for (const auto& [key, chunk] : round_->page) count(key, chunk);
 }
@@ -234,6 +248,11 @@ void Mover::count(const ChunkKey& key, const Chunk& chunk) {
                                                 static_cast<unsigned long long>(key.number)));
         }
     }
+    const auto leaves = [&](const std::string& node) { return !round.nodes.homes.contains(node); };
+    if (chunk.lacks_node && round.report.problem().empty() && std::ranges::any_of(copies.places, leaves)) {
+        round.report.set_problem(why_no_node(chunk));
+    }
+    count_exposure(key, chunk);
     for (const std::string& node : copies.places) {
         pb::CopiesReport::Node& line = round.counts[node];
         line.set_places(line.places() + 1);

@@ -30,13 +30,13 @@ void Mover::note_jobs(const pb::QueryResult& page, Context& context) {
 }
 
 // A chunk that has all its copies gets one more home; when it is there, the giver's place is one too many.
-void Mover::balance(Chunk& chunk, const std::vector<std::string>& avoided, std::vector<std::string>* places) {
-    const CopyHomes& nodes = round_->nodes;
-    if (!round_->balancing || !plan_ || !chunk.giver.empty() || places->size() != nodes.copies_of(chunk.copies)) return;
-    const bool whole = std::ranges::all_of(
-        *places, [&](const std::string& node) { return nodes.stays(node) && chunk.copies.holders.contains(node); });
-    if (!whole) return;
-    const std::optional<BalancePlan::Move> move = plan_->move(*places, chunk.bytes, avoided);
+void Mover::balance(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places) {
+    if (!round_->balancing || !plan_ || !chunk.giver.empty() || !is_whole(chunk.copies, round_->nodes)) return;
+    const auto allows = [&](const std::string& from, const std::string& to) {
+        return keeps_spread(key, chunk, from, to);
+    };
+    const std::optional<BalancePlan::Move> move =
+        plan_->move(*places, chunk.bytes, places_of_others(key, chunk), allows);
     if (!move) return;
     chunk.giver = move->from;
     places->push_back(move->to);
@@ -106,6 +106,8 @@ void Mover::report(Context& context) {
     metrics_.to_drain->set(static_cast<double>(to_drain));
     metrics_.too_few->set(static_cast<double>(told.fewer()));
     metrics_.none->set(static_cast<double>(told.none()));
+    metrics_.exposed_chunks->set(static_cast<double>(told.exposed_chunks()));
+    metrics_.exposed_stripes->set(static_cast<double>(told.exposed_stripes()));
     metrics_.to_make->set(static_cast<double>(told.copies_to_make()));
     metrics_.to_copy->set(static_cast<double>(told.bytes_to_copy()));
     metrics_.to_balance->set(static_cast<double>(plan_ ? plan_->left_bytes() : 0));

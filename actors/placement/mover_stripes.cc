@@ -40,19 +40,6 @@ std::vector<std::string> Mover::places_of_others(const ChunkKey& key, const Chun
     return places;
 }
 
-// Two parts stand on one node, since there was no other: one of them moves when there is.
-void Mover::part_company(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places, Context& context) {
-    if (chunk.parts == 0 || !chunk.giver.empty() || places->size() != 1 || chunk.copies.holders.empty()) return;
-    std::vector<std::string> avoided = places_of_others(key, chunk);
-    if (std::ranges::count(avoided, places->front()) == 0) return;
-    avoided.push_back(places->front());
-    const std::optional<std::string> another = placement_.choose_another(
-        {key, chunk.bytes, std::move(avoided), round_->nodes.gone}, [&context] { return context.random(); });
-    if (!another) return;
-    chunk.giver = places->front();
-    places->push_back(*another);
-}
-
 void Mover::fill_stripe(const Chunk& chunk, pb::Stripe* stripe) const {
     *stripe->mutable_first() = id_of(chunk.stripe);
     stripe->set_data(chunk.data);

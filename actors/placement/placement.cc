@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "runtime/text.h"
 
@@ -16,6 +17,31 @@ uint32_t acknowledgements(pb::Acknowledge acknowledge, size_t copies) {
 
 bool is_among(const std::vector<std::string>& nodes, std::string_view id) {
     return std::ranges::count(nodes, id) > 0;
+}
+
+Location location_of_home(const Home& home) {
+    return {home.id, home.zone, home.rack};
+}
+
+bool can_fill(const Placement::Vacancy& vacancy, std::string_view id, const ChunkNodes::Node& node) {
+    return node.is_member && node.serves() && !node.nearly_full() && !is_among(vacancy.taken, id);
+}
+
+// Takes the free homes out of the choice that would crowd the pieces more than necessary. Whether a nearly full home is
+// used for a better spread remains the strategy's decision.
+void exclude_crowded(const SpreadRule& rule, const Locations& chosen, std::vector<Home>* homes) {
+    if (!rule.by_zone && !rule.by_rack) return;
+    std::optional<std::pair<bool, Crowding>> least;
+    for (const Home& home : *homes) {
+        if (home.state != Home::State::kFree) continue;
+        const std::pair rank(home.nearly_full, rule.crowding(location_of_home(home), chosen));
+        if (!least || rank < *least) least = rank;
+    }
+    if (!least) return;
+    for (Home& home : *homes) {
+        const bool is_free = home.state == Home::State::kFree;
+        if (is_free && rule.crowding(location_of_home(home), chosen) > least->second) home.state = Home::State::kOut;
+    }
 }
 
 }  // namespace
@@ -61,6 +87,9 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
         return Choice::kNoRoom;
     }
     const ChunkKey chunk = key_of(place->id());
+    const SpreadRule rule = wish.parity > 0 ? nodes_.domains().rule_for_stripe(wish.copies - wish.parity, wish.parity)
+                                            : nodes_.domains().rule_for_replicas(wanted);
+    Locations locations;
     for (size_t i = 0; i < wanted; ++i) {
         std::tuple best(true, true, true);
         for (size_t at = 0; at < homes.size(); ++at) {
@@ -70,11 +99,19 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
             if (homes[at].state == Home::State::kTaken) continue;
             homes[at].state = shortcomings[at] == best ? Home::State::kFree : Home::State::kOut;
         }
+        exclude_crowded(rule, locations, &homes);
         Home& chosen = homes[strategy_->choose(chunk, homes)];
         chosen.state = Home::State::kTaken;
+        locations.push_back(location_of_home(chosen));
         place->add_replicas(std::string(chosen.id));
         place->add_addresses(std::string(nodes_.address_of(chosen.id)));
         nodes_.promise(chosen.id, wish.chunk_bytes);
+    }
+    // Replicas are better than no write at all. A stripe replaces replicas, and can wait.
+    size_t count = 0;
+    if (const std::string where = wish.parity > 0 ? rule.overloaded_domain(locations, &count) : ""; !where.empty()) {
+        *why = str_cat(count, " fragments would be ", where, ", because the nodes elsewhere are down or nearly full");
+        return Choice::kNoRoom;
     }
     place->set_acknowledgements_needed(needed);
     return Choice::kMade;
@@ -82,20 +119,54 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
 
 std::optional<std::string> Placement::choose_another(const Vacancy& vacancy, const Random& random) {
     std::vector<Home> homes = this->homes(random);
-    bool is_any_free = false;
+    const std::optional<Crowding> least = least_crowding(vacancy);
+    if (!least) return std::nullopt;
     for (Home& home : homes) {
-        const ChunkNodes::Node& node = nodes_.all().find(home.id)->second;
-        if (is_among(vacancy.taken, home.id)) {
-            home.state = vacancy.gone.contains(std::string(home.id)) ? Home::State::kOut : Home::State::kTaken;
-        } else if (!node.serves() || node.nearly_full()) {
-            home.state = Home::State::kOut;
-        }
-        is_any_free = is_any_free || home.state == Home::State::kFree;
+        const bool is_fit = can_fill(vacancy, home.id, nodes_.all().find(home.id)->second);
+        if (is_fit && vacancy.rule.crowding(location_of_home(home), vacancy.neighbors) == *least) continue;
+        const bool has_piece =
+            is_among(vacancy.taken, home.id) || std::ranges::count(vacancy.neighbors, home.id, &Location::node) > 0;
+        home.state =
+            has_piece && !vacancy.gone.contains(std::string(home.id)) ? Home::State::kTaken : Home::State::kOut;
     }
-    if (!is_any_free) return std::nullopt;
     const std::string chosen(homes[strategy_->choose(vacancy.chunk, homes)].id);
     nodes_.promise(chosen, vacancy.chunk_bytes);
     return chosen;
+}
+
+std::optional<Crowding> Placement::least_crowding(const Vacancy& vacancy) const {
+    std::optional<Crowding> least;
+    for (const auto& [id, node] : nodes_.all()) {
+        if (!can_fill(vacancy, id, node)) continue;
+        const Crowding crowding = vacancy.rule.crowding({id, node.zone, node.rack}, vacancy.neighbors);
+        if (!least || crowding < *least) least = crowding;
+    }
+    return least;
+}
+
+std::string Placement::stripe_obstacle(uint32_t data, uint32_t parity, Among among) const {
+    Locations members;
+    Locations writable;
+    for (const auto& [id, node] : nodes_.all()) {
+        if (!node.is_member) continue;
+        members.push_back({id, node.zone, node.rack});
+        if (node.serves() && !node.full()) writable.push_back(members.back());
+    }
+    const size_t parts = data + parity;
+    const SpreadRule rule = nodes_.domains().rule_for_stripe(data, parity);
+    std::string need = str_cat("a stripe of ", parts, " fragments needs as many nodes");
+    if (members.size() < parts) return str_cat(need, ", but the cluster has ", members.size());
+    if (rule.by_zone || rule.by_rack) {
+        const std::string_view domain = !rule.by_rack ? "zone" : rule.by_zone ? "zone or rack" : "rack";
+        str_append(&need, ", at most ", parity, " in any one ", domain);
+    }
+    if (const size_t fit = rule.capacity(members, parts); fit < parts) {
+        return str_cat(need, ", but the cluster has only ", fit, " such nodes");
+    }
+    if (const size_t fit = rule.capacity(writable, parts); among == Among::kWritable && fit < parts) {
+        return str_cat(need, ", but only ", fit, " such nodes are up and have free space");
+    }
+    return "";
 }
 
 std::vector<std::string> Placement::choose_kept(const ChunkKey& chunk, const std::vector<std::string>& holders,

@@ -2,7 +2,9 @@
 // the nodes stands elsewhere (chunk_nodes.h).
 //
 // Whatever the strategy: nodes that leave get nothing; those that are down, full or have just refused come last, and
-// the first replica is up; and there are enough that are up for the acknowledgements that a write waits for.
+// the first replica is up; and there are enough that are up for the acknowledgements that a write waits for. Of
+// equally fit nodes, the strategy is offered only those that overload no failure domain, if there are any
+// (failure_domains.h).
 #pragma once
 
 #include <cstdint>
@@ -15,6 +17,7 @@
 
 #include "actors/chunk/chunk_key.h"
 #include "actors/placement/chunk_nodes.h"
+#include "actors/placement/failure_domains.h"
 #include "actors/placement/placement_strategy.h"
 #include "messages/chunk.pb.h"
 
@@ -32,6 +35,7 @@ class Placement {
         uint64_t chunk_bytes = 0;        // Counts as load until the nodes report.
         std::vector<std::string> avoid;  // These nodes come last.
         pb::Acknowledge acknowledge = pb::ACKNOWLEDGE_QUORUM;
+        uint32_t parity = 0;  // Not 0: the "copies" are the fragments of a stripe with this many parity fragments.
     };
     enum class Choice { kMade, kTooFewUp, kNoRoom };
     // For the chunk whose id stands in `place`: fills in replicas, addresses and acknowledgements_needed. Otherwise a
@@ -43,9 +47,18 @@ class Placement {
         uint64_t chunk_bytes = 0;        // As above.
         std::vector<std::string> taken;  // Nodes that have a place for the chunk.
         std::set<std::string> gone;      // Their copies do not count any more: another one may be beside them.
+        SpreadRule rule = {};
+        Locations neighbors = {};  // Of the other replicas, or of the stripe's other fragments.
     };
     // Another home for a chunk that these nodes have: up and with room. Nothing when there is none.
     std::optional<std::string> choose_another(const Vacancy& vacancy, const Random& random);
+    // Returns the crowding of the node that choose_another() would return, without choosing it.
+    std::optional<Crowding> least_crowding(const Vacancy& vacancy) const;
+
+    enum class Among { kMembers, kWritable };  // kWritable: members that are up and have free space.
+    // Returns why these nodes cannot hold a stripe that survives the loss of `parity` nodes, of a rack and of a zone,
+    // as a clause. Returns "" if they can.
+    std::string stripe_obstacle(uint32_t data, uint32_t parity, Among among) const;
 
     // Of nodes that hold a chunk those that shall go on doing so, when so many are enough. In the order given.
     std::vector<std::string> choose_kept(const ChunkKey& chunk, const std::vector<std::string>& holders, size_t count,

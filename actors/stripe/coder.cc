@@ -249,6 +249,7 @@ void Coder::code(uint64_t number, Context& context) {
 void Coder::end_range(uint64_t number, const pb::Status& status, Context& context) {
     const auto range = ranges_.extract(number);
     if (status.code() == pb::STATUS_OK) {
+        if (refused_.empty()) problem_.clear();  // The next pause is logged, even if it has the same reason.
         metrics_.ranges->add();
         metrics_.bytes->add(range.mapped().length);
         if (range.mapped().changes != changes_) context.send(pb::ACTOR_MOVER, message_of(pb::EarlierChunks()));

@@ -90,6 +90,7 @@ GroupPlan plan_groups(const std::vector<pb::Group>& groups, const pb::ClusterSta
         node.is_leaving = std::ranges::count(members.leaving(), line.id()) > 0;
         node.is_up = line.up();
         node.zone = line.zone();
+        node.rack = line.rack();
         if (node.is_member && !node.is_up) str_append(&plan.down, plan.down.empty() ? "" : ", ", line.id());
     }
     for (const pb::Group& group : groups) plan.tables[group.id()] = group.name();

@@ -1,4 +1,5 @@
 """How many nodes keep a file, which ones, and how many of them a write waits for: as an operator and a user see it."""
+import json
 import os
 
 from harness import ClusterTest, main, wait_until
@@ -88,6 +89,29 @@ class Copies(ClusterTest):
         places = {node["id"]: node["places"] for node in cluster.status()["copies"]["nodes"]}
         self.assertEqual(places["node-4"], 6, places)
         self.assertEqual({node["id"]: node["zone"] for node in cluster.status()["nodes"]}, zones)
+
+    def test_tables_and_chunks_spread_to_a_zone_that_only_the_new_node_names(self):
+        cluster = self.cluster(zones="node-1=a,node-2=a,node-3=a").start()
+        cluster.await_leader()
+        content = os.urandom(100 * KIB)
+        cluster.put("/f", content)
+        self.assertEqual(cluster.sandstore("kv", "put", "colour", "green").returncode, 0)
+        added = cluster.join("node-4")
+        added.flags["zones"] = "node-4=b"
+        added.start()
+        done = cluster.sandstore("cluster", "add", "node-4", added.address)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+        def table_is_spread():
+            groups = json.loads(cluster.sandstore("cluster", "groups", "--json").stdout or "[]")
+            tables = [[one["node"] for one in group["replicas"]] for group in groups if group["kind"] != "files"]
+            return tables and all(len(nodes) == 3 and "node-4" in nodes for nodes in tables)
+        wait_until("the table has a replica in zone b", table_is_spread)
+        wait_until("the chunk has a replica in zone b", lambda: any(
+            node["id"] == "node-4" and node["places"] == 1
+            for node in cluster.status().get("copies", {}).get("nodes", [])))
+        self.await_places(cluster, 3)
+        self.assertEqual(cluster.cat("/f"), content)
 
 
 if __name__ == "__main__":

@@ -78,6 +78,14 @@ bool goes_on_without(const Configuration& configuration, const std::function<boo
 
 }  // namespace
 
+std::string SimCluster::zone_of(const std::string& id) const {
+    return options_.zones == 0 ? "a" : str_cat("z", std::stoull(id.substr(id.find('-') + 1)) % options_.zones);
+}
+
+std::string SimCluster::rack_of(const std::string& id) const {
+    return options_.zones == 0 ? "" : str_cat("r", std::stoull(id.substr(id.find('-') + 1)) % 2);
+}
+
 SimCluster::SimCluster(int nodes, uint64_t seed, SimOptions options)
     : options_(options),
       runtime_(seed),
@@ -99,10 +107,8 @@ SimCluster::SimCluster(int nodes, uint64_t seed, SimOptions options)
                 chunk_disks_[id].emplace_back(std::make_unique<SimDisk>(mix64(seed ^ crc32c(id)) + disk_number));
             disk->set_delays({.operation_us = 20, .sync_us = 150, .jitter_us = 200});
         }
-        const auto number = static_cast<uint64_t>(i);
-        const std::string labels =
-            options.zones == 0 ? R"("zone":"a")"
-                               : str_cat(R"("zone":"z)", number % options.zones, R"(","rack":"r)", number % 2, '"');
+        std::string labels = str_cat(R"("zone":")", zone_of(id), '"');
+        if (!rack_of(id).empty()) str_append(&labels, R"(,"rack":")", rack_of(id), '"');
         etcd_.records["/sandstore/config/nodes/" + id] =
             str_cat(R"({"id":")", id, R"(","address":")", SimNetwork::address_of(id),
                     R"(","role":"metadata-raft-member","metadata":{)", labels, "}}");

@@ -99,6 +99,8 @@ class SimCluster {
     std::string leader() const;          // Of the highest term; empty without one.
     std::vector<std::string> members();  // Who has the log, as the leader knows them; all nodes without one.
     std::vector<std::string> homes();    // Likewise, with those who do not have it.
+    std::string zone_of(const std::string& id) const;  // As its record in etcd says at first,
+    std::string rack_of(const std::string& id) const;  // and likewise. Empty: none.
     // Whether all would go on without it: all nodes run, and a quorum of every configuration that any of
     // them follows is left, also when those that are leaving have left.
     bool can_spare(const std::string& id) const;

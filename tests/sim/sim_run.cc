@@ -1,9 +1,11 @@
 #include "tests/sim/sim_run.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <stdexcept>
 
+#include "actors/placement/failure_domains.h"
 #include "actors/raft/raft_node.h"
 #include "actors/root/file_state.h"
 #include "actors/state/state_machine.h"
@@ -367,14 +369,21 @@ std::string Run::chunk_without_its_copies() {
     return "";
 }
 
-// One that shall be kept as parts, and is not yet; empty: there is none, or there are too few nodes for it.
+// One that shall be kept as parts, and is not yet; empty: there is none, or too few nodes or domains for it.
 std::string Run::file_to_code() {
     StateMachine* machine = cluster_.leader().empty() ? nullptr : cluster_.state_machine(cluster_.leader());
     if (machine == nullptr) return "no leader";
     const pb::RaftConfiguration& configuration = cluster_.core_of(cluster_.leader())->configuration().message();
-    uint32_t homes = 0;
+    std::map<std::string, NodeLabels::Labels> labels;
     for (const std::string& node : cluster_.homes()) {
-        homes += !faults_->is_lost(node) && std::ranges::count(configuration.leaving(), node) == 0;
+        if (std::ranges::count(configuration.leaving(), node) > 0) continue;
+        labels[node] = {cluster_.zone_of(node), cluster_.rack_of(node)};
+    }
+    Locations members;
+    Locations homes;
+    for (const auto& [node, label] : labels) {
+        members.push_back({node, label.zone, label.rack});
+        if (!faults_->is_lost(node)) homes.push_back(members.back());
     }
     pb::RangesToCode query;
     query.set_limit(1);
@@ -386,7 +395,9 @@ std::string Run::file_to_code() {
     static_cast<const FileState&>(machine->state()).files().ranges_to_code(query, &result);
     if (result.ranges().empty()) return "";
     const pb::RangeToCode& range = result.ranges(0);
-    if (homes < range.coding().data() + range.coding().parity()) return "";
+    const size_t parts = range.coding().data() + range.coding().parity();
+    const SpreadRule rule = FailureDomains(members).rule_for_stripe(range.coding().data(), range.coding().parity());
+    if (rule.capacity(homes, parts) < parts) return "";
     return str_cat("inode ", range.inode(), " from ", range.extents(0).offset(), " on");
 }
 

@@ -113,6 +113,14 @@ TEST_F(CopyPlanTest, a_leaver_may_go_while_another_is_away_when_a_majority_has_i
     EXPECT_EQ(next({"a", "b", "c", "d"}, {"a", "c"}), (Names{"a", "b", "c", "d"})) << "d can still get one";
 }
 
+TEST_F(CopyPlanTest, a_leaver_does_not_wait_for_the_repair_delay_of_another_node_that_is_down) {
+    leave("a");
+    take_down("a", false);
+    take_down("b", false);
+    EXPECT_EQ(next({"a", "b", "c", "d"}, {"c", "d"}), (Names{"a", "b", "c", "d", "e"}));
+    EXPECT_EQ(next({"a", "b", "c", "d", "e"}, {"c", "d", "e"}), (Names{"b", "c", "d", "e"}));
+}
+
 TEST_F(CopyPlanTest, one_that_is_too_many_goes_when_as_many_as_promised_have_been_seen) {
     EXPECT_EQ(next({"a", "b", "c", "d"}, {"a", "b", "c", "d"}), (Names{"b", "c", "d"}));
     EXPECT_EQ(surplus, (Names{"a", "b", "c", "d"}));

@@ -423,5 +423,74 @@ TEST_F(PlacementTest, of_too_many_copies_those_stay_that_the_strategy_would_have
     EXPECT_EQ(placement_.choose_kept({1, 1}, {"stranger"}, 1, random), std::vector<std::string>()) << "not known";
 }
 
+TEST_F(PlacementTest, no_strategy_overloads_a_zone_or_rack_with_replicas_or_fragments) {
+    for (const bool racks : {false, true}) {
+        pb::ClusterView view;
+        const std::string domains = "aaaaabbcc";
+        for (int i = 1; i <= 9; ++i) {
+            const std::string domain(1, domains[static_cast<size_t>(i) - 1]);
+            add_member(&view, i, racks ? "" : domain);
+            if (racks) view.mutable_members(i - 1)->set_rack(domain);
+            known_.set_up(name(i), true);
+        }
+        known_.set_members(view);
+        for (int i = 1; i <= 9; ++i) stats(i, i <= 5 ? 0 : 1'000'000'000);
+        const auto in_a = [](const pb::ChunkPlace& place) {
+            return std::ranges::count_if(place.replicas(), [](const std::string& node) { return node <= "node-5"; });
+        };
+        for (const pb::PlacementStrategy strategy : kStrategies) {
+            placement_.set_strategy(strategy);
+            for (int i = 0; i < 30; ++i) {
+                EXPECT_LE(in_a(choose()), 2) << strategy;
+                pb::ChunkPlace stripe;
+                *stripe.mutable_id() = id_of({1, ++chunk_});
+                std::string why;
+                const Placement::Wish wish{6, kChunkBytes, {}, pb::ACKNOWLEDGE_ALL, 2};
+                const auto random = [this] { return random_.next(); };
+                ASSERT_EQ(placement_.choose(wish, random, &stripe, &why), Placement::Choice::kMade) << why;
+                EXPECT_EQ(in_a(stripe), 2) << strategy;
+            }
+        }
+    }
+}
+
+TEST_F(PlacementTest, a_stripe_that_would_weaken_a_file_has_an_obstacle) {
+    const auto obstacle = [this](uint32_t data, uint32_t parity) {
+        return placement_.stripe_obstacle(data, parity, Placement::Among::kWritable);
+    };
+    members(4);
+    EXPECT_EQ(obstacle(3, 1), "");
+    EXPECT_EQ(obstacle(4, 2), "a stripe of 6 fragments needs as many nodes, but the cluster has 4");
+    pb::ClusterView view;
+    for (int i = 1; i <= 4; ++i) add_member(&view, i, i <= 2 ? "a" : i == 3 ? "b" : "c");
+    known_.set_members(view);
+    EXPECT_EQ(obstacle(2, 1), "");
+    EXPECT_EQ(obstacle(3, 1),
+              "a stripe of 4 fragments needs as many nodes, at most 1 in any one zone, but the cluster has only 3 such "
+              "nodes");
+    known_.set_up("node-4", false);
+    EXPECT_EQ(
+        obstacle(2, 1),
+        "a stripe of 3 fragments needs as many nodes, at most 1 in any one zone, but only 2 such nodes are up and "
+        "have free space");
+    EXPECT_EQ(placement_.stripe_obstacle(2, 1, Placement::Among::kMembers), "");
+}
+
+TEST_F(PlacementTest, a_label_that_a_node_reports_counts_unless_discovery_has_one) {
+    pb::ClusterView view;
+    add_member(&view, 1, "a");
+    add_member(&view, 2, "");
+    known_.set_members(view);
+    for (int i = 1; i <= 2; ++i) {
+        pb::ChunkStats reported;
+        reported.set_node_id(name(i));
+        reported.set_zone("b");
+        known_.set_stats(reported);
+    }
+    known_.set_members(view);
+    EXPECT_EQ(known_.location_of("node-1").zone, "a");
+    EXPECT_EQ(known_.location_of("node-2").zone, "b");
+}
+
 }  // namespace
 }  // namespace sandstore

@@ -1,0 +1,101 @@
+// Failure domains: the one rule by which table ranges, chunks and stripes are spread over nodes, racks and zones. No
+// I/O.
+//
+// A "piece" is a replica or a fragment. Each kind of data survives the loss of a certain number of its pieces, and no
+// domain may hold more than that. Placement puts each piece where its Crowding is lowest, and repair moves a piece only
+// where its Crowding is strictly lower. Crowding is the marginal cost of a convex function over nested domains, so
+// repair always ends, and ends at the best placement that the available nodes allow.
+//
+// A node without a label shares a domain with no other. Zones count only if the members name at least two, and
+// likewise racks: one name alone is no evidence that any node is elsewhere.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "messages/chunk.pb.h"
+#include "messages/cluster.pb.h"
+
+namespace sandstore {
+
+// Where a node is. The strings belong to the caller.
+struct Location {
+    std::string_view node;
+    std::string_view zone;  // Empty: unknown.
+    std::string_view rack;  // Local to the zone. Empty: unknown.
+};
+using Locations = std::vector<Location>;
+
+// The cost of one piece's location, compared lexicographically. All zero: the piece adds no risk.
+using Crowding = std::array<size_t, 6>;
+
+// How the pieces of one range, chunk or stripe are to be spread. The default only keeps them on different nodes.
+struct SpreadRule {
+    size_t per_domain_max = 1;
+    bool by_zone = false;
+    bool by_rack = false;
+    // There are enough zones, or racks, for all pieces. That limit then outranks one node per fragment.
+    bool zones_suffice = false;
+    bool racks_suffice = false;
+
+    // Returns the cost of a piece at `location`, given the locations of the other pieces.
+    Crowding crowding(const Location& location, std::span<const Location> others) const;
+
+    // Returns "on node-1", "in zone a" or "in rack r1 of zone a" for a node that holds several of `pieces` or a domain
+    // that holds too many, and sets `count` to their number. Returns "" if there is none.
+    std::string overloaded_domain(std::span<const Location> pieces, size_t* count) const;
+
+    // Returns how many of `nodes` can get a piece each without overloading a domain, up to `wanted`.
+    size_t capacity(std::span<const Location> nodes, size_t wanted) const;
+};
+
+// The zones and racks of a cluster. Keeps no reference to `members`.
+class FailureDomains {
+ public:
+    FailureDomains() = default;
+    explicit FailureDomains(std::span<const Location> members);
+
+    SpreadRule rule_for_voters(size_t voters) const;               // A majority must survive.
+    SpreadRule rule_for_replicas(size_t replicas) const;           // One replica must survive.
+    SpreadRule rule_for_stripe(size_t data, size_t parity) const;  // `data` fragments must survive.
+
+ private:
+    struct Level {
+        size_t named = 0;      // Distinct domains, counted only as far as any rule needs.
+        size_t unlabeled = 0;  // Nodes.
+    };
+
+    SpreadRule rule(size_t pieces, size_t tolerated) const;
+
+    Level zones_;
+    Level racks_;
+};
+
+// The zone and rack of each node: from this node's discovery, or else as the node itself reported them. A node that
+// joined with its own --zones is in no other node's --peers.
+class NodeLabels {
+ public:
+    struct Labels {
+        std::string zone;
+        std::string rack;
+        bool operator==(const Labels&) const = default;
+    };
+
+    // Replaces the labels from discovery. A view without members changes nothing.
+    void set_view(const pb::ClusterView& view);
+    void set_reported(const pb::ChunkStats& stats);
+    Labels of(std::string_view node) const;  // Empty if unknown.
+
+ private:
+    static constexpr size_t kReportsMax = 4096;
+
+    std::map<std::string, Labels, std::less<>> listed_;
+    std::map<std::string, Labels, std::less<>> reported_;
+};
+
+}  // namespace sandstore
