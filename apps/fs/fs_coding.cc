@@ -1,9 +1,14 @@
 // sandstore fs setcoding: files that do not change any more take less room.
 #include <cstdio>
+#include <memory>
+#include <optional>
+#include <utility>
 
 #include "actors/fs/file_coding.h"
 #include "apps/common/remote_path.h"
 #include "apps/fs/fs_tools.h"
+#include "runtime/message_of.h"
+#include "runtime/one_line.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -20,6 +25,23 @@ std::optional<FileCoding> parse_coding(std::string_view text) {
     return is_coded(coding) ? std::optional(coding) : std::nullopt;
 }
 
+// The setting stands either way: it takes effect when the cluster has grown or its nodes are back.
+void warn_if_coding_waits(Client& client, const FileCoding& coding) {
+    pb::Query query;
+    query.mutable_stat_file_system()->mutable_coding()->set_data(coding.data);
+    query.mutable_stat_file_system()->mutable_coding()->set_parity(coding.parity);
+    const auto obstacle = std::make_shared<std::optional<std::string>>();
+    client.submit(message_of(std::move(query)),
+                  [obstacle](const Message& reply) { *obstacle = reply->query_result().coding_obstacle(); });
+    client.run_until([&obstacle] { return obstacle->has_value(); }, client.options().timeout_us);
+    const std::string why = one_line(obstacle->value_or(""));
+    if (why.empty()) return;
+    std::fprintf(stderr,
+                 "sandstore: warning: erasure coding %u+%u is set but cannot be applied: %s. Files stay replicated "
+                 "until enough nodes are available; add or start nodes, or choose another scheme.\n",
+                 coding.data, coding.parity, why.c_str());
+}
+
 }  // namespace
 
 int fs_setcoding(int argc, char** argv) {
@@ -33,7 +55,9 @@ int fs_setcoding(int argc, char** argv) {
                                                     "fragments, each on a different node. Like 3 replicas it\n"
                                                     "survives the loss of any 2 nodes, in half the space. DATA is 2 to "
                                                     "8 and PARITY is 1 to 4; the cluster needs\n"
-                                                    "DATA+PARITY nodes. `off` keeps files replicated; `inherit` uses "
+                                                    "DATA+PARITY nodes, at most PARITY of them in one zone or rack. "
+                                                    "Otherwise the command warns and files stay replicated.\n"
+                                                    "`off` keeps files replicated; `inherit` uses "
                                                     "the parent directory's setting. Files are\n"
                                                     "encoded in the background once they have been unmodified for the "
                                                     "nodes' --code-after, and remain readable and\n"
@@ -47,6 +71,7 @@ int fs_setcoding(int argc, char** argv) {
     }
     Client client(fs_client_options());
     FsErrors errors;
+    bool is_set = false;
     for (size_t i = 1; i < parsed.positionals.size(); ++i) {
         pb::SetAttributes set;
         set.mutable_at()->set_path(parsed.positionals[i]);
@@ -54,7 +79,9 @@ int fs_setcoding(int argc, char** argv) {
         set.mutable_coding()->set_parity(coding->parity);
         const Result<pb::Attributes> result = client.set_attributes(std::move(set));
         if (!result.ok()) errors.say(parsed.positionals[i], result.status());
+        is_set = is_set || result.ok();
     }
+    if (is_set && is_coded(*coding)) warn_if_coding_waits(client, *coding);
     return errors.exit_status();
 }
 

@@ -192,6 +192,9 @@ int fsck_command(int argc, char** argv) {
         std::fprintf(stderr, "sandstore fsck: %s\n", one_line(problem).c_str());
         return kIncomplete;
     }
+    if (!cluster.exposure().empty()) {
+        std::fprintf(stderr, "sandstore fsck: warning: %s\n", one_line(cluster.exposure()).c_str());
+    }
     Outcome outcome = look(cluster);
     if (FLAGS_repair && !outcome.report.nodes.empty()) {
         repair(cluster, outcome.report);

@@ -24,6 +24,7 @@ std::string RunningCluster::look() {
     homes_ = members_.size() - std::min<size_t>(members_.size(), static_cast<size_t>(configuration.leaving_size()));
     for (const pb::NodeStatus& node : status->nodes()) addresses_[node.id()] = node.address();
     leader_ = status->leader_id();
+    exposure_ = informed->copies_report().exposure();
     return "";
 }
 

@@ -22,6 +22,8 @@ class RunningCluster final : public FsckCluster {
     [[nodiscard]] std::string look();
     const std::vector<std::string>& members() const { return members_; }
     size_t homes() const { return homes_; }  // Members that do not leave.
+    // The leader's sentence about data that is not spread over failure domains; empty if there is none.
+    const std::string& exposure() const { return exposure_; }
 
     std::vector<Message> ask(std::vector<Question> questions) override;
     void pause(uint64_t microseconds) override { calls_.pause(microseconds); }
@@ -36,6 +38,7 @@ class RunningCluster final : public FsckCluster {
     const uint64_t timeout_us_;
     std::vector<std::string> members_;
     size_t homes_ = 0;
+    std::string exposure_;
     std::map<std::string, std::string> addresses_;  // By node.
     std::string leader_;
 };

@@ -47,6 +47,38 @@ class Coding(ClusterTest):
         for path, content in files.items():
             self.assertEqual(cluster.cat(path), content, path)
 
+    def test_coding_waits_for_a_zone_that_is_down(self):
+        zones = {"node-1": "a", "node-2": "a", "node-3": "b", "node-4": "c"}
+        cluster = self.cluster(size=4, voters=3, placement="ring", zones=",".join(f"{n}={z}" for n, z in zones.items()),
+                               **{"code-after": "0s", "repair-interval": "200ms"}).start()
+        cluster.await_leader()
+        cluster.await_feature_level(4)
+        cluster.fs("mkdir", "/cold")
+
+        def setcoding(scheme):
+            done = cluster.sandstore("fs", "setcoding", scheme, "/cold")
+            self.assertEqual(done.returncode, 0, done.stderr)
+            return done.stderr.decode()
+        self.assertIn("needs as many nodes, but the cluster has 4", setcoding("4+2"))
+        self.assertIn("at most 1 in any one zone, but the cluster has only 3 such nodes", setcoding("3+1"))
+        wait_until("2+1 fits", lambda: setcoding("2+1") == "")
+        wait_until("all nodes are ready", lambda: all(node.status() and node.ready() for node in cluster.nodes))
+
+        cluster.node("node-4").kill()
+        cluster.await_leader()
+        wait_until("the leader misses zone c", lambda: "only 2 such nodes are up" in setcoding("2+1"))
+        content = os.urandom(MIB)
+        cluster.put("/cold/f", content)
+        wait_until("coding waits", lambda: any("only 2 such nodes are up" in node.log() for node in cluster.nodes))
+        self.assertEqual(self.coded_bytes(cluster), "")
+
+        cluster.node("node-4").start()
+        wait_until("the file is coded", lambda: self.coded_bytes(cluster))
+        for node in ("node-1", "node-2"):
+            cluster.node(node).kill()
+        cluster.await_leader()
+        self.assertEqual(cluster.cat("/cold/f"), content)
+
     def test_what_makes_no_sense_is_refused(self):
         cluster = self.cluster(size=1).start()
         cluster.await_leader()
