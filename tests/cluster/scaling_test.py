@@ -313,9 +313,13 @@ class Scaling(ClusterTest):
         two.start()
         cluster.await_leader()
         start = self.identity(two)["starts"][-1]
-        wait_until("the log knows of its start",
-                   lambda: cluster.status()["configuration"]["starts"].get(two.node_id) == start)
-        cluster.await_caught_up()
+
+        def all_know_its_start():
+            status = cluster.status()
+            members = status["configuration"]
+            return members["starts"].get(two.node_id) == start and all(
+                node["commit_index"] >= members["index"] for node in status["nodes"])
+        wait_until("every node has committed the entry with its start", all_know_its_start)
         self.acknowledge_without(three, cluster)
         shutil.rmtree(two.data_dir)
         os.rename(copy, two.data_dir)
