@@ -100,6 +100,7 @@ test-long: build ## run the long tests (hours): other ways to build, SEEDS=20000
 	@build/release/tests/sim_planted --all --jobs $(JOBS)
 	@SANDSTORE_POSIX_OPERATIONS=1000000 build/release/tests/sim_test --gtest_filter='SimPosix*'
 	@SANDSTORE_OBJECT_SEEDS=500 build/release/tests/sim_objects_test
+	@SANDSTORE_OPERATOR_SEEDS=2000 build/release/tests/sim_operator_test
 	@scripts/chaos --duration 600s
 	@scripts/chaos --duration 600s --load=s3
 

@@ -121,6 +121,9 @@ target_link_libraries(sandstore_planted PUBLIC sandstore_sim sandstore_services_
 # Gateways of objects on simulated nodes, with faults of their own to find.
 sandstore_test(sim_objects_test sim/objects sim LINK sandstore_planted sandstore_services_objects)
 
+# An operator who destroys nodes in turn and trusts the health checks.
+sandstore_test(sim_operator_test sim/careful sim LINK sandstore_planted)
+
 # The simulator's command, and the same that can plant faults.
 set(SIM_SOURCES sim/app/command_line.cc sim/app/many_seeds.cc sim/app/planted_list.cc sim/app/simulator.cc)
 add_executable(sim ${SIM_SOURCES})
@@ -311,7 +314,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     sandstore_process_test(library library/library_test.py)
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
-        set(tls_tests access cert encryption etcd_https tls)
+        set(tls_tests access cert contract encryption etcd_https tls)
         foreach(name api clients cluster commands consistency operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()

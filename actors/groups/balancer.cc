@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/groups/groups_report.h"
 #include "actors/objects/object_keys.h"
 #include "messages/fs.pb.h"
 #include "runtime/check.h"
@@ -49,6 +50,8 @@ void Balancer::receive(Message message, Context& context) {
             return on_mutation(message, context);
         case pb::Envelope::kGroupFigures:
             return on_group_figures(message->group_figures(), context);
+        case pb::Envelope::kGroupsCensus:
+            return on_census(message, context);
         case pb::Envelope::kRowsMoved:
             return on_rows_moved(message->rows_moved(), context);
         case pb::Envelope::kPeerUp:
@@ -160,6 +163,22 @@ GroupNodes Balancer::known_nodes(Context& context) {
     }
     for (const std::string& name : members_.leaving()) nodes[name].is_leaving = true;
     return nodes;
+}
+
+// Health is polled often and changes rarely, so the groups are walked only when an input differs.
+void Balancer::on_census(const Message& message, Context& context) {
+    const GroupNodes nodes = settings_ ? known_nodes(context) : GroupNodes();
+    std::string inputs =
+        str_cat(groups_index_, " ", members_.SerializeAsString(), message->groups_census().SerializeAsString());
+    for (const auto& [id, node] : nodes) {
+        str_append(&inputs, id, node.is_up ? "+" : "-", node.is_away ? "+" : "-", node.zone, "/", node.rack, " ");
+    }
+    if (inputs != judged_) {
+        judged_ = std::move(inputs);
+        report_ = judge_groups(groups_, nodes, message->groups_census());
+        report_.set_voters_exposure(voters_exposure({members_.voters().begin(), members_.voters().end()}, nodes));
+    }
+    context.reply(reply_to(message), message_of(pb::GroupsReport(report_)));
 }
 
 // --- One step after the other ----------------------------------------------------------------------------------------

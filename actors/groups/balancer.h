@@ -6,6 +6,7 @@
 //       TimerFired; RaftStatus, MembershipChanged, ProposeReply, MutationResult and RequestFailed, to its own requests
 //       Mutation (RecoverGroup), a request of the FileService: which replica goes on?
 //       ChunkStats (from the Mover): the zone and rack that a node reports
+//       GroupsCensus, a request of a StatusService: how healthy are the groups? (groups_report.h)
 // Out   Propose (ChangeGroup, SplitGroup) to the first group's RaftNode, Mutation (MergeGroup) to its FileService
 //       RaftStatusRequest and ChangeMembership to the RaftNodes of other groups, on any node
 //       GroupsChanged to the GroupHosts of members without the first group's log: what concerns them
@@ -78,6 +79,7 @@ class Balancer final : public Actor {
     void merge(const pb::Group& group, const pb::RaftStatus& status, Context& context);
     void record_merge(const GroupMerge& merge, bool done, Context& context);
 
+    void on_census(const Message& message, Context& context);
     void tell_hosts(Context& context);
     pb::GroupsChanged groups_of(const std::string& node) const;
     void go_on_soon(uint64_t delay_us, Context& context);
@@ -117,6 +119,9 @@ class Balancer final : public Actor {
     MergePlan merges_;
     std::set<uint32_t> moved_;  // Groups whose rows are all where they belong.
     bool maintenance_ = false;
+
+    std::string judged_;  // Everything that `report_` was derived from.
+    pb::GroupsReport report_;
 
     struct Recovery {
         ReplyTo asker;

@@ -46,11 +46,14 @@ std::optional<std::pair<uint32_t, uint64_t>> parse_mark(std::string_view name) {
 void GroupHost::receive(Message message, Context& context) {
     const bool is_answer = message->reply_to() != 0 && message->reply_to() == request_;
     if (is_answer) request_ = 0;
+    if (on_health_message(message, context)) return;
     switch (message->body_case()) {
         case pb::Envelope::kStartGroups:
             SANDSTORE_CHECK(!settings_, "the groups were started twice");
             settings_ = std::move(*message->mutable_start_groups());
             context.send(pb::ACTOR_GROUP_LOGS, message_of(pb::StartLog(settings_->log())));
+            watch_.set_node(settings_->node_id());
+            report_health(context);
             return go_on(context);
         case pb::Envelope::kGroupsChanged:
             return on_groups_changed(message, context);
@@ -130,7 +133,7 @@ void GroupHost::on_groups_changed(const Message& message, Context& context) {
 }
 
 void GroupHost::take_up(const google::protobuf::RepeatedPtrField<pb::Group>& groups, Context& context) {
-    wanted_.clear();
+    const std::map<uint32_t, pb::Group> before = std::exchange(wanted_, {});
     std::set<std::string> neighbours;
     std::set<std::set<std::string>> voters;
     for (const pb::Group& group : groups) {
@@ -141,6 +144,10 @@ void GroupHost::take_up(const google::protobuf::RepeatedPtrField<pb::Group>& gro
         wanted_.emplace(group.id(), group);
         if (group.gone_at_us() == 0) std::ranges::move(voters_of(group), std::inserter(voters, voters.end()));
     }
+    for (const auto& [id, group] : wanted_) {
+        if (!before.contains(id) && !running_.contains(id)) watch_.expect(id, context.now_us());
+    }
+    report_health_soon(kHealthSoonUs, context);
     voters_.Clear();
     for (const auto& nodes : voters) voters_.Add()->mutable_nodes()->Add(nodes.begin(), nodes.end());
     pulse_.set_neighbours(neighbours, context.now_us());
@@ -329,6 +336,7 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     context.send({pb::ACTOR_SNAPSHOTS, id}, message_of(std::move(snapshots)));
     pb::StartRaft raft = settings_->raft();
     raft.set_may_sleep(true);
+    raft.clear_ask_to_rejoin();  // The operator has decided that for the whole node: see may_go_on().
     // Who comes later gets its log from a leader; only those on whom the group began may begin it. One that begins with
     // rows of another group has a log from the start: without one it waits for a leader, too.
     const bool was_there = marks_.at(id) == group.created() && own_replica(group)->since() == group.created();
@@ -357,6 +365,12 @@ void GroupHost::start(const pb::Group& group, Context& context) {
 
 void GroupHost::end(uint32_t id, Context& context) {
     running_.erase(id);
+    if (wanted_.contains(id)) {
+        watch_.expect(id, context.now_us());
+    } else {
+        watch_.forget(id);
+    }
+    report_health_soon(kHealthSoonUs, context);
     led_.erase(id);
     shapes_.erase(id);
     figures_.erase(id);

@@ -2,8 +2,8 @@
 // is to have, and ends those of the others, on the committed word of the first group and on nothing else.
 //
 // In    StartGroups (once), GroupsChanged (from the first group's StateMachine; on a node without its log from the
-//       Balancer of its leader), ClusterView, GroupsAlive (from the GroupHosts of other nodes), RoleChanged (from all
-//       RaftNodes), GroupShape and GroupFigures (from their StateMachines), HandRows (from the GroupHosts of other
+//       Balancer of its leader), ClusterView, GroupsAlive (from the GroupHosts of other nodes), RoleChanged and
+//       ReplicaState (from RaftNodes), GroupShape and GroupFigures (from their StateMachines), HandRows (from the GroupHosts of other
 //       nodes, and as an answer of StateMachines), RowsTaken, ReadIndexReply, QueryResult, StatusReply, DiskReply,
 //       ProposeReply, MutationResult, RequestFailed, TimerFired
 // Out   HostGroup to PORT_GROUPS; DiskRequest to PORT_LOG_DISK; ReadIndex and Query to the first group
@@ -37,6 +37,7 @@
 #include <string_view>
 
 #include "actors/groups/group_pulse.h"
+#include "actors/groups/replica_watch.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 #include "runtime/disk/disk_call.h"
@@ -56,12 +57,14 @@ class GroupHost final : public Actor {
     static constexpr uint64_t kSplitAgainUs = 500'000;       // What a split or a merge needs is asked for so often.
     static constexpr uint64_t kFiguresEveryUs = 500'000;     // So often the Balancer hears how large groups are.
     static constexpr uint64_t kMoveTimeoutUs = 3'000'000;    // Of one piece of rows.
+    static constexpr uint64_t kHealthSoonUs = 20'000;        // Changes of many replicas are reported together.
+    static constexpr uint64_t kHealthEveryUs = 200'000;      // While some replica does not count.
     static constexpr uint64_t kMoveRestUs = 100'000;         // After one that was not taken.
 
     void receive(Message message, Context& context) override;
 
  private:
-    enum TimerTag : uint32_t { kRetryTimer = 1, kBeatTimer = 2, kOldWordTimer = 3 };
+    enum TimerTag : uint32_t { kRetryTimer = 1, kBeatTimer = 2, kOldWordTimer = 3, kHealthTimer = 20 };
     // What is asked for, one thing after the other.
     enum class Step {
         kLook,     // Which marks there are.
@@ -107,6 +110,13 @@ class GroupHost final : public Actor {
     void tell_peer(const std::string& node, bool up, Context& context);
     void spread_leaders(Context& context);
     void tell_what_is_here(Context& context);
+
+    // For readiness and health: group_host_pulse.cc.
+    bool on_health_message(const Message& message, Context& context);  // False: it is none.
+    void on_replica_state(const Message& message, Context& context);
+    void on_assignments(const Message& answer, Context& context);
+    void report_health_soon(uint64_t delay_us, Context& context);
+    void report_health(Context& context);
 
     // For splits: group_host_split.cc.
     void note_families(const google::protobuf::RepeatedPtrField<pb::Group>& groups);
@@ -164,6 +174,12 @@ class GroupHost final : public Actor {
     uint64_t figures_told_us_ = 0;
     std::map<uint32_t, Handing> handings_;  // Of all groups that are merged, wherever they are.
     std::map<RequestId, ReplyTo> taking_;   // Pieces on their way into the logs of groups here.
+
+    ReplicaWatch watch_;
+    TimerId health_timer_ = 0;
+    RequestId assignments_request_ = 0;
+    pb::ReplicasHere replicas_;     // As last reported.
+    bool awaits_operator_ = false;  // With --rejoin=ask, nothing is rebuilt on a new disk before `cluster rejoin`.
 
     GroupPulse pulse_;
     TimerId beat_ = 0;

@@ -12,8 +12,12 @@ void GroupHost::beat(Context& context) {
     const uint64_t set_us = settings_->raft().election_timeout_max_ms() * 1000;
     const uint64_t timeout_us = set_us == 0 ? kElectionTimeoutUs : set_us;
     beat_ = running_.empty() ? 0 : context.arm_timer(timeout_us / kBeatsInTimeout, kBeatTimer);
+    std::map<std::string, std::vector<uint32_t>> to_wake = watch_.next_to_wake(wanted_);
     for (const auto& [node, neighbour] : pulse_.neighbours()) {
         pb::GroupsAlive alive;
+        if (const auto groups = to_wake.find(node); groups != to_wake.end()) {
+            alive.mutable_leaderless()->Add(groups->second.begin(), groups->second.end());
+        }
         alive.set_led(static_cast<uint32_t>(led_.size()));
         context.send(Address(node, pb::ACTOR_GROUPS), message_of(alive));
     }
@@ -29,7 +33,14 @@ void GroupHost::beat(Context& context) {
 
 void GroupHost::on_groups_alive(const Message& message, Context& context) {
     const std::string& node = message->from_node();
-    if (pulse_.hear(node, message->groups_alive().led(), context.now_us())) tell_peer(node, true, context);
+    if (pulse_.hear(node, message->groups_alive().led(), context.now_us())) return tell_peer(node, true, context);
+    // A node that restarts quickly is never found silent, and a replica without a log cannot call for a leader itself.
+    for (const uint32_t group : message->groups_alive().leaderless()) {
+        if (!led_.contains(group)) continue;
+        pb::PeerUp peer;
+        peer.set_node_id(node);
+        context.send({pb::ACTOR_RAFT, group}, message_of(std::move(peer)));
+    }
 }
 
 // Groups that follow the node may be asleep, and rely on that. A leader goes on trying to reach whom it does not hear.
@@ -56,6 +67,7 @@ void GroupHost::tell_peer(const std::string& node, bool up, Context& context) {
 void GroupHost::on_role_changed(const Message& message, Context& context) {
     const uint32_t group = message->from_instance();
     if (group == 0) first_leader_ = message->role_changed().leader_id();
+    if (group == 0 && !watch_.knows_assignments()) report_health(context);
     if (group == 0 && !first_leader_.empty() && retry_ != 0 && step_ == Step::kConfirm) {  // Who was waited for.
         context.cancel_timer(std::exchange(retry_, 0));
         go_on(context);
@@ -83,10 +95,66 @@ void GroupHost::tell_what_is_here(Context& context) {
     here.set_hosted(static_cast<uint32_t>(running_.size()));
     for (const uint32_t group : led_) here.add_led(group);
     *here.mutable_voters() = voters_;
+    *here.mutable_replicas() = replicas_;
     if (std::string now = here.SerializeAsString(); now != told_) {
         told_ = std::move(now);
         context.send(pb::ACTOR_STATUS, message_of(std::move(here)));
     }
+}
+
+// --- Readiness and health --------------------------------------------------------------------------------------------
+
+bool GroupHost::on_health_message(const Message& message, Context& context) {
+    if (message->has_replica_state()) {
+        on_replica_state(message, context);
+    } else if (message->has_timer_fired() && message->timer_fired().tag() == kHealthTimer) {
+        health_timer_ = 0;
+        report_health(context);
+    } else if (assignments_request_ != 0 && message->reply_to() == assignments_request_) {
+        on_assignments(message, context);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+void GroupHost::on_replica_state(const Message& message, Context& context) {
+    const uint32_t group = message->from_instance();
+    if (group == 0) {
+        awaits_operator_ = message->replica_state().condition() == pb::REPLICA_LOST;
+        return go_on(context);
+    }
+    if (!running_.contains(group)) return;
+    watch_.on_state(group, message->replica_state(), context.now_us());
+    report_health_soon(kHealthSoonUs, context);
+}
+
+void GroupHost::on_assignments(const Message& answer, Context& context) {
+    assignments_request_ = 0;
+    const pb::StatusCode code = answer->query_result().status().code();
+    // A leader from before there were tables refuses the query as unknown.
+    const bool is_final = code == pb::STATUS_OK || code == pb::STATUS_INVALID_ARGUMENT || code == pb::STATUS_EINVAL ||
+                          code == pb::STATUS_EOPNOTSUPP;
+    if (!answer->has_query_result() || !is_final) return report_health_soon(kHealthEveryUs, context);
+    watch_.on_assignments(answer->query_result().groups());
+    report_health(context);
+}
+
+void GroupHost::report_health_soon(uint64_t delay_us, Context& context) {
+    if (health_timer_ == 0) health_timer_ = context.arm_timer(delay_us, kHealthTimer);
+}
+
+void GroupHost::report_health(Context& context) {
+    if (!settings_) return;
+    if (!watch_.knows_assignments() && assignments_request_ == 0 && !first_leader_.empty()) {
+        pb::Query query;
+        query.mutable_list_groups();
+        const Address leader(first_leader_ == settings_->node_id() ? "" : first_leader_, pb::ACTOR_FILES);
+        assignments_request_ = context.ask(leader, message_of(std::move(query)), kConfirmTimeoutUs);
+    }
+    replicas_ = watch_.report(wanted_, known_index_, context.now_us());
+    tell_what_is_here(context);
+    if (watch_.knows_assignments() && watch_.changes_with_time()) report_health_soon(kHealthEveryUs, context);
 }
 
 }  // namespace sandstore

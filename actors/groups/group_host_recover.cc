@@ -42,7 +42,7 @@ void GroupHost::end_former_lives(const google::protobuf::RepeatedPtrField<pb::Gr
 
 bool GroupHost::may_go_on(Context& context) {
     if (!was_confirmed_ && old_word_ == 0) old_word_ = context.arm_timer(kOldWordUs, kOldWordTimer);
-    return was_confirmed_;
+    return was_confirmed_ && !awaits_operator_;
 }
 
 // Only this node had it at that entry; others came later.

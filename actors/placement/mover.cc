@@ -99,6 +99,11 @@ void Mover::on_role_changed(const pb::RoleChanged& role, Context& context) {
 }
 
 void Mover::on_configuration_changed(const pb::ConfigurationChanged& change, Context& context) {
+    const pb::RaftConfiguration& before = configuration_.configuration();
+    if (members_of(before) != members_of(change.configuration()) ||
+        !std::ranges::equal(before.leaving(), change.configuration().leaving())) {
+        report_.set_outdated(true);
+    }
     configuration_ = change;
     nodes_.set_configuration(change.configuration());
     begin_anew(kSoonUs, context);
@@ -120,7 +125,10 @@ void Mover::on_chunk_stats(const pb::ChunkStats& stats, Context& context) {
     const auto disks_out = [](const pb::ChunkStats& of) {
         return std::ranges::count_if(of.disks(), [](const auto& disk) { return !disk.problem().empty(); });
     };
-    if (disks_out(stats) > disks_out(before)) return begin_anew(kEarlyRoundUs, context);
+    if (disks_out(stats) > disks_out(before)) {
+        report_.set_outdated(true);
+        return begin_anew(kEarlyRoundUs, context);
+    }
     if (stats.scrub().damaged() > before.scrub().damaged()) on_earlier_chunks(context);
 }
 
@@ -129,6 +137,8 @@ void Mover::on_peer(const std::string& node, bool up, Context& context) {
     nodes_.set_up(node, up);
     if (up) {
         up_.insert(node);
+        // It may have come back with an empty disk.
+        if (members_of(configuration_.configuration()).contains(node)) report_.set_outdated(true);
         away_since_us_.erase(node);
     } else {
         up_.erase(node);

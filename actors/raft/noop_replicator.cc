@@ -173,6 +173,7 @@ void NoOpReplicator::on_log_persisted(const pb::LogPersisted& persisted, Context
             context.send({listener, context.self().instance}, message_of(pb::RoleChanged(role)));
         }
         context.send(pb::ACTOR_GROUPS, message_of(std::move(role)));
+        if (context.self().instance != 0) context.send(pb::ACTOR_GROUPS, message_of(pb::ReplicaState()));
     }
     pump(context);
 }

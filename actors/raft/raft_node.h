@@ -25,6 +25,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <unordered_map>
 #include <vector>
 
@@ -77,6 +78,7 @@ class RaftNode final : public Actor {
     void answer_reads(const RaftEffects& effects, Context& context);
     void send_held(Context& context);
     void announce_role(Context& context);
+    void announce_condition(Context& context);
     void announce_configuration(Context& context);
     void log_role(Context& context);
     void log_members(Context& context);
@@ -181,6 +183,8 @@ class RaftNode final : public Actor {
     std::map<RequestId, std::string> reads_for_peers_;
     TimerId tick_ = 0;
     uint64_t tick_at_us_ = 0;
+    // The fields of the last ReplicaState.
+    std::tuple<pb::ReplicaCondition, bool, bool> announced_condition_{pb::REPLICA_STARTING, false, false};
     pb::RoleChanged announced_;
     std::string told_members_;  // In the log of the node.
     // Since this start, a configuration in the Raft log has included this node.

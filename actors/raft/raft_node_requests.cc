@@ -1,6 +1,7 @@
 // RaftNode: reads, and what operators ask.
 #include "actors/raft/raft_node.h"
 #include "runtime/message_of.h"
+#include "runtime/replica_condition.h"
 
 namespace sandstore {
 
@@ -164,6 +165,29 @@ pb::RaftPeerStatus::State state_of(const Progress& progress) {
 }
 
 }  // namespace
+
+// The root group's status is polled instead. Its condition concerns the GroupHost only while a rejoin needs an operator.
+void RaftNode::announce_condition(Context& context) {
+    if (context.self().instance == 0 && !core_->options().ask_to_rejoin) return;
+    const std::string& self = core_->options().node_id;
+    const Configuration& members = core_->configuration();
+    const pb::Standing& standing = core_->standing();
+    const uint64_t committed = core_->follows() ? standing.commit_index() : 0;
+    const bool has_leader = core_->is_leader() || core_->follows();
+    const pb::ReplicaCondition condition = condition_of({
+        .votes = members.is_voter(self) && !core_->is_removed(),
+        .lost_promises = core_->has_forgotten() || members.is_rejoining(self) || core_->owed_index() != 0,
+        .has_leader = has_leader,
+        .entries_behind = committed - std::min(committed, std::max(standing.match_index(), core_->commit_index())),
+    });
+    const std::tuple now(condition, core_->is_disk_full(), has_leader);
+    if (std::exchange(announced_condition_, now) == now) return;
+    pb::ReplicaState state;
+    state.set_condition(condition);
+    state.set_disk_full(core_->is_disk_full());
+    state.set_has_leader(has_leader);
+    context.send(pb::ACTOR_GROUPS, message_of(state));
+}
 
 void RaftNode::on_status_request(const Message& message, Context& context) {
     pb::RaftStatus status;

@@ -14,6 +14,7 @@ namespace {
 
 constexpr uint32_t kTagMetrics = 1;
 constexpr uint64_t kMetricsIntervalUs = 1'000'000;
+constexpr uint64_t kRangeGaugesEverySeconds = 10;  // The leader asks all nodes for them.
 
 }  // namespace
 
@@ -64,6 +65,8 @@ void StatusService::receive(Message message, Context& context) {
             return on_state_hash(std::move(message), context);
         case pb::Envelope::kClusterStatus:
             return on_cluster_status(std::move(message), context);
+        case pb::Envelope::kGroupsReport:
+            return on_groups_report(std::move(message), context);
         case pb::Envelope::kRequestFailed:
             return on_request_failed(std::move(message), context);
         case pb::Envelope::kTimerFired:
@@ -83,6 +86,7 @@ void StatusService::on_start_status(Message message, Context& context) {
     started_at_us_ = context.now_us();
     raft_gauges_.start(context.metrics());
     count_peers(context);
+    set_range_gauges({}, context);
     watch_.on_start(config_.node_id(), config_.version(), context);
     context.arm_timer(kMetricsIntervalUs, kTagMetrics);
 }
@@ -190,7 +194,26 @@ void StatusService::on_timer_fired(Message message, Context& context) {
     if (booted()) {
         ask(pb::ACTOR_RAFT, message_of(pb::RaftStatusRequest()), kLocalTimeoutUs, {Question::kMetrics, 0, ""}, context);
     }
+    if (last_raft_.role() != pb::RoleChanged::LEADER) {
+        if (std::exchange(seconds_led_, 0) > 0) set_range_gauges({}, context);
+    } else if (++seconds_led_ % kRangeGaugesEverySeconds == 0) {
+        gather(std::nullopt, {}, context);
+    }
     context.arm_timer(kMetricsIntervalUs, kTagMetrics);
+}
+
+void StatusService::set_range_gauges(const pb::GroupsReport& report, Context& context) {
+    const auto set = [&](const char* name, const char* help, uint64_t count) {
+        context.metrics().gauge(name, help).set(static_cast<double>(count));
+    };
+    set("sandstore_ranges_unavailable", "On the leader: table and bucket ranges without a majority.",
+        report.unavailable().count());
+    set("sandstore_ranges_refusing_writes", "On the leader: ranges whose majority has no disk space.",
+        report.refusing_writes().count());
+    set("sandstore_ranges_under_replicated", "On the leader: ranges with too few replicas in sync.",
+        report.under_replicated().count());
+    set("sandstore_ranges_exposed", "On the leader: ranges whose majority is avoidably in one rack or zone.",
+        report.exposed().count());
 }
 
 }  // namespace sandstore

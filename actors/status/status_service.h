@@ -15,12 +15,12 @@
 //      CopiesReport          from the Mover, where this node leads.
 //      GroupsHere            from GroupHost.
 //      PeerUp, PeerDown      from PORT_TRANSPORT.
-//      RaftStatus, StateHash, ClusterStatus (or RequestFailed): answers to its own requests; MembershipChanged,
-//                            StatusReply, SnapshotSaved: to those of operators.
+//      RaftStatus, StateHash, ClusterStatus, GroupsReport (or RequestFailed): answers to its own requests;
+//                            MembershipChanged, StatusReply, SnapshotSaved: to those of operators.
 //      TimerFired            metrics are due.
 // Out: ClusterStatus         the answer; exactly one for each request.
 //      RaftStatusRequest     to RaftNode; StateHashRequest to StateMachine; ClusterStatusRequest with `local` to the
-//                            StatusService of each other member.
+//                            StatusService of each other member; then GroupsCensus to the leader's Balancer.
 //
 // A node that does not answer in time is a line with up = false and the reason. Leader and term are those of the node
 // that says it leads in the highest term. Persists nothing, decides nothing. What the node did and what happened to it
@@ -28,6 +28,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -51,12 +52,13 @@ class StatusService final : public Actor {
  private:
     // One ClusterStatusRequest in progress.
     struct Gathering {
-        ReplyTo requester;
+        std::optional<ReplyTo> requester;  // Nothing: it is for the leader's own gauges.
         bool local = false;
+        std::optional<pb::GroupsReport> groups;
         std::map<std::string, pb::NodeStatus> nodes;  // By id.
         size_t unanswered = 0;
     };
-    enum class Question { kRaft, kStateHash, kNode, kMetrics };
+    enum class Question { kRaft, kStateHash, kNode, kGroups, kMetrics };
     struct Asked {
         Question question;
         uint64_t gathering;  // 0 for metrics.
@@ -78,6 +80,7 @@ class StatusService final : public Actor {
     void on_raft_status(Message message, Context& context);
     void on_state_hash(Message message, Context& context);
     void on_cluster_status(Message message, Context& context);
+    void on_groups_report(Message message, Context& context);
     void on_request_failed(Message message, Context& context);
     void on_timer_fired(Message message, Context& context);
 
@@ -87,6 +90,9 @@ class StatusService final : public Actor {
     std::string standing_of(const pb::RaftStatus& raft) const;
     pb::NodeStatus own_line(const pb::ClusterStatusRequest& request, Context& context) const;
     pb::NodeStatus line_of(const pb::Member& member) const;
+    void gather(std::optional<ReplyTo> requester, const pb::ClusterStatusRequest& request, Context& context);
+    bool ask_for_groups(uint64_t id, Gathering& gathering, Context& context);
+    void set_range_gauges(const pb::GroupsReport& report, Context& context);
     void ask_self(uint64_t id, Gathering& gathering, bool state_hash, Context& context);
     void ask_others(uint64_t id, Gathering& gathering, const pb::ClusterStatusRequest& wanted, Context& context);
     void ask(const Address& to, Message question, uint64_t timeout_us, Asked asked, Context& context);
@@ -116,6 +122,7 @@ class StatusService final : public Actor {
     ChangeWatch watch_;
     StatusHistory history_;
     pb::RaftStatus last_raft_;  // As of the last second.
+    uint64_t seconds_led_ = 0;
     uint64_t next_gathering_ = 1;
     std::map<uint64_t, Gathering> gatherings_;
     std::map<RequestId, Asked> asked_;

@@ -13,6 +13,8 @@ namespace {
 
 constexpr uint64_t kStateHashTimeoutUs = 2'000'000;  // Walks the whole state.
 constexpr uint64_t kNodeTimeoutUs = 500'000;
+constexpr uint64_t kGroupsTimeoutUs = 1'000'000;
+constexpr uint32_t kGroupsReportLevel = 10;  // A program that supports this feature level answers a GroupsCensus.
 constexpr size_t kGatheringsMax = 64;
 constexpr uint64_t kChunksSilentMaxUs = 15'000'000;  // It speaks every few seconds, if its disk answers.
 
@@ -27,9 +29,14 @@ void StatusService::on_cluster_status_request(Message message, Context& context)
             make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many concurrent status requests: try again in a moment");
         return context.reply(requester, message_of(std::move(busy)));
     }
+    gather(requester, request, context);
+}
+
+void StatusService::gather(std::optional<ReplyTo> requester, const pb::ClusterStatusRequest& request,
+                           Context& context) {
     const uint64_t id = next_gathering_++;
     Gathering& gathering = gatherings_[id];
-    gathering.requester = requester;
+    gathering.requester = std::move(requester);
     gathering.local = request.local();
     gathering.nodes[self_id()] = own_line(request, context);
     // Held until all are asked, so that it cannot finish half way.
@@ -63,7 +70,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
             str_cat("the chunk store has not responded for ", silent_us / 1'000'000, " s"));
     }
     if (!repair_state_.problem().empty()) *line.mutable_repair() = repair_state_;
-    if (groups_here_.hosted() > 0) *line.mutable_groups() = groups_here_;
+    if (groups_here_.hosted() > 0 || groups_here_.has_replicas()) *line.mutable_groups() = groups_here_;
     if (copies_report_.rounds() > 0) *line.mutable_copies_report() = copies_report_;
     if (history_.newest() != nullptr) *line.mutable_figures() = *history_.newest();
     history_.copy_newest(request.samples_max(), &line);
@@ -103,6 +110,37 @@ void StatusService::ask_others(uint64_t id, Gathering& gathering, const pb::Clus
             state_hash ? kNodeTimeoutUs + kStateHashTimeoutUs : kNodeTimeoutUs, {Question::kNode, id, member_id},
             context);
     }
+}
+
+// What the nodes have just said about their replicas is judged against the leader's list of groups, so no verdict
+// rests on a report from before a node's restart.
+bool StatusService::ask_for_groups(uint64_t id, Gathering& gathering, Context& context) {
+    if (gathering.local || gathering.groups) return false;
+    const pb::NodeStatus* leader = nullptr;
+    pb::GroupsCensus census;
+    for (const auto& [node_id, line] : gathering.nodes) {
+        if (!line.up()) continue;
+        const bool leads = line.raft().role() == pb::RoleChanged::LEADER;
+        if (leads && (leader == nullptr || line.raft().term() >= leader->raft().term())) leader = &line;
+        pb::GroupsCensus::Node* node = census.add_nodes();
+        node->set_node_id(node_id);
+        node->set_disk_slow(line.raft().disk_slow());
+        const bool is_earlier_release = line.has_raft() && line.raft().feature_level() < kGroupsReportLevel;
+        if (line.groups().has_replicas() || !is_earlier_release) *node->mutable_replicas() = line.groups().replicas();
+    }
+    if (leader == nullptr || leader->raft().feature_level() < kGroupsReportLevel) return false;
+    gathering.groups.emplace();
+    ++gathering.unanswered;
+    ask(Address(leader->id() == self_id() ? "" : leader->id(), pb::ACTOR_BALANCER), message_of(std::move(census)),
+        kGroupsTimeoutUs, {Question::kGroups, id, leader->id()}, context);
+    return true;
+}
+
+void StatusService::on_groups_report(Message message, Context& context) {
+    Asked asked;
+    if (!take_asked(message, &asked)) return context.unexpected(message);
+    gatherings_[asked.gathering].groups = std::move(*message->mutable_groups_report());
+    count_answer(asked.gathering, context);
 }
 
 void StatusService::ask(const Address& to, Message question, uint64_t timeout_us, Asked asked, Context& context) {
@@ -191,6 +229,9 @@ void StatusService::on_request_failed(Message message, Context& context) {
     if (asked.question == Question::kNode) {
         line.set_up(false);
         line.set_detail(why);
+    } else if (asked.question == Question::kGroups) {
+        gatherings_[asked.gathering].groups->set_problem(
+            str_cat("the state of tables and buckets is unknown: ", asked.node_id, ": ", why));
     } else {
         const char* actor = asked.question == Question::kRaft ? "raft" : "state machine";
         line.set_detail(str_cat(line.detail(), line.detail().empty() ? "" : "; ", actor, ": ", why));
@@ -200,12 +241,18 @@ void StatusService::on_request_failed(Message message, Context& context) {
 
 void StatusService::count_answer(uint64_t id, Context& context) {
     const auto gathering = gatherings_.find(id);
-    if (--gathering->second.unanswered > 0) return;
+    if (--gathering->second.unanswered > 0 || ask_for_groups(id, gathering->second, context)) return;
     finish(std::move(gatherings_.extract(gathering).mapped()), context);
 }
 
 void StatusService::finish(Gathering gathering, Context& context) {
+    if (!gathering.requester) {
+        const bool is_known = gathering.groups && gathering.groups->problem().empty();
+        if (is_known && seconds_led_ > 0) set_range_gauges(*gathering.groups, context);
+        return;
+    }
     pb::ClusterStatus answer;
+    if (gathering.groups) *answer.mutable_groups() = std::move(*gathering.groups);
     answer.mutable_status()->set_code(pb::STATUS_OK);
     answer.set_cluster_id(cluster_id_);
     answer.set_voters(config_.voters());
@@ -229,7 +276,7 @@ void StatusService::finish(Gathering gathering, Context& context) {
         *answer.add_nodes() = std::move(line);
     }
     if (leading_term > 0) answer.set_term(leading_term);
-    context.reply(gathering.requester, message_of(std::move(answer)));
+    context.reply(*gathering.requester, message_of(std::move(answer)));
 }
 
 }  // namespace sandstore

@@ -64,6 +64,7 @@ std::string remarks(const pb::NodeStatus& node) {
     const pb::RaftStatus& raft = node.raft();
     const std::string not_ready = not_ready_remark(node);
     say(!not_ready.empty(), not_ready);
+    say(node.memory().full(), "at its memory limit");
     say(!node.repair().problem().empty(), node.repair().problem());
     for (const pb::ChunkDiskStats& disk : node.chunks().disks()) {
         say(!disk.problem().empty(), str_cat("disk ", disk.directory(), " is out of service"));
@@ -157,6 +158,7 @@ void print_status(const pb::ClusterStatus& status) {
     if (const std::string hint = feature_hint(status); !hint.empty()) std::printf("\n%s\n", hint.c_str());
     if (const Verdict verdict = cluster_serves(status); !verdict.yes) std::printf("\n%s\n", verdict.why.c_str());
     if (const Verdict verdict = copies_are_intact(status); !verdict.yes) std::printf("\n%s\n", verdict.why.c_str());
+    for (const std::string& warning : warnings(status)) std::printf("\nwarning: %s\n", warning.c_str());
     for (const std::string& line : repair_lines(status)) std::printf("%s\n", line.c_str());
 }
 

@@ -75,7 +75,8 @@ class ClusterOperator {
     std::string begin_leaving(const std::string& node);
     // `stuck`: why not all can be moved; then it has stopped waiting.
     std::string await_moved(const std::string& node, std::string* stuck);
-    std::string await_tables_moved(const std::string& node);
+    // Until no kind of data is left on the node, which may be down. Does nothing if `stuck` is set already.
+    std::string await_drained(const std::string& node, std::string* stuck);
     std::string say_what_is_lost(const std::string& node);
     std::string take_back(const std::string& node);
     std::string give_up_leadership_of(const std::string& node);

@@ -6,6 +6,8 @@
 #include "apps/terminal/progress_bar.h"
 #include "runtime/members.h"
 #include "runtime/text.h"
+#include "services/status/maintenance.h"
+#include "services/status/replicated_data.h"
 #include "services/status/status_json.h"
 
 namespace sandstore {
@@ -16,6 +18,8 @@ constexpr uint64_t kDrainPauseUs = 200'000;
 // In a row, of the leader's, in which no chunk left the node: those that are in danger come first, in rounds of their
 // own.
 constexpr uint64_t kStuckRounds = 8;
+// A range without a majority cannot move. It gets this long to recover.
+constexpr uint64_t kRangeStuckUs = 15'000'000;
 
 bool is_leaving(const pb::RaftConfiguration& configuration, const std::string& node) {
     return std::ranges::count(configuration.leaving(), node) > 0;
@@ -59,7 +63,7 @@ std::string ClusterOperator::move_chunks_off(const std::string& node, bool force
     if (std::string problem = begin_leaving(node); !problem.empty()) return problem;
     std::string stuck;
     if (std::string problem = await_moved(node, &stuck); !problem.empty()) return problem;
-    if (stuck.empty()) return await_tables_moved(node);
+    if (std::string problem = await_drained(node, &stuck); stuck.empty()) return problem;
     const std::string problem = take_back(node);
     return str_cat(node, " was not removed: ", stuck,
                    ". Start the nodes that are down or add a node, or use --force to remove it anyway",
@@ -87,7 +91,7 @@ std::string ClusterOperator::drain(const std::string& node) {
     if (std::string problem = begin_leaving(node); !problem.empty()) return problem;
     std::string stuck;
     if (std::string problem = await_moved(node, &stuck); !problem.empty()) return problem;
-    if (stuck.empty()) return await_tables_moved(node);
+    if (std::string problem = await_drained(node, &stuck); stuck.empty()) return problem;
     return str_cat(
         node, " is not empty: ", stuck,
         ". The drain continues once you start the nodes that are down or add a node; `sandstore cluster drain ", node,
@@ -143,22 +147,33 @@ std::string ClusterOperator::await_moved(const std::string& node, std::string* s
     }
 }
 
-// As the node itself says. Of one that is down the others take over what it had, whenever it is removed.
-std::string ClusterOperator::await_tables_moved(const std::string& node) {
-    while (true) {
-        uint32_t hosted = 0;
-        for (const pb::NodeStatus& line : status_.nodes()) {
-            if (line.id() == node && line.up()) hosted = line.groups().hosted();
+std::string ClusterOperator::await_drained(const std::string& node, std::string* stuck) {
+    uint64_t moving_at_us = calls_.now_us();
+    while (stuck->empty()) {
+        const Verdict drained = is_drained(status_, node);
+        if (drained.yes) break;
+        if (!is_leaving(leader().configuration(), node)) return str_cat("the drain of ", node, " was cancelled");
+        const pb::GroupsReport::Node& ranges = ranges_on(status_, node);
+        std::string awaited;  // A member that is down can be the only possible successor.
+        for (const std::string& down : members_down(status_)) {
+            if (down != node) str_append(&awaited, awaited.empty() ? "; down: " : ", ", down);
         }
-        if (hosted == 0) return "";
-        note(str_cat("moving table replicas off ", node));
+        if (ranges.replicas() > 0) note(str_cat("moving table replicas off ", node, awaited));
+        if (ranges.stuck().count() == 0) moving_at_us = calls_.now_us();
+        const std::string dead = finding_text(ranges.stuck(), "has no majority and cannot be moved");
+        if (calls_.now_us() - moving_at_us >= kRangeStuckUs) {
+            *stuck = str_cat(dead, " (if that data is lost, run `sandstore cluster recover-tables` first)");
+            break;
+        }
+        last_problem_ = dead.empty() ? said_ : dead;
         if (time_is_over()) {
-            return str_cat(out_of_time(str_cat("replicas of ", hosted, " tables are still on ", node)),
+            return str_cat(out_of_time(str_cat(node, " is not empty: ", drained.why)),
                            ". The drain continues; `sandstore cluster drain ", node, " --undo` cancels it");
         }
         calls_.pause(kDrainPauseUs);
         if (std::string problem = look_with_leader(); !problem.empty()) return problem;
     }
+    return "";
 }
 
 std::string ClusterOperator::say_what_is_lost(const std::string& node) {
@@ -167,6 +182,14 @@ std::string ClusterOperator::say_what_is_lost(const std::string& node) {
         if (std::string problem = look_with_leader(); !problem.empty()) return problem;
     }
     note(str_cat("--force: no chunks are moved; ", loss(copies(), node)));
+    const pb::GroupsReport::Node& ranges = ranges_on(status_, node);
+    if (ranges.needed().count() > 0) {
+        note(str_cat("--force: without ", node, ", ", finding_text(ranges.needed(), "has no majority"),
+                     "; run `sandstore cluster recover-tables` afterwards"));
+    } else if (ranges.replicas() > 0) {
+        note(str_cat("--force: ", ranges.replicas(),
+                     " table replicas are rebuilt afterwards; wait until /health is 200"));
+    }
     return "";
 }
 

@@ -112,8 +112,7 @@ std::string verdict_line(const pb::ClusterStatus& status, const TopView& view) {
     if (!view.problem.empty()) {
         return Line(view).add(str_cat("Cannot get the cluster status: ", harmless(view.problem)), Style::kBad).text();
     }
-    Verdict verdict = cluster_serves(status);
-    if (const Verdict intact = copies_are_intact(status); verdict.yes && !intact.yes) verdict = intact;
+    const Verdict verdict = cluster_health(status);
     return Line(view).add(harmless(verdict.why), verdict.yes ? Style::kGood : Style::kBad).text();
 }
 

@@ -18,21 +18,8 @@ bool is_leaving(const pb::NodeStatus& informed, const std::string& node) {
 
 // Why it cannot be removed without a loss. Empty: it can.
 std::string what_keeps(const pb::ClusterStatus& status, const std::string& node) {
-    const pb::NodeStatus& leader = *best_informed(status);
-    const pb::CopiesReport& report = leader.copies_report();
-    if (!is_leaving(leader, node)) return "the node is not drained";
-    if (!report.current() || report.configuration_index() < leader.raft().configuration_index())
-        return "the node's chunks are still being counted";
-    for (const pb::CopiesReport::Node& line : report.nodes()) {
-        if (line.node_id() != node || line.places() == 0) continue;
-        return str_cat(line.places(), " chunks are still on the node", report.problem().empty() ? "" : ": ",
-                       report.problem());
-    }
-    for (const pb::NodeStatus& line : status.nodes()) {
-        if (line.id() == node && line.groups().hosted() != 0)
-            return str_cat(line.groups().hosted(), " table replicas are still on the node");
-    }
-    return "";
+    const Verdict drained = is_drained(status, node);
+    return drained.yes ? "" : drained.why;
 }
 
 Json::Value nodes_of(const pb::ClusterStatus& status) {

@@ -81,9 +81,12 @@ HttpAnswerText readyz_failure(const std::string& error, const QueryParameters& q
 
 HttpAnswerText health(const pb::ClusterStatus& status, const std::string& self, const QueryParameters& query) {
     if (query.contains("maintenance")) return verdict_answer(may_be_stopped(status, self), status, kPreconditionFailed);
-    const Verdict serves = cluster_serves(status);
-    const Verdict intact = copies_are_intact(status);
-    return verdict_answer(serves.yes && !intact.yes ? intact : serves, status, kServiceUnavailable);
+    HttpAnswerText answer = verdict_answer(cluster_health(status), status, kServiceUnavailable);
+    for (const std::string& node : members_down(status)) {
+        str_append(&answer.body, "warning: ", node,
+                   " is down; check /health?maintenance before you stop another node\n");
+    }
+    return answer;
 }
 
 HttpAnswerText health_failure(const std::string& error, const QueryParameters& query) {
@@ -144,8 +147,8 @@ bool question_of(const StatusRoute& route, const QueryParameters& query, pb::Clu
     for (auto name = first; name != last; ++name) {
         if (std::ranges::find(kReadyChecks, name->second) != std::end(kReadyChecks)) continue;
         *error =
-            "unknown check in exclude; expected status, started, leader, acknowledged, applied, disk, chunks or "
-            "deletions";
+            "unknown check in exclude; expected status, started, leader, acknowledged, applied, disk, chunks, "
+            "deletions, tables or memory";
         return false;
     }
     uint32_t seconds = 0, events = 0;

@@ -3,14 +3,12 @@
 #include <algorithm>
 
 #include "runtime/members.h"
-#include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/status/readiness.h"
+#include "services/status/replicated_data.h"
 
 namespace sandstore {
 namespace {
-
-using Names = google::protobuf::RepeatedPtrField<std::string>;
 
 const pb::NodeStatus* find(const pb::ClusterStatus& status, std::string_view id) {
     for (const pb::NodeStatus& node : status.nodes()) {
@@ -19,116 +17,8 @@ const pb::NodeStatus* find(const pb::ClusterStatus& status, std::string_view id)
     return nullptr;
 }
 
-const pb::RaftPeerStatus* find_peer(const pb::NodeStatus& leader, std::string_view id) {
-    for (const pb::RaftPeerStatus& peer : leader.raft().peers()) {
-        if (peer.node_id() == id) return &peer;
-    }
-    return nullptr;
-}
-
 uint64_t behind(uint64_t ahead, uint64_t index) {
     return ahead > index ? ahead - index : 0;
-}
-
-// Why this voter would not acknowledge a write soon; empty when it would.
-std::string hindrance(const pb::ClusterStatus& status, const pb::NodeStatus& leader, const std::string& id) {
-    const pb::NodeStatus* node = find(status, id);
-    if (node == nullptr || !node->up()) return str_cat(id, " is down");
-    if (!node->has_raft()) return str_cat(id, " is not responding");
-    if (node->raft().disk_full()) return str_cat("the disk of ", id, " is full");
-    if (node->raft().disk_slow()) return str_cat("the disk of ", id, " is not responding");
-    const pb::RaftPeerStatus* peer = find_peer(leader, id);
-    if (node->raft().forgot() || (peer != nullptr && peer->forgot())) {
-        return str_cat(id, " lost the storage that held its Raft vote");
-    }
-    if (peer != nullptr && peer->state() == pb::RaftPeerStatus::SNAPSHOT)
-        return str_cat(id, " is receiving a snapshot");
-    const uint64_t has = peer == nullptr ? node->raft().last_index() : peer->match_index();
-    const uint64_t lacks = behind(leader.raft().commit_index(), has);
-    if (lacks > kEntriesBehindMax) return str_cat(id, " is ", lacks, " entries behind");
-    const std::string why = not_ready(*node);
-    return why.empty() ? "" : str_cat(id, " is not ready: ", why);
-}
-
-// A majority of the voters without `leaving` could commit; otherwise the reason.
-std::string no_quorum(const pb::ClusterStatus& status, const pb::NodeStatus& leader, const Names& voters,
-                      std::string_view leaving) {
-    const int needed = voters.size() / 2 + 1;
-    int able = 0;
-    std::string hindrances;
-    for (const std::string& id : voters) {
-        if (id == leaving) continue;
-        const std::string why = hindrance(status, leader, id);
-        able += why.empty();
-        if (!why.empty()) str_append(&hindrances, hindrances.empty() ? "" : ", ", why);
-    }
-    if (able >= needed || planted("quorum-not-needed")) return "";
-    std::string text = leaving.empty() ? "only " : str_cat("without ", leaving, ", only ");
-    str_append(&text, able, " of ", voters.size(), voters.size() == 1 ? " voter" : " voters",
-               leaving.empty() ? (able == 1 ? " is" : " are") : " would be", " up and caught up, and ", needed,
-               needed == 1 ? " is needed" : " are needed");
-    if (!hindrances.empty()) str_append(&text, ": ", hindrances);
-    return text;
-}
-
-const pb::CopiesReport::Node* find_count(const pb::CopiesReport& report, std::string_view id) {
-    for (const pb::CopiesReport::Node& node : report.nodes()) {
-        if (node.node_id() == id) return &node;
-    }
-    return nullptr;
-}
-
-bool is_member(const pb::RaftConfiguration& members, std::string_view id) {
-    return members_of(members).contains(std::string(id));
-}
-
-// Why no chunk can be known to outlive this node; empty when all can. The leader has counted who holds what. Whatever
-// was written since then is on a majority of its copies, and all the nodes that were counted are still there.
-std::string last_copies(const pb::ClusterStatus& status, const pb::NodeStatus& leader, const pb::NodeStatus& node) {
-    // What a member says of its own chunks may be a moment old; the leader counts those that have a place there.
-    const bool holds_none = node.chunks().chunk_count() == 0;
-    if (node.copies() == 0 || (holds_none && !is_member(leader.raft().configuration(), node.id()))) return "";
-    const pb::CopiesReport& report = leader.copies_report();
-    const pb::CopiesReport::Node* own = find_count(report, node.id());
-    if (report.rounds() == 0 || !report.current() || own == nullptr || !own->counted()) {
-        return "chunk replicas are still being counted: try again shortly";
-    }
-    if (node.copies() == 1 && (own->places() > 0 || !holds_none)) {
-        return str_cat("the replication factor is 1, and ", node.id(), " holds the only replica of ",
-                       std::max(own->places(), node.chunks().chunk_count()), " chunks");
-    }
-    if (own->last() > 0) {
-        return str_cat(node.id(), " holds the only reachable intact replica of ", own->last(),
-                       own->last() == 1 ? " chunk" : " chunks");
-    }
-    for (const pb::CopiesReport::Node& other : report.nodes()) {
-        if (!other.counted() || other.node_id() == node.id()) continue;
-        const pb::NodeStatus* line = find(status, other.node_id());
-        // One that was removed has no line any more.
-        if (line != nullptr && !line->up()) {
-            return str_cat(other.node_id(), " went down after chunk replicas were counted: try again shortly");
-        }
-    }
-    return "";
-}
-
-// A new chunk is on a majority of its copies when it is acknowledged: so many nodes must be there that store some.
-std::string no_room_for_copies(const pb::ClusterStatus& status, const pb::NodeStatus& leader,
-                               std::string_view leaving) {
-    const pb::RaftConfiguration& members = leader.raft().configuration();
-    std::set<std::string> nodes = members_of(members);
-    std::erase_if(nodes, [&](const std::string& id) { return std::ranges::count(members.leaving(), id) > 0; });
-    const uint32_t most = std::max(leader.copies(), leader.copies_report().most_copies());
-    const size_t copies = std::min<size_t>(most, nodes.size());
-    const size_t needed = copies / 2 + 1;
-    const auto able = [&](const std::string& id) {
-        const pb::NodeStatus* node = id == leaving ? nullptr : find(status, id);
-        return node != nullptr && node->up() && node->chunks().problem().empty();
-    };
-    const auto count = static_cast<size_t>(std::ranges::count_if(nodes, able));
-    if (copies == 0 || count >= needed || planted("quorum-not-needed")) return "";
-    return str_cat(leaving.empty() ? "only " : str_cat("without ", leaving, ", only "), count, " of ", nodes.size(),
-                   " nodes could store new file data, and ", needed, needed == 1 ? " is needed" : " are needed");
 }
 
 const pb::NodeStatus* leader_of(const pb::ClusterStatus& status) {
@@ -136,32 +26,29 @@ const pb::NodeStatus* leader_of(const pb::ClusterStatus& status) {
     return leader != nullptr && leader->up() && leader->has_raft() ? leader : nullptr;
 }
 
-std::string quorum_problem(const pb::ClusterStatus& status, const pb::NodeStatus& leader, std::string_view leaving) {
-    const pb::RaftConfiguration& members = leader.raft().configuration();
-    const Names& voters = members.voters().empty() ? leader.raft().voters() : members.voters();
-    std::string problem = no_quorum(status, leader, voters, leaving);
-    if (problem.empty() && !members.old_voters().empty()) {
-        problem = no_quorum(status, leader, members.old_voters(), leaving);
-        if (!problem.empty())
-            problem += " (a membership change is in progress and needs a majority of both the old and the new voters)";
+// The first problem that any kind of data has.
+template <typename Question>
+std::string first_problem(const Question& ask) {
+    for (const ReplicatedData* kind : replicated_data()) {
+        if (std::string problem = ask(*kind); !problem.empty()) return problem;
     }
-    return problem.empty() ? no_room_for_copies(status, leader, leaving) : problem;
+    return "";
 }
 
-// Which of its tables' groups would have no majority without this node; empty when all would.
-std::string groups_problem(const pb::ClusterStatus& status, const pb::NodeStatus& leaving) {
-    const auto goes_on = [&](const std::string& id) {
-        const pb::NodeStatus* node = find(status, id);
-        return id != leaving.id() && node != nullptr && node->up() && node->has_raft() && !node->raft().disk_full() &&
-               !node->raft().disk_slow();
-    };
-    for (const pb::GroupsHere::Voters& voters : leaving.groups().voters()) {
-        if (std::ranges::count(voters.nodes(), leaving.id()) == 0) continue;
-        if (2 * std::ranges::count_if(voters.nodes(), goes_on) > voters.nodes_size()) continue;
-        std::string names;
-        for (const std::string& id : voters.nodes()) str_append(&names, names.empty() ? "" : ", ", id);
-        return str_cat("without ", leaving.id(), ", the tables or buckets replicated on ", names,
-                       " would have no majority");
+// Of all kinds, because their repairs run independently.
+std::string under_replication(const LedCluster& cluster) {
+    std::string text;
+    for (const ReplicatedData* kind : replicated_data()) {
+        const std::string problem = kind->under_replicated(cluster);
+        if (!problem.empty()) str_append(&text, text.empty() ? "" : "; ", problem);
+    }
+    return text;
+}
+
+std::string out_of_memory(const LedCluster& cluster) {
+    for (const pb::NodeStatus& node : cluster.status.nodes()) {
+        const std::string why = memory_problem(node);
+        if (!why.empty() && members_of(cluster.members()).contains(node.id())) return str_cat(node.id(), ": ", why);
     }
     return "";
 }
@@ -174,9 +61,8 @@ Verdict may_be_stopped(const pb::ClusterStatus& status, std::string_view node_id
     if (!node->up()) return {true, str_cat(node_id, " is not serving, so it may be stopped")};
     const pb::NodeStatus* leader = leader_of(status);
     if (leader == nullptr) return {false, "the cluster has no leader: do not stop another node"};
-    if (std::string problem = quorum_problem(status, *leader, node_id); !problem.empty()) return {false, problem};
-    if (std::string problem = groups_problem(status, *node); !problem.empty()) return {false, problem};
-    if (std::string problem = last_copies(status, *leader, *node); !problem.empty()) return {false, problem};
+    const auto needs = [&](const ReplicatedData& kind) { return kind.needs({status, *leader}, *node); };
+    if (std::string problem = first_problem(needs); !problem.empty()) return {false, problem};
     if (leader == node) {
         return {true,
                 str_cat(node_id,
@@ -189,25 +75,49 @@ Verdict may_be_stopped(const pb::ClusterStatus& status, std::string_view node_id
 Verdict cluster_serves(const pb::ClusterStatus& status) {
     const pb::NodeStatus* leader = leader_of(status);
     if (leader == nullptr) return {false, "the cluster has no leader"};
-    if (std::string problem = quorum_problem(status, *leader, ""); !problem.empty()) return {false, problem};
+    std::string problem = first_problem([&](const ReplicatedData& kind) {
+        return kind.unavailable({status, *leader});
+    });
+    if (problem.empty()) problem = out_of_memory({status, *leader});
+    if (!problem.empty()) return {false, problem};
     return {true, str_cat("the cluster is available; ", status.leader_id(), " is the leader in term ", status.term())};
 }
 
 Verdict copies_are_intact(const pb::ClusterStatus& status) {
     const pb::NodeStatus* leader = leader_of(status);
-    if (leader == nullptr || leader->copies_report().rounds() == 0) {
-        return {false, "chunk replicas are still being counted: try again shortly"};
+    if (leader == nullptr) return {false, "chunk replicas are still being counted: try again shortly"};
+    const std::string problem = under_replication({status, *leader});
+    if (!problem.empty()) return {false, problem};
+    return {true, str_cat("all ", leader->copies_report().chunks(), " chunks are fully replicated")};
+}
+
+Verdict cluster_health(const pb::ClusterStatus& status) {
+    const Verdict serves = cluster_serves(status);
+    if (!serves.yes) return serves;
+    const Verdict intact = copies_are_intact(status);
+    return intact.yes ? serves : intact;
+}
+
+Verdict is_drained(const pb::ClusterStatus& status, const std::string& node_id) {
+    const pb::NodeStatus* leader = leader_of(status);
+    if (leader == nullptr) return {false, "the cluster has no leader"};
+    if (std::ranges::count(leader->raft().configuration().leaving(), node_id) == 0) {
+        return {false, "the node is not drained"};
     }
-    const pb::CopiesReport& report = leader->copies_report();
-    if (report.fewer() == 0) return {true, str_cat("all ", report.chunks(), " chunks are fully replicated")};
-    std::string text = str_cat(report.fewer(), " of ", report.chunks(), " chunks have fewer than ", report.copies(),
-                               report.copies() == 1 ? " replica" : " replicas");
-    if (report.none() > 0) {
-        str_append(&text, ", and ", report.none(),
-                   " of them have no reachable replica: their data is unreadable until a node with a replica returns");
+    const auto remains = [&](const ReplicatedData& kind) { return kind.remains_on({status, *leader}, node_id); };
+    if (std::string problem = first_problem(remains); !problem.empty()) return {false, problem};
+    return {true, str_cat("no data remains on ", node_id)};
+}
+
+std::vector<std::string> members_down(const pb::ClusterStatus& status) {
+    std::vector<std::string> down;
+    const pb::NodeStatus* leader = leader_of(status);
+    if (leader == nullptr) return down;
+    for (const std::string& id : members_of(leader->raft().configuration())) {
+        const pb::NodeStatus* node = find(status, id);
+        if (node == nullptr || !node->up()) down.push_back(id);
     }
-    if (!report.problem().empty()) str_append(&text, " (", report.problem(), ")");
-    return {false, text};
+    return down;
 }
 
 std::vector<std::string> warnings(const pb::ClusterStatus& status) {
@@ -220,6 +130,11 @@ std::vector<std::string> warnings(const pb::ClusterStatus& status) {
                 "/cluster/maintenance/disable)");
         }
     }
+    if (const pb::NodeStatus* leader = leader_of(status)) {
+        for (const ReplicatedData* kind : replicated_data()) {
+            if (std::string why = kind->exposed({status, *leader}); !why.empty()) found.push_back(std::move(why));
+        }
+    }
     return found;
 }
 
@@ -229,8 +144,9 @@ std::optional<uint64_t> lag_of(const pb::ClusterStatus& status, const pb::NodeSt
     if (std::ranges::count(leader->raft().configuration().hosts(), node.id()) > 0)
         return std::nullopt;  // It has no log.
     if (node.id() == leader->id()) return behind(node.raft().commit_index(), node.raft().applied_index());
-    const pb::RaftPeerStatus* peer = find_peer(*leader, node.id());
-    return behind(leader->raft().last_index(), peer == nullptr ? node.raft().last_index() : peer->match_index());
+    const auto& peers = leader->raft().peers();
+    const auto peer = std::ranges::find(peers, node.id(), &pb::RaftPeerStatus::node_id);
+    return behind(leader->raft().last_index(), peer == peers.end() ? node.raft().last_index() : peer->match_index());
 }
 
 }  // namespace sandstore

@@ -1,5 +1,5 @@
-// May this node be stopped now? Judged from the status of the cluster alone, as far as the nodes know: GET
-// /health?maintenance, the status page and `sandstore status` all say the same.
+// Verdicts on the whole cluster, from its status alone and over all kinds of data (replicated_data.h). The health
+// endpoints, the web console, the REST API and the commands all use these.
 #pragma once
 
 #include <cstdint>
@@ -17,15 +17,25 @@ struct Verdict {
     std::string why;  // A sentence, also for a yes.
 };
 
-// Without this node a majority of the voters must be up and caught up, and no chunk may lose its last healthy copy.
+// Without this node every Raft group must keep a majority that is in sync, and no chunk may lose its last replica.
 Verdict may_be_stopped(const pb::ClusterStatus& status, std::string_view node_id);
 
-// Whether the cluster serves: it has a leader, and a majority of its voters is up and caught up.
+// Whether everything can be written: every Raft group has a majority that is in sync and has disk space, and no member
+// is at its memory limit.
 Verdict cluster_serves(const pb::ClusterStatus& status);
 
-// Whether every chunk has as many intact copies as promised, as the leader counted them on the nodes. A node that is
-// away for less than --repair-delay counts as having its copies; where no node within reach has one, nothing does.
+// Whether all data has as many replicas as promised. A node that is down for less than --repair-delay counts as having
+// its replicas, unless no reachable node has one.
 Verdict copies_are_intact(const pb::ClusterStatus& status);
+
+// Both of the above: the verdict of GET /health.
+Verdict cluster_health(const pb::ClusterStatus& status);
+
+// Whether a draining node, up or down, can be removed because other nodes have taken over all its data.
+Verdict is_drained(const pb::ClusterStatus& status, const std::string& node_id);
+
+// Empty without a leader.
+std::vector<std::string> members_down(const pb::ClusterStatus& status);
 
 // What waits for an operator though the cluster serves.
 std::vector<std::string> warnings(const pb::ClusterStatus& status);

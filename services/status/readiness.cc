@@ -1,5 +1,7 @@
 #include "services/status/readiness.h"
 
+#include <algorithm>
+
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -14,12 +16,16 @@ std::string seconds(uint64_t us) {
 }
 
 // Why the leader cannot count on this node; empty when it can, or leads itself.
-std::string unacknowledged(const pb::RaftStatus& raft) {
+std::string unacknowledged(const std::string& node_id, const pb::RaftStatus& raft) {
     if (raft.removed()) return "this node is no longer a member of the cluster";
     if (raft.forgot()) return "the node lost the storage that held its Raft vote";
+    if (std::ranges::count(raft.configuration().rejoining(), node_id) > 0) {
+        return "the node lost its storage, and is catching up to get its Raft vote back";
+    }
     if (raft.owed_index() != 0)
         return "the node lost log entries that it had acknowledged, and is receiving them again";
     if (raft.role() == pb::RoleChanged::LEADER || raft.leader_id().empty()) return "";
+    if (raft.voters().empty() && raft.first_index() > 0) return "the node has not received the Raft log yet";
     if (raft.leader_silent_us() > kSilenceMaxUs) {
         return str_cat("no contact from the leader for ", seconds(raft.leader_silent_us()));
     }
@@ -41,13 +47,15 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
     const std::string waits = node.detail().empty() ? "the node is still starting" : node.detail();
     const bool led = started && !raft.leader_id().empty();
     const std::string leaderless = node.detail().empty() ? "no leader is known" : node.detail();
-    const std::string unheard = started ? unacknowledged(raft) : waits;
+    const std::string unheard = started ? unacknowledged(node.id(), raft) : waits;
     const bool caught_up = started && raft.applied_index() + kEntriesBehindMax >= raft.commit_index();
     std::string disk;
     if (!started) disk = waits;
-    if (raft.disk_full()) disk = "the disk is full: writes are rejected";
+    const pb::ReplicasHere& replicas = node.groups().replicas();
+    if (raft.disk_full() || !replicas.disk_full().empty()) disk = "the disk is full: writes are rejected";
     if (raft.disk_slow()) disk = "the disk is not responding";
     const std::string& chunks = node.chunks().problem();
+    const std::string memory = memory_problem(node);
     const bool brake = node.repair().deletions_stopped();
     const auto check = [](std::string name, const std::string& problem, const std::string& fine) {
         return ReadyCheck{std::move(name), problem.empty(), problem.empty() ? fine : problem};
@@ -61,12 +69,22 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
         check("disk", disk, "ok"),
         check("chunks", chunks, "ok"),
         {"deletions", true, brake ? node.repair().problem() : "ok", brake},
+        check("tables", started ? replicas.not_ready() : waits, "ok"),
+        {"memory", true, memory.empty() ? "ok" : memory, !memory.empty()},
     };
 }
 
-std::string not_ready(const pb::NodeStatus& node) {
+std::string memory_problem(const pb::NodeStatus& node) {
+    if (!node.memory().full()) return "";
+    constexpr uint64_t kMibBytes = 1 << 20;
+    return str_cat("replicated state is at the memory limit (", node.memory().used_bytes() / kMibBytes, " of ",
+                   node.memory().limit_bytes() / kMibBytes,
+                   " MiB), so writes that add data are refused; delete data or raise the limit");
+}
+
+std::string not_ready(const pb::NodeStatus& node, std::string_view besides) {
     for (const ReadyCheck& check : ready_checks(node)) {
-        if (!check.passed) return check.detail;
+        if (!check.passed && check.name != besides) return check.detail;
     }
     return "";
 }

@@ -1,6 +1,6 @@
 // Whether a node is of use: the one rule behind /readyz, /health, /health?maintenance, the status page, `sandstore
-// status`, `cluster members` and `top`. A node is ready when its leader has its acknowledgements up to now, and its log
-// and its chunk store take writes. Judged from what the node says of itself (its line of the status), to which its
+// status`, `cluster members` and `top`. A node is ready when its leader has its acknowledgements up to now, its table
+// replicas are in sync, and its log and its chunk store take writes. Judged from what the node says of itself (its line of the status), to which its
 // leader adds with each heartbeat what it has heard of the node.
 #pragma once
 
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "messages/cluster.pb.h"
+#include "runtime/replica_condition.h"
 
 namespace sandstore {
 
@@ -21,19 +22,19 @@ struct ReadyCheck {
 };
 
 // In the order in which they are told.
-inline constexpr std::string_view kReadyChecks[] = {"status",  "started", "leader", "acknowledged",
-                                                    "applied", "disk",    "chunks", "deletions"};
+inline constexpr std::string_view kReadyChecks[] = {"status", "started", "leader",    "acknowledged", "applied",
+                                                    "disk",   "chunks",  "deletions", "tables",       "memory"};
 
 // Of a node's own line, `up` or not.
 std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node);
 
-// Why the node is not ready, a part of a sentence; empty when it is.
-std::string not_ready(const pb::NodeStatus& node);
+// Why the node is not ready, a part of a sentence; empty when it is. The check named `besides` is left out.
+std::string not_ready(const pb::NodeStatus& node, std::string_view besides = "");
 
 // The same for a table in which its detail stands anyway: "not ready: ..."; empty also when it is down.
 std::string not_ready_remark(const pb::NodeStatus& node);
 
-// Entries behind that a node makes up for in a moment.
-inline constexpr uint64_t kEntriesBehindMax = 1000;
+// Empty unless the node is at its memory limit. Such a node stays ready, because it serves reads and deletes.
+std::string memory_problem(const pb::NodeStatus& node);
 
 }  // namespace sandstore

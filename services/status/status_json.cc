@@ -111,6 +111,8 @@ Json::Value copies_json(const pb::CopiesReport& report) {
     json["promised"] = report.copies();
     json["fewer"] = number(report.fewer());
     json["none"] = number(report.none());
+    json["exposed_chunks"] = number(report.exposed_chunks());
+    json["exposed_stripes"] = number(report.exposed_stripes());
     json["problem"] = report.problem();
     json["to_make"] = number(report.copies_to_make());
     json["bytes_to_copy"] = number(report.bytes_to_copy());
@@ -136,6 +138,30 @@ Json::Value copies_json(const pb::CopiesReport& report) {
         line["last"] = number(node.last());
         json["nodes"].append(std::move(line));
     }
+    return json;
+}
+
+Json::Value finding_json(const pb::GroupsReport::Finding& finding) {
+    Json::Value json(Json::objectValue);
+    json["count"] = number(finding.count());
+    Json::Value& examples = json["examples"] = Json::Value(Json::arrayValue);
+    for (const pb::GroupsReport::Range& range : finding.examples()) {
+        Json::Value& line = examples.append(Json::objectValue);
+        line["group"] = range.group();
+        line["of"] = range.table();
+        line["why"] = range.why();
+    }
+    return json;
+}
+
+Json::Value ranges_json(const pb::GroupsReport& report) {
+    Json::Value json(Json::objectValue);
+    json["count"] = number(report.ranges());
+    json["with_node_down"] = number(report.with_node_down());
+    json["unavailable"] = finding_json(report.unavailable());
+    json["refusing_writes"] = finding_json(report.refusing_writes());
+    json["under_replicated"] = finding_json(report.under_replicated());
+    json["exposed"] = finding_json(report.exposed());
     return json;
 }
 
@@ -199,7 +225,10 @@ Json::Value node_json(const pb::NodeStatus& node) {
     json["not_ready"] = why_not;
     json["first_index"] = number(node.raft().first_index());
     json["snapshot_index"] = number(node.raft().snapshot_index());
-    json["disk_full"] = node.raft().disk_full();
+    json["disk_full"] = node.raft().disk_full() || !node.groups().replicas().disk_full().empty();
+    json["state_memory_bytes"] = number(node.memory().used_bytes());
+    json["state_memory_limit_bytes"] = number(node.memory().limit_bytes());
+    json["memory_full"] = node.memory().full();
     json["disk_slow"] = node.raft().disk_slow();
     json["repair_problem"] = node.repair().problem();
     json["deletions_stopped"] = node.repair().deletions_stopped();
@@ -298,6 +327,9 @@ Json::Value status_json(const pb::ClusterStatus& status) {
     json["nodes"] = Json::Value(Json::arrayValue);
     json["serves"] = verdict_json(cluster_serves(status));
     json["intact"] = verdict_json(copies_are_intact(status));
+    json["warnings"] = Json::Value(Json::arrayValue);
+    for (const std::string& warning : warnings(status)) json["warnings"].append(warning);
+    if (status.has_groups() && status.groups().problem().empty()) json["ranges"] = ranges_json(status.groups());
     for (const pb::NodeStatus& node : status.nodes()) {
         if (node.id() == status.leader_id()) json["copies"] = copies_json(node.copies_report());
     }

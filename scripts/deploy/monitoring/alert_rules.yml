@@ -51,6 +51,53 @@ groups:
           summary: "{{ $labels.instance }} reports {{ $value }} table Raft groups without a leader"
           description: "Their rows cannot be read or written. Files and other tables are still available."
           runbook: docs/troubleshooting.md#a-table-has-no-leader
+      - alert: SandstoreRangeUnavailable
+        expr: max by (job) (sandstore_ranges_unavailable{job="sandstore"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} table or bucket ranges have no majority"
+          description: "Their keys cannot be read or written. `sandstore status` names them."
+          runbook: docs/troubleshooting.md#a-table-has-no-leader
+      - alert: SandstoreRangeRefusesWrites
+        expr: max by (job) (sandstore_ranges_refusing_writes{job="sandstore"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} table or bucket ranges refuse writes"
+          description: "Their disks are full. Reads and deletes continue."
+          runbook: docs/troubleshooting.md#a-full-disk
+      - alert: SandstoreUnderReplicatedRanges
+        expr: max by (job) (sandstore_ranges_under_replicated{job="sandstore"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} table or bucket ranges are under-replicated"
+          description: "Do not stop another node. `sandstore status` names the replicas that are not in sync."
+          runbook: docs/troubleshooting.md#under-replicated-tables
+      - alert: SandstoreFailureDomainExposed
+        expr: >-
+          max by (job) (sandstore_ranges_exposed{job="sandstore"} + sandstore_stripes_exposed{job="sandstore"} +
+          sandstore_chunks_exposed{job="sandstore"}) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Some data depends on one node, rack or zone"
+          description: "`sandstore status` shows an example and the remedy."
+          runbook: docs/troubleshooting.md#under-replicated-tables
+      - alert: SandstoreMemoryFull
+        expr: sandstore_state_memory_full{job="sandstore"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} is at its memory limit"
+          description: "Writes that add data are refused. Reads and deletes continue."
+          runbook: docs/troubleshooting.md#memory-limit
       - alert: SandstoreTwoLeaders
         expr: sandstore:leaders:count > 1
         for: 1m

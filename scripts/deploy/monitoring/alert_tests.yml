@@ -88,6 +88,70 @@ tests:
       - expr: count(ALERTS{alertname="SandstoreGroupWithoutLeader", alertstate="firing"}) or vector(0)
         eval_time: 13m
         exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreRangeUnavailable
+    interval: 1m
+    input_series:
+      - series: 'sandstore_ranges_unavailable{job="sandstore", instance="node-1"}'
+        values: '0x10 1x50'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreRangeUnavailable", alertstate="firing"}) or vector(0)
+        eval_time: 10m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreRangeUnavailable", alertstate="firing"}) or vector(0)
+        eval_time: 50m
+        exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreRangeRefusesWrites
+    interval: 1m
+    input_series:
+      - series: 'sandstore_ranges_refusing_writes{job="sandstore", instance="node-1"}'
+        values: '0x10 1x50'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreRangeRefusesWrites", alertstate="firing"}) or vector(0)
+        eval_time: 10m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreRangeRefusesWrites", alertstate="firing"}) or vector(0)
+        eval_time: 50m
+        exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreUnderReplicatedRanges
+    interval: 1m
+    input_series:
+      - series: 'sandstore_ranges_under_replicated{job="sandstore", instance="node-1"}'
+        values: '0x10 1x50'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreUnderReplicatedRanges", alertstate="firing"}) or vector(0)
+        eval_time: 10m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreUnderReplicatedRanges", alertstate="firing"}) or vector(0)
+        eval_time: 50m
+        exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreFailureDomainExposed
+    interval: 1m
+    input_series:
+      - series: 'sandstore_ranges_exposed{job="sandstore", instance="node-1"}'
+        values: '0x10 1x50'
+      - series: 'sandstore_stripes_exposed{job="sandstore", instance="node-1"}'
+        values: '0x61'
+      - series: 'sandstore_chunks_exposed{job="sandstore", instance="node-1"}'
+        values: '0x61'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreFailureDomainExposed", alertstate="firing"}) or vector(0)
+        eval_time: 10m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreFailureDomainExposed", alertstate="firing"}) or vector(0)
+        eval_time: 50m
+        exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreMemoryFull
+    interval: 1m
+    input_series:
+      - series: 'sandstore_state_memory_full{job="sandstore", instance="node-1"}'
+        values: '0x10 1x50'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreMemoryFull", alertstate="firing"}) or vector(0)
+        eval_time: 10m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreMemoryFull", alertstate="firing"}) or vector(0)
+        eval_time: 50m
+        exp_samples: [{labels: '{}', value: 1}]
   - name: SandstoreTwoLeaders
     interval: 1m
     input_series:

@@ -192,7 +192,7 @@ function headline() {
       `${known.problem} The data shown is ${duration(seconds)} old. Retrying; open another node's web console ` +
       "for the current state."];
   }
-  const { nodes, leader, term, serves, copies, intact } = known.status;
+  const { nodes, leader, term, serves, copies, intact, ranges, warnings } = known.status;
   const own = nodes.find((node) => node.id === known.self);
   const down = nodes.filter((node) => !node.up).map((node) => node.id);
   if (!leader) {
@@ -215,6 +215,10 @@ function headline() {
     return ["warn", `The cluster is available; failed disk on ${listed(poorer)}`,
       `${leads}. The disk's chunks are being restored from other nodes. Replace the disk.`];
   }
+  if (ranges?.under_replicated.count > 0 || copies?.fewer > 0) {
+    return ["warn", "The cluster is available; some data is under-replicated", `${leads}; ${intact.why}.`];
+  }
+  if (warnings?.length) return ["warn", "The cluster is available, with a warning", `${leads}; ${warnings[0]}`];
   return ["good", "The cluster is available", nodes.length === 1 ? `${leads}; it is the only node.` :
     `${leads}; all ${nodes.length} nodes are up.`];
 }

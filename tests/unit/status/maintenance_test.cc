@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
+
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -163,6 +165,79 @@ TEST(Maintenance, a_node_stays_while_a_group_of_a_table_needs_it) {
     EXPECT_FALSE(may_be_stopped(status, "node-2").yes) << "two need each other";
     voters[0] = "node-5";
     EXPECT_TRUE(may_be_stopped(status, "node-2").yes) << "it has no vote there";
+}
+
+void add_finding(pb::GroupsReport::Finding* finding, uint64_t count, const char* why) {
+    finding->set_count(count);
+    pb::GroupsReport::Range* range = finding->add_examples();
+    range->set_group(7);
+    range->set_table("bucket photos");
+    range->set_why(why);
+}
+
+TEST(Maintenance, every_verdict_follows_the_report_on_ranges) {
+    pb::ClusterStatus status = cluster_of(5);
+    status.mutable_nodes(0)->mutable_raft()->mutable_configuration()->add_leaving("node-5");
+    report_of(status).mutable_nodes(4)->set_places(0);
+    pb::GroupsReport& report = *status.mutable_groups();
+    pb::GroupsReport::Node& fifth = *report.add_nodes();
+    fifth.set_node_id("node-5");
+    EXPECT_TRUE(cluster_health(status).yes);
+    EXPECT_TRUE(is_drained(status, "node-5").yes);
+    fifth.set_replicas(2);
+    EXPECT_EQ(is_drained(status, "node-5").why, "2 table replicas are still on the node");
+    add_finding(fifth.mutable_needed(), 1, "node-4 is down");
+    EXPECT_EQ(may_be_stopped(status, "node-5").why,
+              "without node-5, bucket photos (group 7) would have no majority: node-4 is down");
+    EXPECT_TRUE(may_be_stopped(status, "node-3").yes);
+    add_finding(report.mutable_exposed(), 1, "2 of its 3 replicas are in zone a");
+    EXPECT_TRUE(cluster_health(status).yes);
+    EXPECT_EQ(warnings(status).size(), 1u);
+    add_finding(report.mutable_under_replicated(), 1, "2 of 3 replicas are in sync");
+    EXPECT_TRUE(cluster_serves(status).yes);
+    EXPECT_EQ(cluster_health(status).why, "bucket photos (group 7) is under-replicated: 2 of 3 replicas are in sync");
+    add_finding(report.mutable_refusing_writes(), 3, "the disk of node-2 is full");
+    EXPECT_EQ(cluster_serves(status).why,
+              "bucket photos (group 7) refuses writes: the disk of node-2 is full; likewise 2 more");
+}
+
+TEST(Maintenance, nothing_is_green_while_the_ranges_are_unknown) {
+    pb::ClusterStatus status = cluster_of(3);
+    status.mutable_nodes(0)->mutable_raft()->mutable_configuration()->add_leaving("node-3");
+    status.mutable_groups()->set_problem("no response");
+    EXPECT_EQ(cluster_health(status).why, "no response");
+    EXPECT_EQ(may_be_stopped(status, "node-3").why, "no response");
+    EXPECT_EQ(is_drained(status, "node-3").why, "no response");
+}
+
+TEST(Maintenance, health_waits_for_a_node_that_may_have_lost_its_disk) {
+    const std::function<void(pb::ClusterStatus&)> signs[] = {
+        [](auto& status) { report_of(status).set_outdated(true); },
+        [](auto& status) { status.mutable_nodes(2)->mutable_raft()->set_forgot(true); },
+        [](auto& status) { status.mutable_nodes(0)->mutable_raft()->mutable_configuration()->add_rejoining("node-3"); },
+        [](auto& status) { status.mutable_nodes(2)->mutable_groups()->mutable_replicas()->set_not_ready("starting"); },
+        [](auto& status) {
+            take_down(status, 3);
+            status.mutable_nodes(2)->mutable_founding();  // It responds, but has not started yet.
+        },
+        [](auto& status) {
+            take_down(status, 3);
+            status.mutable_groups()->add_lost_nodes("node-3");
+        },
+    };
+    for (const auto& sign : signs) {
+        pb::ClusterStatus status = cluster_of(3);
+        sign(status);
+        EXPECT_TRUE(cluster_serves(status).yes);
+        EXPECT_FALSE(cluster_health(status).yes) << "sign " << &sign - signs;
+    }
+}
+
+TEST(Maintenance, a_member_at_its_memory_limit_is_named) {
+    pb::ClusterStatus status = cluster_of(3);
+    status.mutable_nodes(1)->mutable_memory()->set_full(true);
+    EXPECT_TRUE(cluster_health(status).why.starts_with("node-2: replicated state is at the memory limit"));
+    EXPECT_TRUE(may_be_stopped(status, "node-2").yes) << "a restart with a higher limit is a way out";
 }
 
 TEST(Maintenance, without_a_leader_nothing_may_be_stopped_and_nothing_serves) {

@@ -1,0 +1,110 @@
+#include "actors/groups/replica_watch.h"
+
+#include <algorithm>
+
+#include "actors/groups/table_label.h"
+#include "runtime/planted.h"
+#include "runtime/replica_condition.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+void ReplicaWatch::expect(uint32_t group, uint64_t now_us) {
+    unsound_[group] = {.condition = pb::REPLICA_STARTING, .since_us = now_us, .was_sound = false};
+    disk_full_.erase(group);
+}
+
+void ReplicaWatch::forget(uint32_t group) {
+    unsound_.erase(group);
+    disk_full_.erase(group);
+}
+
+void ReplicaWatch::on_state(uint32_t group, const pb::ReplicaState& state, uint64_t now_us) {
+    if (state.disk_full()) {
+        disk_full_.insert(group);
+    } else {
+        disk_full_.erase(group);
+    }
+    if (state.condition() == pb::REPLICA_SOUND) {
+        unsound_.erase(group);
+        return;
+    }
+    const Unsound lapsed = {.condition = state.condition(), .since_us = now_us, .was_sound = true};
+    Unsound& replica = unsound_.try_emplace(group, lapsed).first->second;
+    replica.condition = state.condition();
+    replica.needs_leader = !state.has_leader();
+}
+
+const pb::GroupReplica* ReplicaWatch::own_replica(const pb::Group& group) const {
+    const auto own = std::ranges::find(group.replicas(), node_, &pb::GroupReplica::node);
+    return own == group.replicas().end() ? nullptr : &*own;
+}
+
+void ReplicaWatch::on_assignments(const google::protobuf::RepeatedPtrField<pb::Group>& groups) {
+    uint64_t index = 0;
+    for (const pb::Group& group : groups) {
+        if (const pb::GroupReplica* own = own_replica(group)) index = std::max(index, own->since());
+    }
+    assigned_index_ = index;
+}
+
+// Replicas that are created or moved while the node runs do not take it out of a load balancer.
+bool ReplicaWatch::delays_readiness(const pb::Group& group, const Unsound& replica, uint64_t now_us) const {
+    const pb::GroupReplica& own = *own_replica(group);
+    if (own.phase() != pb::GroupReplica::STAYS) return false;
+    if (replica.condition == pb::REPLICA_LOST) return true;
+    if (settled_ || own.since() > assigned_index_.value_or(UINT64_MAX)) return false;
+    return replica.condition != pb::REPLICA_LEADERLESS || now_us - replica.since_us < kLeaderPatienceUs;
+}
+
+pb::ReplicasHere ReplicaWatch::report(const Groups& assigned, uint64_t known_index, uint64_t now_us) {
+    pb::ReplicasHere here;
+    here.set_known_index(known_index);
+    std::map<std::pair<pb::ReplicaCondition, bool>, pb::ReplicasHere::Set> sets;
+    size_t delaying = 0;
+    std::string example;
+    for (const auto& [id, replica] : unsound_) {
+        const auto found = assigned.find(id);
+        if (found == assigned.end() || found->second.gone_at_us() != 0 || planted("assigned-replica-counted")) continue;
+        const pb::Group& group = found->second;
+        const bool is_founder = own_replica(group)->since() == group.created();
+        const bool is_transient = settled_ && replica.condition != pb::REPLICA_LOST &&
+                                  (replica.was_sound || is_founder) && now_us - replica.since_us < kTransientUs;
+        sets[{replica.condition, is_transient}].add_groups(id);
+        if (delays_readiness(group, replica, now_us) && delaying++ == 0) {
+            example = str_cat("the replica of ", table_label(group.name()), " ", condition_text(replica.condition));
+        }
+    }
+    for (auto& [key, set] : sets) {
+        set.set_condition(key.first);
+        set.set_transient(key.second);
+        *here.add_unsound() = std::move(set);
+    }
+    here.mutable_disk_full()->Add(disk_full_.begin(), disk_full_.end());
+    const bool knows_all = assigned_index_ && known_index >= *assigned_index_;
+    settled_ = settled_ || (knows_all && delaying == 0);
+    here.set_settled(settled_);
+    if (delaying > 0) {
+        here.set_not_ready(delaying == 1 ? example : str_cat(delaying, " table replicas are not in sync; ", example));
+    } else if (!settled_) {
+        here.set_not_ready("the node has not learned yet which tables and buckets it holds");
+    }
+    return here;
+}
+
+std::map<std::string, std::vector<uint32_t>> ReplicaWatch::next_to_wake(const Groups& assigned) {
+    std::map<std::string, std::vector<uint32_t>> by_node;
+    auto next = unsound_.upper_bound(woken_last_);
+    for (size_t left = std::min(unsound_.size(), kLeaderlessToldMax); left > 0; --left, ++next) {
+        if (next == unsound_.end()) next = unsound_.begin();
+        woken_last_ = next->first;
+        const auto group = assigned.find(next->first);
+        if (group == assigned.end() || !next->second.needs_leader) continue;
+        for (const pb::GroupReplica& replica : group->second.replicas()) {
+            if (replica.node() != node_) by_node[replica.node()].push_back(next->first);
+        }
+    }
+    return by_node;
+}
+
+}  // namespace sandstore

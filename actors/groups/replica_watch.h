@@ -1,0 +1,70 @@
+// Tracks which of a node's table replicas do not count (runtime/replica_condition.h), for readiness and health.
+// A plain object of the GroupHost. Its size and cost grow only with the number of replicas in trouble.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "messages/groups.pb.h"
+
+namespace sandstore {
+
+class ReplicaWatch {
+ public:
+    using Groups = std::map<uint32_t, pb::Group>;
+
+    // Elections and the start of a new group take less than this, and raise no alarm.
+    static constexpr uint64_t kTransientUs = 5'000'000;
+    // After this long, an intact replica without a leader no longer delays readiness: its range lacks other nodes.
+    static constexpr uint64_t kLeaderPatienceUs = 10'000'000;
+    // Per heartbeat and neighbour.
+    static constexpr size_t kLeaderlessToldMax = 256;
+
+    void set_node(std::string node) { node_ = std::move(node); }
+
+    // The node has been assigned a replica of the group, or has stopped one that it will start again.
+    void expect(uint32_t group, uint64_t now_us);
+    // The replica is no longer assigned to the node.
+    void forget(uint32_t group);
+    void on_state(uint32_t group, const pb::ReplicaState& state, uint64_t now_us);
+
+    // Takes the root leader's list of all groups, read once after the start. Until then the node cannot know whether
+    // it lacks replicas: an emptied disk has no trace of them.
+    void on_assignments(const google::protobuf::RepeatedPtrField<pb::Group>& groups);
+    bool knows_assignments() const { return assigned_index_.has_value(); }
+
+    // `assigned` holds the node's groups as of the root log's entry `known_index`.
+    pb::ReplicasHere report(const Groups& assigned, uint64_t known_index, uint64_t now_us);
+    // Whether later reports can differ without any further event.
+    bool changes_with_time() const { return !settled_ || !unsound_.empty(); }
+
+    // Running replicas that may be waiting for a sleeping leader, by the other nodes of their groups. Successive calls
+    // rotate through them if there are too many.
+    std::map<std::string, std::vector<uint32_t>> next_to_wake(const Groups& assigned);
+
+ private:
+    struct Unsound {
+        pb::ReplicaCondition condition = pb::REPLICA_STARTING;
+        uint64_t since_us = 0;
+        bool was_sound = false;
+        bool needs_leader = false;  // It runs and knows none.
+    };
+
+    const pb::GroupReplica* own_replica(const pb::Group& group) const;
+    bool delays_readiness(const pb::Group& group, const Unsound& replica, uint64_t now_us) const;
+
+    std::string node_;
+    std::map<uint32_t, Unsound> unsound_;
+    std::set<uint32_t> disk_full_;
+    std::optional<uint64_t> assigned_index_;  // The last entry that gave this node a replica before it started.
+    bool settled_ = false;
+    uint32_t woken_last_ = 0;
+};
+
+}  // namespace sandstore

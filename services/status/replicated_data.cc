@@ -1,0 +1,338 @@
+#include "services/status/replicated_data.h"
+
+#include <algorithm>
+#include <array>
+#include <set>
+
+#include "runtime/members.h"
+#include "runtime/planted.h"
+#include "runtime/replica_condition.h"
+#include "runtime/text.h"
+#include "services/status/readiness.h"
+
+namespace sandstore {
+namespace {
+
+using Names = google::protobuf::RepeatedPtrField<std::string>;
+
+// With fewer voters in reach than this, one more loss stops the root group.
+constexpr int kRootVotersWanted = 3;
+constexpr const char* kChunksUncounted = "chunk replicas are still being counted: try again shortly";
+
+const pb::RaftPeerStatus* find_peer(const pb::NodeStatus& leader, std::string_view id) {
+    for (const pb::RaftPeerStatus& peer : leader.raft().peers()) {
+        if (peer.node_id() == id) return &peer;
+    }
+    return nullptr;
+}
+
+// Why the root replica of a node that is up does not count, by its own account or the leader's.
+std::string out_of_sync(const LedCluster& cluster, const pb::NodeStatus& node) {
+    const pb::RaftPeerStatus* peer = find_peer(cluster.leader, node.id());
+    if (node.raft().forgot() || (peer != nullptr && peer->forgot()) ||
+        std::ranges::count(cluster.members().rejoining(), node.id()) > 0) {
+        return str_cat(node.id(), " lost the storage that held its Raft vote");
+    }
+    if (peer != nullptr && peer->owed_index() != 0) return str_cat(node.id(), " lost acknowledged log entries");
+    if (peer != nullptr && peer->state() == pb::RaftPeerStatus::SNAPSHOT) {
+        return str_cat(node.id(), " is receiving a snapshot");
+    }
+    const uint64_t has = peer == nullptr ? node.raft().last_index() : peer->match_index();
+    const uint64_t committed = cluster.leader.raft().commit_index();
+    if (committed > has + kEntriesBehindMax) return str_cat(node.id(), " is ", committed - has, " entries behind");
+    return "";
+}
+
+// Why this voter would not acknowledge a write soon; empty when it would.
+std::string hindrance(const LedCluster& cluster, const std::string& id) {
+    const pb::NodeStatus* node = cluster.find(id);
+    if (node == nullptr || !node->up()) return str_cat(id, " is down");
+    if (!node->has_raft()) return str_cat(id, " is not responding");
+    if (node->raft().disk_full()) return str_cat("the disk of ", id, " is full");
+    if (node->raft().disk_slow()) return str_cat("the disk of ", id, " is not responding");
+    if (std::string why = out_of_sync(cluster, *node); !why.empty()) return why;
+    const std::string why = not_ready(*node, "tables");
+    return why.empty() ? "" : str_cat(id, " is not ready: ", why);
+}
+
+// A majority of the voters without `leaving` could commit; otherwise the reason.
+std::string no_quorum(const LedCluster& cluster, const Names& voters, std::string_view leaving) {
+    const int needed = voters.size() / 2 + 1;
+    int able = 0;
+    std::string hindrances;
+    for (const std::string& id : voters) {
+        if (id == leaving) continue;
+        const std::string why = hindrance(cluster, id);
+        if (why.empty()) ++able;
+        if (!why.empty()) str_append(&hindrances, hindrances.empty() ? "" : ", ", why);
+    }
+    if (able >= needed || planted("quorum-not-needed")) return "";
+    std::string text = leaving.empty() ? "only " : str_cat("without ", leaving, ", only ");
+    const char* verb = able == 1 ? " is" : " are";
+    str_append(&text, able, " of ", voters.size(), voters.size() == 1 ? " voter" : " voters",
+               leaving.empty() ? verb : " would be", " up and caught up, and ", needed,
+               needed == 1 ? " is needed" : " are needed");
+    if (!hindrances.empty()) str_append(&text, ": ", hindrances);
+    return text;
+}
+
+const pb::CopiesReport::Node* find_count(const pb::CopiesReport& report, std::string_view id) {
+    for (const pb::CopiesReport::Node& node : report.nodes()) {
+        if (node.node_id() == id) return &node;
+    }
+    return nullptr;
+}
+
+bool is_member(const pb::RaftConfiguration& members, std::string_view id) {
+    return members_of(members).contains(std::string(id));
+}
+
+// Why no chunk can be known to outlive this node; empty when all can. The leader has counted who holds what. Whatever
+// was written since then is on a majority of its copies, and all the nodes that were counted are still there.
+std::string last_copies(const LedCluster& cluster, const pb::NodeStatus& node) {
+    const pb::NodeStatus& leader = cluster.leader;
+    // What a member says of its own chunks may be a moment old; the leader counts those that have a place there.
+    const bool holds_none = node.chunks().chunk_count() == 0;
+    if (node.copies() == 0 || (holds_none && !is_member(leader.raft().configuration(), node.id()))) return "";
+    const pb::CopiesReport& report = leader.copies_report();
+    const pb::CopiesReport::Node* own = find_count(report, node.id());
+    if (report.rounds() == 0 || !report.current() || own == nullptr || !own->counted()) {
+        return kChunksUncounted;
+    }
+    if (node.copies() == 1 && (own->places() > 0 || !holds_none)) {
+        return str_cat("the replication factor is 1, and ", node.id(), " holds the only replica of ",
+                       std::max(own->places(), node.chunks().chunk_count()), " chunks");
+    }
+    if (own->last() > 0) {
+        return str_cat(node.id(), " holds the only reachable intact replica of ", own->last(),
+                       own->last() == 1 ? " chunk" : " chunks");
+    }
+    for (const pb::CopiesReport::Node& other : report.nodes()) {
+        if (!other.counted() || other.node_id() == node.id()) continue;
+        const pb::NodeStatus* line = cluster.find(other.node_id());
+        // One that was removed has no line any more.
+        if (line != nullptr && !line->up()) {
+            return str_cat(other.node_id(), " went down after chunk replicas were counted: try again shortly");
+        }
+    }
+    return "";
+}
+
+// A new chunk is on a majority of its copies when it is acknowledged: so many nodes must be there that store some.
+std::string no_room_for_copies(const LedCluster& cluster, std::string_view leaving) {
+    const pb::NodeStatus& leader = cluster.leader;
+    const pb::RaftConfiguration& members = leader.raft().configuration();
+    std::set<std::string> nodes = members_of(members);
+    std::erase_if(nodes, [&](const std::string& id) { return std::ranges::count(members.leaving(), id) > 0; });
+    const uint32_t most = std::max(leader.copies(), leader.copies_report().most_copies());
+    const size_t copies = std::min<size_t>(most, nodes.size());
+    const size_t needed = copies / 2 + 1;
+    const auto able = [&](const std::string& id) {
+        const pb::NodeStatus* node = id == leaving ? nullptr : cluster.find(id);
+        return node != nullptr && node->up() && node->chunks().problem().empty();
+    };
+    const auto count = static_cast<size_t>(std::ranges::count_if(nodes, able));
+    if (copies == 0 || count >= needed || planted("quorum-not-needed")) return "";
+    return str_cat(leaving.empty() ? "only " : str_cat("without ", leaving, ", only "), count, " of ", nodes.size(),
+                   " nodes could store new file data, and ", needed, needed == 1 ? " is needed" : " are needed");
+}
+
+// Without a report, in a cluster that is partly on an earlier release: judged only by which nodes are up.
+std::string ranges_need_by_nodes(const LedCluster& cluster, const pb::NodeStatus& leaving) {
+    const auto goes_on = [&](const std::string& id) {
+        const pb::NodeStatus* node = cluster.find(id);
+        return id != leaving.id() && node != nullptr && node->up() && node->has_raft() && !node->raft().disk_full() &&
+               !node->raft().disk_slow();
+    };
+    for (const pb::GroupsHere::Voters& voters : leaving.groups().voters()) {
+        if (std::ranges::count(voters.nodes(), leaving.id()) == 0) continue;
+        if (2 * std::ranges::count_if(voters.nodes(), goes_on) > voters.nodes_size()) continue;
+        std::string names;
+        for (const std::string& id : voters.nodes()) str_append(&names, names.empty() ? "" : ", ", id);
+        return str_cat("without ", leaving.id(), ", the tables or buckets replicated on ", names,
+                       " would have no majority");
+    }
+    return "";
+}
+
+class RootGroupData final : public ReplicatedData {
+ public:
+    std::string unavailable(const LedCluster& cluster) const override { return quorum_problem(cluster, ""); }
+
+    std::string under_replicated(const LedCluster& cluster) const override {
+        const pb::RaftConfiguration& members = cluster.members();
+        for (const std::string& id : members_of(members)) {
+            const pb::NodeStatus* node = cluster.find(id);
+            if (node == nullptr) continue;
+            // It responds, and it is not known yet whether it has kept its data.
+            if (!node->up() && node->has_founding()) return str_cat(id, " is starting");
+            const bool should_vote =
+                std::ranges::count(members.voters(), id) + std::ranges::count(members.rejoining(), id) > 0;
+            if (!should_vote || !node->up() || !node->has_raft()) continue;
+            const std::string why = out_of_sync(cluster, *node);
+            if (!why.empty()) return str_cat("the root group is under-replicated: ", why);
+        }
+        std::string lost;
+        int left = members.voters_size();
+        for (const std::string& id : cluster.status.groups().lost_nodes()) {
+            if (std::ranges::count(members.voters(), id) == 0) continue;
+            str_append(&lost, lost.empty() ? "" : ", ", id);
+            --left;
+        }
+        if (left >= std::min(kRootVotersWanted, members.voters_size())) return "";
+        return str_cat("the root group has ", left, " of ", members.voters_size(), " voters; start or replace ", lost);
+    }
+
+    std::string needs(const LedCluster& cluster, const pb::NodeStatus& node) const override {
+        return quorum_problem(cluster, node.id());
+    }
+
+    // A drained node keeps its vote; the membership change that removes it needs a quorum itself.
+    std::string remains_on(const LedCluster& /*cluster*/, const std::string& /*node_id*/) const override { return ""; }
+
+    std::string exposed(const LedCluster& cluster) const override {
+        const std::string& exposure = cluster.status.groups().voters_exposure();
+        return exposure.empty() ? "" : str_cat("the root group depends on one failure domain: ", exposure);
+    }
+
+ private:
+    static std::string quorum_problem(const LedCluster& cluster, std::string_view leaving) {
+        const pb::RaftConfiguration& members = cluster.members();
+        const Names& voters = members.voters().empty() ? cluster.leader.raft().voters() : members.voters();
+        std::string problem = no_quorum(cluster, voters, leaving);
+        if (!problem.empty() || members.old_voters().empty()) return problem;
+        problem = no_quorum(cluster, members.old_voters(), leaving);
+        if (problem.empty()) return problem;
+        return problem +
+               " (a membership change is in progress and needs a majority of both the old and the new voters)";
+    }
+};
+
+// Replicated chunks and the fragments of stripes, as the leader's Mover has counted them.
+class ChunkData final : public ReplicatedData {
+ public:
+    std::string unavailable(const LedCluster& cluster) const override { return no_room_for_copies(cluster, ""); }
+
+    std::string under_replicated(const LedCluster& cluster) const override {
+        const pb::CopiesReport& report = cluster.leader.copies_report();
+        if (report.rounds() == 0) return kChunksUncounted;
+        if (report.fewer() == 0) return report.outdated() ? kChunksUncounted : "";
+        std::string text = str_cat(report.fewer(), " of ", report.chunks(), " chunks have fewer than ", report.copies(),
+                                   report.copies() == 1 ? " replica" : " replicas");
+        if (report.none() > 0) {
+            str_append(&text, ", and ", report.none(),
+                       " of them have no reachable replica: their data is unreadable until a node with a replica "
+                       "returns");
+        }
+        if (!report.problem().empty()) str_append(&text, " (", report.problem(), ")");
+        return text;
+    }
+
+    std::string needs(const LedCluster& cluster, const pb::NodeStatus& node) const override {
+        const std::string problem = no_room_for_copies(cluster, node.id());
+        return problem.empty() ? last_copies(cluster, node) : problem;
+    }
+
+    std::string remains_on(const LedCluster& cluster, const std::string& node_id) const override {
+        const pb::CopiesReport& report = cluster.leader.copies_report();
+        if (!report.current() || report.configuration_index() < cluster.leader.raft().configuration_index()) {
+            return "the node's chunks are still being counted";
+        }
+        const pb::CopiesReport::Node* count = find_count(report, node_id);
+        if (count == nullptr || count->places() == 0) return "";
+        return str_cat(count->places(), " chunks are still on the node", report.problem().empty() ? "" : ": ",
+                       report.problem());
+    }
+
+    std::string exposed(const LedCluster& cluster) const override { return cluster.leader.copies_report().exposure(); }
+};
+
+// The Raft groups of tables and buckets, as the leader's Balancer has judged them for this status.
+class RangeData final : public ReplicatedData {
+ public:
+    std::string unavailable(const LedCluster& cluster) const override {
+        const pb::GroupsReport& report = cluster.status.groups();
+        const std::string dead = finding_text(report.unavailable(), "has no majority");
+        if (dead.empty()) return finding_text(report.refusing_writes(), "refuses writes");
+        return dead + ". Start the missing nodes, or run `sandstore cluster recover-tables` if their data is lost";
+    }
+
+    std::string under_replicated(const LedCluster& cluster) const override {
+        const pb::GroupsReport& report = cluster.status.groups();
+        if (!report.problem().empty()) return report.problem();
+        std::string text = finding_text(report.under_replicated(), "is under-replicated");
+        return text.empty() ? unready_member(cluster, "") : text;
+    }
+
+    std::string needs(const LedCluster& cluster, const pb::NodeStatus& node) const override {
+        if (!cluster.status.has_groups()) {
+            const std::string problem = ranges_need_by_nodes(cluster, node);
+            return problem.empty() ? unready_member(cluster, node.id()) : problem;
+        }
+        if (!cluster.status.groups().problem().empty()) return cluster.status.groups().problem();
+        const std::string text = finding_text(ranges_on(cluster.status, node.id()).needed(), "would have no majority");
+        return text.empty() ? "" : str_cat("without ", node.id(), ", ", text);
+    }
+
+    // The root group drops a replica only after its successor has caught up and has been given the vote.
+    std::string remains_on(const LedCluster& cluster, const std::string& node_id) const override {
+        if (!cluster.status.groups().problem().empty()) return cluster.status.groups().problem();
+        const pb::NodeStatus* node = cluster.find(node_id);
+        const uint64_t assigned =
+            planted("dead-node-counted-as-drained") ? 0 : ranges_on(cluster.status, node_id).replicas();
+        const uint64_t left = std::max<uint64_t>(assigned, node == nullptr ? 0 : node->groups().hosted());
+        return left == 0 ? "" : str_cat(left, " table replicas are still on the node");
+    }
+
+    std::string exposed(const LedCluster& cluster) const override {
+        return finding_text(cluster.status.groups().exposed(), "depends on one failure domain");
+    }
+
+ private:
+    static std::string unready_member(const LedCluster& cluster, std::string_view besides) {
+        for (const pb::NodeStatus& node : cluster.status.nodes()) {
+            const std::string& why = node.groups().replicas().not_ready();
+            if (why.empty() || node.id() == besides || !is_member(cluster.members(), node.id())) continue;
+            return str_cat(node.id(), " is not ready: ", why);
+        }
+        return "";
+    }
+};
+
+}  // namespace
+
+const pb::NodeStatus* LedCluster::find(std::string_view node_id) const {
+    const auto found = std::ranges::find(status.nodes(), node_id, &pb::NodeStatus::id);
+    return found == status.nodes().end() ? nullptr : &*found;
+}
+
+std::span<const ReplicatedData* const> replicated_data() {
+    static const RootGroupData kRoot;
+    static const RangeData kRanges;
+    static const ChunkData kChunks;
+    static const std::array<const ReplicatedData*, 3> kAll = {&kRanges, &kRoot, &kChunks};
+    return kAll;
+}
+
+std::string finding_text(const pb::GroupsReport::Finding& finding, std::string_view predicate) {
+    if (finding.examples().empty()) return "";
+    const pb::GroupsReport::Range& first = finding.examples(0);
+    std::string text = str_cat(first.table(), " (group ", first.group(), ") ", predicate, ": ", first.why());
+    if (finding.count() == 1) return text;
+    text += "; likewise";
+    for (int i = 1; i < finding.examples_size(); ++i) {
+        str_append(&text, i == 1 ? " " : ", ", finding.examples(i).table(), " (group ", finding.examples(i).group(),
+                   ")");
+    }
+    const uint64_t more = finding.count() - static_cast<uint64_t>(finding.examples_size());
+    if (more > 0) str_append(&text, finding.examples_size() > 1 ? " and " : " ", more, " more");
+    return text;
+}
+
+const pb::GroupsReport::Node& ranges_on(const pb::ClusterStatus& status, std::string_view node_id) {
+    const auto& nodes = status.groups().nodes();
+    const auto found = std::ranges::find(nodes, node_id, &pb::GroupsReport::Node::node_id);
+    return found == nodes.end() ? pb::GroupsReport::Node::default_instance() : *found;
+}
+
+}  // namespace sandstore

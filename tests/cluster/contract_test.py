@@ -1,0 +1,218 @@
+"""The contract of all replicated data: every operator scenario runs against every kind in KINDS.
+
+A new kind of replicated data adds a class here. One cluster holds all kinds at once, as a real one does.
+"""
+import json
+import os
+import shutil
+import sys
+
+from harness import PATIENCE_S, ClusterTest, free_port, main, wait_until
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "s3"))
+from s3_kit import KEY, S3, SECRET, start_with_s3
+
+FLAGS = {"election-timeout": "600", "code-after": "0s", "repair-delay": "10m"}
+LONG_S = 4 * PATIENCE_S
+
+
+def succeed(cluster, *arguments):
+    done = cluster.sandstore(*arguments, timeout=LONG_S)
+    assert done.returncode == 0, f"{' '.join(arguments)}: {done.stderr.decode()}"
+    return done.stdout
+
+
+def s3_of(cluster):
+    return S3(cluster.running()[0].s3_port)
+
+
+def nodes_of_table(cluster, prefix):
+    groups = json.loads(succeed(cluster, "cluster", "groups", "--json"))
+    return [replica["node"] for group in groups if group["table"].startswith(prefix) for replica in group["replicas"]]
+
+
+class RootGroup:
+    """A small file lives in the root group's log."""
+    content = b"inline"
+
+    def write(self, cluster):
+        cluster.put("/small", self.content)
+
+    def read(self, cluster):
+        return cluster.cat("/small")
+
+
+class Chunks:
+    content = os.urandom(300_000)
+
+    def write(self, cluster):
+        cluster.put("/replicated", self.content)
+
+    def read(self, cluster):
+        return cluster.cat("/replicated")
+
+
+class Stripes:
+    content = os.urandom(1 << 20)
+
+    def write(self, cluster):
+        cluster.fs("mkdir", "/cold")
+        cluster.fs("setcoding", "2+1", "/cold")
+        cluster.put("/cold/file", self.content)
+        wait_until("the file is erasure coded", lambda: b"are erasure coded" in cluster.fs("df"))
+
+    def read(self, cluster):
+        return cluster.cat("/cold/file")
+
+
+class Table:
+    content = b"value"
+    named_as = b"table jobs"
+
+    def write(self, cluster):
+        succeed(cluster, "kv", "put", "--table=jobs", "key", self.content.decode())
+
+    def read(self, cluster):
+        return succeed(cluster, "kv", "get", "--table=jobs", "key").strip()
+
+    def nodes(self, cluster):
+        return nodes_of_table(cluster, "jobs")
+
+
+class Bucket:
+    content = os.urandom(50_000)
+    named_as = b"bucket photos"
+
+    def write(self, cluster):
+        s3_of(cluster).ok("PUT", "photos")
+        s3_of(cluster).put("photos/key", self.content)
+
+    def read(self, cluster):
+        return s3_of(cluster).ok("GET", "photos/key").body
+
+    def nodes(self, cluster):
+        return nodes_of_table(cluster, "s3.photos.")
+
+
+KINDS = (RootGroup(), Chunks(), Stripes(), Table(), Bucket())
+
+
+class Contract(ClusterTest):
+    def filled(self, size, **flags):
+        cluster = start_with_s3(self.cluster(size=size, **{**FLAGS, **flags}))
+        cluster.await_feature_level(8)
+        for kind in KINDS:
+            kind.write(cluster)
+        self.await_green(cluster.nodes[0], "/health")
+        return cluster
+
+    def assert_all_is_there(self, cluster):
+        for kind in KINDS:
+            with self.subTest(kind=type(kind).__name__):
+                self.assertEqual(kind.read(cluster), kind.content)
+
+    def await_green(self, node, path):
+        wait_until(f"{path} of {node.node_id} is 200", lambda: node.get(path)[0] == 200, LONG_S)
+
+    @staticmethod
+    def destroy(node):
+        node.kill()
+        shutil.rmtree(node.data_dir)
+
+    @staticmethod
+    def joined(cluster, node_id):
+        node = cluster.join(node_id)
+        node.s3_port = free_port()
+        node.flags.update({"s3-listen": f"127.0.0.1:{node.s3_port}", "root-access-key": KEY, "root-secret-key": SECRET})
+        return node
+
+    def test_disks_are_replaced_in_turn_then_checked_and_backed_up(self):
+        cluster = self.filled(3)
+        for node in cluster.nodes:
+            self.await_green(node, "/health?maintenance")
+            self.destroy(node)
+            node.start()
+            self.await_green(node, "/readyz")
+            self.await_green(node, "/health")
+        self.assert_all_is_there(cluster)
+        succeed(cluster, "fsck")
+        backup = f"{cluster.folder}/backup"
+        succeed(cluster, "backup", "create", backup)
+        for node in cluster.nodes:
+            node.kill()
+        restored = start_with_s3(self.cluster(**FLAGS))
+        restored.await_feature_level(8)
+        succeed(restored, "backup", "restore", backup)
+        self.assert_all_is_there(restored)
+
+    def test_dead_nodes_are_replaced_in_turn(self):
+        cluster = self.filled(3)
+        for number, old in enumerate(list(cluster.nodes), start=4):
+            self.destroy(old)
+            new = self.joined(cluster, f"node-{number}")
+            if number == 5:  # On the same machine and port, under a new id.
+                new.port, new.address = old.port, old.address
+                cluster.nodes.remove(old)
+            new.start()
+            succeed(cluster, "cluster", "replace", old.node_id, new.node_id, new.address)
+            self.assertNotIn(old.node_id, nodes_of_table(cluster, ""))
+        self.assert_all_is_there(cluster)
+
+    def test_a_new_disk_waits_for_the_operator_with_rejoin_ask(self):
+        cluster = self.filled(3, rejoin="ask")
+        first, second, _ = cluster.nodes
+        self.destroy(first)
+        first.start()
+        wait_until("it asks for the operator", lambda: b"lost the storage" in first.get("/readyz")[1])
+        self.assertEqual(second.get("/health")[0], 503)
+        self.assertEqual(second.get("/health?maintenance")[0], 412)
+        succeed(cluster, "cluster", "rejoin", first.node_id)
+        self.await_green(second, "/health?maintenance")
+        self.destroy(second)
+        self.assert_all_is_there(cluster)
+
+    def test_a_lost_majority_is_named_and_a_drain_leaves_nothing(self):
+        cluster = self.filled(5)
+        for kind in (kind for kind in KINDS if hasattr(kind, "nodes")):
+            with self.subTest(kind=type(kind).__name__):
+                first, second, last = (cluster.node(name) for name in kind.nodes(cluster)[:3])
+                first.kill()
+                wait_until("the second node is needed", lambda node=second: node.get("/health?maintenance")[0] == 412)
+                second.kill()
+                cluster.await_leader()
+                code, text = last.get("/health")
+                self.assertEqual(code, 503)
+                self.assertIn(kind.named_as, text)
+                self.assertIn(b"has no majority", text)
+                self.assertEqual(json.loads(last.get("/cluster/health")[1])["status"], "unavailable")
+                self.assertGreater(cluster.status()["ranges"]["unavailable"]["count"], 0)
+                for node in (first, second):
+                    node.start()
+                for node in (first, second):
+                    self.await_green(node, "/readyz")
+                self.await_green(last, "/health")
+        drained = cluster.node(Table().nodes(cluster)[0])
+        succeed(cluster, "cluster", "drain", drained.node_id)
+        self.destroy(drained)
+        self.assertNotIn(drained.node_id, Table().nodes(cluster) + Bucket().nodes(cluster))
+        self.assert_all_is_there(cluster)
+
+    def test_a_cluster_that_grows_is_green_only_with_all_replicas(self):
+        cluster = start_with_s3(self.cluster(size=1, **FLAGS))
+        cluster.await_feature_level(8)
+        kinds = [kind for kind in KINDS if not isinstance(kind, Stripes)]  # One node cannot hold a stripe.
+        for kind in kinds:
+            kind.write(cluster)
+        first = cluster.nodes[0]
+        for number in (2, 3):
+            node = self.joined(cluster, f"node-{number}").start()
+            succeed(cluster, "cluster", "add", node.node_id, node.address)
+        self.await_green(first, "/health")
+        self.destroy(first)
+        for kind in kinds:
+            with self.subTest(kind=type(kind).__name__):
+                self.assertEqual(kind.read(cluster), kind.content)
+
+
+if __name__ == "__main__":
+    main()
