@@ -219,8 +219,9 @@ int cluster_add(int argc, char** argv) {
 int cluster_remove(int argc, char** argv) {
     static const CommandSpec kSpec = spec_of(
         "cluster remove",
-        "Remove a node from the cluster. Its chunks are first moved to other nodes, and a leader transfers leadership. "
-        "After a timeout the chunks continue to move; `sandstore cluster add NODE` cancels the removal.",
+        "Remove a node from the cluster. Its chunks and table replicas are first moved to other nodes, and a leader "
+        "transfers leadership. After a timeout they continue to move; `sandstore cluster add NODE` cancels the "
+        "removal.",
         "sandstore cluster remove NODE [flags]", 1, 1, "NODE", {"force=force_removal"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.remove(words[0], FLAGS_force_removal);
@@ -230,7 +231,7 @@ int cluster_remove(int argc, char** argv) {
 int cluster_replace(int argc, char** argv) {
     static const CommandSpec kSpec = spec_of(
         "cluster replace",
-        "Replace a node. The new node catches up as a learner and the old node's chunks are moved; one membership "
+        "Replace a node. The new node catches up as a learner and the old node's data is moved; one membership "
         "change then promotes the new node and removes the old one.",
         "sandstore cluster replace OLD NEW [HOST:PORT] [flags]", 2, 3, "OLD NEW [HOST:PORT]", {"force=force_removal"});
     return run_change(argc, argv, kSpec, 2, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
@@ -260,8 +261,9 @@ int cluster_demote(int argc, char** argv) {
 int cluster_drain(int argc, char** argv) {
     static const CommandSpec kSpec =
         spec_of("cluster drain",
-                "Move all chunks off a node, for disk maintenance or before removal. The node keeps its membership and "
-                "vote, and receives no chunks until --undo. The drain continues after a timeout or a leader change.",
+                "Move all chunks and table replicas off a node, for disk maintenance or before removal. The node keeps "
+                "its membership and vote, and receives no data until --undo. The drain continues after a timeout or a "
+                "leader change.",
                 "sandstore cluster drain NODE [--undo] [flags]", 1, 1, "NODE", {"undo"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return FLAGS_undo ? cluster.undrain(words[0]) : cluster.drain(words[0]);

@@ -310,7 +310,24 @@ std::string ClusterOperator::rejoin(const std::string& node) {
     std::string problem = change({{Change::REJOIN, node, ""}}, [&](const pb::RaftConfiguration& now) {
         return standing_of(now, node) == Standing::kLearner || !has_forgotten();
     });
-    return problem.empty() ? promote(node) : problem;
+    if (problem.empty()) problem = promote(node);
+    return problem.empty() ? await_tables_rebuilt(node) : problem;
+}
+
+std::string ClusterOperator::await_tables_rebuilt(const std::string& node) {
+    while (true) {
+        if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+        const auto line = std::ranges::find(status_.nodes(), node, &pb::NodeStatus::id);
+        const bool is_up = line != status_.nodes().end() && line->up();
+        last_problem_ = is_up ? line->groups().replicas().not_ready() : str_cat(node, " is down");
+        if (last_problem_.empty()) return "";
+        note(str_cat("rebuilding the table replicas of ", node));
+        if (time_is_over()) {
+            return str_cat(node, " has rejoined, but its tables are not rebuilt yet (", last_problem_,
+                           "); wait until its /readyz returns 200");
+        }
+        calls_.pause(kPauseUs);
+    }
 }
 
 std::string ClusterOperator::replace(const std::string& old_node, const std::string& new_node,

@@ -70,6 +70,7 @@ class ClusterOperator {
     std::string add_host(const std::string& node, const std::string& address);
     std::string add_learner(const std::string& node, const std::string& address);
     std::string await_caught_up(const std::string& node);
+    std::string await_tables_rebuilt(const std::string& node);
     const pb::CopiesReport& copies() const;  // As the leader counted them; after look_with_leader().
     std::string move_chunks_off(const std::string& node, bool force);
     std::string begin_leaving(const std::string& node);
