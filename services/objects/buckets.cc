@@ -120,7 +120,11 @@ Task<BucketPointer> Buckets::read(std::string name, Reading* reading) {
     if (is_at(reading, pb::CONSISTENCY_ONE)) co_return bucket_in(found.rows(0));  // Others must not go by it.
     if (known_.size() >= kKnownMax) known_.clear();
     Known& known = known_[name];
-    if (!known.bucket || known.bucket->version != found.rows(0).version()) known.bucket = bucket_in(found.rows(0));
+    if (!known.bucket || known.bucket->version != found.rows(0).version()) {
+        known.bucket = bucket_in(found.rows(0));
+        // A restore can bring back a deleted bucket with a table of the same name, but in new groups.
+        router_.expire_routes(known.bucket->table());
+    }
     known.asked_us = asked_us;
     known.is_read_ahead = false;
     co_return known.bucket;

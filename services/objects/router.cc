@@ -124,6 +124,10 @@ Task<Message> Router::ask_table(std::string table, std::string row, Message requ
     }
 }
 
+void Router::expire_routes(const std::string& table) {
+    if (const auto found = tables_.find(table); found != tables_.end()) found->second.is_stale = true;
+}
+
 Task<std::vector<pb::Group>> Router::groups(std::string table, bool stale) {
     Message question;
     question->mutable_query()->set_stale(stale);

@@ -53,6 +53,8 @@ class Router {
     Task<Message> ask_root(Message request, pb::StatusCode tolerated = pb::STATUS_OK);
     // A Mutation or Query, for whoever has the row. Throws unless it is OK; NoSuchBucket when there is no such table.
     Task<Message> ask_table(std::string table, std::string row, Message request, Reading* reading = nullptr);
+    // Makes the next request to `table` look up its groups again.
+    void expire_routes(const std::string& table);
     // Once, of any actor of any node. It throws nothing: the reply may be RequestFailed.
     Task<Message> ask_node(std::string node, pb::ActorKind actor, uint32_t group, Message request);
 
