@@ -7,6 +7,7 @@
 #include "apps/common/commands.h"
 #include "apps/common/encryption_flags.h"
 #include "apps/common/subcommands.h"
+#include "runtime/one_line.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -50,6 +51,34 @@ std::string without_slashes(std::string path) {
     return path;
 }
 
+uint32_t default_copies_of(const pb::ClusterStatus& cluster) {
+    uint32_t copies = 1;
+    for (const pb::NodeStatus& node : cluster.nodes()) copies = std::max(copies, node.copies());
+    return copies;
+}
+
+void report_omissions(const pb::BackupHeader& header) {
+    constexpr int kShownMax = 100;
+    for (int i = 0; i < std::min(header.omitted_size(), kShownMax); ++i) {
+        backup_says(str_cat(one_line(header.omitted(i).path()), ": ", one_line(header.omitted(i).reason())));
+    }
+    if (header.omitted().empty()) return;
+    backup_says(str_cat("warning: backup ", header.backup_id(), " lacks ", header.omitted_size(),
+                        " files or objects that could not be read",
+                        header.omitted_size() > kShownMax ? "; `sandstore backup list --json` names all" : ""));
+}
+
+void report_exclusions(const pb::BackupHeader& header) {
+    std::string list;
+    const auto add = [&list](uint64_t count, std::string_view what) {
+        if (count != 0) str_append(&list, list.empty() ? "" : ", ", count, " ", what);
+    };
+    add(header.snapshots(), "directory snapshots");
+    add(header.trash_entries(), "trash entries");
+    add(header.leased_rows(), "rows attached to a lease");
+    if (!list.empty()) backup_says(str_cat("notice: not included in the backup: ", list));
+}
+
 void tell_counts(const pb::BackupHeader& header, const std::vector<pb::BackupEntry>& tables, Json::Value* line) {
     (*line)["directories"] = Json::UInt64(header.directories());
     (*line)["files"] = Json::UInt64(header.files());
@@ -60,6 +89,12 @@ void tell_counts(const pb::BackupHeader& header, const std::vector<pb::BackupEnt
     (*line)["chunk_bytes"] = Json::UInt64(header.chunk_bytes());
     (*line)["new_chunks"] = Json::UInt64(header.new_chunks());
     (*line)["new_chunk_bytes"] = Json::UInt64(header.new_chunk_bytes());
+    Json::Value& omitted = (*line)["omitted"] = Json::Value(Json::arrayValue);
+    for (const pb::BackupOmission& omission : header.omitted()) {
+        Json::Value& added = omitted.append(Json::Value());
+        added["path"] = omission.path();
+        added["reason"] = omission.reason();
+    }
 }
 
 int backup_command(int argc, char** argv) {

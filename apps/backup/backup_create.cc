@@ -1,6 +1,7 @@
 // sandstore backup create.
 #include <gflags/gflags.h>
 #include <json/json.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -8,6 +9,7 @@
 #include <map>
 #include <set>
 
+#include "actors/objects/bucket_name.h"
 #include "apps/backup/backup_directory.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
@@ -26,29 +28,52 @@
 #include "runtime/text.h"
 #include "runtime/version.h"
 
+DEFINE_bool(backup_strict, false, "exit with status 1 if a file or object is lost and therefore not in the backup");
+
 namespace sandstore {
 
 namespace {
 
-constexpr size_t kDamagedShown = 20;
-
-// Everything about the cluster that a backup begins with: the hold is older than the namespace, so every chunk that
-// the namespace names stays.
+// What a backup begins with. The hold is older than the namespace, so it keeps every chunk that the namespace or a
+// later row names.
 struct Snapshot {
+    Snapshot(Client& client, HoldKeeper& hold)
+        : live(client), source({client, exported.state.files(), live, edits, omissions, [&client, &hold] {
+                                    client.run_until([] { return true; }, 0);  // For the renewal of the hold.
+                                    return interrupted() ? ClientStatus(pb::STATUS_EINTR, "interrupted") : hold.keep();
+                                }}) {}
+
+    // Call after `edits` has changed.
+    void restart_walk() {
+        walk = std::make_unique<NamespaceWalk>(exported.state.files(), &edits);
+        header.set_directories(walk->directories());
+        header.set_files(walk->files());
+        header.set_file_bytes(walk->file_bytes());
+        header.set_snapshots(walk->snapshots());
+        header.set_trash_entries(walk->trash_entries());
+    }
+
+    // Records a chunk's failure. Returns false if the failure concerns the whole backup.
+    bool tolerate(const ClientStatus& failure) {
+        lacks_unreachable_data |= failure.code != pb::STATUS_EIO;
+        return failure.code != pb::STATUS_EACCES;
+    }
+
     pb::BackupHeader header;
     ExportedNamespace exported;
+    WalkEdits edits;
+    Omissions omissions;
+    bool lacks_unreachable_data = false;  // Something was omitted that may be readable later.
+    LiveNamespace live;
     ClusterTables source;
     std::unique_ptr<NamespaceWalk> walk;
     std::vector<pb::BackupEntry> tables;  // Into a directory.
 };
 
 ClientStatus take_snapshot(Client& client, HoldKeeper& hold, const pb::ClusterStatus& cluster, Snapshot* snapshot) {
-    const auto go_on = [] { return interrupted() ? ClientStatus(pb::STATUS_EINTR, "interrupted") : ClientStatus(); };
-    if (ClientStatus status = snapshot->source.begin(client, go_on); !status.ok()) return status;
     if (ClientStatus status = hold.take(); !status.ok()) return status;
     if (ClientStatus status = export_namespace(client, &snapshot->exported); !status.ok()) return status;
-    if (ClientStatus status = snapshot->source.check_content(snapshot->exported.state); !status.ok()) return status;
-    snapshot->walk = std::make_unique<NamespaceWalk>(snapshot->exported.state.files());
+    if (ClientStatus status = snapshot->source.begin(); !status.ok()) return status;
     pb::BackupHeader& header = snapshot->header;
     header.set_format(kBackupFormat);
     header.set_cluster_id(cluster.cluster_id());
@@ -56,31 +81,64 @@ ClientStatus take_snapshot(Client& client, HoldKeeper& hold, const pb::ClusterSt
     header.set_applied_index(snapshot->exported.index);
     header.set_term(cluster.term());
     header.set_version(version_text());
-    header.set_directories(snapshot->walk->directories());
-    header.set_files(snapshot->walk->files());
-    header.set_file_bytes(snapshot->walk->file_bytes());
-    header.set_chunks(snapshot->walk->chunks().size());
-    header.set_chunk_bytes(snapshot->walk->chunk_bytes());
+    header.set_default_copies(default_copies_of(cluster));
     return {};
 }
 
-// Names the files that need one of these chunks, as many as are worth reading.
-void tell_affected_files(const Snapshot& snapshot, const std::set<uint64_t>& chunks) {
-    NamespaceWalk walk(snapshot.exported.state.files());
-    EntryChecker paths(walk.chunks());
-    pb::BackupEntry entry;
-    size_t shown = 0;
-    while (walk.next(&entry)) {
-        (void)paths.check(entry);
-        bool affected = false;
-        for (const pb::BackupExtent& extent : entry.extents()) affected |= chunks.contains(extent.chunk());
-        if (!affected) continue;
-        if (++shown > kDamagedShown) return backup_says("and more files");
-        backup_says(str_cat(one_line(paths.path_of(entry)), ": its data cannot be read"));
+constexpr std::string_view kUnreadableData = "its data cannot be read";
+
+// Operators know objects by their keys, not by the paths of their content. A failure leaves only the path.
+void name_unreadable_objects(Client& client, Snapshot& snapshot) {
+    const std::map<std::string, std::string>& reasons = snapshot.omissions.reasons();
+    for (const std::string& name : snapshot.source.names()) {
+        if (bucket_of_table(name).empty()) continue;
+        const std::string prefix = blob_directory(name) + "/";
+        bool is_affected = false;
+        for (auto at = reasons.lower_bound(prefix); at != reasons.end() && at->first.starts_with(prefix); ++at) {
+            is_affected |= at->second == kUnreadableData;
+        }
+        if (!is_affected) continue;
+        Table table(client, name);
+        (void)for_each_row(table, [&](const pb::TableRow& row) {
+            for (const pb::ObjectPart& part : blob_parts_of(row)) {
+                const std::string path = blob_path(name, part.blob());
+                if (!reasons.contains(path) || reasons.at(path) != kUnreadableData) continue;
+                const std::string reason =
+                    str_cat("the content of ", describe_object(name, row.key()), " cannot be read");
+                // The path must stay recorded even if the longer reason does not fit.
+                if (!snapshot.omissions.add(path, reason).ok()) return snapshot.omissions.add(path, "unreadable");
+            }
+            return ClientStatus();
+        });
     }
 }
 
+void record_omissions(Client& client, Snapshot& snapshot) {
+    name_unreadable_objects(client, snapshot);
+    for (const auto& [path, reason] : snapshot.omissions.reasons()) {
+        pb::BackupOmission* omission = snapshot.header.add_omitted();
+        omission->set_path(path);
+        omission->set_reason(reason);
+    }
+    snapshot.header.set_leased_rows(snapshot.source.leased_rows());
+}
+
+// Reports what a finished backup lacks, and returns the exit status.
+int report_gaps(const Snapshot& snapshot) {
+    report_exclusions(snapshot.header);
+    report_omissions(snapshot.header);
+    if (snapshot.lacks_unreachable_data) {
+        return backup_failed("some of that data is on nodes that did not answer; back up again when they are running");
+    }
+    return FLAGS_backup_strict && !snapshot.header.omitted().empty() ? 1 : 0;
+}
+
 // --- Into a directory ------------------------------------------------------------------------------------------------
+
+void count_new_chunk(const pb::BackupChunk& chunk, pb::BackupHeader* header) {
+    header->set_new_chunks(header->new_chunks() + 1);
+    header->set_new_chunk_bytes(header->new_chunk_bytes() + chunk.length());
+}
 
 // The chunks that are not in the directory yet; the others get their checksums.
 std::vector<size_t> missing_chunks(const BackupDirectory& directory, std::vector<pb::BackupChunk>* chunks,
@@ -101,20 +159,21 @@ std::vector<size_t> missing_chunks(const BackupDirectory& directory, std::vector
 }
 
 ClientStatus copy_chunks(BackupDirectory& directory, Client& client, HoldKeeper& hold, Snapshot& snapshot,
-                         std::vector<pb::BackupChunk>* chunks, const std::vector<size_t>& missing) {
+                         std::vector<pb::BackupChunk>* chunks, const std::vector<size_t>& missing,
+                         std::set<uint64_t>* unreadable) {
+    constexpr size_t kFailuresShownMax = 20;
     uint64_t total = 0;
     for (const size_t number : missing) total += (*chunks)[number].length();
     ProgressBar bar("copying", total);
     ChunkStream stream(client, hold, *snapshot.walk, missing);
-    std::set<uint64_t> unreadable;
     uint64_t done = 0;
     while (!stream.at_end()) {
         const size_t number = stream.next_number();
         Result<Payload> bytes = stream.next();
-        if (stream.broken()) return bytes.status();
+        if (stream.broken() || (!bytes.ok() && !snapshot.tolerate(bytes.status()))) return bytes.status();
         if (!bytes.ok()) {
-            backup_says(bytes.text());
-            unreadable.insert(number);
+            if (unreadable->size() < kFailuresShownMax) backup_says(bytes.text());
+            unreadable->insert(number);
             continue;
         }
         if (const int error = directory.write_chunk(&(*chunks)[number], *bytes); error != 0) {
@@ -122,11 +181,45 @@ ClientStatus copy_chunks(BackupDirectory& directory, Client& client, HoldKeeper&
         }
         bar.update(done += bytes->size());
     }
-    if (unreadable.empty()) return {};
-    tell_affected_files(snapshot, unreadable);
-    return ClientStatus(pb::STATUS_EIO,
-                        str_cat(unreadable.size(), " of ", chunks->size(),
-                                " chunks cannot be read, so no backup was created (the readable chunks were copied)"));
+    return {};
+}
+
+// Leaves out every name of the files that need one of these chunks. A file is restored completely or not at all.
+ClientStatus omit_unreadable_files(Snapshot& snapshot, const std::set<uint64_t>& chunks) {
+    EntryChecker paths(snapshot.walk->chunks());
+    std::set<uint64_t> inodes;
+    pb::BackupEntry entry;
+    while (snapshot.walk->next(&entry)) {
+        (void)paths.check(entry);
+        for (const pb::BackupExtent& extent : entry.extents()) {
+            if (chunks.contains(extent.chunk())) inodes.insert(entry.inode());
+        }
+        if (!inodes.contains(entry.inode())) continue;
+        const ClientStatus status = snapshot.omissions.add(paths.path_of(entry), std::string(kUnreadableData));
+        if (!status.ok()) return status;
+    }
+    snapshot.edits.omitted.merge(inodes);
+    return {};
+}
+
+// Copies the chunks of all readable files. `chunks` receives those of the walk, with their checksums.
+ClientStatus save_files(BackupDirectory& directory, Client& client, HoldKeeper& hold, Snapshot& snapshot,
+                        std::vector<pb::BackupChunk>* chunks) {
+    // A round with failures leaves out at least one more file, and the next round finds the other chunks on disk.
+    while (true) {
+        snapshot.restart_walk();
+        *chunks = snapshot.walk->chunks();
+        ClientStatus status;
+        const std::vector<size_t> missing = missing_chunks(directory, chunks, client, hold, &status);
+        std::set<uint64_t> unreadable;
+        if (status.ok()) status = copy_chunks(directory, client, hold, snapshot, chunks, missing, &unreadable);
+        if (!status.ok()) return status;
+        for (const size_t number : missing) {
+            if (!unreadable.contains(number)) count_new_chunk((*chunks)[number], &snapshot.header);
+        }
+        if (unreadable.empty()) return {};
+        if (status = omit_unreadable_files(snapshot, unreadable); !status.ok()) return status;
+    }
 }
 
 bool write_manifest(const BackupDirectory& directory, Snapshot& snapshot, const std::vector<pb::BackupChunk>& chunks,
@@ -177,29 +270,33 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     const std::unique_ptr<BackupDirectory> directory =
         BackupDirectory::open(path, BackupDirectory::Use::kWrite, cluster.cluster_id(), &error);
     if (directory == nullptr) return backup_failed(error);
-    Snapshot snapshot;
     HoldKeeper hold(client);
+    Snapshot snapshot(client, hold);
     ClientStatus status = take_snapshot(client, hold, cluster, &snapshot);
     if (!status.ok()) return backup_failed(str_cat("backup failed: ", status.text()));
     if (const int failed = directory->begin(); failed != 0) return backup_failed(str_cat(path, ": ", strerror(failed)));
-    std::vector<pb::BackupChunk> chunks = snapshot.walk->chunks();
-    std::vector<size_t> missing = missing_chunks(*directory, &chunks, client, hold, &status);
-    if (status.ok()) status = copy_chunks(*directory, client, hold, snapshot, &chunks, missing);
+    std::vector<pb::BackupChunk> table_chunks;
+    std::vector<size_t> new_table_chunks;
+    std::vector<pb::BackupChunk> chunks;
+    status = save_tables(*directory, snapshot.source, &table_chunks, &new_table_chunks, &snapshot.tables);
+    if (status.ok()) status = save_files(*directory, client, hold, snapshot, &chunks);
     hold.release();
-    if (status.ok()) status = save_tables(*directory, client, snapshot.source, &chunks, &missing, &snapshot.tables);
     if (!status.ok()) {
         backup_failed(status.text());
         return interrupted() ? kInterruptedStatus : 1;
     }
     snapshot.header.set_backup_id(directory->new_backup_id(snapshot.header.created_at_us()));
     if (!snapshot.tables.empty()) snapshot.header.set_format(kBackupFormatWithTables);
-    for (size_t i = snapshot.walk->chunks().size(); i < chunks.size(); ++i) {
-        snapshot.header.set_chunk_bytes(snapshot.header.chunk_bytes() + chunks[i].length());
+    record_omissions(client, snapshot);
+    // The walk numbers the chunks of files from 0, so those of tables follow them.
+    for (pb::BackupEntry& table : snapshot.tables) {
+        for (pb::BackupExtent& extent : *table.mutable_extents()) extent.set_chunk(extent.chunk() + chunks.size());
     }
+    chunks.insert(chunks.end(), table_chunks.begin(), table_chunks.end());
+    for (const size_t number : new_table_chunks) count_new_chunk(table_chunks[number], &snapshot.header);
     snapshot.header.set_chunks(chunks.size());
-    snapshot.header.set_new_chunks(missing.size());
-    for (const size_t number : missing) {
-        snapshot.header.set_new_chunk_bytes(snapshot.header.new_chunk_bytes() + chunks[number].length());
+    for (const pb::BackupChunk& chunk : chunks) {
+        snapshot.header.set_chunk_bytes(snapshot.header.chunk_bytes() + chunk.length());
     }
     // The manifest comes last: whatever it names is on the disk.
     if (const int failed = directory->sync(); failed != 0) return backup_failed(str_cat(path, ": ", strerror(failed)));
@@ -207,14 +304,13 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     if (const int failed = directory->finish(); failed != 0)
         return backup_failed(str_cat(path, ": ", strerror(failed)));
     tell_result(snapshot, path, clock.monotonic_us() - began_us);
-    return 0;
+    return report_gaps(snapshot);
 }
 
 // --- As a tar stream -------------------------------------------------------------------------------------------------
 
 // What was written cannot be taken back: who gives the rows must not go away meanwhile.
-ClientStatus stream_tables(Client& client, HoldKeeper& hold, const ClusterTables& source, TarWriter& tar) {
-    const auto go_on = [&] { return interrupted() ? ClientStatus(pb::STATUS_EINTR, "interrupted") : hold.keep(); };
+ClientStatus stream_tables(ClusterTables& source, TarWriter& tar) {
     for (const std::string& name : source.names()) {
         bool has_rows = false;
         const auto add = [&](const std::string& piece, uint64_t) {
@@ -223,78 +319,120 @@ ClientStatus stream_tables(Client& client, HoldKeeper& hold, const ClusterTables
             if (tar.error() == 0) return ClientStatus();
             return ClientStatus(pb::STATUS_EIO, str_cat("standard output: ", strerror(tar.error())));
         };
-        const ClientStatus status = source.give(
-            client, name, add, [](size_t) { return false; }, go_on);
+        const ClientStatus status = source.give(name, add, [](size_t) { return false; });
         if (status.code == pb::STATUS_ENOENT && !has_rows) continue;  // Somebody has dropped it.
         if (!status.ok()) return ClientStatus(status.code, str_cat("table ", name, ": ", table_error_text(status)));
         if (!has_rows) tar.rows(name, "");
     }
+    return source.finish();
+}
+
+// Writes one regular file, unless its first chunk is unreadable. After a later failure the member is filled with zeros,
+// because its header has been written. `is_readable` is false in both cases.
+ClientStatus stream_file(const std::string& path, const pb::BackupEntry& entry, Snapshot& snapshot, ChunkStream& stream,
+                         TarWriter& tar, bool* is_readable) {
+    *is_readable = true;
+    bool has_begun = entry.extents().empty();
+    if (has_begun) tar.file(path, entry);
+    for (const pb::BackupExtent& extent : entry.extents()) {
+        const Result<Payload> bytes = stream.next();
+        if (stream.broken() || (!bytes.ok() && !snapshot.tolerate(bytes.status()))) {
+            return ClientStatus(bytes.code(), str_cat("/", one_line(path), ": ", bytes.text()));
+        }
+        *is_readable = *is_readable && bytes.ok();
+        if (*is_readable && !std::exchange(has_begun, true)) tar.file(path, entry);
+        if (!has_begun) continue;
+        const Payload run = bytes.ok() ? bytes->slice(extent.chunk_offset(), extent.length())
+                                       : Payload(std::string(extent.length(), 0));
+        for (const Payload::Piece& piece : run.pieces()) tar.data(piece.bytes);
+        if (tar.error() != 0) return ClientStatus(pb::STATUS_EIO, str_cat("standard output: ", strerror(tar.error())));
+    }
+    if (has_begun) tar.end_file();
+    if (has_begun && !*is_readable) {
+        backup_says(str_cat("/", one_line(path), ": the stream has zeros in place of its unreadable bytes; ",
+                            "`backup restore` skips the file, but tar extracts it"));
+    }
     return {};
 }
 
-ClientStatus stream_tree(Client& client, HoldKeeper& hold, Snapshot& snapshot, TarWriter& tar) {
+ClientStatus stream_entries(Client& client, HoldKeeper& hold, Snapshot& snapshot, TarWriter& tar) {
     // In which order chunks are read: a chunk in several runs of a file is read once for each.
     std::vector<size_t> order;
-    NamespaceWalk first(snapshot.exported.state.files());
+    NamespaceWalk first(snapshot.exported.state.files(), &snapshot.edits);
     pb::BackupEntry entry;
     while (first.next(&entry)) {
         for (const pb::BackupExtent& extent : entry.extents()) order.push_back(extent.chunk());
     }
     ChunkStream stream(client, hold, *snapshot.walk, std::move(order));
     EntryChecker paths(snapshot.walk->chunks());
-    const std::vector<std::string>& tables = snapshot.source.names();
-    if (!tables.empty()) snapshot.header.set_format(kBackupFormatWithTables);
-    tar.begin(snapshot.header, tables);
-    if (const ClientStatus status = stream_tables(client, hold, snapshot.source, tar); !status.ok()) return status;
     ProgressBar bar("streaming", snapshot.header.file_bytes());
     uint64_t done = 0;
     std::map<uint64_t, std::string> first_names;  // Of what has several.
+    std::set<uint64_t> unreadable;
+    std::set<uint64_t> sockets;
     while (snapshot.walk->next(&entry)) {
         (void)paths.check(entry);
         const std::string path = paths.path_of(entry).substr(1);
         if (entry.has_other_names()) first_names[entry.inode()] = path;
+        if (entry.type() == pb::FILE_TYPE_SOCKET) sockets.insert(entry.inode());
+        ClientStatus status;
         if (entry.directory()) {
             tar.directory(path, entry);
-            continue;
-        }
-        if (entry.other_name()) {
-            tar.name(path, first_names.at(entry.inode()));
-            continue;
-        }
-        if (entry.type() != pb::FILE_TYPE_NONE) {
-            if (entry.type() == pb::FILE_TYPE_SOCKET) backup_says(str_cat("/", one_line(path), ": skipping a socket"));
+        } else if (sockets.contains(entry.inode())) {
+            backup_says(str_cat("/", one_line(path), ": skipping a socket"));
+        } else if (entry.other_name()) {
+            if (!unreadable.contains(entry.inode())) tar.name(path, first_names.at(entry.inode()));
+        } else if (entry.type() != pb::FILE_TYPE_NONE) {
             tar.node(path, entry);
-            continue;
+        } else {
+            bool is_readable = false;
+            status = stream_file(path, entry, snapshot, stream, tar, &is_readable);
+            if (!is_readable) unreadable.insert(entry.inode());
+            for (const pb::BackupExtent& extent : entry.extents()) done += extent.length();
+            bar.update(done);
         }
-        tar.file(path, entry);
-        for (const pb::BackupExtent& extent : entry.extents()) {
-            const Result<Payload> bytes = stream.next();
-            if (!bytes.ok()) return ClientStatus(bytes.code(), str_cat("/", path, ": ", bytes.text()));
-            const Payload run = bytes->slice(extent.chunk_offset(), extent.length());
-            for (const Payload::Piece& piece : run.pieces()) tar.data(piece.bytes);
-            if (tar.error() != 0)
-                return ClientStatus(pb::STATUS_EIO, str_cat("standard output: ", strerror(tar.error())));
-            bar.update(done += extent.length());
+        if (status.ok() && unreadable.contains(entry.inode())) {
+            status = snapshot.omissions.add("/" + path, std::string(kUnreadableData));
         }
-        tar.end_file();
+        if (!status.ok()) return status;
     }
+    return {};
+}
+
+ClientStatus stream_tree(Client& client, HoldKeeper& hold, Snapshot& snapshot, TarWriter& tar) {
+    const std::vector<std::string>& tables = snapshot.source.names();
+    if (!tables.empty()) snapshot.header.set_format(kBackupFormatWithTables);
+    snapshot.restart_walk();  // For the counts in the header, which reading the buckets may still change.
+    tar.begin(snapshot.header, tables);
+    if (const ClientStatus status = stream_tables(snapshot.source, tar); !status.ok()) return status;
+    snapshot.restart_walk();
+    if (const ClientStatus status = stream_entries(client, hold, snapshot, tar); !status.ok()) return status;
+    record_omissions(client, snapshot);
+    for (const pb::BackupOmission& omission : snapshot.header.omitted()) tar.omission(omission);
     tar.finish();
     if (tar.error() != 0) return ClientStatus(pb::STATUS_EIO, str_cat("standard output: ", strerror(tar.error())));
     return {};
 }
 
+// The shell creates the file of a redirection for all users to read.
+void make_output_private() {
+    struct stat facts {};
+    if (::fstat(STDOUT_FILENO, &facts) == 0 && S_ISREG(facts.st_mode)) (void)::fchmod(STDOUT_FILENO, 0600);
+}
+
 int create_as_stream(Client& client, const pb::ClusterStatus& cluster) {
     if (isatty(STDOUT_FILENO) != 0)
         return backup_failed("refusing to write a tar stream to a terminal; redirect standard output");
-    Snapshot snapshot;
+    make_output_private();
     HoldKeeper hold(client);
+    Snapshot snapshot(client, hold);
     ClientStatus status = take_snapshot(client, hold, cluster, &snapshot);
     if (!status.ok()) return backup_failed(str_cat("backup failed: ", status.text()));
     const uint64_t created_us = snapshot.header.created_at_us();
     snapshot.header.set_backup_id(str_cat("stream-", created_us));
     TarWriter tar([](std::string_view bytes) { return write_all(STDOUT_FILENO, bytes); });
     status = stream_tree(client, hold, snapshot, tar);
-    if (status.ok()) return 0;
+    if (status.ok()) return report_gaps(snapshot);
     backup_failed(str_cat(status.text(), "; the stream is incomplete and cannot be restored"));
     return interrupted() ? kInterruptedStatus : 1;
 }
@@ -315,15 +453,15 @@ int backup_create(int argc, char** argv) {
     spec.name = "backup create";
     spec.summary = "Back up a running cluster: a point-in-time copy of the namespace, its file data, and the tables.";
     spec.usage = "sandstore backup create DIR|-";
-    spec.groups = {cluster_flags(), {"Output", {"json"}}};
+    spec.groups = {{"Backup", {"strict=backup_strict"}}, cluster_flags(), {"Output", {"json"}}};
     add_encryption_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
     spec.notes =
         "Clients may continue to write. DIR is created if necessary, and later backups into it are incremental. An\n"
         "interrupted backup is not listed; run the command again to resume it. With -, a tar stream is written to\n"
-        "standard output. Prints the backup ID.\n"
-        "Exit status: 0 success, 1 failure, 2 usage error.\n";
+        "standard output. Prints the backup ID. A file or object that cannot be read is reported and left out.\n"
+        "Exit status: 0 success, 1 failure or data on unreachable nodes was left out, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     if (std::string key; parsed.positionals[0] == "-" && program_backup_cipher(&key)) {

@@ -27,6 +27,8 @@ namespace {
 constexpr char kChunkMagic[8] = {'S', 'A', 'N', 'D', 'B', 'K', 'C', 'H'};
 constexpr uint32_t kChunkVersion = 1;
 constexpr uint32_t kEncryptedFormat = 3;  // Of a directory: older programs must not add plain backups to it.
+constexpr mode_t kPrivateFileMode = 0600;
+constexpr mode_t kPrivateDirectoryMode = 0700;
 constexpr size_t kChunkHeaderBytes = 64;
 constexpr std::string_view kManifestSuffix = ".manifest";
 
@@ -81,6 +83,24 @@ std::vector<std::string> names_in(const std::string& directory) {
     return names;
 }
 
+// Fails silently, because some file systems have no modes and only the owner may change one.
+void make_private(const std::string& path, mode_t mode) {
+    (void)::chmod(path.c_str(), mode);
+}
+
+// Each returns 0 or an errno.
+int make_private_directory(const std::string& path) {
+    const int error = make_directories(path);
+    if (error == 0) make_private(path, kPrivateDirectoryMode);
+    return error;
+}
+
+int write_private_file(const std::string& path, std::string_view bytes) {
+    const int error = write_file_durably(path, bytes);
+    if (error == 0) make_private(path, kPrivateFileMode);
+    return error;
+}
+
 std::string chunk_name(const pb::BackupChunk& chunk) {
     return str_format("%02x/%llx-%llx-%llx.chunk", static_cast<unsigned>(chunk.id().number() & 0xff),
                       static_cast<unsigned long long>(chunk.id().term()),
@@ -104,13 +124,14 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
         }
         std::string sealed_key;
         opened->cipher_ = program_backup_cipher(&sealed_key);
-        int failed = make_directories(str_cat(path, "/backups"));
-        if (failed == 0) failed = make_directories(str_cat(path, "/chunks"));
+        int failed = make_private_directory(path);
+        if (failed == 0) failed = make_private_directory(str_cat(path, "/backups"));
+        if (failed == 0) failed = make_private_directory(str_cat(path, "/chunks"));
         Json::Value facts;
         facts["format"] = opened->cipher_ ? kEncryptedFormat : kBackupFormat;
         if (opened->cipher_) facts["key"] = sealed_key;
         facts["cluster_id"] = cluster_id;
-        if (failed == 0) failed = write_file_durably(about, Json::writeString(Json::StreamWriterBuilder(), facts));
+        if (failed == 0) failed = write_private_file(about, Json::writeString(Json::StreamWriterBuilder(), facts));
         if (failed != 0) {
             *error = str_cat(path, ": ", strerror(failed));
             return nullptr;
@@ -191,7 +212,9 @@ std::string BackupDirectory::new_backup_id(uint64_t wall_us) const {
 }
 
 int BackupDirectory::begin() {
-    return write_file_durably(str_cat(path_, "/unfinished"), "");
+    // Earlier releases created these for all users to read.
+    for (const char* folder : {"/backups", "/chunks"}) make_private(path_ + folder, kPrivateDirectoryMode);
+    return write_private_file(str_cat(path_, "/unfinished"), "");
 }
 
 int BackupDirectory::sync() {
@@ -246,10 +269,10 @@ int BackupDirectory::write_chunk(pb::BackupChunk* chunk, const Payload& bytes) {
     chunk->set_crc32c(crc32c(bytes));
     const std::string path = chunk_path(*chunk);
     const std::string temporary = str_cat(path, ".tmp");
-    int descriptor = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    int descriptor = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kPrivateFileMode);
     if (descriptor < 0 && errno == ENOENT) {
-        if (const int error = make_directories(path.substr(0, path.rfind('/'))); error != 0) return error;
-        descriptor = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+        if (const int error = make_private_directory(path.substr(0, path.rfind('/'))); error != 0) return error;
+        descriptor = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kPrivateFileMode);
     }
     if (descriptor < 0) return errno;
     const std::string header = chunk_header(*chunk);

@@ -94,6 +94,7 @@ class Verifier {
         if (manifest->header().backup_id() != id || manifest->header().cluster_id() != directory_.cluster_id()) {
             return tell(id, "the manifest belongs to another backup");
         }
+        report_omissions(manifest->header());
         const std::set<uint64_t> damaged = damaged_chunks(id, chunks, manifest->header().chunk_bytes());
         const auto lost_of = [&damaged](const pb::BackupEntry& entry) {
             uint64_t lost = 0;
@@ -183,6 +184,17 @@ int remove_backups(BackupDirectory& directory, const std::vector<std::string>& i
     return 0;
 }
 
+// The newest backup that omits nothing, or empty. Later backups lack data that only this one may still have.
+std::string newest_complete_backup(const BackupDirectory& directory) {
+    const std::vector<std::string> ids = directory.backup_ids();
+    for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
+        std::string error;
+        const auto manifest = ManifestReader::open(directory.manifest_path(*id), &error, directory.cipher());
+        if (manifest != nullptr && manifest->header().omitted().empty()) return *id;
+    }
+    return {};
+}
+
 // Null: told, and the exit status is 1.
 std::unique_ptr<BackupDirectory> open_directory(const ParsedCommandLine& parsed, BackupDirectory::Use use) {
     const std::string path = without_slashes(parsed.positionals[0]);
@@ -213,7 +225,7 @@ bool chosen_backups(const BackupDirectory& directory, const ParsedCommandLine& p
 }  // namespace
 
 int backup_list(int argc, char** argv) {
-    const CommandSpec spec = spec_of("backup list", "List the complete backups in a directory, oldest first.",
+    const CommandSpec spec = spec_of("backup list", "List the finished backups in a directory, oldest first.",
                                      "sandstore backup list DIR", 1, {"json"});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
@@ -230,6 +242,10 @@ int backup_list(int argc, char** argv) {
         lines.append(json_of(id, manifest.get(), error));
         rows.push_back(row_of(id, manifest.get()));
         if (manifest == nullptr) backup_says(error);
+        if (manifest != nullptr && !FLAGS_json && !manifest->header().omitted().empty()) {
+            backup_says(str_cat("warning: backup ", id, " lacks ", manifest->header().omitted_size(),
+                                " files or objects that could not be read; --json names them"));
+        }
     }
     if (FLAGS_json) {
         print_json(lines);
@@ -295,6 +311,9 @@ int backup_prune(int argc, char** argv) {
     if (directory == nullptr) return 1;
     std::vector<std::string> ids = directory->backup_ids();
     ids.resize(ids.size() > FLAGS_keep_backups ? ids.size() - FLAGS_keep_backups : 0);
+    if (const std::string complete = newest_complete_backup(*directory); std::erase(ids, complete) != 0) {
+        backup_says(str_cat("keeping ", complete, " as well: all later backups are damaged or lack files or objects"));
+    }
     return remove_backups(*directory, ids);
 }
 

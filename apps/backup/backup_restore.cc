@@ -7,25 +7,34 @@
 #include <cstdio>
 #include <cstring>
 #include <deque>
+#include <set>
 #include <unordered_map>
 
+#include "actors/objects/bucket_name.h"
 #include "apps/backup/backup_directory.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/manifest.h"
-#include "apps/backup/restore_target.h"
+#include "apps/backup/restore_job.h"
 #include "apps/backup/tar_stream.h"
+#include "apps/common/common_flags.h"
 #include "apps/common/files.h"
 #include "apps/common/remote_path.h"
 #include "apps/common/table_errors.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
 #include "runtime/event_runtime.h"
+#include "runtime/one_line.h"
 #include "runtime/text.h"
 
 DEFINE_string(backup, "", "ID of the backup to restore; empty: the newest");
 DEFINE_string(into, "/", "destination directory, which must be new or empty; / needs an empty cluster");
-DEFINE_string(restore_only, "", "restore only files or only tables; empty: both, or only files with --into");
+DEFINE_string(restore_only, "",
+              "restore only files, or only the tables and buckets that are missing; empty: both, or only files with "
+              "--into");
+DEFINE_string(restore_table, "", "restore only these tables, separated by commas, next to the existing data");
+DEFINE_string(restore_bucket, "", "restore only these buckets, separated by commas, next to the existing data");
+DEFINE_string(restore_as, "", "new name of the one restored table or bucket; empty: its name in the backup");
 
 namespace sandstore {
 
@@ -33,13 +42,43 @@ namespace {
 
 const FlagRule kOnlyRule("restore_only", one_of({"files", "tables"}));
 
-bool with_files() {
-    return FLAGS_restore_only != "tables";
+RestoreSelection selection_from_flags() {
+    RestoreSelection selection;
+    selection.tables = split_list(FLAGS_restore_table);
+    selection.buckets = split_list(FLAGS_restore_bucket);
+    selection.new_name = FLAGS_restore_as;
+    if (!selection.tables.empty() || !selection.buckets.empty()) return selection;
+    selection.files = FLAGS_restore_only != "tables";
+    selection.into = tidy_path(FLAGS_into);
+    selection.all_tables = !selection.files || (FLAGS_restore_only.empty() && selection.into == "/");
+    return selection;
 }
 
-// A directory can stand beside what is there. Tables cannot.
-bool with_tables() {
-    return FLAGS_restore_only == "tables" || (FLAGS_restore_only.empty() && FLAGS_into == "/");
+// Empty, or why the flags contradict each other.
+std::string problem_with(const RestoreSelection& selection) {
+    const size_t names = selection.tables.size() + selection.buckets.size();
+    // An unset shell variable must not turn the restore of one table into the restore of everything.
+    const auto is_blank = [](std::string_view flag, const std::vector<std::string>& list) {
+        return list.empty() && flag_source(flag) != "default";
+    };
+    if (is_blank("table", selection.tables)) return "--table needs the name of a table";
+    if (is_blank("bucket", selection.buckets)) return "--bucket needs the name of a bucket";
+    if (names > 0 && (FLAGS_restore_only == "files" || FLAGS_into != "/")) {
+        return "--table and --bucket cannot be combined with --into or --only=files; use --as for another name";
+    }
+    if (std::ranges::any_of(selection.tables, [](const std::string& name) { return is_object_table(name); })) {
+        return "tables whose names begin with s3. belong to S3; restore a bucket with --bucket=NAME";
+    }
+    if (selection.new_name.empty()) return {};
+    if (names != 1) return "--as needs exactly one --table or --bucket";
+    if (!selection.buckets.empty() && !is_valid_bucket_name(selection.new_name)) {
+        return str_cat("--as: ", one_line(selection.new_name),
+                       " is not a valid bucket name; use 3 to 63 lower-case letters, digits, dots and hyphens");
+    }
+    if (!selection.tables.empty() && is_object_table(selection.new_name)) {
+        return "--as: table names that begin with s3. are reserved";
+    }
+    return {};
 }
 
 constexpr uint64_t kPieceBytes = 8ull << 20;  // Of one write.
@@ -111,17 +150,34 @@ int failed_or_interrupted(std::string_view what) {
     return interrupted() ? kInterruptedStatus : 1;
 }
 
-void tell_result(const RestoreTarget& target, const TableRestore& tables, uint64_t files, uint64_t bytes,
-                 uint64_t took_us) {
-    if (tables.count() > 0) {
-        std::fprintf(stderr, "%zu tables, %llu rows restored\n", tables.count(),
-                     static_cast<unsigned long long>(tables.rows()));
+int finish_restore(RestoreJob& job, const RestoreSelection& selection, const pb::BackupHeader& header,
+                   const pb::BackupEntry& root, uint64_t began_us) {
+    if (const ClientStatus status = job.finish(header, root); !status.ok()) {
+        return failed_or_interrupted(status.message.empty() ? status.text() : status.message);
     }
-    if (!with_files()) return;
-    const std::string kept = target.kept_files() == 0 ? "" : str_cat(" (", target.kept_files(), " already restored)");
+    if (!selection.files) return 0;
+    const uint64_t kept_files = job.target()->kept_files();
+    const std::string kept = kept_files == 0 ? "" : str_cat(" (", kept_files, " already restored)");
     std::fprintf(stderr, "%s: %llu files%s, %s restored and verified, %s\n", FLAGS_into.c_str(),
-                 static_cast<unsigned long long>(files), kept.c_str(), format_bytes(bytes).c_str(),
-                 format_duration(took_us).c_str());
+                 static_cast<unsigned long long>(header.files()), kept.c_str(),
+                 format_bytes(header.file_bytes()).c_str(),
+                 format_duration(SystemClock().monotonic_us() - began_us).c_str());
+    return 0;
+}
+
+int refused_restore(const ClientStatus& status) {
+    return backup_failed(status.message.empty() ? status.text() : status.message);
+}
+
+bool needs_entries(RestoreJob& job) {
+    return job.target() != nullptr && !job.target()->only_to_be_moved();
+}
+
+// Whether the entry is restored. False too if it cannot be, and then `error` says why.
+bool select_entry(RestoreJob& job, pb::BackupEntry* entry, std::string* error) {
+    const Result<bool> selected = job.select(entry);
+    if (!selected.ok()) *error = selected.status().message;
+    return selected.ok() && *selected;
 }
 
 // --- From a directory ------------------------------------------------------------------------------------------------
@@ -155,16 +211,39 @@ bool check_manifest(const BackupDirectory& directory, const std::string& id, pb:
     return error->empty();
 }
 
-bool restore_entries(const BackupDirectory& directory, OpenBackup& backup, RestoreTarget& target, std::string* error) {
+bool restore_tables(const OpenBackup& backup, RestoreJob& job, std::string* error) {
+    std::string piece;
+    std::string problem;
+    for (const pb::BackupEntry& table : backup.manifest->tables()) {
+        if (!job.wants_table(table.name())) continue;
+        ClientStatus status = job.begin_table(table.name());
+        for (const pb::BackupExtent& extent : table.extents()) {
+            const pb::BackupChunk& chunk = backup.chunks[extent.chunk()];
+            if (status.ok() && interrupted()) status = ClientStatus(pb::STATUS_EINTR, "interrupted");
+            if (status.ok() && !backup.directory.read_chunk(chunk, &piece, &problem)) {
+                status = ClientStatus(pb::STATUS_CORRUPTED, str_cat(backup.directory.chunk_path(chunk), ": ", problem));
+            }
+            if (status.ok()) status = job.add_rows(piece);
+        }
+        if (status.ok()) continue;
+        *error = str_cat("table ", table.name(), ": ", table_error_text(status));
+        return false;
+    }
+    return true;
+}
+
+bool restore_entries(const BackupDirectory& directory, OpenBackup& backup, RestoreJob& job, std::string* error) {
+    RestoreTarget& target = *job.target();
     ChunkCache cache(directory, backup.chunks);
     ProgressBar bar("restoring", backup.manifest->header().file_bytes());
     pb::BackupEntry entry;
     uint64_t done = 0;
     while (backup.manifest->next(&entry)) {
-        if (target.add(entry)) {
+        if (select_entry(job, &entry, error) && target.add(entry)) {
             if (!write_extents(entry, cache, target.writer(), bar, &done, error)) return false;
             target.writer().end_file();
         }
+        if (!error->empty()) return false;
         if (!target.error().empty() || !target.writer().failure().ok()) break;
     }
     *error = backup.manifest->problem();
@@ -174,25 +253,24 @@ bool restore_entries(const BackupDirectory& directory, OpenBackup& backup, Resto
     return false;
 }
 
-bool compare_entries(OpenBackup& backup, RestoreTarget& target, std::string* error) {
+bool compare_entries(OpenBackup& backup, RestoreJob& job, std::string* error) {
+    RestoreTarget& target = *job.target();
     bool same = target.begin_comparing();
     pb::BackupEntry entry;
-    while (same && backup.manifest->next(&entry)) same = target.compare(entry);
+    while (same && backup.manifest->next(&entry)) same = !select_entry(job, &entry, error) || target.compare(entry);
     same = same && target.end_comparing();
     *error = target.error();
     return same;
 }
 
 // All but the last step, which makes it appear.
-bool restore_files(const BackupDirectory& directory, OpenBackup& backup, RestoreTarget& target, std::string* error) {
-    if (target.only_to_be_moved()) return true;
-    return restore_entries(directory, backup, target, error) && backup.open(error) &&
-           compare_entries(backup, target, error);
+bool restore_files(const BackupDirectory& directory, OpenBackup& backup, RestoreJob& job, std::string* error) {
+    if (!needs_entries(job)) return true;
+    return restore_entries(directory, backup, job, error) && backup.open(error) && compare_entries(backup, job, error);
 }
 
-int restore_from_directory(const std::string& path, Client& client) {
-    const SystemClock clock;
-    const uint64_t began_us = clock.monotonic_us();
+int restore_from_directory(const std::string& path, Client& client, const RestoreSelection& selection) {
+    const uint64_t began_us = SystemClock().monotonic_us();
     std::string error;
     const std::unique_ptr<BackupDirectory> directory =
         BackupDirectory::open(path, BackupDirectory::Use::kRead, "", &error);
@@ -208,19 +286,13 @@ int restore_from_directory(const std::string& path, Client& client) {
     OpenBackup backup{*directory, id, nullptr, {}};
     if (!backup.open(&error)) return backup_failed(error);
     const pb::BackupHeader header = backup.manifest->header();
-    TableRestore tables(client, id);
-    ClientStatus status;
-    if (with_tables()) status = tables.check(names_of(backup.manifest->tables()));
-    if (!status.ok()) return backup_failed(status.message);
-    RestoreTarget target(client, FLAGS_into, id);
-    if (with_files() && !target.prepare()) return backup_failed(target.error());
-    if (with_files() && !restore_files(*directory, backup, target, &error)) return failed_or_interrupted(error);
-    if (with_tables()) status = restore_tables(*directory, *backup.manifest, backup.chunks, &tables);
-    if (!status.ok()) return failed_or_interrupted(table_error_text(status));
-    if (with_files() && !target.move_into_place(root)) return failed_or_interrupted(target.error());
-    if (status = tables.finish(); !status.ok()) return failed_or_interrupted(table_error_text(status));
-    tell_result(target, tables, header.files(), header.file_bytes(), clock.monotonic_us() - began_us);
-    return 0;
+    RestoreJob job(client, selection, id);
+    const ClientStatus planned = job.plan(names_of(backup.manifest->tables()));
+    if (!planned.ok()) return refused_restore(planned);
+    if (!restore_tables(backup, job, &error) || !restore_files(*directory, backup, job, &error)) {
+        return failed_or_interrupted(error);
+    }
+    return finish_restore(job, selection, header, root, began_us);
 }
 
 // --- From a tar stream -----------------------------------------------------------------------------------------------
@@ -268,6 +340,7 @@ class StreamEntries {
         return {};
     }
     const std::vector<pb::BackupEntry>& all() const { return entries_; }
+    std::string path_of(const pb::BackupEntry& entry) const { return checker_.path_of(entry); }
 
  private:
     std::unordered_map<std::string, uint64_t> directories_;
@@ -279,16 +352,16 @@ class StreamEntries {
 };
 
 // The tables come first. False: no more members. `member` is the first file's then.
-bool restore_rows(TarReader& tar, TableRestore& tables, TarMember* member, std::string* error) {
+bool restore_rows(TarReader& tar, RestoreJob& job, TarMember* member, std::string* error) {
     std::string table;
     std::string piece;
     while (tar.next(member)) {
         if (member->table.empty()) return true;
-        if (!with_tables()) continue;  // What is not read is passed over.
+        if (!job.wants_table(member->table)) continue;  // What is not read is passed over.
         ClientStatus status;
-        if (member->table != table) status = tables.begin(table = member->table);
+        if (member->table != table) status = job.begin_table(table = member->table);
         if (!tar.read(&piece, member->entry.size())) break;
-        if (status.ok()) status = tables.add(piece);
+        if (status.ok()) status = job.add_rows(piece);
         if (status.ok()) continue;
         *error = str_cat("table ", table, ": ", table_error_text(status));
         return false;
@@ -298,15 +371,16 @@ bool restore_rows(TarReader& tar, TableRestore& tables, TarMember* member, std::
 }
 
 // `member` is the first one.
-bool restore_members(TarReader& tar, TarMember member, RestoreTarget& target, StreamEntries* entries, uint64_t total,
+bool restore_members(TarReader& tar, TarMember member, RestoreJob& job, StreamEntries* entries, uint64_t total,
                      std::string* error) {
+    RestoreTarget& target = *job.target();
     ProgressBar bar("restoring", total);
     std::string bytes;
     uint64_t done = 0;
     do {
         *error = entries->take(&member);
+        const bool wanted = error->empty() && select_entry(job, &member.entry, error) && target.add(member.entry);
         if (!error->empty()) return false;
-        const bool wanted = target.add(member.entry);
         if (!target.error().empty() || !target.writer().failure().ok()) break;
         if (!wanted) continue;  // What is not read is passed over.
         for (const DataRange& range : member.ranges) {
@@ -329,54 +403,65 @@ bool restore_members(TarReader& tar, TarMember member, RestoreTarget& target, St
     return false;
 }
 
+// Compares the staged files with the stream, and removes those whose bytes the stream declares invalid at its end.
+bool compare_members(const TarReader& tar, const StreamEntries& entries, RestoreJob& job, pb::BackupHeader* header,
+                     std::string* error) {
+    RestoreTarget& target = *job.target();
+    std::set<std::string> omitted;
+    for (const pb::BackupOmission& omission : tar.omissions()) omitted.insert(omission.path());
+    header->set_files(0);  // The counts at the stream's beginning were estimates.
+    header->set_file_bytes(0);
+    bool same = target.begin_comparing();
+    for (size_t i = 0; same && i < entries.all().size(); ++i) {
+        pb::BackupEntry entry = entries.all()[i];
+        const bool is_invalid = !omitted.empty() && !entry.directory() && omitted.contains(entries.path_of(entry));
+        if (!select_entry(job, &entry, error)) continue;
+        same = target.compare(entry) && (!is_invalid || target.discard(entry));
+        if (is_invalid || entry.directory()) continue;
+        header->set_files(header->files() + 1);
+        for (const pb::BackupExtent& extent : entry.extents()) {
+            header->set_file_bytes(header->file_bytes() + extent.length());
+        }
+    }
+    same = same && target.end_comparing();
+    *error = target.error();
+    return same;
+}
+
 // All but what makes it appear.
-bool restore_stream(TarReader& tar, const pb::BackupHeader& header, TableRestore& tables, RestoreTarget& target,
-                    pb::BackupEntry* root, std::string* error) {
+bool restore_stream(TarReader& tar, pb::BackupHeader* header, RestoreJob& job, pb::BackupEntry* root,
+                    std::string* error) {
     TarMember first;
-    if (!restore_rows(tar, tables, &first, error)) return false;
+    if (!restore_rows(tar, job, &first, error)) return false;
     *root = first.entry;
-    if (!with_files() || target.only_to_be_moved()) {
+    if (!needs_entries(job)) {
         while (tar.next(&first)) {
         }
         *error = tar.problem();
         return error->empty();
     }
     StreamEntries entries;
-    if (!restore_members(tar, std::move(first), target, &entries, header.file_bytes(), error)) return false;
-    bool same = target.begin_comparing();
-    for (size_t i = 0; same && i < entries.all().size(); ++i) same = target.compare(entries.all()[i]);
-    same = same && target.end_comparing();
-    *error = target.error();
-    return same;
+    return restore_members(tar, std::move(first), job, &entries, header->file_bytes(), error) &&
+           compare_members(tar, entries, job, header, error);
 }
 
-int restore_from_stream(Client& client) {
-    const SystemClock clock;
-    const uint64_t began_us = clock.monotonic_us();
+int restore_from_stream(Client& client, const RestoreSelection& selection) {
+    const uint64_t began_us = SystemClock().monotonic_us();
     TarReader tar(read_stdin);
     pb::BackupHeader header;
     std::vector<std::string> names;
     if (!tar.begin(&header, &names)) return backup_failed(tar.problem());
-    TableRestore tables(client, header.backup_id());
-    ClientStatus status;
-    if (with_tables()) status = tables.check(names);
-    if (!status.ok()) return backup_failed(status.message);
-    RestoreTarget target(client, FLAGS_into, header.backup_id());
-    if (with_files() && !target.prepare()) return backup_failed(target.error());
+    RestoreJob job(client, selection, header.backup_id());
+    if (const ClientStatus planned = job.plan(names); !planned.ok()) return refused_restore(planned);
     std::string error;
     pb::BackupEntry root;
-    if (!restore_stream(tar, header, tables, target, &root, &error)) {
+    if (!restore_stream(tar, &header, job, &root, &error)) {
         // A damaged stream is of no use a second time either.
-        if (!tar.problem().empty() && !interrupted()) {
-            if (with_files()) target.abandon();
-            tables.abandon();
-        }
+        if (!tar.problem().empty() && !interrupted()) job.abandon();
         return failed_or_interrupted(error);
     }
-    if (with_files() && !target.move_into_place(root)) return failed_or_interrupted(target.error());
-    if (status = tables.finish(); !status.ok()) return failed_or_interrupted(table_error_text(status));
-    tell_result(target, tables, header.files(), header.file_bytes(), clock.monotonic_us() - began_us);
-    return 0;
+    header.mutable_omitted()->Add(tar.omissions().begin(), tar.omissions().end());
+    return finish_restore(job, selection, header, root, began_us);
 }
 
 }  // namespace
@@ -385,24 +470,30 @@ int backup_restore(int argc, char** argv) {
     CommandSpec spec;
     spec.name = "backup restore";
     spec.summary = "Restore a backup into a cluster and verify it.";
-    spec.usage = "sandstore backup restore DIR|- [--backup=ID] [--into=/DIRECTORY] [--only=files|tables]";
-    spec.groups = {{"Restore", {"backup", "into", "only=restore_only"}}, cluster_flags()};
+    spec.usage =
+        "sandstore backup restore DIR|- [--table=NAME] [--bucket=NAME] [--into=/DIRECTORY] [--only=files|tables]";
+    spec.groups = {
+        {"Restore",
+         {"backup", "table=restore_table", "bucket=restore_bucket", "as=restore_as", "into", "only=restore_only"}},
+        cluster_flags()};
+    spec.command_line_only = {"table", "bucket", "as"};
     add_encryption_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
     spec.notes =
-        "Restores into an empty cluster, or with --into next to existing files. The tables must not exist yet. Files\n"
-        "appear at their destination only after all have been restored and verified. Run an interrupted restore again "
-        "to\n"
-        "resume it. With -, a tar stream is read from standard input.\n"
+        "Restores everything into a cluster without user data, or with --table, --bucket or --into next to existing\n"
+        "data. Nothing is overwritten. Files and buckets appear only when they are complete. Lifecycle rules are\n"
+        "disabled. Run an interrupted restore again to resume it. With -, a tar stream is read from standard input.\n"
         "Exit status: 0 success, 1 failure, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
+    const RestoreSelection selection = selection_from_flags();
+    if (const std::string problem = problem_with(selection); !problem.empty()) return usage_error(spec, problem);
     catch_interrupts();
     Client client(backup_client_options());
-    if (parsed.positionals[0] == "-") return restore_from_stream(client);
+    if (parsed.positionals[0] == "-") return restore_from_stream(client, selection);
     const std::string path = without_slashes(parsed.positionals[0]);
-    return restore_from_directory(path, client);
+    return restore_from_directory(path, client, selection);
 }
 
 }  // namespace sandstore

@@ -1,10 +1,10 @@
 #include "apps/backup/backup_tables.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "actors/state/state_hasher.h"
 #include "apps/backup/table_export.h"
-#include "apps/common/files.h"
 #include "apps/common/table_errors.h"
 #include "runtime/text.h"
 
@@ -20,10 +20,6 @@ pb::BackupChunk chunk_of(const std::string& piece) {
     chunk.set_allocated_at_us(StateHasher(StateHasher::Kind::kRowRange).add(piece).value());
     chunk.set_length(piece.size());
     return chunk;
-}
-
-ClientStatus go_on() {
-    return interrupted() ? ClientStatus(pb::STATUS_EINTR, "interrupted") : ClientStatus();
 }
 
 // The pieces of one table, in the directory and in the lists.
@@ -79,9 +75,8 @@ class TableSaver {
 
 }  // namespace
 
-ClientStatus save_tables(BackupDirectory& directory, Client& client, const ClusterTables& source,
-                         std::vector<pb::BackupChunk>* chunks, std::vector<size_t>* added,
-                         std::vector<pb::BackupEntry>* tables) {
+ClientStatus save_tables(BackupDirectory& directory, ClusterTables& source, std::vector<pb::BackupChunk>* chunks,
+                         std::vector<size_t>* added, std::vector<pb::BackupEntry>* tables) {
     for (const std::string& name : source.names()) {
         TableSaver saver(directory, chunks, added);
         const auto add = [&](const std::string& piece, uint64_t rows) { return saver.add(piece, rows); };
@@ -89,7 +84,7 @@ ClientStatus save_tables(BackupDirectory& directory, Client& client, const Clust
             saver.take_back(pieces);
             return true;
         };
-        const ClientStatus status = source.give(client, name, add, take_back, go_on);
+        const ClientStatus status = source.give(name, add, take_back);
         if (status.code == pb::STATUS_ENOENT) {  // Somebody has dropped it.
             saver.take_back(saver.pieces());
             continue;
@@ -97,7 +92,8 @@ ClientStatus save_tables(BackupDirectory& directory, Client& client, const Clust
         if (!status.ok()) return ClientStatus(status.code, str_cat("table ", name, ": ", table_error_text(status)));
         tables->push_back(saver.entry(name));
     }
-    return {};
+    std::ranges::sort(*tables, {}, [](const pb::BackupEntry& table) { return std::string_view(table.name()); });
+    return source.finish();
 }
 
 std::vector<std::string> names_of(const std::vector<pb::BackupEntry>& tables) {
@@ -110,26 +106,6 @@ uint64_t rows_of(const std::vector<pb::BackupEntry>& tables) {
     uint64_t rows = 0;
     for (const pb::BackupEntry& table : tables) rows += table.size();
     return rows;
-}
-
-ClientStatus restore_tables(const BackupDirectory& directory, const ManifestReader& manifest,
-                            const std::vector<pb::BackupChunk>& chunks, TableRestore* target) {
-    std::string piece;
-    std::string problem;
-    for (const pb::BackupEntry& table : manifest.tables()) {
-        ClientStatus status = target->begin(table.name());
-        for (const pb::BackupExtent& extent : table.extents()) {
-            const pb::BackupChunk& chunk = chunks[extent.chunk()];
-            if (status.ok()) status = go_on();
-            if (status.ok() && !directory.read_chunk(chunk, &piece, &problem)) {
-                status = ClientStatus(pb::STATUS_CORRUPTED, str_cat(directory.chunk_path(chunk), ": ", problem));
-            }
-            if (status.ok()) status = target->add(piece);
-        }
-        if (!status.ok())
-            return ClientStatus(status.code, str_cat("table ", table.name(), ": ", table_error_text(status)));
-    }
-    return {};
 }
 
 }  // namespace sandstore

@@ -22,6 +22,11 @@ void add_encryption_flags(CommandSpec* spec);
 int backup_failed(std::string_view what);
 void backup_says(std::string_view what);        // The same, for what is no failure.
 std::string without_slashes(std::string path);  // At its end; "/" stays.
+uint32_t default_copies_of(const pb::ClusterStatus& cluster);  // The nodes' --copies.
+// Prints the files and objects that are not in a backup, up to a limit.
+void report_omissions(const pb::BackupHeader& header);
+// Prints how many snapshots, trash entries and leased rows the cluster had, if any. Backups never contain them.
+void report_exclusions(const pb::BackupHeader& header);
 // How much is in a backup, and how much of that is new with it.
 void tell_counts(const pb::BackupHeader& header, const std::vector<pb::BackupEntry>& tables, Json::Value* line);
 

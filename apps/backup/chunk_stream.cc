@@ -13,6 +13,8 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kStreamLookUpUs = 200'000;  // How often the hold and Ctrl-C are thought of.
+// Waiting in full for each chunk of a node that is down would keep the backup from finishing for days.
+constexpr uint64_t kUnreachableTimeoutUs = 5'000'000;
 
 }  // namespace
 
@@ -43,6 +45,21 @@ std::optional<pb::ChunkPlace> ChunkStream::current_place(size_t number) {
     return std::nullopt;
 }
 
+bool ChunkStream::is_on_unreachable_nodes(size_t number) const {
+    if (unreachable_.empty() || walk_.bytes_of(number)) return false;
+    const pb::ChunkPlace place = walk_.place_of(number);
+    // The other nodes of a stripe can compute a fragment, which takes time.
+    return place.stripe().parts().empty() &&
+           std::ranges::all_of(place.replicas(), [this](const auto& node) { return unreachable_.contains(node); });
+}
+
+void ChunkStream::note_result(size_t number, const ClientStatus& status) {
+    if (status.ok() && is_on_unreachable_nodes(number)) unreachable_.clear();  // One of them is back.
+    if (status.code != pb::STATUS_UNAVAILABLE && status.code != pb::STATUS_DEADLINE_EXCEEDED) return;
+    const pb::ChunkPlace place = walk_.place_of(number);
+    unreachable_.insert(place.replicas().begin(), place.replicas().end());
+}
+
 void ChunkStream::ask(Fetch* fetch) {
     fetch->reply = std::make_shared<std::optional<Message>>();
     if (std::optional<Payload> known = walk_.bytes_of(fetch->number); known) {
@@ -63,7 +80,9 @@ void ChunkStream::ask(Fetch* fetch) {
     for (pb::Stripe::Part& part : *place.mutable_stripe()->mutable_parts()) add_addresses(part.nodes(), &part);
     if (fetch->attempts > 0) place = current_place(fetch->number).value_or(std::move(place));
     ++fetch->attempts;
-    client_.submit(message_of(std::move(read)), [reply = fetch->reply](Message answer) { *reply = std::move(answer); });
+    client_.submit(
+        message_of(std::move(read)), [reply = fetch->reply](Message answer) { *reply = std::move(answer); },
+        is_on_unreachable_nodes(fetch->number) ? kUnreachableTimeoutUs : 0);
 }
 
 void ChunkStream::ask_more() {
@@ -98,11 +117,12 @@ Result<Payload> ChunkStream::next() {
         if (!fetch.reply->has_value()) continue;
         Message reply = std::move(**fetch.reply);
         status = ClientStatus(status_of_reply(reply));
-        if (!status.ok() && fetch.attempts < kAttemptsMax) {
+        if (!status.ok() && fetch.attempts < kAttemptsMax && !is_on_unreachable_nodes(fetch.number)) {
             (void)learn_addresses();
             ask(&fetch);
             continue;
         }
+        note_result(fetch.number, status);
         bytes_under_way_ -= walk_.chunks()[fetch.number].length();
         under_way_.pop_front();
         ++taken_;

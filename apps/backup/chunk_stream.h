@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -40,6 +41,8 @@ class ChunkStream {
 
     ClientStatus learn_addresses();
     std::optional<pb::ChunkPlace> current_place(size_t number);
+    bool is_on_unreachable_nodes(size_t number) const;
+    void note_result(size_t number, const ClientStatus& status);
     void ask(Fetch* fetch);
     void ask_more();
 
@@ -48,6 +51,7 @@ class ChunkStream {
     const NamespaceWalk& walk_;
     std::vector<size_t> order_;
     std::map<std::string, std::string> addresses_;
+    std::set<std::string> unreachable_;  // Nodes that did not answer in all attempts for a chunk.
     std::deque<Fetch> under_way_;
     uint64_t bytes_under_way_ = 0;
     size_t asked_ = 0;

@@ -1,120 +1,128 @@
 #include "apps/backup/cluster_tables.h"
 
+#include "actors/objects/bucket_name.h"
 #include "actors/objects/object_keys.h"
+#include "apps/common/remote_path.h"
 #include "messages/buckets.pb.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 
 namespace sandstore {
-namespace {
 
-google::protobuf::RepeatedPtrField<pb::TableRow> rows_in(const std::string& piece) {
-    pb::RowsRead rows;
-    const bool is_read = rows.ParseFromString(piece);
-    SANDSTORE_CHECK(is_read, "rows that were just written cannot be read");
-    return std::move(*rows.mutable_rows());
+uint64_t ClusterTables::blobs_inode() const {
+    return sources_.snapshot.inodes().find_entry(kRootInode, kBlobsDirectory.substr(1));
 }
 
-std::vector<std::string> blobs_in(const pb::TableRow& row) {
-    const RowKind kind = kind_of(row.key());
-    pb::ObjectVersion object;
-    if (kind == RowKind::kPart) object.add_parts()->ParseFromString(row.value());
-    if (kind == RowKind::kCurrent || kind == RowKind::kVersion) object.ParseFromString(row.value());
-    std::vector<std::string> blobs;
-    for (const pb::ObjectPart& part : object.parts()) blobs.push_back(part.blob());
-    std::erase(blobs, "");
-    return blobs;
+uint64_t ClusterTables::directory_of(const std::string& table) const {
+    return sources_.snapshot.inodes().find_entry(blobs_inode(), base_name(blob_directory(table)));
 }
 
-bool has(const FileState& files, const std::string& path) {
-    pb::Query query;
-    query.mutable_stat()->mutable_at()->set_path(path);
-    pb::QueryResult result;
-    files.answer(query, &result);
-    return result.status().code() == pb::STATUS_OK;
-}
-
-}  // namespace
-
-ClientStatus ClusterTables::begin(Client& client, const Between& between) {
-    const Result<std::vector<pb::Group>> groups = Table::list(client);
+// A bucket's row is written after its table is created, so the list of tables is read second.
+ClientStatus ClusterTables::begin() {
+    if (const ClientStatus status = read_buckets(); !status.ok() && status.code != pb::STATUS_ENOENT) return status;
+    const Result<std::vector<pb::Group>> groups = Table::list(sources_.client);
     if (!groups.ok()) return groups.status();
     names_ = table_names(*groups);
-    if (std::erase(names_, kBucketsTable) == 0) return {};
-    if (const ClientStatus status = keep(client, kBucketsTable, between); !status.ok()) return status;
-    for (auto& [piece, count] : kept_[kBucketsTable]) {
-        pb::RowsRead there;
-        for (const pb::TableRow& row : rows_in(piece)) {
+    for (const std::string& table : deleted_tables_) {
+        std::erase(names_, table);
+        sources_.edits.omitted.insert(directory_of(table));
+    }
+    for (auto bucket = buckets_.begin(); bucket != buckets_.end();) {
+        bool is_saved = false;
+        if (const ClientStatus status = check_bucket(bucket->first, &is_saved); !status.ok()) return status;
+        if (!is_saved) std::erase(names_, bucket->first);
+        bucket = is_saved ? std::next(bucket) : buckets_.erase(bucket);
+    }
+    if (std::erase(names_, kBucketsTable) != 0) names_.emplace_back(kBucketsTable);
+    return {};
+}
+
+ClientStatus ClusterTables::read_buckets() {
+    const auto add = [this](const std::string& piece, uint64_t) {
+        pb::RowsRead rows;
+        const bool is_read = rows.ParseFromString(piece);
+        SANDSTORE_CHECK(is_read, "rows that were just written cannot be read");
+        for (const pb::TableRow& row : rows.rows()) {
             pb::Bucket bucket;
-            if (!bucket.ParseFromString(row.value()))
+            if (!bucket.ParseFromString(row.value())) {
                 return ClientStatus(pb::STATUS_CORRUPTED,
                                     str_cat(one_line(row.key()), " is not a valid bucket record"));
+            }
             const std::string table = bucket_table(bucket.name(), bucket.id());
-            std::erase(names_, table);
-            const ClientStatus status =
-                bucket.deleted() ? ClientStatus(pb::STATUS_ENOENT) : keep(client, table, between);
-            if (status.code == pb::STATUS_ENOENT) continue;
-            if (!status.ok()) return status;
-            *there.add_rows() = row;
-        }
-        piece = there.SerializeAsString();
-        count = static_cast<uint64_t>(there.rows_size());
-    }
-    std::ranges::sort(names_);
-    return {};
-}
-
-ClientStatus ClusterTables::keep(Client& client, const std::string& name, const Between& between) {
-    Pieces pieces;
-    const auto add = [&pieces](const std::string& piece, uint64_t rows) {
-        pieces.emplace_back(piece, rows);
-        return ClientStatus();
-    };
-    const auto take_back = [&pieces](size_t count) {
-        pieces.resize(pieces.size() - count);
-        return true;
-    };
-    const ClientStatus status = TableExport(client, name).run(add, take_back, between);
-    if (!status.ok()) return status;
-    kept_[name] = std::move(pieces);
-    names_.push_back(name);
-    return {};
-}
-
-ClientStatus ClusterTables::check_content(const FileState& files) const {
-    const auto missing = [](const std::string& what) {
-        return ClientStatus(pb::STATUS_ESTALE,
-                            str_cat(what,
-                                    " no longer exists. If it was deleted during the backup, try again; "
-                                    "--s3-reclaim-delay must exceed the time needed to read the buckets"));
-    };
-    for (const auto& [table, pieces] : kept_) {
-        if (table == kBucketsTable) continue;
-        if (!has(files, blob_directory(table))) return missing(blob_directory(table));
-        for (const auto& [piece, count] : pieces) {
-            for (const pb::TableRow& row : rows_in(piece)) {
-                const auto is_there = [&, &in = table](const std::string& blob) {
-                    return has(files, blob_path(in, blob));
-                };
-                if (std::ranges::all_of(blobs_in(row), is_there)) continue;
-                return missing(str_cat("the content of ", one_line(object_key_of(row.key())), " in ", table));
+            if (bucket.deleted()) {
+                deleted_tables_.push_back(table);
+            } else {
+                buckets_[table] = row;
             }
         }
+        return ClientStatus();
+    };
+    const auto restart = [this](size_t) {  // This table has one range.
+        buckets_.clear();
+        deleted_tables_.clear();
+        return true;
+    };
+    return TableExport(sources_.client, kBucketsTable).run(add, restart, sources_.between);
+}
+
+ClientStatus ClusterTables::check_bucket(const std::string& table, bool* is_saved) {
+    const bool has_table = std::ranges::binary_search(names_, table);
+    *is_saved = has_table && directory_of(table) != 0;
+    if (*is_saved) return {};
+    const Result<AddedFile> directory = sources_.live.read(blob_directory(table));
+    if (directory.code() == pb::STATUS_ENOENT) {
+        *is_saved = has_table;  // Its directory was lost, but small objects are stored in their rows.
+        return {};
+    }
+    if (!directory.ok() && directory.code() != pb::STATUS_EISDIR) return directory.status();
+    if (has_table) return {};  // It was created after the export of the namespace.
+    return sources_.omissions.add(blob_directory(table),
+                                  str_cat("the table of bucket ", bucket_of_table(table), " is missing"));
+}
+
+ClientStatus ClusterTables::give(const std::string& name, const TableExport::Sink& sink,
+                                 const TableExport::Rewind& rewind) {
+    if (name == kBucketsTable) return give_buckets(sink);
+    if (!buckets_.contains(name)) {
+        TableExport rows(sources_.client, name);
+        const ClientStatus status = rows.run(sink, rewind, sources_.between);
+        leased_rows_ += rows.leased_rows();
+        return status;
+    }
+    ObjectContent content(sources_, name, directory_of(name));
+    const auto resolve = [&content](pb::RowsRead* batch, bool ends_inside_key) {
+        return content.resolve(batch, ends_inside_key);
+    };
+    const ClientStatus status = TableExport(sources_.client, name, resolve).run(sink, rewind, sources_.between);
+    if (status.code == pb::STATUS_ENOENT) {
+        buckets_.erase(name);
+        sources_.edits.omitted.insert(directory_of(name));
+    }
+    if (!status.ok()) return status;
+    saved_directories_.insert(directory_of(name));
+    return content.finish();
+}
+
+ClientStatus ClusterTables::give_buckets(const TableExport::Sink& sink) const {
+    std::vector<const pb::TableRow*> sorted;
+    for (const auto& [table, row] : buckets_) sorted.push_back(&row);
+    std::ranges::sort(sorted, {}, [](const pb::TableRow* row) { return std::string_view(row->key()); });
+    pb::RowsRead batch;
+    size_t bytes = 0;
+    for (const pb::TableRow* row : sorted) {
+        *batch.add_rows() = *row;
+        bytes += row->key().size() + row->value().size();
+        if (bytes < kTablePieceBytes && row != sorted.back()) continue;
+        const ClientStatus status = sink(batch.SerializeAsString(), static_cast<uint64_t>(batch.rows_size()));
+        if (!status.ok()) return status;
+        batch.Clear();
+        bytes = 0;
     }
     return {};
 }
 
-ClientStatus ClusterTables::give(Client& client, const std::string& name, const TableExport::Sink& sink,
-                                 const TableExport::Rewind& rewind, const Between& between) const {
-    const auto kept = kept_.find(name);
-    if (kept == kept_.end()) return TableExport(client, name).run(sink, rewind, between);
-    for (const auto& [piece, rows] : kept->second) {
-        client.run_until([] { return true; }, 0);  // What the caller keeps up in the cluster.
-        ClientStatus status = between();
-        if (status.ok() && rows != 0) status = sink(piece, rows);
-        if (!status.ok()) return status;
-    }
-    return {};
+ClientStatus ClusterTables::finish() {
+    return omit_deleted_entries(sources_, blobs_inode(), std::string(kBlobsDirectory), saved_directories_);
 }
 
 }  // namespace sandstore

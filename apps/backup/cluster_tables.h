@@ -1,35 +1,45 @@
-// All tables of a cluster, for one backup.
+// All tables of a cluster, for one backup. Rows are passed on in batches, so memory does not grow with them.
 //
-// Rows of buckets name files. Those are whole before a row names them, and stay for a while after it has ceased to
-// (--s3-reclaim-delay): so these tables are read before the namespace, and wait in memory as that does. The others
-// depend on nothing, and are read when their turn comes.
+// The tables are read after the namespace and under the backup's hold. Reading a bucket changes which files the backup
+// needs (object_content.h), so walk the namespace only after finish().
 #pragma once
 
 #include <map>
+#include <unordered_set>
 
-#include "actors/root/file_state.h"
+#include "apps/backup/object_content.h"
 #include "apps/backup/table_export.h"
 
 namespace sandstore {
 
 class ClusterTables {
  public:
-    using Between = std::function<ClientStatus()>;  // As TableExport::run() has it.
+    explicit ClusterTables(ContentSources sources) : sources_(std::move(sources)) {}
 
-    ClientStatus begin(Client& client, const Between& between);
-    ClientStatus check_content(const FileState& files) const;  // The namespace has all that objects name.
+    // Learns which tables and buckets exist.
+    ClientStatus begin();
+    // In order, except that the table of buckets comes last: it lists only the buckets that could be read.
+    const std::vector<std::string>& names() const { return names_; }
+    // Passes on the rows of one of names(). Fails with ENOENT if the table has been dropped since begin().
+    ClientStatus give(const std::string& name, const TableExport::Sink& sink, const TableExport::Rewind& rewind);
+    // Leaves out the content of buckets that were deleted during the backup.
+    ClientStatus finish();
 
-    const std::vector<std::string>& names() const { return names_; }  // In order.
-    ClientStatus give(Client& client, const std::string& name, const TableExport::Sink& sink,
-                      const TableExport::Rewind& rewind, const Between& between) const;
+    uint64_t leased_rows() const { return leased_rows_; }  // That were left out.
 
  private:
-    using Pieces = std::vector<std::pair<std::string, uint64_t>>;  // As a sink gets them.
+    ClientStatus read_buckets();
+    ClientStatus check_bucket(const std::string& table, bool* is_saved);
+    ClientStatus give_buckets(const TableExport::Sink& sink) const;
+    uint64_t blobs_inode() const;
+    uint64_t directory_of(const std::string& table) const;  // Its inode in the snapshot, or 0.
 
-    ClientStatus keep(Client& client, const std::string& name, const Between& between);
-
+    const ContentSources sources_;
     std::vector<std::string> names_;
-    std::map<std::string, Pieces> kept_;
+    std::map<std::string, pb::TableRow> buckets_;  // By the name of their table.
+    std::vector<std::string> deleted_tables_;      // Of buckets whose deletion is in progress.
+    std::unordered_set<uint64_t> saved_directories_;
+    uint64_t leased_rows_ = 0;
 };
 
 }  // namespace sandstore

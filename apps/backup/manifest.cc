@@ -8,6 +8,7 @@
 #include <limits>
 #include <utility>
 
+#include "actors/fs/file_coding.h"
 #include "apps/common/files.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
@@ -28,7 +29,7 @@ std::string place_of(std::string_view path, uint64_t record) {
 // --- Writing ---------------------------------------------------------------------------------------------------------
 
 ManifestWriter::ManifestWriter(std::string path, const BackupCipher* cipher) : path_(std::move(path)), cipher_(cipher) {
-    file_ = ::open(str_cat(path_, ".tmp").c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    file_ = ::open(str_cat(path_, ".tmp").c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (file_ < 0) error_ = errno;
     buffer_.assign(kManifestMagic, sizeof(kManifestMagic));
 }
@@ -104,6 +105,9 @@ std::string EntryChecker::check(const pb::BackupEntry& entry) {
         }
     }
     if (entry.mode() > 07777) return "an entry has an invalid mode";
+    if (entry.copies() > kOwnCopiesMax || !is_coding(coding_of(entry.coding()))) {
+        return "an entry has an invalid replication factor or erasure coding";
+    }
     if (entry.other_name()) {
         ++file_count_;
         return linked_.contains(entry.inode()) ? "" : "a hard link comes before its target";

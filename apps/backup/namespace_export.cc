@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "actors/fs/limits.h"
+#include "actors/fs/trash.h"
 #include "actors/root/file_state_restorer.h"
 #include "actors/state/state_hasher.h"
 #include "client/calls.h"
@@ -130,7 +131,7 @@ ClientStatus export_namespace(Client& client, ExportedNamespace* exported) {
     return status;
 }
 
-NamespaceWalk::NamespaceWalk(const Namespace& files) : files_(files) {
+NamespaceWalk::NamespaceWalk(const Namespace& files, const WalkEdits* edits) : files_(files), edits_(edits) {
     std::set<ChunkKey> used;
     std::set<uint64_t> seen;  // Inodes with several names.
     uint64_t inode = kRootInode;
@@ -140,6 +141,7 @@ NamespaceWalk::NamespaceWalk(const Namespace& files) : files_(files) {
     do {
         const Inode& found = files.inodes().at(inode);
         ++(found.is_directory() ? directories_ : file_count_);
+        if (found.is_directory()) count_apart(inode);
         if (!found.is_file() || (found.links > 1 && !seen.insert(inode).second)) continue;
         file_bytes_ += found.stored_bytes;
         if (found.content == 0) continue;
@@ -166,9 +168,67 @@ NamespaceWalk::NamespaceWalk(const Namespace& files) : files_(files) {
         chunk_numbers_.emplace(key, chunks_.size());
         chunks_.push_back(std::move(chunk));
     }
+    if (edits_ != nullptr) add_files();
+}
+
+void NamespaceWalk::count_apart(uint64_t directory) {
+    const auto entries_in = [&](std::string_view name) -> uint64_t {
+        const Inode* inode = files_.inodes().find(files_.inodes().find_entry(directory, name));
+        return inode != nullptr && inode->is_apart() ? inode->entries : 0;
+    };
+    snapshots_ += entries_in(kSnapshots);
+    trash_entries_ += entries_in(kTrash);
+}
+
+void NamespaceWalk::add_files() {
+    for (const auto& [place, file] : edits_->added) {
+        const pb::Attributes& attributes = file.attributes;
+        if (edits_->omitted.contains(place.first) || edits_->omitted.contains(attributes.inode())) continue;
+        pb::BackupEntry& entry = added_entries_.emplace_back();
+        entry.set_inode(attributes.inode());
+        entry.set_parent(place.first);
+        entry.set_name(place.second);
+        entry.set_mode(attributes.mode());
+        entry.set_uid(attributes.uid());
+        entry.set_gid(attributes.gid());
+        entry.set_size(attributes.size());
+        entry.set_access_time_us(attributes.access_time_us());
+        entry.set_modify_time_us(attributes.modify_time_us());
+        entry.set_change_time_us(attributes.change_time_us());
+        entry.set_birth_time_us(attributes.birth_time_us());
+        entry.set_copies(attributes.copies());
+        ++file_count_;
+        for (const pb::Extent& extent : file.extents) {
+            const bool is_inline = !extent.data().empty();
+            pb::BackupExtent* added = entry.add_extents();
+            added->set_offset(extent.offset());
+            added->set_length(extent.length());
+            added->set_chunk(chunks_.size());
+            added->set_chunk_offset(is_inline ? 0 : extent.chunk_offset());
+            added_chunks_[chunks_.size()] = &extent;
+            pb::BackupChunk& chunk = chunks_.emplace_back();
+            *chunk.mutable_id() = extent.chunk().id();
+            chunk.set_allocated_at_us(is_inline ? StateHasher(StateHasher::Kind::kInline).add(extent.data()).value()
+                                                : extent.chunk().allocated_at_us());
+            chunk.set_length(is_inline ? extent.data().size() : extent.chunk_length());
+            file_bytes_ += extent.length();
+            chunk_bytes_ += chunk.length();
+        }
+    }
+}
+
+bool NamespaceWalk::is_edited(uint64_t directory, const std::string& name, uint64_t inode) const {
+    return edits_ != nullptr && (edits_->omitted.contains(inode) || edits_->added.contains({directory, name}));
 }
 
 pb::ChunkPlace NamespaceWalk::place_of(size_t chunk) const {
+    if (const auto added = added_chunks_.find(chunk); added != added_chunks_.end()) {
+        pb::ChunkPlace place = added->second->chunk();
+        place.clear_addresses();
+        place.clear_ticket();  // It may expire before the chunk is read, and a backup needs none.
+        for (pb::Stripe::Part& part : *place.mutable_stripe()->mutable_parts()) part.clear_addresses();
+        return place;
+    }
     const ChunkKey key = key_of(chunks_[chunk].id());
     pb::ChunkPlace place;
     files_.chunks().fill_place(key, *files_.chunks().find(key), &place);
@@ -176,6 +236,10 @@ pb::ChunkPlace NamespaceWalk::place_of(size_t chunk) const {
 }
 
 std::optional<Payload> NamespaceWalk::bytes_of(size_t chunk) const {
+    if (const auto added = added_chunks_.find(chunk); added != added_chunks_.end()) {
+        if (added->second->data().empty()) return std::nullopt;
+        return Payload::copy_of(added->second->data());
+    }
     const ChunkKey key = key_of(chunks_[chunk].id());
     if (!InlineTable::holds(key)) return std::nullopt;
     return Payload::copy_of(files_.inline_contents().bytes_of(key));
@@ -221,6 +285,11 @@ void NamespaceWalk::fill(uint64_t id, uint64_t parent, const std::string& name, 
     entry->set_modify_time_us(inode.modify_time_us);
     entry->set_change_time_us(inode.change_time_us);
     entry->set_birth_time_us(inode.birth_time_us);
+    entry->set_copies(files_.inodes().copies_of(id));
+    if (const FileCoding coding = files_.inodes().coding_of(id); coding.data != 0) {
+        entry->mutable_coding()->set_data(coding.data);
+        entry->mutable_coding()->set_parity(coding.parity);
+    }
     fill_posix(id, entry);
     if (!inode.is_file() || inode.content == 0) return;
     files_.extents().for_each_in(inode.content, 0, UINT64_MAX, [&](const FileExtent& extent) {
@@ -238,7 +307,7 @@ bool NamespaceWalk::step(uint64_t* inode, uint64_t* parent, std::string* name) {
         Level& level = levels_.back();
         uint64_t child = 0;
         files_.inodes().for_each_entry(level.directory, level.after, [&](const std::string& found, uint64_t id) {
-            if (files_.inodes().at(id).is_apart()) return true;
+            if (files_.inodes().at(id).is_apart() || is_edited(level.directory, found, id)) return true;
             level.after = found;
             child = id;
             return false;
@@ -263,7 +332,9 @@ bool NamespaceWalk::next(pb::BackupEntry* entry) {
     if (!std::exchange(begun_, true)) {
         levels_.push_back({kRootInode, ""});
     } else if (!step(&inode, &parent, &name)) {
-        return false;
+        if (added_given_ == added_entries_.size()) return false;
+        *entry = std::move(added_entries_[added_given_++]);
+        return true;
     }
     fill(inode, parent, name, entry);
     return true;

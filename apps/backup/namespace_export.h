@@ -53,10 +53,24 @@ struct ExportedNamespace {
 };
 ClientStatus export_namespace(Client& client, ExportedNamespace* exported);
 
+// A file as the running cluster described it after the export.
+struct AddedFile {
+    pb::Attributes attributes;
+    std::vector<pb::Extent> extents;
+};
+
+// How a backup differs from the exported namespace.
+struct WalkEdits {
+    std::set<uint64_t> omitted;  // Inodes. A directory is left out with everything below it.
+    // By directory inode and name. Each replaces an exported entry of that name.
+    std::map<std::pair<uint64_t, std::string>, AddedFile> added;
+};
+
 // A namespace as a backup tells of it: every directory before what is in it, names in byte order.
 class NamespaceWalk {
  public:
-    explicit NamespaceWalk(const Namespace& files);
+    // Added files come last. `edits` may be null; otherwise it must outlive the walk and stay unchanged.
+    explicit NamespaceWalk(const Namespace& files, const WalkEdits* edits = nullptr);
 
     // False at the end. Extents name chunks by their number in chunks().
     bool next(pb::BackupEntry* entry);
@@ -70,6 +84,9 @@ class NamespaceWalk {
     uint64_t files() const { return file_count_; }
     uint64_t file_bytes() const { return file_bytes_; }
     uint64_t chunk_bytes() const { return chunk_bytes_; }
+    // What the namespace has and no walk visits.
+    uint64_t snapshots() const { return snapshots_; }
+    uint64_t trash_entries() const { return trash_entries_; }
 
  private:
     struct Level {
@@ -81,8 +98,17 @@ class NamespaceWalk {
     bool step(uint64_t* inode, uint64_t* parent, std::string* name);
     void fill(uint64_t inode, uint64_t parent, const std::string& name, pb::BackupEntry* entry);
     void fill_posix(uint64_t id, pb::BackupEntry* entry) const;
+    bool is_edited(uint64_t directory, const std::string& name, uint64_t inode) const;
+    void count_apart(uint64_t directory);
+    void add_files();
 
     const Namespace& files_;
+    const WalkEdits* edits_;
+    std::vector<pb::BackupEntry> added_entries_;
+    size_t added_given_ = 0;
+    std::map<size_t, const pb::Extent*> added_chunks_;  // By their number in chunks_.
+    uint64_t snapshots_ = 0;
+    uint64_t trash_entries_ = 0;
     std::vector<pb::BackupChunk> chunks_;
     std::map<ChunkKey, uint64_t> chunk_numbers_;
     std::vector<Level> levels_;

@@ -1,9 +1,13 @@
 #include "apps/backup/restore_target.h"
 
+#include <map>
+
+#include "actors/objects/object_keys.h"
 #include "apps/common/remote_path.h"
 #include "apps/common/remove_tree.h"
 #include "client/calls.h"
 #include "runtime/message_of.h"
+#include "runtime/one_line.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -16,6 +20,14 @@ RestoreTarget::RestoreTarget(Client& client, std::string into, std::string backu
     done_ = str_cat(parent, ".restored-", name.empty() ? "" : str_cat(name, "-"), backup_id);
 }
 
+std::unique_ptr<RestoreTarget> RestoreTarget::for_buckets(Client& client, const std::string& tag) {
+    auto target = std::make_unique<RestoreTarget>(client, std::string(kBlobsDirectory), tag);
+    target->is_for_buckets_ = true;
+    target->work_ = str_cat(kBlobsDirectory, "/.restore-", tag);
+    target->done_ = str_cat(kBlobsDirectory, "/.restored-", tag);
+    return target;
+}
+
 bool RestoreTarget::fail(std::string_view what) {
     error_ = what;
     return false;
@@ -23,15 +35,15 @@ bool RestoreTarget::fail(std::string_view what) {
 
 // --- The place -------------------------------------------------------------------------------------------------------
 
-bool RestoreTarget::prepare() {
+bool RestoreTarget::check() {
     const Result<pb::Attributes> done = client_.stat(done_);
     moving_ = done.ok();
     if (!done.ok() && done.code() != pb::STATUS_ENOENT) return fail(str_cat(done_, ": ", done.text()));
-    if (moving_) {
-        work_inode_ = done->inode();
-        return true;
-    }
-    if (!check_empty()) return false;
+    return moving_ || is_for_buckets_ || check_empty();
+}
+
+bool RestoreTarget::prepare() {
+    if (moving_) return true;
     const std::string parent = work_.substr(0, work_.rfind('/'));
     if (!parent.empty()) {
         const Result<pb::Attributes> made = client_.make_directory(parent, true);
@@ -42,6 +54,11 @@ bool RestoreTarget::prepare() {
     if (work.code() == pb::STATUS_EEXIST) work = client_.make_directory(work_, true, 0700);
     if (!work.ok()) return fail(str_cat(work_, ": ", work.text()));
     work_inode_ = work->inode();
+    // A default ACL that it has inherited would be passed on to every restored file.
+    for (const std::string_view name : {AttributeTable::kDefaultAcl, AttributeTable::kAccessAcl}) {
+        const ClientStatus status = work->extended() ? client_.set_extended_attribute(work_, name, {}) : ClientStatus();
+        if (!status.ok() && status.code != pb::STATUS_ENODATA) return fail(str_cat(work_, ": ", status.text()));
+    }
     writer_ = std::make_unique<TreeWriter>(client_, work_inode_);
     return learn_existing();
 }
@@ -51,9 +68,17 @@ bool RestoreTarget::check_empty() {
     if (!entries.ok() && entries.code() == pb::STATUS_ENOENT && into_ != "/") return true;
     if (!entries.ok()) return fail(str_cat(into_, ": ", entries.text()));
     for (const pb::DirectoryEntry& entry : *entries) {
-        if (join_path(into_, entry.name()) == work_) continue;
+        const std::string path = join_path(into_, entry.name());
+        // S3 leaves its directory behind when the last bucket is deleted. RestoreJob checks for buckets.
+        const bool is_of_s3 = path == kBlobsDirectory && entry.attributes().type() == pb::FILE_TYPE_DIRECTORY;
+        if (path == work_ || is_of_s3) continue;
         if (into_ != "/") return fail(str_cat(into_, ": not empty; restore into a directory that does not exist yet"));
-        return fail("the cluster is not empty; use --into=/DIRECTORY to restore next to the existing files");
+        if (entry.name().starts_with(".restore-") || entry.name().starts_with(".restored-")) {
+            return fail(str_cat("the cluster is not empty: ", one_line(path),
+                                " belongs to another restore that was interrupted; resume that, or remove it"));
+        }
+        return fail(str_cat("the cluster is not empty: it has ", one_line(path),
+                            ". Use --table, --bucket or --into=/DIRECTORY to restore next to existing data"));
     }
     return true;
 }
@@ -140,52 +165,87 @@ bool RestoreTarget::compare(const pb::BackupEntry& entry) {
 bool RestoreTarget::end_comparing() {
     const uint64_t beside = comparer_->entries_beside();
     return beside == 0 ||
-           fail(str_cat(work_, ": ", beside, " entries are not in the backup; another client may have written there"));
+           fail(str_cat(work_, ": ", beside, " entries are not in the backup; another client may have written there. ",
+                        "Remove that directory and run the command again"));
 }
 
 // --- Into place ------------------------------------------------------------------------------------------------------
 
+// The root and /.objects cannot be replaced, so their entries move one by one. The new name of the staging directory
+// records that everything in it is complete.
 bool RestoreTarget::move_into_place(const pb::BackupEntry& root) {
-    if (into_ == "/") return move_to_root(root);
-    pb::SetAttributes attributes = attributes_of(root);
-    attributes.mutable_at()->set_inode(work_inode_);
-    const Result<pb::Attributes> set = client_.set_attributes(std::move(attributes));
-    if (!set.ok()) return fail(str_cat(work_, ": ", set.text()));
-    const ClientStatus moved = client_.rename(work_, into_);
-    if (!moved.ok()) return fail(str_cat(into_, ": ", moved.text()));
-    return set_extended_attributes(root);
+    const bool is_merged = is_for_buckets_ || into_ == "/";
+    if (!is_merged && !set_root_attributes(root, work_)) return false;
+    if (!moving_) {
+        const std::string& name = is_merged ? done_ : into_;
+        const ClientStatus moved = client_.rename(work_, name);
+        if (!moved.ok()) return fail(str_cat(name, ": ", moved.text()));
+    }
+    return !is_merged || merge(done_, into_);
 }
 
-bool RestoreTarget::set_extended_attributes(const pb::BackupEntry& root) {
-    for (const pb::BackupAttribute& attribute : root.attributes()) {
-        const ClientStatus set = client_.set_extended_attribute(into_, attribute.name(), attribute.value());
-        if (!set.ok()) return fail(str_cat(into_, ": ", attribute.name(), ": ", set.text()));
+// Below /.objects an entry that exists is kept: a blob is written once, so the same name means the same content.
+bool RestoreTarget::merge(const std::string& from, const std::string& to) {
+    const Result<std::vector<pb::DirectoryEntry>> staged = client_.list(from);
+    if (!staged.ok()) return fail(str_cat(from, ": ", staged.text()));
+    const Result<std::vector<pb::DirectoryEntry>> listed = client_.list(to);
+    if (!listed.ok()) return fail(str_cat(to, ": ", listed.text()));
+    std::map<std::string_view, pb::FileType> existing;
+    for (const pb::DirectoryEntry& entry : *listed) existing[entry.name()] = entry.attributes().type();
+    for (const pb::DirectoryEntry& entry : *staged) {
+        const std::string source = join_path(from, entry.name());
+        const std::string path = join_path(to, entry.name());
+        const auto found = existing.find(entry.name());
+        const bool is_of_s3 = path == kBlobsDirectory || to != "/";
+        if (found == existing.end() || !is_of_s3 || found->second != entry.attributes().type()) {
+            const ClientStatus moved = client_.rename(source, path, true);
+            if (!moved.ok()) return fail(str_cat(path, ": ", moved.text()));
+        } else if (found->second == pb::FILE_TYPE_DIRECTORY) {
+            if (!merge(source, path) || !merge_settings(source, entry.attributes(), path)) return false;
+        }
     }
     return true;
 }
 
-// The root cannot be replaced: its entries move, one by one. From the first one on it is known that all is there.
-bool RestoreTarget::move_to_root(const pb::BackupEntry& root) {
-    if (!moving_) {
-        const ClientStatus named = client_.rename(work_, done_);
-        if (!named.ok()) return fail(str_cat(done_, ": ", named.text()));
-        moving_ = true;
+// A directory that exists keeps its settings, and gets those that it lacks.
+bool RestoreTarget::merge_settings(const std::string& from, const pb::Attributes& staged, const std::string& to) {
+    const Result<pb::Attributes> existing = client_.stat(to);
+    if (!existing.ok()) return fail(str_cat(to, ": ", existing.text()));
+    pb::SetAttributes storage;
+    storage.mutable_at()->set_inode(existing->inode());
+    if (existing->copies() == 0 && staged.copies() != 0) storage.set_copies(staged.copies());
+    if (existing->coding().data() == 0 && staged.coding().data() != 0) *storage.mutable_coding() = staged.coding();
+    ClientStatus status = client_.set_attributes(std::move(storage)).status();
+    const Result<std::vector<std::string>> names = client_.extended_attributes(from);
+    if (status.ok()) status = names.status();
+    for (size_t i = 0; status.ok() && i < names->size(); ++i) {
+        if (client_.extended_attribute(to, (*names)[i]).ok()) continue;
+        const Result<std::string> value = client_.extended_attribute(from, (*names)[i]);
+        status = value.ok() ? client_.set_extended_attribute(to, (*names)[i], *value) : value.status();
     }
-    const Result<std::vector<pb::DirectoryEntry>> entries = client_.list(done_);
-    if (!entries.ok()) return fail(str_cat(done_, ": ", entries.text()));
-    for (const pb::DirectoryEntry& entry : *entries) {
-        const std::string name = str_cat("/", entry.name());
-        const ClientStatus moved = client_.rename(str_cat(done_, name), name, true);
-        if (!moved.ok()) return fail(str_cat(name, ": ", moved.text()));
-    }
-    if (const ClientStatus removed = client_.remove_directory(done_); !removed.ok()) {
-        return fail(str_cat(done_, ": ", removed.text()));
+    return status.ok() || fail(str_cat(to, ": ", status.text()));
+}
+
+// An ACL changes the mode too, so the mode comes last.
+bool RestoreTarget::set_root_attributes(const pb::BackupEntry& root, const std::string& path) {
+    for (const pb::BackupAttribute& attribute : root.attributes()) {
+        const ClientStatus set = client_.set_extended_attribute(path, attribute.name(), attribute.value());
+        if (!set.ok()) return fail(str_cat(path, ": ", attribute.name(), ": ", set.text()));
     }
     pb::SetAttributes attributes = attributes_of(root);
-    attributes.mutable_at()->set_inode(1);
+    attributes.mutable_at()->set_path(path);
     const Result<pb::Attributes> set = client_.set_attributes(std::move(attributes));
-    if (!set.ok()) return fail(str_cat("/: ", set.text()));
-    return set_extended_attributes(root);
+    return set.ok() || fail(str_cat(path, ": ", set.text()));
+}
+
+bool RestoreTarget::finish(const pb::BackupEntry& root) {
+    if (!is_for_buckets_ && into_ != "/") return true;
+    // The root's settings must be in place before a new run stops finding this one. The removal changes its times.
+    if (!is_for_buckets_ && !set_root_attributes(root, into_)) return false;
+    if (const std::vector<RemovalFailure> failures = remove_tree(client_, done_); !failures.empty()) {
+        return fail(str_cat(failures[0].path, ": ", failures[0].status.text()));
+    }
+    return is_for_buckets_ || set_root_attributes(root, into_);
 }
 
 }  // namespace sandstore

@@ -16,11 +16,14 @@ namespace sandstore {
 
 class RestoreTarget {
  public:
-    // `into`: a directory that does not exist yet or is empty; "/": the root, which must be empty.
+    // `into`: a directory that does not exist yet or is empty; "/": the root, which must have no user's files.
     RestoreTarget(Client& client, std::string into, std::string backup_id);
+    // For the directories of some buckets, which join those in /.objects. `tag` identifies the restore.
+    static std::unique_ptr<RestoreTarget> for_buckets(Client& client, const std::string& tag);
 
-    // Refuses a place that is not empty. False: see error().
-    bool prepare();
+    // Refuses a place that is not empty, and writes nothing. False: see error().
+    bool check();
+    bool prepare();  // After check().
     // Everything was restored before, and only the last step is missing.
     bool only_to_be_moved() const { return moving_; }
 
@@ -38,8 +41,12 @@ class RestoreTarget {
     // The restored inode of the entry that was compared last.
     uint64_t compared_inode() const { return compared_inode_; }
 
-    // Puts it into its place, with the root's attributes.
+    // Removes an entry that has been compared, because its bytes have turned out to be invalid.
+    bool discard(const pb::BackupEntry& entry) { return remove_existing(entry, 0); }
+
+    // Puts it into its place. Until finish(), which gives the root its attributes, a new run finds only_to_be_moved().
     bool move_into_place(const pb::BackupEntry& root);
+    bool finish(const pb::BackupEntry& root);
 
     const std::string& error() const { return error_; }
     uint64_t kept_files() const { return kept_files_; }  // That an earlier run had restored.
@@ -49,14 +56,16 @@ class RestoreTarget {
     bool check_empty();
     bool learn_existing();
     bool remove_existing(const pb::BackupEntry& entry, uint64_t inode);
-    bool set_extended_attributes(const pb::BackupEntry& root);
-    bool move_to_root(const pb::BackupEntry& root);
+    bool set_root_attributes(const pb::BackupEntry& root, const std::string& path);
+    bool merge(const std::string& from, const std::string& to);
+    bool merge_settings(const std::string& from, const pb::Attributes& staged, const std::string& to);
 
     Client& client_;
     const std::string into_;
     std::string work_;  // Where it is written,
     std::string done_;  // and, below the root, its name from when it is complete.
     uint64_t work_inode_ = 0;
+    bool is_for_buckets_ = false;
     bool moving_ = false;
     bool made_work_ = false;  // By this run: nobody else has anything in it.
     std::unique_ptr<TreeWriter> writer_;

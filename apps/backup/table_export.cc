@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/objects/object_keys.h"
 #include "actors/range/table_snapshot.h"
 #include "actors/state/state_format.h"
 #include "apps/backup/namespace_export.h"
@@ -17,6 +18,8 @@ namespace {
 // Of one range, while its leaders go away or its rows to other groups.
 constexpr int kAttemptsMax = 100;
 constexpr uint64_t kPauseUs = 200'000;
+// Beyond this size a batch ends even between the rows of one object key.
+constexpr size_t kBucketBatchBytesMax = 4 * kTablePieceBytes;
 
 }  // namespace
 
@@ -40,6 +43,7 @@ ClientStatus TableExport::run(const Sink& sink, const Rewind& rewind, const std:
         if (group == groups->end()) return ClientStatus(pb::STATUS_ENOENT, "the table no longer exists");
         has_header_ = has_all_ = false;
         given_ = 0;
+        const uint64_t leased_before = leased_rows_;
         const ClientStatus status = read_range(*group, sink, between);
         if (status.ok()) {
             attempts = 0;
@@ -49,6 +53,7 @@ ClientStatus TableExport::run(const Sink& sink, const Rewind& rewind, const std:
         const bool may_change = status.code == pb::STATUS_ESTALE || status.code == pb::STATUS_UNAVAILABLE;
         rows_.Clear();
         bytes_ = 0;
+        leased_rows_ = leased_before;
         if (!may_change || ++attempts == kAttemptsMax || (given_ > 0 && !rewind(given_))) return status;
         has_all_ = false;
         client_.run_until([] { return false; }, kPauseUs);
@@ -99,13 +104,9 @@ ClientStatus TableExport::read_piece(std::string_view piece, const Sink& sink) {
             const bool is_leased = in.number() != 0;
             if (in.damaged()) break;
             const bool is_ours = key >= from_ && (to_.empty() || key < to_);  // Others may be on their way to it.
+            if (is_leased && is_ours) ++leased_rows_;
             if (is_leased || !is_ours || key == kRestoreMark) continue;
-            pb::TableRow* row = rows_.add_rows();
-            row->set_key(std::string(key));
-            row->set_value(std::string(value));
-            bytes_ += key.size() + value.size();
-            if (bytes_ < kTablePieceBytes) continue;
-            if (const ClientStatus status = give(sink); !status.ok()) return status;
+            if (const ClientStatus status = add_row(key, value, sink); !status.ok()) return status;
         } else {
             has_all_ = true;
         }
@@ -137,12 +138,29 @@ ClientStatus TableExport::read_header(StateDecoder& in) {
     return has_next ? ClientStatus() : ClientStatus(pb::STATUS_ESTALE, "the rows have moved to another group");
 }
 
-ClientStatus TableExport::give(const Sink& sink) {
+ClientStatus TableExport::add_row(std::string_view key, std::string_view value, const Sink& sink) {
+    if (bytes_ >= kTablePieceBytes) {
+        const bool is_inside_key = filter_ && home_of(key) == home_of(rows_.rows().rbegin()->key());
+        if (!is_inside_key || bytes_ >= kBucketBatchBytesMax) {
+            if (const ClientStatus status = give(sink, is_inside_key); !status.ok()) return status;
+        }
+    }
+    pb::TableRow* row = rows_.add_rows();
+    row->set_key(std::string(key));
+    row->set_value(std::string(value));
+    bytes_ += key.size() + value.size();
+    return {};
+}
+
+ClientStatus TableExport::give(const Sink& sink, bool ends_inside_key) {
+    bytes_ = 0;
+    if (filter_) {
+        if (const ClientStatus status = filter_(&rows_, ends_inside_key); !status.ok()) return status;
+    }
     if (rows_.rows().empty()) return {};
     ++given_;
     const ClientStatus status = sink(rows_.SerializeAsString(), static_cast<uint64_t>(rows_.rows_size()));
     rows_.Clear();
-    bytes_ = 0;
     return status;
 }
 

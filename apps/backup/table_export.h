@@ -35,18 +35,26 @@ class TableExport {
     // they cannot be taken back.
     using Rewind = std::function<bool(size_t pieces)>;
 
-    TableExport(Client& client, std::string table) : client_(client), table_(std::move(table)) {}
+    // Edits a batch of a bucket's rows before the sink receives it. A batch ends between two object keys, unless one
+    // key has so many rows that `ends_inside_key` is set.
+    using Filter = std::function<ClientStatus(pb::RowsRead* batch, bool ends_inside_key)>;
+
+    TableExport(Client& client, std::string table, Filter filter = {})
+        : client_(client), table_(std::move(table)), filter_(std::move(filter)) {}
     ClientStatus run(const Sink& sink, const Rewind& rewind, const std::function<ClientStatus()>& between);
+    uint64_t leased_rows() const { return leased_rows_; }  // That run() left out.
 
  private:
     // All rows from `from_` on that the group has; then `from_` is the first key behind them. Empty: that was the end.
     ClientStatus read_range(const pb::Group& group, const Sink& sink, const std::function<ClientStatus()>& between);
     ClientStatus read_piece(std::string_view piece, const Sink& sink);
     ClientStatus read_header(StateDecoder& in);
-    ClientStatus give(const Sink& sink);
+    ClientStatus add_row(std::string_view key, std::string_view value, const Sink& sink);
+    ClientStatus give(const Sink& sink, bool ends_inside_key = false);
 
     Client& client_;
     const std::string table_;
+    const Filter filter_;
     std::string from_;
     std::string to_;
     bool has_header_ = false;
@@ -54,6 +62,7 @@ class TableExport {
     size_t given_ = 0;  // Pieces of the range under way.
     pb::RowsRead rows_;
     size_t bytes_ = 0;
+    uint64_t leased_rows_ = 0;
 };
 
 }  // namespace sandstore

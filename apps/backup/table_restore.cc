@@ -1,117 +1,115 @@
 #include "apps/backup/table_restore.h"
 
+#include <algorithm>
+#include <set>
+
 #include "apps/backup/table_export.h"
-#include "apps/common/table_errors.h"
-#include "runtime/check.h"
-#include "runtime/text.h"
 
 namespace sandstore {
 
-// Marks go when all is there, in the order of the names: as long as the last one is left, what comes before the first
-// is whole.
-ClientStatus TableRestore::check(const std::vector<std::string>& names) {
-    std::set<std::string> marked;
-    std::set<std::string> there;
-    for (const std::string& name : names) {
-        if (Table(client_, name).get(kRestoreMark).code() != pb::STATUS_ENOENT) there.insert(name);
-        const Result<bool> found = has_mark(name);
-        if (!found.ok())
-            return ClientStatus(found.code(), str_cat("table ", name, ": ", table_error_text(found.status())));
-        if (*found) marked.insert(name);
-    }
-    for (const std::string& name : names) {
-        const bool is_whole = marked.contains(names.back()) && name < *marked.begin() && there.contains(name);
-        if (is_whole) whole_.insert(name);
-        if (const ClientStatus status = is_whole ? ClientStatus() : check_place(name); !status.ok()) return status;
-        checked_.insert(name);
-    }
-    return {};
-}
-
-Result<bool> TableRestore::has_mark(const std::string& name) {
-    const Result<std::optional<pb::TableRow>> mark = Table(client_, name).get(kRestoreMark);
-    if (mark.code() == pb::STATUS_ENOENT) return false;
+Result<TableRestore::State> TableRestore::state() {
+    const Result<std::optional<pb::TableRow>> mark = table_.get(kRestoreMark);
+    if (mark.code() == pb::STATUS_ENOENT) return State::kAbsent;
     if (!mark.ok()) return mark.status();
-    return mark->has_value() && (*mark)->value() == backup_id_;
-}
-
-ClientStatus TableRestore::check_place(const std::string& name) {
-    const Result<bool> mark = has_mark(name);
-    if (mark.ok() && *mark) return {};
-    const Result<pb::RowsRead> rows = Table(client_, name).read(Table::all(), 1, true);
-    if (rows.code() == pb::STATUS_ENOENT) return {};
-    if (!rows.ok()) return ClientStatus(rows.code(), str_cat("table ", name, ": ", table_error_text(rows.status())));
-    if (rows->rows().empty()) return {};
-    return ClientStatus(
-        pb::STATUS_EEXIST,
-        str_cat("table ", name,
-                " already exists and has rows: restore into a new cluster, or restore only the files with --into or "
-                "--only=files. To discard the table's current rows, run `sandstore kv drop ",
-                name, "` first"));
-}
-
-// A name of a damaged stream may be that of somebody's table.
-ClientStatus TableRestore::begin(const std::string& name) {
-    if (!checked_.contains(name) || !begun_.insert(name).second) {
-        return ClientStatus(pb::STATUS_CORRUPTED, "this table appears twice or is not listed in the header");
+    if (mark->has_value()) {
+        const std::string& found = (*mark)->value();
+        if (found == mark_) return State::kBegun;
+        foreign_backup_ = found.substr(0, found.find(' '));
+        return State::kForeign;
     }
-    passes_over_ = whole_.contains(name);
-    if (passes_over_) return {};
-    table_.emplace(client_, name);
-    const ClientStatus made = table_->make();
-    if (made.ok()) made_.insert(name);
-    if (!made.ok() && made.code != pb::STATUS_EEXIST) return made;
-    if (const ClientStatus status = check_place(name); !status.ok()) return status;
-    return table_->put(kRestoreMark, backup_id_).status();
+    const Result<pb::RowsRead> rows = table_.read(Table::all(), 1, true);
+    if (!rows.ok()) return rows.status();
+    return rows->rows().empty() ? State::kEmpty : State::kInUse;
 }
 
-ClientStatus TableRestore::add(std::string_view piece) {
-    if (passes_over_) return {};
-    SANDSTORE_CHECK(table_, "rows of no table");
-    pb::RowsRead rows;
-    if (!rows.ParseFromArray(piece.data(), static_cast<int>(piece.size()))) {
+ClientStatus TableRestore::begin(bool* is_new) {
+    const ClientStatus made = table_.make();
+    if (made.ok()) *is_new = true;
+    if (!made.ok() && made.code != pb::STATUS_EEXIST) return made;
+    const Result<State> found = state();
+    if (!found.ok() || *found == State::kBegun) return found.status();
+    if (*found == State::kEmpty) {
+        pb::ChangeRows changes;
+        changes.add_conditions()->set_key(std::string(kRestoreMark));
+        changes.mutable_conditions(0)->set_version(0);
+        pb::TableRow& mark = *changes.add_changes()->mutable_put();
+        mark.set_key(std::string(kRestoreMark));
+        mark.set_value(mark_);
+        const Result<pb::RowsChanged> changed = table_.change(std::move(changes));
+        if (!changed.ok() || !changed->refused()) return changed.status();
+    }
+    *is_new = false;  // Its rows are another client's.
+    return ClientStatus(pb::STATUS_EEXIST, "another client wrote to it after the restore had started");
+}
+
+ClientStatus TableRestore::add(std::string_view piece, uint64_t* rows) {
+    pb::RowsRead all;
+    if (!all.ParseFromArray(piece.data(), static_cast<int>(piece.size()))) {
         return ClientStatus(pb::STATUS_CORRUPTED, "the rows of a table cannot be read");
     }
-    pb::ChangeRows changes;
+    pb::RowsRead batch;
     size_t bytes = 0;
-    for (pb::TableRow& row : *rows.mutable_rows()) {
-        const size_t more = row.key().size() + row.value().size();
-        if (changes.changes_size() == kRowsAtOnce || (bytes > 0 && bytes + more > kBytesAtOnce)) {
-            if (const ClientStatus status = put(changes); !status.ok()) return status;
-            changes.Clear();
+    for (pb::TableRow& row : *all.mutable_rows()) {
+        const size_t more = 2 * row.key().size() + row.value().size();
+        if (batch.rows_size() == kRowsAtOnce || (bytes > 0 && bytes + more > kBytesAtOnce)) {
+            if (const ClientStatus status = insert(std::exchange(batch, {})); !status.ok()) return status;
             bytes = 0;
         }
         bytes += more;
-        *changes.add_changes()->mutable_put() = std::move(row);
+        *batch.add_rows() = std::move(row);
     }
-    rows_ += static_cast<uint64_t>(rows.rows_size());
-    return changes.changes().empty() ? ClientStatus() : put(changes);
+    *rows += static_cast<uint64_t>(all.rows_size());
+    return insert(std::move(batch));
 }
 
-// The table is split as it grows: rows of two ranges are put one half after the other.
-ClientStatus TableRestore::put(const pb::ChangeRows& changes) {
-    const Result<pb::RowsChanged> changed = table_->change(changes);
-    const int half = changes.changes_size() / 2;
-    if (changed.code() != pb::STATUS_EXDEV || half == 0) return changed.status();
-    pb::ChangeRows lower;
-    pb::ChangeRows upper;
-    for (int i = 0; i < changes.changes_size(); ++i) *(i < half ? lower : upper).add_changes() = changes.changes(i);
-    const ClientStatus status = put(lower);
-    return status.ok() ? put(upper) : status;
-}
-
-ClientStatus TableRestore::finish() {
-    for (const std::string& name : begun_) {
+// A key exists if an earlier run restored it, or if a client has written it since. Each refusal shortens the batch.
+ClientStatus TableRestore::insert(pb::RowsRead rows) {
+    while (!rows.rows().empty()) {
         pb::ChangeRows changes;
-        *changes.add_changes()->mutable_remove() = Table::only(kRestoreMark);
-        if (const ClientStatus status = Table(client_, name).change(std::move(changes)).status(); !status.ok())
-            return status;
+        for (const pb::TableRow& row : rows.rows()) {
+            pb::ChangeRows::Condition& is_absent = *changes.add_conditions();
+            is_absent.set_key(row.key());
+            is_absent.set_version(0);
+            *changes.add_changes()->mutable_put() = row;
+        }
+        const Result<pb::RowsChanged> changed = table_.change(std::move(changes));
+        // The table is split as it grows: rows of two ranges are inserted one half after the other.
+        if (const int half = rows.rows_size() / 2; changed.code() == pb::STATUS_EXDEV && half > 0) {
+            pb::RowsRead lower;
+            lower.mutable_rows()->Add(rows.rows().begin(), rows.rows().begin() + half);
+            rows.mutable_rows()->DeleteSubrange(0, half);
+            if (const ClientStatus status = insert(std::move(lower)); !status.ok()) return status;
+            continue;
+        }
+        if (!changed.ok() || !changed->refused()) return changed.status();
+        if (const ClientStatus status = drop_existing(&rows); !status.ok()) return status;
     }
     return {};
 }
 
-void TableRestore::abandon() {
-    for (const std::string& name : made_) (void)Table(client_, name).remove();
+ClientStatus TableRestore::drop_existing(pb::RowsRead* rows) {
+    auto& wanted = *rows->mutable_rows();
+    const auto [first, last] = std::minmax_element(
+        wanted.begin(), wanted.end(), [](const auto& one, const auto& other) { return one.key() < other.key(); });
+    pb::KeyRange range;
+    range.set_from(first->key());
+    range.set_to(last->key() + '\0');
+    while (true) {
+        const Result<pb::RowsRead> page = table_.read(range, 0, true);
+        if (!page.ok()) return page.status();
+        std::set<std::string_view> keys;
+        for (const pb::TableRow& row : page->rows()) keys.insert(row.key());
+        const auto exists = [&keys](const pb::TableRow& row) { return keys.contains(row.key()); };
+        wanted.erase(std::remove_if(wanted.begin(), wanted.end(), exists), wanted.end());
+        if (!page->more()) return {};
+        if (!keys.empty()) range.set_from(std::string(*keys.rbegin()) + '\0');
+    }
+}
+
+ClientStatus TableRestore::finish() {
+    pb::ChangeRows changes;
+    *changes.add_changes()->mutable_remove() = Table::only(kRestoreMark);
+    return table_.change(std::move(changes)).status();
 }
 
 }  // namespace sandstore

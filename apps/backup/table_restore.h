@@ -1,14 +1,11 @@
-// Fills tables from a backup. Until all is there, a table has one row more (kRestoreMark), so that an interrupted
-// restore can go on, and none writes over a table that is somebody's.
+// Fills one table from a backup. Until it is complete the table has an extra row (kRestoreMark), by which a later run
+// of the same restore recognizes it. No existing row is ever overwritten.
 #pragma once
 
 #include <cstdint>
-#include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "client/table.h"
 
@@ -16,34 +13,36 @@ namespace sandstore {
 
 class TableRestore {
  public:
-    TableRestore(Client& client, std::string backup_id) : client_(client), backup_id_(std::move(backup_id)) {}
+    enum class State {
+        kAbsent,
+        kEmpty,
+        kBegun,    // It has this restore's marker.
+        kForeign,  // It has the marker of another restore.
+        kInUse,    // It has rows and no marker.
+    };
 
-    // None of them may have rows, but for what an earlier run of the same restore has begun. Writes nothing.
-    ClientStatus check(const std::vector<std::string>& names);
-    ClientStatus begin(const std::string& name);  // One of these.
-    ClientStatus add(std::string_view piece);     // Of the table begun last: a serialized pb::RowsRead.
-    ClientStatus finish();                        // All tables are whole.
-    void abandon();                               // What this run has made goes.
-    size_t count() const { return begun_.size(); }
-    uint64_t rows() const { return rows_; }
+    // `mark` identifies the backup and the table in it. The client must outlive this object.
+    TableRestore(Client& client, const std::string& name, std::string mark)
+        : table_(client, name), mark_(std::move(mark)) {}
+
+    Result<State> state();  // Writes nothing.
+    const std::string& foreign_backup() const { return foreign_backup_; }  // Its ID, after kForeign.
+    // Creates and marks the table. Fails with EEXIST if it is in use. Sets `is_new` if the table did not exist.
+    ClientStatus begin(bool* is_new);
+    // Adds the rows of a serialized pb::RowsRead, except those whose keys exist, and counts all of them in `rows`.
+    ClientStatus add(std::string_view piece, uint64_t* rows);
+    ClientStatus finish();  // Removes the marker.
 
  private:
-    static constexpr int kRowsAtOnce = 500;
+    static constexpr int kRowsAtOnce = 500;  // Each takes a condition and a change, and a request has at most 1000.
     static constexpr size_t kBytesAtOnce = size_t{1} << 19;
 
-    Result<bool> has_mark(const std::string& name);
-    ClientStatus check_place(const std::string& name);
-    ClientStatus put(const pb::ChangeRows& changes);
+    ClientStatus insert(pb::RowsRead rows);
+    ClientStatus drop_existing(pb::RowsRead* rows);
 
-    Client& client_;
-    const std::string backup_id_;
-    std::optional<Table> table_;  // Begun last.
-    bool passes_over_ = false;    // That one is whole already.
-    std::set<std::string> checked_;
-    std::set<std::string> whole_;  // By an earlier run.
-    std::set<std::string> begun_;  // All of them,
-    std::set<std::string> made_;   // and those that were not there before this run.
-    uint64_t rows_ = 0;
+    Table table_;
+    const std::string mark_;
+    std::string foreign_backup_;
 };
 
 }  // namespace sandstore

@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "apps/backup/manifest.h"
+#include "apps/backup/omissions.h"
 #include "apps/backup/tar_stream.h"
 #include "runtime/crc32c.h"
+#include "runtime/hex.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -66,6 +68,28 @@ pb::FileType type_of(char kind) {
 }
 
 constexpr std::string_view kAttribute = "SCHILY.xattr.";
+
+bool parse_hex_message(std::string_view text, google::protobuf::MessageLite* message) {
+    const std::optional<std::string> bytes = from_hex(text);
+    return bytes && message->ParseFromString(*bytes);
+}
+
+// Returns false if the comment is malformed.
+bool read_member_comment(std::string_view comment, TarMember* member) {
+    pb::BackupEntry& entry = member->entry;
+    if (comment == kHasOtherNames) entry.set_has_other_names(true);
+    if (comment.starts_with(kRowsOf)) member->table = comment.substr(kRowsOf.size());
+    if (comment.starts_with(kSettingsComment)) {
+        const auto number = [comment](std::string_view key) {
+            return static_cast<uint32_t>(number_in(word_of(comment, key)).value_or(0));
+        };
+        entry.set_copies(number("copies"));
+        if (number("data") != 0) entry.mutable_coding()->set_data(number("data"));
+        if (number("data") != 0) entry.mutable_coding()->set_parity(number("parity"));
+    }
+    return !comment.starts_with(kAttributeComment) ||
+           parse_hex_message(comment.substr(kAttributeComment.size()), entry.add_attributes());
+}
 
 }  // namespace
 
@@ -162,6 +186,9 @@ bool TarReader::begin(pb::BackupHeader* header, std::vector<std::string>* tables
     header->set_directories(number_in(word_of(comment, "directories")).value_or(0));
     header->set_files(number_in(word_of(comment, "files")).value_or(0));
     header->set_file_bytes(number_in(word_of(comment, "bytes")).value_or(0));
+    header->set_default_copies(static_cast<uint32_t>(number_in(word_of(comment, "copies")).value_or(0)));
+    header->set_snapshots(number_in(word_of(comment, "snapshots")).value_or(0));
+    header->set_trash_entries(number_in(word_of(comment, "trash")).value_or(0));
     const bool named = !header->backup_id().empty() && header->backup_id().find('/') == std::string::npos;
     return named || fail("a member has no name");
 }
@@ -177,6 +204,19 @@ bool TarReader::read_end(std::string_view comment, uint32_t crc) {
     int64_t count = 1;
     while (count > 0) count = source_(rest, sizeof(rest));
     return false;
+}
+
+bool TarReader::read_omission(const std::vector<std::pair<std::string, std::string>>& records) {
+    const bool is_omission =
+        records.size() == 1 && records[0].first == "comment" && records[0].second.starts_with(kOmissionComment);
+    if (!is_omission) return fail("unexpected header type");
+    pb::BackupOmission& omission = omissions_.emplace_back();
+    if (!parse_hex_message(std::string_view(records[0].second).substr(kOmissionComment.size()), &omission) ||
+        omission.path().empty()) {
+        return fail("the record of an omitted file cannot be read");
+    }
+    omission_bytes_ += omission.path().size() + omission.reason().size();
+    return omission_bytes_ <= kOmissionBytesMax || fail("too many files are omitted");
 }
 
 bool TarReader::read_sparse_map(TarMember* member, uint64_t* data_bytes) {
@@ -236,7 +276,11 @@ bool TarReader::next(TarMember* member) {
         if (block.type() != 'x' && block.type() != 'g') break;
         records.clear();
         if (!read_records(block.octal(124, 12), &records)) return false;
-        if (block.type() == 'g') return fail("unexpected header type");
+        if (block.type() == 'g') {
+            if (!read_omission(records)) return false;
+            crc = crc_;
+            continue;
+        }
         if (!records.empty() && records[0].first == "comment") return read_end(records[0].second, crc);
         for (const auto& [keyword, value] : records) {
             if (keyword == "path" || keyword == "GNU.sparse.name") member->path = value;
@@ -249,8 +293,7 @@ bool TarReader::next(TarMember* member) {
             if (keyword == "atime") entry.set_access_time_us(microseconds(value));
             if (keyword == "mtime") entry.set_modify_time_rest_ns(rest_nanoseconds(value));
             if (keyword == "atime") entry.set_access_time_rest_ns(rest_nanoseconds(value));
-            if (keyword == "comment") entry.set_has_other_names(value == kHasOtherNames);
-            if (keyword == "comment" && value.starts_with(kRowsOf)) member->table = value.substr(kRowsOf.size());
+            if (keyword == "comment" && !read_member_comment(value, member)) return fail("a comment cannot be read");
             if (keyword == "linkpath") member->first_path = value;
             if (!keyword.starts_with(kAttribute)) continue;
             pb::BackupAttribute& attribute = *entry.add_attributes();

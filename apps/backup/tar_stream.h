@@ -18,6 +18,10 @@ inline constexpr size_t kTarBlockBytes = 512;
 inline constexpr std::string_view kTablesFolder = ".sandstore-tables/";  // Where tar puts them, as NAME/1 and so on.
 inline constexpr std::string_view kRowsOf = "rows of ";                  // A comment, for our own reader, too.
 inline constexpr std::string_view kHasOtherNames = "its other names follow";  // A comment, for our own reader.
+// These prefixes begin pax comments, because tar programs warn about keywords that they do not know.
+inline constexpr std::string_view kSettingsComment = "sandstore-settings ";        // copies=N data=N parity=N
+inline constexpr std::string_view kAttributeComment = "sandstore-xattr ";          // A BackupAttribute in hexadecimal.
+inline constexpr std::string_view kOmissionComment = "sandstore-backup-omitted ";  // Likewise a BackupOmission.
 
 class TarWriter {
  public:
@@ -37,6 +41,9 @@ class TarWriter {
     void file(const std::string& path, const pb::BackupEntry& entry);
     void data(std::string_view bytes);  // Of the file's data ranges, one after the other; then
     void end_file();
+    // Records that a file could not be read. If the stream has a member of that path, its bytes are not valid. Earlier
+    // releases refuse such a stream.
+    void omission(const pb::BackupOmission& omission);
     void finish();
     int error() const { return error_; }
 
@@ -78,6 +85,8 @@ class TarReader {
     // The next bytes of the member's data, as many as asked for. False: damaged.
     bool read(std::string* bytes, size_t length);
     const std::string& problem() const { return problem_; }
+    // Complete once next() has reached the end.
+    const std::vector<pb::BackupOmission>& omissions() const { return omissions_; }
 
  private:
     struct Block;
@@ -87,10 +96,13 @@ class TarReader {
     bool skip_padding();
     bool read_records(uint64_t size, std::vector<std::pair<std::string, std::string>>* records);
     bool read_end(std::string_view comment, uint32_t crc);
+    bool read_omission(const std::vector<std::pair<std::string, std::string>>& records);
     bool read_sparse_map(TarMember* member, uint64_t* data_bytes);
 
     Source source_;
     std::string problem_;
+    std::vector<pb::BackupOmission> omissions_;
+    size_t omission_bytes_ = 0;
     uint32_t crc_ = 0;
     uint64_t taken_ = 0;
     uint64_t entries_ = 0;

@@ -5,6 +5,7 @@
 #include "apps/backup/tar_stream.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
+#include "runtime/hex.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -80,8 +81,15 @@ std::string TarWriter::common_records(const pb::BackupEntry& entry) const {
                 record("atime", seconds(entry.access_time_us(), entry.access_time_rest_ns())),
                 record("uid", std::to_string(entry.uid())), record("gid", std::to_string(entry.gid())));
     for (const pb::BackupAttribute& attribute : entry.attributes()) {  // As star and GNU tar write them.
-        records += record(str_cat("SCHILY.xattr.", attribute.name()), attribute.value());
+        const bool fits_keyword = attribute.name().find('=') == std::string::npos;
+        records += fits_keyword ? record(str_cat("SCHILY.xattr.", attribute.name()), attribute.value())
+                                : record("comment", str_cat(kAttributeComment, to_hex(attribute.SerializeAsString())));
     }
+    if (entry.copies() != 0 || entry.has_coding()) {
+        records += record("comment", str_cat(kSettingsComment, "copies=", entry.copies(),
+                                             " data=", entry.coding().data(), " parity=", entry.coding().parity()));
+    }
+    // Earlier releases look only at the last comment.
     if (entry.has_other_names()) records += record("comment", kHasOtherNames);
     return records;
 }
@@ -92,7 +100,8 @@ void TarWriter::begin(const pb::BackupHeader& header, const std::vector<std::str
     pax('g', record("comment", str_cat("sandstore-backup format=", header.format(), " id=", header.backup_id(),
                                        " cluster=", header.cluster_id(), " index=", header.applied_index(),
                                        " directories=", header.directories(), " files=", header.files(),
-                                       " bytes=", header.file_bytes(), names)));
+                                       " bytes=", header.file_bytes(), " copies=", header.default_copies(),
+                                       " snapshots=", header.snapshots(), " trash=", header.trash_entries(), names)));
 }
 
 void TarWriter::rows(const std::string& table, std::string_view piece) {
@@ -165,6 +174,10 @@ void TarWriter::data(std::string_view bytes) {
 void TarWriter::end_file() {
     SANDSTORE_CHECK(data_left_ == 0 || error_ != 0, "bytes of the file are missing");
     pad();
+}
+
+void TarWriter::omission(const pb::BackupOmission& omission) {
+    pax('g', record("comment", str_cat(kOmissionComment, to_hex(omission.SerializeAsString()))));
 }
 
 void TarWriter::finish() {

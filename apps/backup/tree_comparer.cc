@@ -42,6 +42,10 @@ std::string TreeComparer::difference(const pb::BackupEntry& entry, uint64_t id) 
     if (inode.access_time_us != entry.access_time_us()) {
         return differs("its access time", entry.access_time_us(), inode.access_time_us);
     }
+    if (const uint32_t copies = files_.inodes().copies_of(id); copies != entry.copies()) {
+        return differs("its replication factor", entry.copies(), copies);
+    }
+    if (files_.inodes().coding_of(id) != coding_of(entry.coding())) return "its erasure coding differs";
     if (std::string different = difference_as_posix(entry, id); !different.empty()) return different;
     if (entry.directory() || entry.type() != pb::FILE_TYPE_NONE) return {};
     if (inode.size != entry.size()) return differs("its size", entry.size(), inode.size);

@@ -22,8 +22,15 @@ pb::At at_name(uint64_t directory, const std::string& name) {
 
 }  // namespace
 
-pb::SetAttributes attributes_of(const pb::BackupEntry& entry) {
+pb::SetAttributes storage_of(const pb::BackupEntry& entry) {
     pb::SetAttributes attributes;
+    if (entry.copies() != 0) attributes.set_copies(entry.copies());
+    if (entry.has_coding()) *attributes.mutable_coding() = entry.coding();
+    return attributes;
+}
+
+pb::SetAttributes attributes_of(const pb::BackupEntry& entry) {
+    pb::SetAttributes attributes = storage_of(entry);
     attributes.set_mode(entry.mode());
     attributes.set_uid(entry.uid());
     attributes.set_gid(entry.gid());
@@ -67,20 +74,36 @@ void TreeWriter::Shared::make_file(const std::shared_ptr<File>& file) {
     send(message_of(std::move(mutation)), [this, file](const Message& reply) {
         const ClientStatus status(status_of_reply(reply));
         if (!status.ok()) return fail(status, file->entry);
-        file->inode = reply->mutation_result().attributes().inode();
-        note(file->entry, file->inode);
-        for (auto& [offset, waiting] : file->waiting) {
-            bytes -= waiting.size();
-            write(file, offset, std::move(waiting));
-        }
-        file->waiting.clear();
-        finish_if_complete(file);
+        const uint64_t inode = reply->mutation_result().attributes().inode();
+        set_storage(file->entry, inode, [this, file, inode] {
+            file->inode = inode;
+            note(file->entry, file->inode);
+            for (auto& [offset, waiting] : file->waiting) {
+                bytes -= waiting.size();
+                write(file, offset, std::move(waiting));
+            }
+            file->waiting.clear();
+            finish_if_complete(file);
+        });
+    });
+}
+
+void TreeWriter::Shared::set_storage(const pb::BackupEntry& entry, uint64_t inode, std::function<void()> then) {
+    if (entry.copies() == 0 && !entry.has_coding()) return then();
+    pb::Mutation mutation;
+    *mutation.mutable_set_attributes() = storage_of(entry);
+    mutation.mutable_set_attributes()->mutable_at()->set_inode(inode);
+    send(message_of(std::move(mutation)), [this, entry, then = std::move(then)](const Message& reply) {
+        const ClientStatus status(status_of_reply(reply));
+        if (!status.ok()) return fail(status, entry);
+        then();
     });
 }
 
 void TreeWriter::Shared::write(const std::shared_ptr<File>& file, uint64_t offset, Payload bytes_of_file) {
     pb::ClientWrite write;
-    write.mutable_at()->set_inode(file->inode);
+    // By name, because a file that is addressed by its inode does not inherit its directory's replication factor.
+    *write.mutable_at() = at_name(file->directory->inode, file->entry.name());
     write.set_offset(offset);
     ++file->writing;
     send(message_of(std::move(write), std::move(bytes_of_file)), [this, file](const Message& reply) {
@@ -148,22 +171,24 @@ void TreeWriter::add_directory(const pb::BackupEntry& entry) {
     directory->entry = entry;
     const bool root = directories_.empty();
     directories_[entry.inode()] = directory;
-    if (root) {
-        directory->inode = root_inode_;
-        return;
-    }
+    const auto open = [shared = shared_.get(), directory](uint64_t inode) {
+        shared->set_storage(directory->entry, inode, [directory, inode] {
+            directory->inode = inode;
+            for (const auto& then : std::exchange(directory->waiting, {})) then();
+        });
+    };
+    if (root) return open(root_inode_);
     const std::shared_ptr<Directory> parent = directories_.at(entry.parent());
-    const auto make = [shared = shared_.get(), directory, parent] {
+    const auto make = [shared = shared_.get(), directory, parent, open] {
         pb::Mutation mutation;
         pb::MakeDirectory& request = *mutation.mutable_make_directory();
         *request.mutable_at() = at_name(parent->inode, directory->entry.name());
         request.set_mode(directory->entry.mode());
         request.set_parents(true);  // One that is there already is fine.
-        shared->send(message_of(std::move(mutation)), [shared, directory](const Message& reply) {
+        shared->send(message_of(std::move(mutation)), [shared, directory, open](const Message& reply) {
             const ClientStatus status(status_of_reply(reply));
             if (!status.ok()) return shared->fail(status, directory->entry);
-            directory->inode = reply->mutation_result().attributes().inode();
-            for (const auto& then : std::exchange(directory->waiting, {})) then();
+            open(reply->mutation_result().attributes().inode());
         });
     };
     if (parent->inode != 0) return make();

@@ -66,6 +66,8 @@ class TreeWriter {
         void send(Message request, std::function<void(const Message&)> done);
         void fail(const ClientStatus& status, const pb::BackupEntry& entry);
         void make_file(const std::shared_ptr<File>& file);
+        // Runs `then` once the inode has the entry's replication factor and erasure coding, which its data must obey.
+        void set_storage(const pb::BackupEntry& entry, uint64_t inode, std::function<void()> then);
         void write(const std::shared_ptr<File>& file, uint64_t offset, Payload bytes);
         void finish_if_complete(const std::shared_ptr<File>& file);
         void set_attributes(const pb::BackupEntry& entry, uint64_t inode);
@@ -86,7 +88,9 @@ class TreeWriter {
     std::shared_ptr<File> file_;
 };
 
-// What makes an entry what it is: mode, owner, size and times.
+// What makes an entry what it is: mode, owner, size, times, and storage_of().
 pb::SetAttributes attributes_of(const pb::BackupEntry& entry);
+// The replication factor and erasure coding that are set on the entry. Those that it inherits are left alone.
+pb::SetAttributes storage_of(const pb::BackupEntry& entry);
 
 }  // namespace sandstore

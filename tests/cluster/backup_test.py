@@ -5,6 +5,7 @@ import io
 import json
 import os
 import random
+import re
 import shutil
 import signal
 import tarfile
@@ -354,6 +355,131 @@ class Backup(ClusterTest):
             self.assertNotIn(b"default", self.kv(fresh, "tables"))
         self.backup(fresh, "restore", "-", "--only=tables", input=stream)
         check()
+
+    def test_one_table_is_restored_beside_the_others(self):
+        cluster = self.cluster(size=1).start()
+        cluster.await_leader()
+        cluster.put("/ballast", os.urandom(200_000))
+        for table in "jobs", "well":
+            for key in "a", "b":
+                self.kv(cluster, "put", f"--table={table}", key, "old")
+        self.create(cluster)
+        stream = self.backup(cluster, "create", "-").stdout
+        self.kv(cluster, "put", "--table=well", "a", "new")
+
+        def refusal(*flags, status=1):
+            return self.backup(cluster, "restore", self.directory, *flags, status=status).stderr.decode()
+
+        self.assertIn("table jobs already exists", refusal("--table=jobs"))
+        self.assertIn("table well already exists", refusal("--table=jobs", "--as=well"))
+        self.assertIn("already exists, and so does every other", refusal("--only=tables"))
+        self.assertIn("its tables are: jobs, well", refusal("--table=none"))
+        for flags in ["--table="], ["--as=x"], ["--table=jobs,well", "--as=x"], ["--table=jobs", "--into=/x"]:
+            refusal(*flags, status=2)
+        for flag in "--table=jobs", "--only=tables":
+            self.kv(cluster, "drop", "jobs")
+            self.backup(cluster, "restore", self.directory, flag)
+            self.assertEqual(self.kv(cluster, "list", "--table=jobs"), b"a\nold\nb\nold\n")
+            self.assertEqual(self.kv(cluster, "list", "--table=well"), b"a\nnew\nb\nold\n")
+
+        # An interrupted restore resumes, and keeps what a client has written since.
+        restore = self.begin_sandstore(cluster, "backup", "restore", "-", "--table=jobs", "--as=copy")
+        restore.stdin.write(stream[:-100_000])
+        restore.stdin.flush()
+        wait_until("the rows are restored", lambda: cluster.sandstore("kv", "get", "--table=copy", "b").returncode == 0)
+        restore.kill()
+        restore.wait()
+        self.kv(cluster, "put", "--table=copy", "a", "mine")
+        self.assertIn("another restore into it was interrupted", refusal("--table=well", "--as=copy"))
+        self.backup(cluster, "restore", "-", "--table=jobs", "--as=copy", input=stream)
+        self.assertEqual(self.kv(cluster, "list", "--table=copy"), b"a\nmine\nb\nold\n")
+        self.assertEqual(cluster.fs("ls", "/"), b"ballast\n")
+
+    def test_settings_of_files_and_directories_are_restored_or_reported(self):
+        cluster, fresh = self.cluster(size=1, copies=2).start(), self.cluster().start()
+        cluster.await_leader()
+        cluster.await_feature_level(5)
+        cluster.fs("mkdir", "/single", "/coded", "/coded/plain")
+        cluster.fs("setcopies", "2", "/")
+        cluster.fs("setcopies", "1", "/single")
+        cluster.fs("setcoding", "4+2", "/coded")
+        cluster.fs("setcoding", "off", "/coded/plain")
+        for path in "/two", "/single/one", "/single/five":
+            cluster.put(path, os.urandom(50_000))
+        cluster.fs("setcopies", "5", "/single/five")
+        cluster.fs("setfattr", "-n", "user.a=b", "-v", "c", "/two")
+        self.assertEqual(cluster.sandstore("quota", "set", "--bytes=1KiB", "/single").returncode, 0)
+        cluster.fs("snapshot", "/coded", "monday")
+        self.create(cluster)
+        stream = self.backup(cluster, "create", "-").stdout
+
+        def settings(of, root=""):
+            paths = [root + path for path in ("/", "/single", "/coded", "/coded/plain", "/single/five")]
+            found = [re.findall(rb"(?:Copies|Coding): .*", of.fs("stat", path)) for path in paths]
+            return found, of.fs("getfattr", f"{root}/single"), of.fs("getfattr", f"{root}/two")
+
+        fresh.await_leader()
+        fresh.await_feature_level(5)
+        said = self.backup(fresh, "restore", self.directory).stderr.decode()
+        self.assertIn("not included in the backup: 1 directory snapshots", said)
+        self.assertIn("(--copies) was 2 in the backed-up cluster and is 3 here", said)
+        self.assertEqual(settings(fresh), settings(cluster))
+
+        def replicas():
+            copies = fresh.status().get("copies", {})
+            return copies.get("current") and sum(node["places"] for node in copies["nodes"])
+        wait_until("the data has the restored replication factors", lambda: replicas() == 2 + 1 + 3)
+
+        # The destination's default ACL is not passed on to the restored files.
+        fresh.fs("mkdir", "/shared")
+        fresh.fs("setfacl", "-d", "-m", "u:1000:rw", "/shared")
+        self.backup(fresh, "restore", "-", "--into=/shared/again", input=stream)
+        self.assertEqual(repr(settings(fresh, "/shared/again")).replace("/shared/again", ""), repr(settings(cluster)))
+
+    def test_an_unreadable_file_is_reported_and_left_out(self):
+        cluster = self.cluster(size=1).start()
+        cluster.await_leader()
+        cluster.await_feature_level(5)
+        cluster.put("/kept", b"k" * 50_000)
+        complete = self.create(cluster)["backup"]
+        cluster.put("/lost", b"LOST" * 20_000)
+        cluster.fs("ln", "/lost", "/lost-too")
+        cluster.put("/half", bytes(8 << 20) + b"LOST" * 20_000)
+        cluster.put("/next", b"n" * 50_000)
+        for path in glob.glob(f"{cluster.nodes[0].data_dir}/chunks/**", recursive=True):
+            if os.path.isfile(path):
+                with open(path, "r+b") as file:
+                    for found in re.finditer(rb"(LOST){1000,}", file.read()):
+                        file.seek(found.start())
+                        file.write(b"gone")
+        made = self.create(cluster)
+        self.assertEqual([line["path"] for line in made["omitted"]], ["/half", "/lost", "/lost-too"])
+        self.assertIn(b"/lost: its data cannot be read", self.backup(cluster, "verify", self.directory).stderr)
+        stream = self.backup(cluster, "create", "-").stdout
+        for into, source in ("/one", self.directory), ("/two", "-"):
+            said = self.backup(cluster, "restore", source, f"--into={into}", input=stream).stderr.decode()
+            self.assertIn("lacks 3 files or objects", said)
+            self.assertEqual(cluster.fs("ls", into).split(), [b"kept", b"next"])
+            self.assertEqual(cluster.cat(f"{into}/next"), b"n" * 50_000)
+        self.assertIn(f"keeping {complete}".encode(), self.backup(cluster, "prune", self.directory, "--keep=1").stderr)
+        self.assertEqual(len(json.loads(self.backup(cluster, "list", "--json", self.directory).stdout)), 2)
+
+    def test_a_backup_is_private_to_its_owner(self):
+        self.addCleanup(os.umask, os.umask(0o022))
+        cluster = self.cluster(size=1).start()
+        cluster.await_leader()
+        cluster.put("/file", b"secret")
+        self.create(cluster)
+        for path in self.directory, *glob.glob(f"{self.directory}/**", recursive=True):
+            self.assertEqual(os.stat(path).st_mode & 0o077, 0, path)
+        os.chmod(f"{self.directory}/chunks", 0o755)  # As earlier releases created it.
+        self.create(cluster)
+        self.assertEqual(os.stat(f"{self.directory}/chunks").st_mode & 0o777, 0o700)
+        with open(f"{self.folder}/stream.tar", "wb") as file:
+            create = spawn([SANDSTORE, "backup", "create", "-"], stdout=file,
+                           env=clean_environment(SANDSTORE_SERVERS=cluster.servers()))
+            self.assertEqual(create.wait(), 0)
+            self.assertEqual(os.stat(file.name).st_mode & 0o777, 0o600)
 
     def test_a_backup_survives_the_loss_of_the_leader_and_a_restore_can_be_repeated(self):
         cluster, fresh = self.cluster().start(), self.cluster().start()

@@ -115,8 +115,6 @@ class Clusters(S3Test):
         done = second.sandstore("backup", "restore", f"{first.folder}/backup")
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual(restored.get("saved/busy").body[:5000], data[:5000])
-        first.fs("rm", blobs_of(first, "saved")[0])
-        self.assertIn(b"the content of ", first.sandstore("backup", "create", f"{first.folder}/backup").stderr)
         self.assertEqual(restored.get("saved/key").body, b"newer")
         restored.put("saved/key", b"newest")
         self.assertTrue(restored.get("saved/key", {"versionId": version}).body == data)
@@ -138,6 +136,20 @@ class Identities(S3Test, AccessTest):
         self.ok(self.root, "policy", "add", "home", file.name)
         self.who = self.user("ada", "--policies=home")
         self.ada = S3(self.nodes.nodes[1].s3_port, self.who["SANDSTORE_ACCESS_KEY"], self.who["SANDSTORE_SECRET_KEY"])
+
+    def test_a_backup_of_buckets_needs_no_permission_to_read_files(self):
+        with open(f"{self.nodes.folder}/policy", "w") as file:
+            json.dump({"Version": "2012-10-17", "Statement": [
+                {"Effect": "Allow", "Action": ["cluster:Backup", "cluster:Get*"], "Resource": "*"}]}, file)
+        self.ok(self.root, "policy", "add", "backups", file.name)
+        operator, directory = self.user("otto", "--policies=backups"), f"{self.nodes.folder}/backup"
+        self.s3.put("homes/lost", os.urandom(20_000))
+        self.ok(self.root, "fs", "rm", self.ok(self.root, "fs", "find", "/.objects", "--type=f").decode().strip())
+        self.s3.put("homes/kept", content := os.urandom(20_000))
+        omitted = json.loads(self.ok(operator, "backup", "create", "--json", directory))["omitted"]
+        self.assertEqual([line["reason"] for line in omitted], ["the content of object homes/lost is missing"])
+        self.ok(self.root, "backup", "restore", directory, "--bucket=homes", "--as=copy")
+        self.assertEqual(self.s3.get("copy/kept").body, content)
 
     def test_no_operation_is_done_without_its_right(self):
         bodies = {"tagging": xml(Tagging={"TagSet": ""}), "retention": "<Retention/>",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/objects/bucket_name.h"
 #include "actors/objects/object_keys.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
@@ -83,14 +84,7 @@ std::string_view Request::subresource() const {
 }
 
 bool is_bucket_name(std::string_view name) {
-    const auto has = [name](std::string_view part) { return name.find(part) != std::string_view::npos; };
-    const auto is_of = [name](std::string_view letters) {
-        return name.find_first_not_of(letters) == std::string_view::npos;
-    };
-    const bool is_address = is_of("0123456789.") && std::ranges::count(name, '.') == 3;
-    return name.size() >= 3 && name.size() <= 63 && is_of("abcdefghijklmnopqrstuvwxyz0123456789.-") &&
-           trimmed(name, ".-") == name && !has("..") && !has(".-") && !has("-.") && !is_address &&
-           !name.starts_with("xn--") && !name.ends_with("-s3alias");
+    return is_valid_bucket_name(name);
 }
 
 void check_key(std::string_view key) {

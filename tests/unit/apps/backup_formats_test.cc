@@ -9,6 +9,7 @@
 #include <functional>
 
 #include "apps/backup/backup_directory.h"
+#include "apps/backup/bucket_restore.h"
 #include "apps/backup/manifest.h"
 #include "apps/backup/namespace_export.h"
 #include "apps/backup/tar_stream.h"
@@ -411,6 +412,32 @@ TEST(BackupStream, a_map_of_holes_that_does_not_end_is_not_read_for_ever) {
     }
     EXPECT_NE(tar.problem().find("sparse file"), std::string::npos) << tar.problem();
     EXPECT_LT(given, map + 4 * kTarBlockBytes);
+}
+
+TEST(BucketRestore, only_the_status_of_lifecycle_rules_changes) {
+    pb::Bucket bucket;
+    bucket.add_lifecycle()->set_days(1);
+    std::string& document = (*bucket.mutable_documents())["lifecycle"];
+    document =
+        "<L><!-- <Status> --><Rule><ID><![CDATA[<Status>Enabled]]></ID><Status> Enabled </Status></Rule>"
+        "<s:Rule><s:Status a='b'>&#69;n<![CDATA[abled]]></s:Status><Prefix>Enabled</Prefix></s:Rule></L>";
+    EXPECT_EQ(disable_lifecycle(&bucket), 1);
+    EXPECT_TRUE(bucket.lifecycle().empty());
+    EXPECT_EQ(document,
+              "<L><!-- <Status> --><Rule><ID><![CDATA[<Status>Enabled]]></ID><Status>Disabled</Status></Rule>"
+              "<s:Rule><s:Status a='b'>Disabled</s:Status><Prefix>Enabled</Prefix></s:Rule></L>");
+}
+
+TEST(BucketRestore, a_renamed_policy_names_the_new_bucket_and_no_other) {
+    pb::Bucket bucket;
+    bucket.set_name("old");
+    std::string& policy = (*bucket.mutable_documents())["policy"];
+    policy = R"({"Resource": ["arn:aws:s3:::old", "arn:aws:s3:::\u006fld\/old/*", "arn:aws:s3:::older"]})";
+    ASSERT_TRUE(rename_bucket("new", &bucket).ok());
+    EXPECT_EQ(bucket.name(), "new");
+    EXPECT_EQ(policy, R"({"Resource":["arn:aws:s3:::new","arn:aws:s3:::new/old/*","arn:aws:s3:::older"]})");
+    policy = "{";
+    EXPECT_EQ(rename_bucket("other", &bucket).code, pb::STATUS_EINVAL);
 }
 
 TEST(BackupStream, every_flipped_byte_and_every_early_end_is_noticed) {

@@ -1,0 +1,427 @@
+#include "apps/backup/restore_job.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <random>
+#include <set>
+
+#include "actors/objects/bucket_name.h"
+#include "apps/backup/backup_tools.h"
+#include "apps/backup/table_export.h"
+#include "apps/common/remote_path.h"
+#include "apps/common/table_errors.h"
+#include "runtime/crc32c.h"
+#include "runtime/one_line.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+namespace {
+
+using RestoreState = TableRestore::State;
+
+ClientStatus failure_of(std::string_view kind, std::string_view name, const ClientStatus& status) {
+    if (status.ok()) return status;
+    return ClientStatus(status.code, str_cat(kind, " ", name, ": ", table_error_text(status)));
+}
+
+bool has_name(const std::vector<std::string>& names, std::string_view name) {
+    return std::ranges::find(names, name) != names.end();
+}
+
+std::string names_for_message(const std::vector<std::string>& names) {
+    constexpr size_t kNamesShownMax = 20;
+    std::string text = names.empty() ? "none" : "";
+    for (size_t i = 0; i < std::min(names.size(), kNamesShownMax); ++i) str_append(&text, i == 0 ? "" : ", ", names[i]);
+    return names.size() > kNamesShownMax ? text + ", ..." : text;
+}
+
+std::string interrupted_restore_advice(const TableRestore& restore, const std::string& table) {
+    return str_cat("another restore into it was interrupted; resume that with --backup=",
+                   one_line(restore.foreign_backup()), ", or discard it with `sandstore kv drop ", table, "`");
+}
+
+std::string new_bucket_id() {
+    std::random_device random;
+    return str_format("%08x%08x", random(), random());
+}
+
+}  // namespace
+
+// Earlier releases used the backup's ID alone, so their interrupted restores can be resumed too.
+std::string RestoreJob::mark_of(const std::string& source, const std::string& table) const {
+    return source == table ? backup_id_ : str_cat(backup_id_, " ", source);
+}
+
+TableRestore RestoreJob::table_restore(const std::string& source, const std::string& table) {
+    return {client_, table, mark_of(source, table)};
+}
+
+// --- Planning --------------------------------------------------------------------------------------------------------
+
+ClientStatus RestoreJob::plan(const std::vector<std::string>& tables) {
+    if (ClientStatus status = check_selection(tables); !status.ok()) return status;
+    const auto is_bucket = [this](const std::string& name) {
+        return is_selected(name) && !bucket_of_table(name).empty();
+    };
+    if (std::ranges::any_of(tables, is_bucket) || (selection_.files && selection_.all_tables)) {
+        const Result<std::vector<pb::Group>> groups = Table::list(client_);
+        if (!groups.ok()) return groups.status();
+        cluster_tables_ = table_names(*groups);
+        if (has_name(cluster_tables_, kBucketsTable)) {
+            const ClientStatus status = read_bucket_records(client_, &cluster_buckets_);
+            if (!status.ok()) return failure_of("table", kBucketsTable, status);
+        }
+    }
+    for (const std::string& source : tables) {
+        if (!is_selected(source)) continue;
+        if (ClientStatus status = is_bucket(source) ? plan_bucket(source) : plan_table(source); !status.ok()) {
+            return status;
+        }
+    }
+    if (ClientStatus status = plan_files(); !status.ok()) return status;
+    if (ClientStatus status = check_conflicts(); !status.ok()) return status;
+    return prepare();
+}
+
+ClientStatus RestoreJob::check_selection(const std::vector<std::string>& tables) const {
+    std::vector<std::string> plain;
+    std::vector<std::string> buckets;
+    for (const std::string& name : tables) {
+        if (!bucket_of_table(name).empty()) {
+            buckets.emplace_back(bucket_of_table(name));
+        } else if (!is_object_table(name)) {
+            plain.push_back(name);
+        }
+    }
+    const auto check = [this](std::string_view kind, const auto& wanted, const auto& found) {
+        for (const std::string& name : wanted) {
+            if (has_name(found, name)) continue;
+            return ClientStatus(pb::STATUS_ENOENT, str_cat("backup ", backup_id_, " has no ", kind, " ", one_line(name),
+                                                           "; its ", kind, "s are: ", names_for_message(found)));
+        }
+        return ClientStatus();
+    };
+    const ClientStatus status = check("table", selection_.tables, plain);
+    return status.ok() ? check("bucket", selection_.buckets, buckets) : status;
+}
+
+bool RestoreJob::is_selected(const std::string& source) const {
+    if (source == kBucketsTable) return false;  // Its rows are restored one by one, with their buckets.
+    return selection_.all_tables || has_name(selection_.tables, source) ||
+           has_name(selection_.buckets, bucket_of_table(source));
+}
+
+ClientStatus RestoreJob::plan_table(const std::string& source) {
+    Item item;
+    item.table = selection_.new_name.empty() ? source : selection_.new_name;
+    TableRestore restore = table_restore(source, item.table);
+    const Result<RestoreState> state = restore.state();
+    if (!state.ok()) return failure_of("table", item.table, state.status());
+    if (*state == RestoreState::kForeign) {
+        return ClientStatus(pb::STATUS_EEXIST,
+                            str_cat("table ", item.table, ": ", interrupted_restore_advice(restore, item.table)));
+    }
+    is_resumed_ |= *state == RestoreState::kBegun;
+    if (*state != RestoreState::kInUse) {
+        items_[source] = std::move(item);
+    } else if (!is_object_table(source)) {  // The cluster's own diagnostic tables are not user data.
+        conflicts_["table " + item.table] =
+            str_cat("restore it under another name with --table=", source,
+                    " --as=NAME, or discard its current rows with `sandstore kv drop ", item.table, "` first");
+    }
+    return {};
+}
+
+ClientStatus RestoreJob::plan_bucket(const std::string& source) {
+    Item item;
+    item.bucket = selection_.new_name.empty() ? bucket_of_table(source) : selection_.new_name;
+    const auto record = cluster_buckets_.find(item.bucket);
+    if (record != cluster_buckets_.end() && !record->second.settings.deleted()) {
+        item.table = bucket_table(item.bucket, record->second.settings.id());
+        const Result<RestoreState> state = table_restore(source, item.table).state();
+        if (!state.ok()) return failure_of("bucket", item.bucket, state.status());
+        if (*state != RestoreState::kAbsent && *state != RestoreState::kBegun) {
+            conflicts_["bucket " + item.bucket] =
+                str_cat("restore it under another name with --bucket=", bucket_of_table(source),
+                        " --as=NAME, or delete it first");
+            return {};
+        }
+        if (*state == RestoreState::kBegun) {
+            // An earlier release wrote the records before the rows, and marked the table of buckets until the end.
+            const Result<RestoreState> records = table_restore(kBucketsTable, kBucketsTable).state();
+            if (!records.ok()) return failure_of("table", kBucketsTable, records.status());
+            is_resumed_ = true;
+            item.action = *records == RestoreState::kBegun ? Action::kFill : Action::kUnmark;
+            item.replaced = record->second;
+            items_[source] = std::move(item);
+            return {};
+        }
+        item.replaced = record->second;
+    }
+    if (ClientStatus status = choose_bucket_table(source, &item); !status.ok()) {
+        return failure_of("bucket", item.bucket, status);
+    }
+    items_[source] = std::move(item);
+    return {};
+}
+
+// Gateways rely on a bucket's ID never being reused, so a bucket that is restored by name gets a new one. A restore of
+// all tables keeps the IDs, because the files that are restored with them are named after those.
+ClientStatus RestoreJob::choose_bucket_table(const std::string& source, Item* item) {
+    const auto record = cluster_buckets_.find(item->bucket);
+    const bool is_deleted = record != cluster_buckets_.end() && record->second.settings.deleted();
+    const bool keeps_id = selection_.all_tables && (selection_.files || !item->replaced);
+    item->table = keeps_id ? source : bucket_table(item->bucket, new_bucket_id());
+    for (const std::string& table : cluster_tables_) {
+        if (bucket_of_table(table) != item->bucket || (keeps_id && table != source)) continue;
+        if (is_deleted && table == bucket_table(item->bucket, record->second.settings.id())) continue;
+        TableRestore restore = table_restore(source, table);
+        const Result<RestoreState> state = restore.state();
+        if (!state.ok()) return state.status();
+        if (*state == RestoreState::kBegun) {
+            is_resumed_ = true;
+            item->table = table;
+        }
+        if (*state == RestoreState::kInUse && keeps_id) item->action = Action::kAdopt;
+        if (*state != RestoreState::kForeign) continue;
+        const std::string advice = interrupted_restore_advice(restore, table);
+        if (keeps_id) return ClientStatus(pb::STATUS_EEXIST, advice);
+        backup_says(str_cat("notice: bucket ", item->bucket, ": ", advice));
+    }
+    return {};
+}
+
+ClientStatus RestoreJob::plan_files() {
+    if (selection_.files) {
+        target_ = std::make_unique<RestoreTarget>(client_, selection_.into, backup_id_);
+    } else if (selection_.all_tables || !selection_.buckets.empty()) {
+        std::string selection = selection_.new_name;
+        for (const std::string& name : std::set(selection_.buckets.begin(), selection_.buckets.end())) {
+            str_append(&selection, " ", name);
+        }
+        target_ = RestoreTarget::for_buckets(client_, str_cat(backup_id_, str_format("-%08x", crc32c(selection))));
+    } else {
+        return {};
+    }
+    std::map<std::string, std::string> directories;
+    for (const auto& [source, item] : items_) {
+        if (item.bucket.empty() || item.action != Action::kFill) continue;
+        directories[base_name(blob_directory(source))] = base_name(blob_directory(item.table));
+    }
+    const bool needs_files = selection_.files || !directories.empty();
+    // A caller that restores only key-value tables may have no permission for files.
+    if (!target_->check() && needs_files) return ClientStatus(pb::STATUS_EEXIST, target_->error());
+    is_resumed_ |= target_->only_to_be_moved();
+    if (!selection_.files) selector_.emplace(std::move(directories));
+    if (!needs_files && !target_->only_to_be_moved()) target_.reset();
+    return {};
+}
+
+ClientStatus RestoreJob::check_conflicts() const {
+    if (is_resumed_) return {};  // The interrupted run passed this check, and may have completed some tables.
+    const bool only_tables = selection_.all_tables && !selection_.files;
+    if (!conflicts_.empty() && (!only_tables || items_.empty())) {
+        const auto& [what, advice] = *conflicts_.begin();
+        const char* others = only_tables        ? ", and so does every other table and bucket of the backup"
+                             : selection_.files ? " (--only=tables restores just the missing tables and buckets)"
+                                                : "";
+        return ClientStatus(pb::STATUS_EEXIST, str_cat(what, " already exists", others, ": ", advice));
+    }
+    if (!selection_.all_tables || !selection_.files) return {};
+    for (const auto& [name, record] : cluster_buckets_) {
+        if (record.settings.deleted()) continue;
+        return ClientStatus(pb::STATUS_EEXIST,
+                            str_cat("the cluster is not empty: it has the bucket ", name,
+                                    ". Use --table, --bucket or --into=/DIRECTORY to restore next to existing data"));
+    }
+    return {};
+}
+
+ClientStatus RestoreJob::prepare() {
+    for (const auto& [what, advice] : conflicts_) {
+        backup_says(str_cat("notice: ", what, " already exists and is left unchanged"));
+    }
+    for (const auto& [source, item] : items_) {
+        const auto record = cluster_buckets_.find(item.bucket);
+        if (record == cluster_buckets_.end() || !record->second.settings.deleted()) continue;
+        const ClientStatus status = remove_deleted_bucket(client_, record->second);
+        if (!status.ok()) return failure_of("bucket", item.bucket, status);
+        cluster_buckets_.erase(record);
+    }
+    if (target_ == nullptr) return {};
+    if (selector_) {
+        const ClientStatus status = make_blob_directory(client_, std::string(kBlobsDirectory));
+        if (!status.ok()) return ClientStatus(status.code, str_cat(kBlobsDirectory, ": ", status.text()));
+    }
+    return target_->prepare() ? ClientStatus() : ClientStatus(pb::STATUS_EIO, target_->error());
+}
+
+// --- Writing ---------------------------------------------------------------------------------------------------------
+
+bool RestoreJob::wants_table(const std::string& name) const {
+    if (name == kBucketsTable) {
+        return std::ranges::any_of(items_, [](const auto& entry) { return !entry.second.bucket.empty(); });
+    }
+    const auto item = items_.find(name);
+    return item != items_.end() && item->second.action == Action::kFill;
+}
+
+ClientStatus RestoreJob::begin_table(const std::string& name) {
+    current_.reset();
+    if (name == kBucketsTable) return {};
+    Item& item = items_.at(name);
+    if (item.is_begun) return ClientStatus(pb::STATUS_CORRUPTED, "this table appears twice");
+    current_.emplace(client_, item.table, mark_of(name, item.table));
+    item.is_begun = true;
+    return current_->begin(&item.is_new);
+}
+
+ClientStatus RestoreJob::add_rows(std::string_view piece) {
+    return current_ ? current_->add(piece, &rows_) : read_settings(piece);
+}
+
+ClientStatus RestoreJob::read_settings(std::string_view piece) {
+    pb::RowsRead rows;
+    bool is_valid = rows.ParseFromArray(piece.data(), static_cast<int>(piece.size()));
+    for (const pb::TableRow& row : rows.rows()) {
+        pb::Bucket settings;
+        is_valid = is_valid && settings.ParseFromString(row.value());
+        const auto item = items_.find(bucket_table(settings.name(), settings.id()));
+        if (item != items_.end()) item->second.settings = std::move(settings);
+    }
+    return is_valid ? ClientStatus() : ClientStatus(pb::STATUS_CORRUPTED, "a bucket's record cannot be read");
+}
+
+Result<bool> RestoreJob::select(pb::BackupEntry* entry) {
+    return selector_ ? selector_->select(entry) : Result<bool>(true);
+}
+
+void RestoreJob::abandon() {
+    if (target_ != nullptr) target_->abandon();
+    for (const auto& [source, item] : items_) {
+        if (item.is_new) (void)Table(client_, item.table).remove();
+    }
+}
+
+// --- Finishing -------------------------------------------------------------------------------------------------------
+
+ClientStatus RestoreJob::finish(const pb::BackupHeader& header, const pb::BackupEntry& root) {
+    for (const std::string& bucket : selection_.buckets) {
+        bool is_planned = false;
+        bool has_record = false;
+        for (const auto& [source, item] : items_) {
+            is_planned |= bucket_of_table(source) == bucket;
+            has_record |= bucket_of_table(source) == bucket && item.settings;
+        }
+        if (has_record || !is_planned) continue;
+        abandon();
+        return ClientStatus(pb::STATUS_ENOENT,
+                            str_cat("backup ", backup_id_, " has only a leftover table of bucket ", bucket,
+                                    ", which did not exist at that time; select another with --backup"));
+    }
+    if (target_ != nullptr && !target_->move_into_place(root)) return ClientStatus(pb::STATUS_EIO, target_->error());
+    ClientStatus status = finish_tables(header);
+    if (!status.ok() && status.code != pb::STATUS_ESTALE) return status;
+    if (target_ != nullptr && !target_->finish(root)) return ClientStatus(pb::STATUS_EIO, target_->error());
+    if (status.ok()) report_settings(header);
+    return status;
+}
+
+// Fails with ESTALE if the files must be staged again.
+ClientStatus RestoreJob::finish_tables(const pb::BackupHeader& header) {
+    size_t tables = 0;
+    for (const auto& [source, item] : items_) {
+        if (item.is_begun) ++tables;
+        if (!item.settings || item.action == Action::kUnmark) continue;
+        if (item.action == Action::kFill && !item.is_begun) continue;
+        const ClientStatus status = finish_bucket(source, item, header);
+        if (!status.ok()) return failure_of("bucket", item.bucket, status);
+    }
+    for (const auto& [source, item] : items_) {
+        if (!item.is_begun && item.action != Action::kUnmark) continue;
+        // The source cluster had a leftover table of this bucket's name. Under a new ID it is of no use.
+        const bool is_leftover = !item.bucket.empty() && !item.settings && item.is_begun && item.table != source;
+        ClientStatus status =
+            is_leftover ? Table(client_, item.table).remove() : table_restore(source, item.table).finish();
+        if (is_leftover) (void)client_.remove_tree(blob_directory(item.table));
+        if (!status.ok()) return failure_of("table", item.table, status);
+    }
+    if (is_resumed_ && has_name(cluster_tables_, kBucketsTable)) {
+        TableRestore records = table_restore(kBucketsTable, kBucketsTable);
+        const Result<RestoreState> state = records.state();
+        const ClientStatus status = state.ok() && *state == RestoreState::kBegun ? records.finish() : state.status();
+        if (!status.ok()) return failure_of("table", kBucketsTable, status);
+    }
+    if (tables > 0 && (selection_.all_tables || !selection_.tables.empty())) {
+        std::fputs(str_cat(tables, " tables, ", rows_, " rows restored\n").c_str(), stderr);
+    }
+    return {};
+}
+
+ClientStatus RestoreJob::finish_bucket(const std::string& source, const Item& item, const pb::BackupHeader& header) {
+    const std::string directory = blob_directory(item.table);
+    if (item.action == Action::kFill && target_->only_to_be_moved() && !client_.stat(directory).ok()) {
+        return ClientStatus(pb::STATUS_ESTALE, "the interrupted run did not include it; run the command once more");
+    }
+    ClientStatus status = make_blob_directory(client_, std::string(kBlobsDirectory));
+    if (status.ok()) status = make_blob_directory(client_, directory);
+    pb::Bucket settings = item.settings.value();
+    if (status.ok()) status = rename_bucket(item.bucket, &settings);
+    // The objects come from the backup, but the settings that the cluster still has are newer.
+    if (item.replaced) settings = item.replaced->settings;
+    settings.set_id(item.table.substr(item.table.rfind('.') + 1));
+    const int rules = disable_lifecycle(&settings);
+    std::set<std::string> lost;
+    for (const pb::BackupOmission& omission : header.omitted()) {
+        if (omission.path().starts_with(blob_directory(source) + "/")) lost.insert(base_name(omission.path()));
+    }
+    if (status.ok()) status = remove_lost_objects(client_, settings, lost);
+    if (status.ok()) status = publish_bucket(client_, settings, item.replaced ? item.replaced->version : 0);
+    if (!status.ok()) return status;
+
+    std::fputs(str_cat("bucket ", item.bucket, " restored\n").c_str(), stderr);
+    const auto notice = [&item](const std::string& text) {
+        backup_says(str_cat("notice: bucket ", item.bucket, ": ", text));
+    };
+    if (rules != 0) {
+        notice(str_cat(rules, " lifecycle rules are disabled, because they could delete restored objects at once; ",
+                       "review them, then enable them with PutBucketLifecycleConfiguration"));
+    }
+    if (item.action == Action::kAdopt) notice("the cluster still had its objects, so only its settings were restored");
+    if (item.replaced && item.replaced->settings.id() != settings.id()) {
+        notice(str_cat("it keeps its current settings; the content of its lost table remains in ",
+                       blob_directory(bucket_table(item.bucket, item.replaced->settings.id()))));
+    }
+    if (item.bucket != bucket_of_table(source)) {
+        notice(str_cat("policies of users and groups that name ", bucket_of_table(source), " do not apply to it"));
+    }
+    return {};
+}
+
+void RestoreJob::report_settings(const pb::BackupHeader& header) {
+    pb::BackupHeader relevant = header;
+    relevant.clear_omitted();
+    for (const pb::BackupOmission& omission : header.omitted()) {
+        if (selection_.files || (selection_.all_tables && omission.path().starts_with(kBlobsDirectory))) {
+            *relevant.add_omitted() = omission;
+        }
+    }
+    if (!selection_.files) relevant.clear_snapshots();
+    if (!selection_.files) relevant.clear_trash_entries();
+    if (!selection_.all_tables && selection_.tables.empty()) relevant.clear_leased_rows();
+    report_exclusions(relevant);
+    report_omissions(relevant);
+    if (target_ == nullptr) return;
+    if (header.default_copies() == 0) {
+        return backup_says(
+            "notice: this backup is from an earlier release and has no replication factors or erasure coding "
+            "settings; set them again with `sandstore fs setcopies` and `sandstore fs setcoding`");
+    }
+    const Result<pb::ClusterStatus> cluster = client_.cluster_status();
+    if (!cluster.ok() || default_copies_of(*cluster) == header.default_copies()) return;
+    backup_says(str_cat("notice: the default replication factor (--copies) was ", header.default_copies(),
+                        " in the backed-up cluster and is ", default_copies_of(*cluster), " here"));
+}
+
+}  // namespace sandstore
