@@ -1,6 +1,7 @@
 """Backups of buckets that are in use or damaged, and restores of single buckets."""
 import json
 import os
+import re
 
 from s3_kit import S3, S3Test, blobs_of, start_with_s3, wait_until, xml
 
@@ -88,7 +89,11 @@ class BucketBackups(S3Test):
         restore = self.begin_sandstore(cluster, "backup", "restore", "-", "--bucket=photos", "--as=copy")
         restore.stdin.write(stream[:len(stream) // 2])
         restore.stdin.flush()
-        wait_until("some content is staged", lambda: b"/copy." in cluster.sandstore("fs", "find", "/.objects").stdout)
+
+        def has_rows():
+            table = re.search(r"s3\.copy\.\w+", cluster.sandstore("kv", "tables").stdout.decode())
+            return table and b"key-" in cluster.sandstore("kv", "list", "--keys-only", f"--table={table[0]}").stdout
+        wait_until("the rows are restored", has_rows)
         restore.kill()
         restore.wait()
         self.expect("404 NoSuchBucket", s3.ask("GET", "copy"))
