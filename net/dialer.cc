@@ -87,16 +87,17 @@ void Dialer::on_message(Connection&, Message message) {
 void Dialer::answer_challenge(pb::HelloReply challenge) {
     challenge_ = std::move(challenge);
     pb::Hello answer;
-    answer.set_proof(
-        options_.credentials->prove(transcript_of(Prover::kCaller, hello_, challenge_, connection_->binding())));
+    const Credentials& own =
+        challenge_.normalizes_keys() ? *options_.credentials : options_.credentials->for_earlier_release();
+    answer.set_proof(own.prove(transcript_of(Prover::kCaller, hello_, challenge_, connection_->binding())));
     Message message = message_of(std::move(answer));
     if (connection_->send(message) != Connection::SendResult::kQueued)
         fail(str_cat("cannot send the authentication response to ", address_));
 }
 
 bool Dialer::is_proven(const pb::HelloReply& reply) const {
-    return options_.credentials->verifies(transcript_of(Prover::kServer, hello_, challenge_, connection_->binding()),
-                                          reply.proof());
+    const std::string transcript = transcript_of(Prover::kServer, hello_, challenge_, connection_->binding());
+    return options_.credentials->form_that_verifies(transcript, reply.proof()) != nullptr;
 }
 
 // Where TLS is optional the other side may be without it still.

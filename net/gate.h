@@ -24,6 +24,14 @@ class Credentials {
     virtual std::string draw_nonce() const = 0;
     virtual std::string prove(std::string_view transcript) const = 0;
     virtual bool verifies(std::string_view transcript, std::string_view proof) const = 0;  // In constant time.
+
+    // Earlier releases made byte-order marks and blanks in a key file part of the key (runtime/input_text.h). Returns
+    // the form of these credentials that they expect. This object owns the result.
+    virtual const Credentials& for_earlier_release() const { return *this; }
+    // Returns the current or legacy form that verifies the proof, or null. This object owns the result.
+    virtual const Credentials* form_that_verifies(std::string_view transcript, std::string_view proof) const {
+        return verifies(transcript, proof) ? this : nullptr;
+    }
 };
 
 // This program's own, from its flags; null when it has none. Defined beside program_security() (channel.h).

@@ -117,6 +117,7 @@ void Transport::on_inbound_hello(Inbound& inbound) {
     if (reply.status().code() == pb::STATUS_OK) {
         if (!hello.access_key().empty() && !inbound.challenged()) {
             reply.set_challenge(options_.credentials->draw_nonce());
+            reply.set_normalizes_keys(true);
             return inbound.answer_hello(std::move(reply));
         }
         check_cluster_key(inbound, &reply);
@@ -146,9 +147,12 @@ pb::Status Transport::check_certificate(const Inbound& inbound) {
 
 // Nodes pass no gate: so it takes the cluster's key to be one. A new node calls as a client, and gets the proof too.
 void Transport::check_cluster_key(const Inbound& inbound, pb::HelloReply* reply) const {
-    const Credentials& own = *options_.credentials;
-    if (inbound.challenged() && own.verifies(inbound.transcript(Prover::kCaller), inbound.hello().proof())) {
-        reply->set_proof(own.prove(inbound.transcript(Prover::kServer)));
+    const Credentials* own = nullptr;
+    if (inbound.challenged()) {
+        own = options_.credentials->form_that_verifies(inbound.transcript(Prover::kCaller), inbound.hello().proof());
+    }
+    if (own != nullptr) {
+        reply->set_proof(own->prove(inbound.transcript(Prover::kServer)));
     } else if (!is_of_client(inbound.hello()) && (inbound.challenged() || options_.gate->is_required())) {
         *reply->mutable_status() =
             make_status(pb::STATUS_EACCES,

@@ -9,14 +9,15 @@
 #include <stdexcept>
 
 #include "apps/common/client_flags.h"
-#include "apps/common/policy_document.h"
 #include "apps/common/subcommands.h"
 #include "apps/operator/access_call.h"
 #include "apps/terminal/table.h"
+#include "runtime/input_text.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "services/access/records.h"
+#include "services/policy/policy.h"
 
 DEFINE_string(record_role, "", "cluster administration role: admin, operator, reader or none");
 DEFINE_string(record_uid, "", "POSIX user ID for file ownership; empty: nobody (65534)");
@@ -99,8 +100,9 @@ Json::Value value_of_flag(const RecordField& field) {
 }
 
 Json::Value document_in(const std::string& path) {
-    const std::optional<std::string> text = read_policy_document(path);
-    std::string error = "cannot read the file";
+    std::string error;
+    const std::optional<std::string> text = read_text_file(path, kPolicyBytesMax, &error);
+    if (!text) error = str_cat("cannot read the file: ", error);
     const bool is_good = text && parse_policy(*text, PolicyKind::kIdentity, &error);
     if (!is_good) throw std::runtime_error(str_cat(path, ": ", error));
     return parse_json(*text, &error).value();

@@ -6,8 +6,6 @@
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
-#include <iterator>
 
 #include "actors/cluster/member_record.h"
 #include "apps/common/client_flags.h"
@@ -16,6 +14,7 @@
 #include "apps/common/subcommands.h"
 #include "apps/terminal/units.h"
 #include "runtime/event_runtime.h"
+#include "runtime/input_text.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "services/crypto/certificate_facts.h"
@@ -194,9 +193,9 @@ int cert_revoke(int argc, char** argv) {
     std::optional<Certificate> authority = read_certificate(authority_prefix(), &error);
     if (!authority) return fail(spec, error);
     for (const std::string& path : parsed.positionals) {
-        std::ifstream stream(path, std::ios::binary);
-        const std::string revoked{std::istreambuf_iterator<char>(stream), {}};
-        const std::string changed = with_revoked(authority->certificate, authority->key, revoked, now_s(), &error);
+        const std::optional<std::string> revoked = read_pem_file(path, &error);
+        if (!revoked) return fail(spec, str_cat(path, ": ", error));
+        const std::string changed = with_revoked(authority->certificate, authority->key, *revoked, now_s(), &error);
         if (changed.empty()) return fail(spec, str_cat(path, ": ", error));
         authority->certificate = changed;
     }
@@ -264,13 +263,9 @@ int cert_show(int argc, char** argv) {
     int status = 0;
     Json::Value all(Json::arrayValue);
     for (const std::string& file : parsed.positionals) {
-        std::ifstream stream(file, std::ios::binary);
-        const std::string text{std::istreambuf_iterator<char>(stream), {}};
-        const std::vector<CertificateFacts> found = read_certificate_facts(text);
-        if (found.empty()) {
-            status = fail(spec,
-                          str_cat(file, ": ", stream.is_open() ? "the file contains no certificate" : strerror(errno)));
-        }
+        std::string error = "the file contains no certificate";
+        const std::vector<CertificateFacts> found = read_certificate_facts(read_pem_file(file, &error).value_or(""));
+        if (found.empty()) status = fail(spec, str_cat(file, ": ", error));
         for (const CertificateFacts& facts : found) {
             if (FLAGS_json) all.append(as_json(file, facts, now_s()));
             if (!FLAGS_json) print_text(file, facts);

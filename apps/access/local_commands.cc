@@ -37,7 +37,7 @@ int audit_verify(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     const std::optional<ClusterKey> key = cluster_key_from_flags();
     if (!key) return usage_error(spec, "--cluster-key-file must name the cluster key file");
-    AuditCheck check = verify_audit_log(parsed.positionals[0], key->for_audit());
+    AuditCheck check = verify_audit_log(parsed.positionals[0], key->for_audit(), key->legacy_for_audit());
     if (check.problem.empty() && check.last < FLAGS_reaches)
         check.problem = str_cat("the log ends at record ", check.last, ", but --reaches is ", FLAGS_reaches);
     if (!check.problem.empty()) {

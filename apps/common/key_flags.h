@@ -5,13 +5,14 @@
 #include <optional>
 #include <string>
 
+#include "runtime/input_text.h"
 #include "services/crypto/cluster_key.h"
 
 namespace sandstore {
 
-// What the file holds, or the program prints, without the line's end.
-std::string key_in_file(const std::string& path);
-std::string key_from_command(const std::string& command);
+// Return the key that a file contains or a shell command prints. Throw if it cannot be read or is empty.
+KeyText key_in_file(const std::string& path);
+KeyText key_from_command(const std::string& command);
 
 ClusterKey cluster_key_in(const std::string& path);
 std::optional<ClusterKey> cluster_key_from_flags();

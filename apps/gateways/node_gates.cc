@@ -81,8 +81,10 @@ std::string problem_with_gate_flags() {
             return "--root-secret-key is the publicly known secret from docker-compose.yaml; remove it or choose "
                    "another";
         }
-        return root && root->secret.size() < kSecretBytesMin ? "--root-secret-key must have at least 16 characters"
-                                                             : "";
+        // Earlier releases counted blanks and byte-order marks, and a node that started with them must still start.
+        const bool is_short =
+            root && (root->legacy_secrets.empty() ? root->secret : root->legacy_secrets[0]).size() < kSecretBytesMin;
+        return is_short ? "--root-secret-key must have at least 16 characters" : "";
     } catch (const std::runtime_error& problem) {
         return problem.what();
     }

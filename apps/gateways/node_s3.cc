@@ -15,6 +15,7 @@
 
 DECLARE_string(cluster_key_file);
 DECLARE_string(root_access_key);
+DECLARE_string(encryption_key);
 DECLARE_string(encryption_key_file);
 DECLARE_string(encryption_key_command);
 DEFINE_string(s3_listen, "",
@@ -78,7 +79,8 @@ s3::GatewayOptions gateway_options(const NodeDoors& node) {
             .keeper = node.keeper,
             .root = root_key_from_flags(),
             .needs_tls = security && security->use() == Security::Use::kRequired,
-            .encrypts_disks = !FLAGS_encryption_key_file.empty() || !FLAGS_encryption_key_command.empty()};
+            .encrypts_disks = !FLAGS_encryption_key_file.empty() || !FLAGS_encryption_key_command.empty() ||
+                              !FLAGS_encryption_key.empty()};
 }
 
 HttpDoor::Options door_options(const DescriptorPlan& descriptors) {

@@ -16,6 +16,9 @@
 
 DEFINE_string(encryption, "auto",
               "encryption at rest; on: require a key; off: reject a key; auto: encrypt if a key is given");
+DEFINE_string(encryption_key, "",
+              "the master key itself; prefer a file or the environment variable, because other local users can see "
+              "command lines");
 DEFINE_string(encryption_key_file, "",
               "file with the master key that encrypts disks or backups; at least 16 bytes, kept on a different disk");
 DEFINE_string(encryption_key_command, "",
@@ -31,17 +34,27 @@ constexpr size_t kMasterBytesMin = 16;
 
 const FlagRule kEncryptionRule("encryption", one_of({"auto", "on", "off"}));
 
-std::optional<std::string> master_key() {
-    const bool is_given = !FLAGS_encryption_key_file.empty() || !FLAGS_encryption_key_command.empty();
-    if (FLAGS_encryption == "on" && !is_given) {
-        throw std::runtime_error("--encryption=on needs a key: set --encryption-key-file or --encryption-key-command");
-    }
+std::optional<KeyText> master_key() {
+    const bool is_given =
+        !FLAGS_encryption_key_file.empty() || !FLAGS_encryption_key_command.empty() || !FLAGS_encryption_key.empty();
     if (FLAGS_encryption == "off" && is_given)
         throw std::runtime_error(
             "--encryption=off conflicts with the encryption key that was given; remove one of them");
     if (!FLAGS_encryption_key_file.empty()) return key_in_file(FLAGS_encryption_key_file);
     if (!FLAGS_encryption_key_command.empty()) return key_from_command(FLAGS_encryption_key_command);
+    if (!FLAGS_encryption_key.empty()) return parse_key_text(FLAGS_encryption_key);
     return std::nullopt;
+}
+
+std::optional<MasterKeys> master_keys() {
+    const std::optional<KeyText> current = master_key();
+    if (!current) return std::nullopt;
+    MasterKeys master{.current = current->key, .legacy_current = current->legacy_forms()};
+    if (FLAGS_encryption_former_key_file.empty()) return master;
+    const KeyText former = key_in_file(FLAGS_encryption_former_key_file);
+    master.former = former.key;
+    master.legacy_former = former.legacy_forms();
+    return master;
 }
 
 // A key for each place, so that none seals more than a few things, however large the backups grow.
@@ -65,12 +78,10 @@ std::mutex known_mutex;
 std::map<std::string, std::shared_ptr<DiskKeys>> known;  // By directory: log and chunks may share one.
 
 std::shared_ptr<DiskKeys> open(const std::string& directory) {
-    const std::optional<std::string> current = master_key();
-    if (!current) return nullptr;
-    MasterKeys master{*current};
-    if (!FLAGS_encryption_former_key_file.empty()) master.former = key_in_file(FLAGS_encryption_former_key_file);
+    const std::optional<MasterKeys> master = master_keys();
+    if (!master) return nullptr;
     std::string error;
-    std::shared_ptr<DiskKeys> cipher = open_disk_keys(directory, master, &error);
+    std::shared_ptr<DiskKeys> cipher = open_disk_keys(directory, *master, &error);
     if (!cipher) throw std::runtime_error(error);
     return cipher;
 }
@@ -86,14 +97,14 @@ std::shared_ptr<DiskCipher> program_disk_cipher(const std::string& directory) {
 
 std::string take_new_disk_key() {
     try {
-        const std::optional<std::string> master = master_key();
+        const std::optional<KeyText> master = master_key();
         if (!master) return "this node does not encrypt its disks";
         std::unique_lock lock(known_mutex);
         const auto disks = known;
         lock.unlock();
         std::string problems;
         for (const auto& [directory, keys] : disks) {
-            const std::string problem = keys ? keys->change_master(*master) : str_cat(directory, " is not in use");
+            const std::string problem = keys ? keys->change_master(master->key) : str_cat(directory, " is not in use");
             if (!problem.empty()) str_append(&problems, problems.empty() ? "" : "; ", problem);
         }
         return problems;
@@ -104,27 +115,27 @@ std::string take_new_disk_key() {
 
 std::unique_ptr<BackupCipher> program_backup_cipher(std::string* sealed_key) {
     constexpr std::string_view kPurpose = "key of backups";
-    std::optional<std::string> master = master_key();
+    const std::optional<MasterKeys> master = master_keys();
     if (!master) return nullptr;
-    if (master->size() < kMasterBytesMin) throw std::runtime_error("the encryption key is shorter than 16 bytes");
+    const bool is_short = master->current.size() < kMasterBytesMin;
+    constexpr const char* kTooShort = "the encryption key is shorter than 16 bytes";
     if (sealed_key->empty()) {
+        if (is_short) throw std::runtime_error(kTooShort);
         const std::string salt = random_bytes(kKeyBytes);
-        *sealed_key = base64_encode(salt + seal(stretch_key(*master, salt), kPurpose, random_bytes(kKeyBytes)));
+        *sealed_key = base64_encode(salt + seal(stretch_key(master->current, salt), kPurpose, random_bytes(kKeyBytes)));
     }
     const std::string both = base64_decode(*sealed_key).value_or("");
     const std::string salt = both.substr(0, kKeyBytes);
-    const auto open_with = [&](const std::string& chosen) {
-        return unseal(stretch_key(chosen, salt), kPurpose, both.substr(salt.size()));
-    };
-    std::optional<std::string> key = open_with(*master);
-    if (!key && !FLAGS_encryption_former_key_file.empty())
-        key = open_with(key_in_file(FLAGS_encryption_former_key_file));
-    if (!key) throw std::runtime_error("these backups are encrypted with a different key");
-    return std::make_unique<SealedBackups>(*key);
+    for (const std::string& candidate : master->candidates()) {
+        const std::optional<std::string> key = unseal(stretch_key(candidate, salt), kPurpose, both.substr(salt.size()));
+        if (key) return std::make_unique<SealedBackups>(*key);
+    }
+    throw std::runtime_error(is_short ? kTooShort : "these backups are encrypted with a different key");
 }
 
 std::vector<std::string_view> encryption_flags() {
-    return {"encryption", "encryption_key_file", "encryption_key_command", "encryption_former_key_file"};
+    return {"encryption", "encryption_key", "encryption_key_file", "encryption_key_command",
+            "encryption_former_key_file"};
 }
 
 }  // namespace sandstore

@@ -2,6 +2,7 @@
 
 #include <gflags/gflags.h>
 
+#include <sys/wait.h>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -22,31 +23,41 @@ namespace sandstore {
 
 namespace {
 
-constexpr size_t kKeyBytesMax = 4096;
-
-std::string read_key(FILE* file, int (*close)(FILE*), const std::string& where) {
-    if (file == nullptr) throw std::runtime_error(str_cat("cannot read the key from ", where, ": ", strerror(errno)));
-    char bytes[kKeyBytesMax];
-    const size_t count = std::fread(bytes, 1, sizeof(bytes), file);
-    if (close(file) != 0) throw std::runtime_error(str_cat("cannot read the key from ", where));
-    std::string key(bytes, count);
-    while (key.ends_with('\n') || key.ends_with('\r')) key.pop_back();
-    return key;
+KeyText nonempty_key(std::string_view bytes, std::string_view where) {
+    KeyText text = parse_key_text(bytes);
+    if (text.legacy.empty()) throw std::runtime_error(str_cat("cannot read the key from ", where, ": it is empty"));
+    return text;
 }
 
 }  // namespace
 
-std::string key_in_file(const std::string& path) {
-    return read_key(std::fopen(path.c_str(), "re"), std::fclose, path);
+KeyText key_in_file(const std::string& path) {
+    std::string error;
+    const std::optional<std::string> bytes = read_input_bytes(path, kKeyInputBytesMax, &error);
+    if (!bytes) throw std::runtime_error(str_cat("cannot read the key from ", path, ": ", error));
+    return nonempty_key(*bytes, path);
 }
 
-std::string key_from_command(const std::string& command) {
-    return read_key(::popen(command.c_str(), "re"), ::pclose, command);
+KeyText key_from_command(const std::string& command) {
+    const auto failure = [&](std::string_view why) {
+        return std::runtime_error(str_cat("cannot read the key from ", command, ": ", why));
+    };
+    FILE* output = ::popen(command.c_str(), "re");
+    if (output == nullptr) throw failure(strerror(errno));
+    std::string bytes(kKeyInputBytesMax, '\0');
+    bytes.resize(std::fread(bytes.data(), 1, bytes.size(), output));
+    const int status = ::pclose(output);
+    if (status < 0) throw failure(strerror(errno));
+    if (WIFSIGNALED(status)) throw failure(str_cat("the command was killed by signal ", WTERMSIG(status)));
+    if (status != 0) throw failure(str_cat("the command exited with status ", WEXITSTATUS(status)));
+    return nonempty_key(bytes, str_cat("the output of ", command));
 }
 
 ClusterKey cluster_key_in(const std::string& path) {
-    const std::string bytes = key_in_file(path);
-    if (bytes.size() >= ClusterKey::kBytesMin) return ClusterKey(bytes);
+    const KeyText text = key_in_file(path);
+    if (text.key.size() >= ClusterKey::kBytesMin) return ClusterKey(text.key, text.legacy_forms());
+    // A cluster can be running on a key that is long enough only with its blanks.
+    if (text.legacy.size() >= ClusterKey::kBytesMin && !text.key.empty()) return ClusterKey(text.legacy);
     throw std::runtime_error(
         str_cat(path, " is shorter than 32 bytes; create a cluster key with `sandstore key cluster FILE`"));
 }
@@ -63,8 +74,12 @@ void use_cluster_key(const std::string& path) {
 std::optional<AccessKey> access_key_of(const std::string& id, const std::string& secret, const std::string& secret_file,
                                        std::string_view prefix) {
     if (id.empty() && secret.empty() && secret_file.empty()) return std::nullopt;
-    AccessKey key{id, secret};
-    if (!secret_file.empty()) key.secret = key_in_file(secret_file);
+    const KeyText text = secret_file.empty() ? KeyText{parse_key_text(secret).key, secret} : key_in_file(secret_file);
+    AccessKey key{id, text.key};
+    if (text.legacy != text.key) key.legacy_secrets = {text.legacy};
+    if (text.key.empty() && !secret_file.empty()) {
+        throw std::runtime_error(str_cat("cannot read the key from ", secret_file, ": it contains only blanks"));
+    }
     if (key.id.empty() || key.secret.empty()) {
         throw std::runtime_error(str_cat(prefix, "access-key and ", prefix, "secret-key (or ", prefix,
                                          "secret-key-file) must be set together"));

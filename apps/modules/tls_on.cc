@@ -1,7 +1,5 @@
 // TLS=on: all that needs cryptography: secure connections and their certificates, identities, encrypted disks, S3.
 #include <algorithm>
-#include <fstream>
-#include <sstream>
 
 #include "apps/access/access_commands.h"
 #include "apps/common/add_bucket_view.h"
@@ -13,6 +11,7 @@
 #include "apps/gateways/node_gates.h"
 #include "apps/gateways/node_s3.h"
 #include "apps/s3/s3_commands.h"
+#include "runtime/input_text.h"
 #include "runtime/text.h"
 #include "services/crypto/certificate_facts.h"
 #include "services/crypto/cluster_certificates.h"
@@ -27,9 +26,10 @@ std::string check_node(const NodeOptions& options) {
     if (!error.empty() || !security_from_flags(&error)) return error;
     if (certificate_file().empty())
         return "a node with TLS needs --tls-cert and --tls-key; create them with `sandstore cert node`";
-    std::ostringstream pem;
-    pem << std::ifstream(certificate_file()).rdbuf();
-    const std::vector<CertificateFacts> certificates = read_certificate_facts(pem.str());
+    const std::vector<CertificateFacts> certificates =
+        read_certificate_facts(read_pem_file(certificate_file(), &error).value_or(""));
+    if (certificates.empty())
+        return str_cat("cannot read a certificate from ", certificate_file(), error.empty() ? "" : ": ", error);
     const std::vector<std::string>& names = certificates.front().hosts;
     if (std::ranges::find(names, options.node_id) != names.end()) return "";
     return str_cat("the certificate ", certificate_file(), " is not valid for node ", options.node_id,

@@ -12,6 +12,7 @@
 #include <thread>
 
 #include "net/http/http_words.h"
+#include "net/tls/pem_files.h"
 #include "runtime/json/base64.h"
 #include "services/objects/errors.h"
 #include "services/policy/request_context.h"
@@ -160,9 +161,9 @@ Endpoint::Endpoint(Options options) : options_(std::move(options)) {
     SSL_CTX_set_min_proto_version(tls_.get(), TLS1_2_VERSION);
     SSL_CTX_set_verify(tls_.get(), SSL_VERIFY_PEER, nullptr);
     SSL_CTX_set_default_verify_paths(tls_.get());
-    if (!options_.ca_file.empty() && SSL_CTX_load_verify_file(tls_.get(), options_.ca_file.c_str()) != 1) {
-        throw std::runtime_error(options_.ca_file + " is not a readable PEM certificate file");
-    }
+    const std::string problem = options_.ca_file.empty() ? "" : load_ca_file(tls_.get(), options_.ca_file);
+    if (!problem.empty())
+        throw std::runtime_error(options_.ca_file + " is not a readable PEM certificate file: " + problem);
 }
 
 Endpoint::~Endpoint() = default;

@@ -5,12 +5,11 @@
 
 #include <cstdio>
 #include <cstring>
-#include <fstream>
-#include <sstream>
 
 #include "apps/common/key_flags.h"
 #include "apps/common/subcommands.h"
 #include "apps/terminal/units.h"
+#include "runtime/input_text.h"
 #include "runtime/one_line.h"
 #include "services/s3/protocol/words.h"
 
@@ -26,7 +25,7 @@ DEFINE_bool(s3_force, false, "first delete the bucket's objects and multipart up
 DEFINE_bool(human_readable, false, "print sizes with units");
 DEFINE_bool(summarize, false, "print the total number and size of the objects");
 DEFINE_bool(s3_unset, false, "delete the setting");
-DEFINE_uint32(expires_in, 3600, "validity of the URL, in seconds");
+DEFINE_string(expires_in, "3600", "validity of the URL; a number without a unit counts seconds");
 DEFINE_string(s3_method, "GET", "HTTP method that the URL allows");
 
 namespace sandstore::s3 {
@@ -34,7 +33,7 @@ namespace {
 
 constexpr const char* kFirstRegion = "us-east-1";
 
-const FlagRule kExpiresRule("expires_in", number_between(1, kExpiresMaxS, "seconds"));
+const FlagRule kExpiresRule("expires_in", duration_between(1'000'000, uint64_t{kExpiresMaxS} * 1'000'000));
 const FlagRule kMethodRule("s3_method", one_of({"GET", "HEAD", "PUT", "DELETE"}));
 
 CommandSpec spec_of(std::string_view name, std::string_view summary, std::string_view usage,
@@ -129,7 +128,8 @@ int print_url(int argc, char** argv) {
                 "sandstore s3 presign s3://BUCKET/KEY [flags]", {"expires_in", "method=s3_method"});
     return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
         const Place place = object_place(given[0], endpoint);
-        std::puts(endpoint.presigned(place.bucket, place.path, {FLAGS_s3_method}, FLAGS_expires_in).c_str());
+        const auto expires_s = static_cast<uint32_t>(parse_duration_us(FLAGS_expires_in).value_or(0) / 1'000'000);
+        std::puts(endpoint.presigned(place.bucket, place.path, {FLAGS_s3_method}, expires_s).c_str());
     });
 }
 
@@ -145,10 +145,12 @@ std::string document_of(const std::string& setting, std::string_view given) {
         xml.add("Reads", take_until(&given, ","));
         return xml.add("Writes", given).finish();
     }
-    std::ifstream file(given == "-" ? "/dev/stdin" : std::string(given));
-    std::ostringstream text;
-    if (!(text << file.rdbuf())) throw std::runtime_error(str_cat(given, " cannot be read, or is empty"));
-    return text.str();
+    constexpr size_t kDocumentBytesMax = size_t{8} << 20;
+    std::string error = "the file is empty";
+    std::string text = read_text_file(std::string(given), kDocumentBytesMax, &error).value_or("");
+    if (text.empty()) throw std::runtime_error(str_cat(given, " cannot be read: ", error));
+    if (text.size() > kDocumentBytesMax) throw std::runtime_error(str_cat(given, " is larger than 8 MiB"));
+    return text;
 }
 
 std::string_view summary_of_setting(std::string_view setting) {
@@ -218,7 +220,8 @@ Endpoint::Options endpoint_from_flags() {
         first({FLAGS_ca_bundle, aws["AWS_CA_BUNDLE"]})};
     if (options.url.empty()) throw std::invalid_argument("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL");
     if (FLAGS_no_sign_request) return options;
-    AccessKey key{aws["AWS_ACCESS_KEY_ID"], aws["AWS_SECRET_ACCESS_KEY"]};
+    AccessKey key{std::string(trim_blanks(aws["AWS_ACCESS_KEY_ID"])), aws["AWS_SECRET_ACCESS_KEY"]};
+    if (key.secret.ends_with('\r')) key.secret.pop_back();  // From an env file with CRLF line ends.
     if (key.id.empty() || flag_source("access_key") == "command line") {
         key = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
     } else {

@@ -6,12 +6,13 @@
 
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
-#include "apps/common/policy_document.h"
 #include "apps/common/subcommands.h"
 #include "runtime/flags.h"
+#include "runtime/input_text.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/policy/decision.h"
+#include "services/policy/policy.h"
 
 DEFINE_string(policy_action, "", "action to evaluate, such as s3:GetObject; empty: only validate the document");
 DEFINE_string(policy_resource, "*", "resource of the request, such as arn:aws:s3:::photos/a.jpg");
@@ -84,10 +85,10 @@ int policy_check(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, check_spec());
     if (parsed.exit_code) return finish(parsed);
     const std::string& path = parsed.positionals[0];
-    const std::optional<std::string> text = read_policy_document(path);
-    if (!text) return usage_error(check_spec(), str_cat("cannot read ", path));
-    Json::Value json;
     std::string error;
+    const std::optional<std::string> text = read_text_file(path, kPolicyBytesMax, &error);
+    if (!text) return usage_error(check_spec(), str_cat("cannot read ", path, ": ", error));
+    Json::Value json;
     const std::optional<Policy> policy = parse_policy(*text, PolicyKind::kEither, &error);
     json["valid"] = policy.has_value();
     if (!policy) {

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "net/event_handle.h"
+#include "runtime/input_text.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 
@@ -98,18 +99,27 @@ void set_limits(CURL* easy, uint64_t asked_timeout_ms) {
                      "");  // Members of the cluster are reached directly, whatever the environment.
 }
 
+// Passes the file's normalized content. If the file is unreadable, passes its path, so that libcurl reports the error.
+void set_pem_file(CURL* easy, CURLoption by_path, CURLoption by_content, const std::string& path) {
+    curl_easy_setopt(easy, by_path, path.c_str());
+    std::string error;
+    std::string text = read_pem_file(path, &error).value_or("");
+    curl_blob blob{text.data(), text.size(), CURL_BLOB_COPY};
+    if (!text.empty()) curl_easy_setopt(easy, by_content, &blob);
+}
+
 void set_https(CURL* easy, const HttpClientOptions& options) {
     curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 1L);
     curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 2L);  // The name too, not only who signed it.
     curl_easy_setopt(easy, CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
     if (!options.authority_file.empty()) {
-        curl_easy_setopt(easy, CURLOPT_CAINFO, options.authority_file.c_str());
+        set_pem_file(easy, CURLOPT_CAINFO, CURLOPT_CAINFO_BLOB, options.authority_file);
         curl_easy_setopt(easy, CURLOPT_CAPATH, nullptr);  // Nobody else: the machine's own would count as well.
         curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
     }
     if (options.certificate_file.empty()) return;
-    curl_easy_setopt(easy, CURLOPT_SSLCERT, options.certificate_file.c_str());
-    curl_easy_setopt(easy, CURLOPT_SSLKEY, options.key_file.c_str());
+    set_pem_file(easy, CURLOPT_SSLCERT, CURLOPT_SSLCERT_BLOB, options.certificate_file);
+    set_pem_file(easy, CURLOPT_SSLKEY, CURLOPT_SSLKEY_BLOB, options.key_file);
     curl_easy_setopt(easy, CURLOPT_KEYPASSWD, "");  // Else OpenSSL would ask for one on the terminal, and wait.
 }
 
@@ -260,6 +270,7 @@ class HttpClient::Engine {
             reply.set_code(static_cast<int32_t>(code));
             body = Payload(std::move(transfer.response_body));
         } else if (transfer.too_large) {
+            reply.set_too_large(true);
             reply.set_error(str_cat("the response is larger than ", transfer.response_bytes_max, " bytes"));
         } else {
             reply.set_error(transfer.error[0] != '\0' ? transfer.error : curl_easy_strerror(result));

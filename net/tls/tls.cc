@@ -9,6 +9,7 @@
 #include <array>
 #include <mutex>
 
+#include "net/tls/pem_files.h"
 #include "net/tls/tls_channel.h"
 #include "runtime/text.h"
 
@@ -70,12 +71,11 @@ int accept_without_list(int good, X509_STORE_CTX* store) {
 
 std::string load_certificate(SSL_CTX* context, const TlsOptions& options) {
     if (options.certificate.empty()) return "";
-    if (SSL_CTX_use_certificate_chain_file(context, options.certificate.c_str()) != 1) {
-        return str_cat("cannot use the certificate ", options.certificate, ": ", openssl_problem());
-    }
-    if (SSL_CTX_use_PrivateKey_file(context, options.key.c_str(), SSL_FILETYPE_PEM) == 1) return "";
-    return str_cat("cannot use the key ", options.key, " with the certificate ", options.certificate, ": ",
-                   openssl_problem());
+    std::string problem = load_certificate_file(context, options.certificate);
+    if (!problem.empty()) return str_cat("cannot use the certificate ", options.certificate, ": ", problem);
+    problem = load_private_key_file(context, options.key);
+    if (problem.empty()) return "";
+    return str_cat("cannot use the key ", options.key, " with the certificate ", options.certificate, ": ", problem);
 }
 
 // Null, and a sentence in *error.
@@ -98,10 +98,8 @@ ContextPointer make_context(const TlsOptions& options, const SSL_METHOD* method,
     SSL_CTX_set_mode(context.get(), SSL_MODE_RELEASE_BUFFERS | SSL_MODE_AUTO_RETRY);
     SSL_CTX_set_verify(context.get(), verify, &accept_without_list);
     SSL_CTX_set_max_cert_list(context.get(), kCertificatesBytesMax);
-    // A key that wants a password is an error: nobody is there to be asked.
-    SSL_CTX_set_default_passwd_cb(context.get(), [](char*, int, int, void*) { return 0; });
-    if (SSL_CTX_load_verify_locations(context.get(), options.ca.c_str(), nullptr) != 1) {
-        *error = str_cat("cannot use the CA certificate ", options.ca, ": ", openssl_problem());
+    if (const std::string problem = load_ca_file(context.get(), options.ca); !problem.empty()) {
+        *error = str_cat("cannot use the CA certificate ", options.ca, ": ", problem);
         return nullptr;
     }
     obey_revocations(context.get());

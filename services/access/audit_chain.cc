@@ -21,6 +21,10 @@ constexpr size_t kValueBytesMax = 32 << 10;
 constexpr std::string_view kBegin = "{\"n\":";
 constexpr std::string_view kHashField = ",\"hash\":\"";
 
+std::string audit_hash(Signer& signer, std::string_view text) {
+    return to_hex(signer.sign(text).substr(0, kHashBytes));
+}
+
 std::string link_to(std::string_view hash) {
     return str_cat(",\"previous\":\"", hash, "\"");
 }
@@ -55,8 +59,9 @@ std::string iso_time(uint64_t wall_us) {
     return str_format("%s.%06uZ", text, static_cast<unsigned>(wall_us % 1'000'000));
 }
 
-std::string AuditChain::sign(std::string_view text) {
-    return to_hex(signer_.sign(text).substr(0, kHashBytes));
+AuditChain::AuditChain(std::string_view key, const std::vector<std::string>& legacy_keys) {
+    signers_.emplace_back(key);
+    for (const std::string& legacy : legacy_keys) signers_.emplace_back(legacy);
 }
 
 std::string AuditChain::add(std::string_view node, const AuditEvent& event) {
@@ -78,14 +83,19 @@ std::string AuditChain::add(std::string_view node, const AuditEvent& event) {
                    "\":", Json::valueToQuotedString(one_line(value.substr(0, kValueBytesMax)).c_str()));
     }
     line += link_to(hash_);
-    hash_ = sign(line);
+    hash_ = audit_hash(signers_.front(), line);
     return str_cat(line, kHashField, hash_, "\"}");
 }
 
 std::string AuditChain::follow(std::string_view line) {
     const std::string_view text = line.substr(0, line.rfind(kHashField));
-    std::string hash = sign(text);
-    if (!text.starts_with(kBegin) || line.substr(text.size()) != str_cat(kHashField, hash, "\"}")) {
+    std::string hash;
+    bool is_signed = false;
+    for (size_t i = 0; i < signers_.size() && !is_signed; ++i) {
+        hash = audit_hash(signers_[i], text);
+        is_signed = line.substr(text.size()) == str_cat(kHashField, hash, "\"}");
+    }
+    if (!text.starts_with(kBegin) || !is_signed) {
         return "the line was modified, or signed with another cluster's key";
     }
     uint64_t number = 0;
@@ -98,8 +108,9 @@ std::string AuditChain::follow(std::string_view line) {
     return "";
 }
 
-AuditCheck verify_audit_log(const std::string& path, std::string_view key) {
-    AuditChain chain(key);
+AuditCheck verify_audit_log(const std::string& path, std::string_view key,
+                            const std::vector<std::string>& legacy_keys) {
+    AuditChain chain(key, legacy_keys);
     AuditCheck check;
     for (const auto& [rotated, name] : files_of(path)) {
         std::ifstream file(name, std::ios::binary);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "services/crypto/crypto.h"
 
@@ -30,7 +31,8 @@ std::string iso_time(uint64_t wall_us);  // "2026-01-31T12:34:56.789012Z"
 
 class AuditChain {
  public:
-    explicit AuditChain(std::string_view key) : signer_(key) {}
+    // follow() also accepts lines that were signed with one of `legacy_keys` (ClusterKey::legacy_for_audit()).
+    explicit AuditChain(std::string_view key, const std::vector<std::string>& legacy_keys = {});
 
     std::string add(std::string_view node, const AuditEvent& event);  // The next line, without its newline.
     // Goes on behind this line. A sentence, and nothing has changed, when it is not whole, or is not the next one. The
@@ -39,9 +41,7 @@ class AuditChain {
     uint64_t last_number() const { return number_; }
 
  private:
-    std::string sign(std::string_view text);
-
-    Signer signer_;
+    std::vector<Signer> signers_;  // The current key, then the legacy ones.
     uint64_t number_ = 0;
     std::string hash_;
 };
@@ -52,6 +52,7 @@ struct AuditCheck {
     std::string problem;  // With file and line. Empty: none.
 };
 // The file, after those that it was rotated to.
-AuditCheck verify_audit_log(const std::string& path, std::string_view key);
+AuditCheck verify_audit_log(const std::string& path, std::string_view key,
+                            const std::vector<std::string>& legacy_keys = {});
 
 }  // namespace sandstore

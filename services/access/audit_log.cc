@@ -40,7 +40,8 @@ std::string last_line_of(const std::string& path) {
 
 }  // namespace
 
-AuditLog::AuditLog(Options options, std::string_view key) : options_(std::move(options)), chain_(key) {
+AuditLog::AuditLog(Options options, std::string_view key, const std::vector<std::string>& legacy_keys)
+    : options_(std::move(options)), chain_(key, legacy_keys) {
     if (!options_.file.path.empty()) resume();
     if (options_.webhook) sender_ = std::jthread([this](const std::stop_token& stop) { send_spooled(stop); });
     writer_ = std::jthread([this](const std::stop_token& stop) { write_waiting(stop); });

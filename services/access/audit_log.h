@@ -36,7 +36,7 @@ class AuditLog {
     };
 
     // Goes on where the file ends. Throws std::runtime_error with a sentence when it cannot be written to.
-    AuditLog(Options options, std::string_view key);
+    AuditLog(Options options, std::string_view key, const std::vector<std::string>& legacy_keys = {});
     ~AuditLog();  // Writes what waits, and offers the rest of the spool once more.
 
     void write(AuditEvent event);  // Never waits for more than a lock.

@@ -48,7 +48,9 @@ void name_caller(const Pass& pass, auto* asked) {
 }  // namespace
 
 FrameGate::FrameGate(std::shared_ptr<Gatekeeper> keeper)
-    : keeper_(std::move(keeper)), dispatcher_(keeper_->dispatcher()), tickets_(keeper_->options().key.for_tickets()) {
+    : keeper_(std::move(keeper)),
+      dispatcher_(keeper_->dispatcher()),
+      tickets_(keeper_->options().key.for_tickets(), keeper_->options().key.legacy_for_tickets()) {
     give_up_on_overdue();
 }
 
@@ -163,6 +165,7 @@ void FrameGate::pass_reply(uint64_t connection, Message& reply) {
     auto found = open_.extract({connection, reply->reply_to()});
     if (found.empty()) return;
     Pass& pass = found.mapped().pass;
+    tickets_.sign_with_legacy_key(keeper_->uses_legacy_key());
     if (!pass.event.user.empty()) tickets_.add(pass.event.user, dispatcher_.wall_us(), &reply.envelope());
     // Later lines may name it by nothing else.
     if (const uint64_t inode = reply->mutation_result().attributes().inode(); inode != 0)

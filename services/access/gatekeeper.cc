@@ -1,5 +1,7 @@
 #include "services/access/gatekeeper.h"
 
+#include <algorithm>
+#include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "services/access/records.h"
 #include "services/policy/decision.h"
@@ -9,6 +11,9 @@ namespace {
 
 constexpr uint64_t kAuditLookUs = 1'000'000;
 constexpr uint64_t kNotedMax = 10;  // In that time: strangers must not be able to push the past out of the log.
+constexpr uint32_t kNormalizedKeysLevel = 10;  // actors/raft/feature_level.h
+constexpr uint64_t kLevelCheckUs = 1'000'000;
+constexpr uint64_t kLevelUnknownRetryUs = 50'000;
 constexpr size_t kDueMax = 4096;
 constexpr size_t kResourceBytesMax = 512;  // Longer than any that is there; matching takes time by the byte.
 
@@ -46,14 +51,30 @@ Gatekeeper::Gatekeeper(event_base* base, Dispatcher& dispatcher, GateOptions opt
     : dispatcher_(dispatcher),
       options_(std::move(options)),
       cluster_root_(options_.key.root()),
+      uses_legacy_key_(options_.key.has_legacy()),
       cache_(dispatcher),
       timer_(base, [this] { run_due(); }),
       failed_logins_(refusals(dispatcher, "login")),
       denied_(refusals(dispatcher, "rights")),
       limited_(refusals(dispatcher, "limit")) {
+    if (uses_legacy_key_) after(kLevelUnknownRetryUs, [this] { check_feature_level(); });
     if (options_.audit.file.path.empty() && !options_.audit.webhook) return;
-    audit_.emplace(options_.audit, options_.key.for_audit());
+    audit_.emplace(options_.audit, options_.key.for_audit(), options_.key.legacy_for_audit());
     look_at_audit();
+}
+
+// Once all members normalize their key files, only the normalized key is certain to be known to each of them.
+void Gatekeeper::check_feature_level() {
+    pb::ClusterStatusRequest request;
+    request.set_local(true);
+    dispatcher_.ask(pb::ACTOR_STATUS, message_of(std::move(request)), kLevelCheckUs, [this](const Message& reply) {
+        const auto& nodes = reply->cluster_status().nodes();
+        const uint32_t level = nodes.empty() ? 0 : nodes[0].raft().configuration().feature_level();
+        // A new cluster is at level 1 only until its first leader raises the level to what all members support.
+        if (level != 0) uses_legacy_key_ = level > 1 && level < kNormalizedKeysLevel;
+        if (level >= kNormalizedKeysLevel) return;
+        after(level > 1 ? kLevelCheckUs : kLevelUnknownRetryUs, [this] { check_feature_level(); });
+    });
 }
 
 // --- Who it is -------------------------------------------------------------------------------------------------------
@@ -101,14 +122,18 @@ std::optional<std::string> Gatekeeper::secret_of(const Guest& guest) const {
     return options_.key.open_secret(guest.access_key, key->fields["user"].asString(), key->sealed);
 }
 
+std::vector<std::string> Gatekeeper::accepted_secrets(const Guest& guest) const {
+    if (const AccessKey* root = root_key(guest)) return root->accepted_secrets();
+    const std::optional<std::string> secret = secret_of(guest);
+    return secret ? std::vector{*secret} : std::vector<std::string>();
+}
+
 std::string Gatekeeper::problem_with_login(const Guest& guest, const Proof& proof) const {
     if (failures_.is_barred(guest.source, guest.access_key, dispatcher_.now_us())) {
         return "too many failed logins with this key from your address: try again in 10 seconds";
     }
-    if (!guest.access_key.empty()) {
-        const std::optional<std::string> secret = secret_of(guest);
-        if (!secret || !proof(*secret)) return std::string(kWrongKey);
-    }
+    if (!guest.access_key.empty() && std::ranges::none_of(accepted_secrets(guest), proof))
+        return std::string(kWrongKey);
     std::string why;
     return is_stranger(guest) || account_of(guest, &why) != nullptr ? "" : why;
 }

@@ -76,6 +76,10 @@ class Gatekeeper {
 
     // For doors whose requests are signed one by one. Nothing: there is no such access key.
     std::optional<std::string> secret_of(const Guest& guest) const;
+    // Returns secret_of() followed by its legacy forms (AccessKey::legacy_secrets). Empty: there is no such access key.
+    std::vector<std::string> accepted_secrets(const Guest& guest) const;
+    // Whether tickets and new secrets need ClusterKey::legacy(), because a member may run an earlier release.
+    bool uses_legacy_key() const { return uses_legacy_key_; }
     bool is_root(const Guest& guest) const;  // Whose rights depend on no record.
     // Whether admit() can be asked at once; if not, after cache().renew().
     bool can_decide(const Guest& guest, const Need& need);
@@ -101,6 +105,7 @@ class Gatekeeper {
     void apply_limits(const Guest& guest, const Need& need, uint64_t bytes, Pass* pass);
     void record(AuditEvent event, const pb::Status& outcome);
     void look_at_audit();
+    void check_feature_level();
     void run_due();
 
     // gatekeeper_calls.cc
@@ -111,6 +116,7 @@ class Gatekeeper {
     Dispatcher& dispatcher_;
     const GateOptions options_;
     const AccessKey cluster_root_;
+    bool uses_legacy_key_;
     DirectoryCache cache_;
     Limiter limiter_;
     LoginFailures failures_;

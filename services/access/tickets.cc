@@ -1,5 +1,7 @@
 #include "services/access/tickets.h"
 
+#include <algorithm>
+
 #include "actors/log/little_endian.h"
 #include "runtime/text.h"
 
@@ -27,18 +29,29 @@ std::string computing(const pb::ChunkId& id, const pb::Stripe& stripe) {
                    stripe.parts_size());
 }
 
-}  // namespace
-
-std::string Tickets::sign(std::string_view user, uint64_t until_us, std::string_view what) {
+std::string signed_ticket(Signer& signer, std::string_view user, uint64_t until_us, std::string_view what) {
     std::string ticket;
     append_integer<uint64_t>(&ticket, until_us);
-    return ticket + signer_.sign(str_cat(user, " ", until_us, " ", what)).substr(0, kSignatureBytes);
+    return ticket + signer.sign(str_cat(user, " ", until_us, " ", what)).substr(0, kSignatureBytes);
+}
+
+}  // namespace
+
+Tickets::Tickets(std::string_view key, const std::vector<std::string>& legacy_keys) {
+    signers_.emplace_back(key);
+    for (const std::string& legacy : legacy_keys) signers_.emplace_back(legacy);
+}
+
+std::string Tickets::sign(std::string_view user, uint64_t until_us, std::string_view what) {
+    return signed_ticket(signers_.at(signing_), user, until_us, what);
 }
 
 bool Tickets::holds(std::string_view ticket, std::string_view user, uint64_t wall_us, std::string_view what) {
     if (ticket.size() != kTicketBytes) return false;
     const auto until_us = get_integer<uint64_t>(ticket.data());
-    return wall_us < until_us && same_secret(ticket, sign(user, until_us, what));
+    return wall_us < until_us && std::ranges::any_of(signers_, [&](Signer& signer) {
+               return same_secret(ticket, signed_ticket(signer, user, until_us, what));
+           });
 }
 
 void Tickets::add(std::string_view user, uint64_t wall_us, pb::Envelope* reply) {

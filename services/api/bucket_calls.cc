@@ -23,9 +23,12 @@ s3::Credential credential_of(const Call& call) {
         Guest guest(call.request.remote, call.request.secure);
         guest.access_key = call.access_key;
         if (const auto secret = options.keeper->secret_of(guest)) return {call.access_key, *secret, options.region};
-    } else if (options.root && same_secret(call.request.head.authorization,
-                                           str_cat("Bearer ", options.root->id, ":", options.root->secret))) {
-        return {options.root->id, options.root->secret, options.region};
+    } else if (options.root) {
+        for (const std::string& secret : options.root->accepted_secrets()) {
+            if (same_secret(call.request.head.authorization, str_cat("Bearer ", options.root->id, ":", secret))) {
+                return {options.root->id, options.root->secret, options.region};
+            }
+        }
     }
     s3::fail({401, "Unauthorized"}, "this request requires an S3 access key: send Authorization: Bearer KEY:SECRET");
 }

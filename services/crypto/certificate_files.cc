@@ -6,9 +6,8 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
-#include <fstream>
-#include <iterator>
 
+#include "runtime/input_text.h"
 #include "runtime/text.h"
 #include "services/crypto/certificates.h"
 
@@ -71,11 +70,10 @@ std::string cannot_write(const std::string& path, int error) {
 }
 
 bool read_file(const std::string& path, std::string* text, std::string* error) {
-    std::ifstream file(path, std::ios::binary);
-    if (file) text->assign(std::istreambuf_iterator<char>(file), {});
-    if (file.good() || file.eof()) return true;
-    *error = str_cat("cannot read ", path, ": ", strerror(errno));
-    return false;
+    const std::optional<std::string> pem = read_pem_file(path, error);
+    *text = pem.value_or("");
+    if (!pem) *error = str_cat("cannot read ", path, ": ", *error);
+    return pem.has_value();
 }
 
 }  // namespace

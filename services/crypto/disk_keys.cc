@@ -8,7 +8,6 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <iterator>
 #include <map>
 #include <mutex>
 
@@ -16,6 +15,7 @@
 #include "net/tls/openssl_objects.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
+#include "runtime/input_text.h"
 #include "runtime/json/base64.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
@@ -90,7 +90,7 @@ struct DataKeys {
     }
 };
 
-std::string text_of(const DataKeys& keys, std::string_view master) {
+Json::Value sealed_keys_json(const DataKeys& keys, std::string_view master) {
     const std::string salt = random_bytes(kSaltBytes);
     const std::string sealing = stretch_key(master, salt);
     Json::Value file;
@@ -103,13 +103,19 @@ std::string text_of(const DataKeys& keys, std::string_view master) {
         entry["sealed"] = base64_encode(seal(sealing, purpose_of(id), key));
         file["keys"].append(entry);
     }
+    return file;
+}
+
+// Earlier releases ignore the member "normalized", and open the file with `legacy_master`.
+std::string text_of(const DataKeys& keys, std::string_view master, std::string_view legacy_master = "") {
+    Json::Value file = sealed_keys_json(keys, legacy_master.empty() ? master : legacy_master);
+    if (!legacy_master.empty()) file["normalized"] = sealed_keys_json(keys, master);
     return json_line(file) + "\n";
 }
 
-// Nothing: this master key does not open it.
-std::optional<DataKeys> open_with(const Json::Value& file, std::string_view master) {
+std::optional<DataKeys> unseal_keys(const Json::Value& file, std::string_view master) {
     const std::optional<std::string> salt = base64_decode(json_string(file, "salt").value_or(""));
-    if (!salt || master.empty() || !file["keys"].isArray()) return std::nullopt;
+    if (!file.isObject() || !salt || master.empty() || !file["keys"].isArray()) return std::nullopt;
     const std::string sealing = stretch_key(master, *salt);
     DataKeys keys;
     for (const Json::Value& entry : file["keys"]) {
@@ -123,6 +129,12 @@ std::optional<DataKeys> open_with(const Json::Value& file, std::string_view mast
     keys.newest = file["newest"].isUInt() ? file["newest"].asUInt() : 0;
     if (!keys.all.contains(keys.newest)) return std::nullopt;
     return keys;
+}
+
+// Nothing: this master key does not open it.
+std::optional<DataKeys> open_with(const Json::Value& file, std::string_view master) {
+    std::optional<DataKeys> keys = unseal_keys(file["normalized"], master);
+    return keys ? keys : unseal_keys(file, master);
 }
 
 // --- The header of a file
@@ -166,9 +178,12 @@ std::string problem_with_master(const std::string& directory, const std::string&
 }
 
 std::optional<Json::Value> read_keys(const std::string& path, std::string* error) {
-    std::ifstream stream(path, std::ios::binary);
-    const std::string text{std::istreambuf_iterator<char>(stream), {}};
-    std::optional<Json::Value> file = parse_json(text, error);
+    const std::optional<std::string> text = read_input_bytes(path, kJsonBytesMax + 1, error);
+    if (!text) {
+        *error = str_cat("cannot read ", path, ": ", *error);
+        return std::nullopt;
+    }
+    std::optional<Json::Value> file = parse_json(*text, error);
     for (int format = 1; file && file->isObject() && format <= kKeysFormat; format++) {
         if ((*file)["format"] == format) return file;
     }
@@ -263,38 +278,57 @@ bool has_sealed_files(const std::string& directory) {
     return false;
 }
 
+std::shared_ptr<DiskKeys> with_new_data_key(const std::string& directory, const std::string& master, DataKeys keys,
+                                            std::string* error) {
+    *error = problem_with_master(directory, master);
+    if (!error->empty()) return nullptr;
+    keys.add();
+    *error = replace_file(str_cat(directory, "/", kDiskKeysName), text_of(keys, master), 0600);
+    return error->empty() ? std::make_shared<KeyedCipher>(directory, master, std::move(keys)) : nullptr;
+}
+
 }  // namespace
+
+std::vector<std::string> MasterKeys::candidates() const {
+    std::vector<std::string> all;
+    for (const std::vector<std::string>& keys : {std::vector{current, former}, legacy_current, legacy_former}) {
+        for (const std::string& key : keys) {
+            if (!key.empty() && std::ranges::find(all, key) == all.end()) all.push_back(key);
+        }
+    }
+    return all;
+}
 
 std::shared_ptr<DiskKeys> open_disk_keys(const std::string& directory, const MasterKeys& master, std::string* error) {
     const std::string path = str_cat(directory, "/", kDiskKeysName);
-    *error = problem_with_master(directory, master.current);
-    if (!error->empty()) return nullptr;
-    DataKeys keys;
-    if (!std::filesystem::exists(path) && has_sealed_files(directory)) {
+    error->clear();
+    if (!std::filesystem::exists(path)) {
+        if (!has_sealed_files(directory)) return with_new_data_key(directory, master.current, {}, error);
         *error = str_cat(directory, " contains encrypted files, but ", kDiskKeysName,
                          " is missing: restore it, or empty the directory");
         return nullptr;
     }
-    if (std::filesystem::exists(path)) {
-        const std::optional<Json::Value> file = read_keys(path, error);
-        if (!file) return nullptr;
-        if (std::optional<DataKeys> known = open_with(*file, master.current)) {
-            // A full disk is no reason not to start: then at the next one.
-            if ((*file)["format"] != kKeysFormat) replace_file(path, text_of(*known, master.current), 0600);
-            return std::make_shared<KeyedCipher>(directory, master.current, std::move(*known));
+    const std::optional<Json::Value> file = read_keys(path, error);
+    if (!file) return nullptr;
+    for (const std::string& candidate : master.candidates()) {
+        std::optional<DataKeys> keys = open_with(*file, candidate);
+        if (!keys) continue;
+        const bool is_legacy = candidate != master.current;
+        if (is_legacy && std::ranges::count(master.legacy_current, candidate) == 0) {
+            return with_new_data_key(directory, master.current, std::move(*keys), error);
         }
-        std::optional<DataKeys> known = open_with(*file, master.former);
-        if (!known) {
-            *error = str_cat(directory,
-                             " was encrypted with a different key: check --encryption-key-file. Nothing was changed. "
-                             "To rotate the key, also pass the old one as --encryption-former-key-file");
-            return nullptr;
-        }
-        keys = std::move(*known);
+        // A full disk is no reason not to start: then at the next one.
+        const bool rewrites = (is_legacy && !master.current.empty()) || (*file)["format"] != kKeysFormat;
+        const bool failed =
+            rewrites && !replace_file(path, text_of(*keys, master.current, is_legacy ? candidate : ""), 0600).empty();
+        return std::make_shared<KeyedCipher>(directory, failed ? candidate : master.current, std::move(*keys));
     }
-    keys.add();
-    *error = replace_file(path, text_of(keys, master.current), 0600);
-    return error->empty() ? std::make_shared<KeyedCipher>(directory, master.current, std::move(keys)) : nullptr;
+    *error = problem_with_master(directory, master.current);
+    if (!error->empty()) return nullptr;
+    *error = str_cat(directory,
+                     " was encrypted with a different key: check --encryption-key-file. Nothing was changed. "
+                     "To rotate the key, also pass the old one as --encryption-former-key-file");
+    return nullptr;
 }
 
 }  // namespace sandstore

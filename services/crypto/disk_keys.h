@@ -6,6 +6,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "runtime/disk/disk_cipher.h"
 
@@ -14,6 +15,12 @@ namespace sandstore {
 struct MasterKeys {
     std::string current;      // At least 16 bytes: whoever has them and the disk can read all.
     std::string former = {};  // The one before, while it changes; else empty.
+    // The same two keys as earlier releases may have read them from their files (KeyText::legacy_forms()).
+    std::vector<std::string> legacy_current = {};
+    std::vector<std::string> legacy_former = {};
+
+    // Returns all of them in the order in which to try them, without duplicates or empty ones.
+    std::vector<std::string> candidates() const;
 };
 
 class DiskKeys : public DiskCipher {
@@ -25,7 +32,8 @@ class DiskKeys : public DiskCipher {
 
 // Makes keys.json where there is none. When only the former master key opens it, the data keys are sealed with the
 // current one, and new files get a new data key; no file is written anew. Null, and a sentence in *error, when neither
-// opens it: then nothing has changed.
+// opens it: then nothing has changed. When a legacy form of the current key opens it, the data keys are also sealed
+// with the current key, so that both the earlier release and this one with a clean key file can open the directory.
 std::shared_ptr<DiskKeys> open_disk_keys(const std::string& directory, const MasterKeys& master, std::string* error);
 
 }  // namespace sandstore

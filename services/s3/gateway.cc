@@ -72,14 +72,19 @@ Task<> Gateway::dispatch(Call& call) {
 
 // Wrong signatures bar nobody, as failed logins do: whoever was given a presigned URL could lock its key out.
 std::shared_ptr<SigningKey> Gateway::prove(const Guest& guest, const Claim& claim) {
-    std::optional<std::string> secret = options_.keeper ? options_.keeper->secret_of(guest) : std::nullopt;
-    if (!options_.keeper && options_.root && options_.root->id == claim.access_key) secret = options_.root->secret;
-    if (!secret) fail({403, "InvalidAccessKeyId"}, "The AWS Access Key Id you provided does not exist in our records.");
+    std::vector<std::string> secrets;
+    if (options_.keeper) secrets = options_.keeper->accepted_secrets(guest);
+    if (!options_.keeper && options_.root && options_.root->id == claim.access_key)
+        secrets = options_.root->accepted_secrets();
+    if (secrets.empty())
+        fail({403, "InvalidAccessKeyId"}, "The AWS Access Key Id you provided does not exist in our records.");
     if (keys_.size() >= kKeysMax) keys_.clear();
     std::shared_ptr<SigningKey>& known = keys_[claim.access_key];
-    const bool is_known = known && known->scope == claim.scope && same_secret(known->secret, *secret);
-    const auto key = is_known ? known : std::make_shared<SigningKey>(*secret, claim.scope);
-    if (claim.is_proven_by(*key)) return known = key;
+    for (const std::string& secret : secrets) {
+        const bool is_known = known && known->scope == claim.scope && same_secret(known->secret, secret);
+        const auto key = is_known ? known : std::make_shared<SigningKey>(secret, claim.scope);
+        if (claim.is_proven_by(*key)) return known = key;
+    }
     XmlWriter details;
     if (dispatcher_.logger().enabled(LogLevel::kDebug))
         details.add("StringToSign", claim.texts[0]).add("CanonicalRequest", claim.canonical);

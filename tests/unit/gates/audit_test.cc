@@ -97,5 +97,14 @@ TEST_F(Audit, a_webhook_that_hangs_holds_nobody_up_and_what_is_lost_is_counted) 
     EXPECT_EQ(verify_audit_log(path, "key").problem, "");
 }
 
+TEST(AuditChainKeys, a_chain_continues_across_the_normalization_of_its_key) {
+    const std::string first = AuditChain("raw").add("node-1", {});
+    AuditChain writer("normalized", {"raw"}), reader("normalized", {"raw"});
+    ASSERT_EQ(writer.follow(first), "");
+    EXPECT_EQ(reader.follow(first), "");
+    EXPECT_EQ(reader.follow(writer.add("node-1", {})), "");
+    EXPECT_NE(AuditChain("normalized").follow(first), "");
+}
+
 }  // namespace
 }  // namespace sandstore

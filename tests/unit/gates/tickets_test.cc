@@ -81,5 +81,12 @@ TEST_F(Ticket, of_a_session_is_for_its_user_and_its_group) {
         EXPECT_EQ(code, pb::STATUS_SESSION_EXPIRED);
 }
 
+TEST_F(Ticket, signed_with_a_legacy_key_is_valid) {
+    tickets = Tickets("normalized", {"key"});
+    EXPECT_TRUE(gets(read));
+    tickets = Tickets("normalized", {"another"});
+    EXPECT_FALSE(gets(read));
+}
+
 }  // namespace
 }  // namespace sandstore

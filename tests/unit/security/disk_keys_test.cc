@@ -11,6 +11,8 @@
 #include "actors/chunk/volume_format.h"
 #include "runtime/crc32c.h"
 #include "runtime/disk/disk_files.h"
+#include "runtime/input_text.h"
+#include "services/crypto/cluster_key.h"
 
 namespace sandstore {
 namespace {
@@ -235,6 +237,52 @@ TEST_F(DiskKeys, a_short_key_and_a_damaged_file_are_explained) {
     std::ofstream(directory_ + "/" + kDiskKeysName) << "{\"format\":";
     EXPECT_EQ(open(kFirst), nullptr);
     EXPECT_NE(error_.find("keys.json is damaged or has an unsupported format version"), std::string::npos) << error_;
+}
+
+MasterKeys keys_in_files(std::string_view current, std::string_view former = "") {
+    const KeyText now = parse_key_text(current);
+    const KeyText before = parse_key_text(former);
+    return {now.key, before.key, now.legacy_forms(),
+            former.empty() ? std::vector<std::string>() : before.legacy_forms()};
+}
+
+TEST_F(DiskKeys, a_directory_encrypted_with_the_raw_bytes_of_a_key_file_opens_in_both_releases) {
+    const std::string file = "\t" + kFirst.current + "  \r\n";
+    const MasterKeys earlier_release{parse_key_text(file).legacy};
+    ASSERT_EQ(put(open(earlier_release), "file", "content"), 0);
+    EXPECT_EQ(get(open(keys_in_files(file)), "file"), "content") << error_;
+    EXPECT_EQ(get(open(kFirst), "file"), "content") << error_;
+    EXPECT_EQ(get(open(earlier_release), "file"), "content") << error_;
+    EXPECT_EQ(get(open(keys_in_files(kSecond.current, file)), "file"), "content") << error_;
+    EXPECT_EQ(open(earlier_release), nullptr) << "rotation retires every form of the key";
+    EXPECT_EQ(open(kFirst), nullptr);
+}
+
+TEST_F(DiskKeys, a_clean_key_file_opens_what_was_encrypted_with_a_byte_order_mark) {
+    ASSERT_EQ(put(open({"\xef\xbb\xbf" + kFirst.current}), "file", "content"), 0);
+    EXPECT_EQ(get(open(keys_in_files(kFirst.current + "\n")), "file"), "content") << error_;
+}
+
+TEST_F(DiskKeys, a_key_that_is_long_enough_only_with_its_blanks_opens_but_creates_nothing) {
+    const std::string file = "ten bytes!        ";
+    EXPECT_EQ(open(keys_in_files(file)), nullptr);
+    ASSERT_EQ(put(open({file}), "file", "content"), 0);
+    EXPECT_EQ(get(open(keys_in_files(file)), "file"), "content") << error_;
+}
+
+TEST(ClusterKeyForms, what_an_earlier_release_sealed_or_derived_stays_valid) {
+    const KeyText text = parse_key_text("\xef\xbb\xbf the key of a cluster in a test..\r\n");
+    const ClusterKey earlier(text.legacy);
+    const ClusterKey key(text.key, text.legacy_forms());
+    EXPECT_EQ(key.open_secret("id", "ada", earlier.seal_secret({"id", "secret"}, "ada")), "secret");
+    EXPECT_EQ(earlier.open_secret("id", "ada", key.legacy().seal_secret({"id", "secret"}, "ada")), "secret");
+    const auto ours = credentials_of(key.root());
+    const auto theirs = credentials_of(earlier.root());
+    EXPECT_TRUE(theirs->verifies("text", ours->for_earlier_release().prove("text")));
+    const Credentials* form = ours->form_that_verifies("text", theirs->prove("text"));
+    ASSERT_NE(form, nullptr);
+    EXPECT_TRUE(theirs->verifies("reply", form->prove("reply")));
+    EXPECT_EQ(ours->form_that_verifies("text", credentials_of(ClusterKey("another").root())->prove("text")), nullptr);
 }
 
 }  // namespace
