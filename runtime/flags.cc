@@ -9,6 +9,7 @@
 #include <set>
 #include <stdexcept>
 
+#include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
@@ -91,6 +92,27 @@ FlagInfo flag_info(std::string_view name) {
     return {underscored(name), defined, info.type, info.description, info.default_value};
 }
 
+// The flags of the command that was parsed last, by the names that the user knows.
+std::map<std::string, FlagInfo, std::less<>>& current_flags() {
+    static std::map<std::string, FlagInfo, std::less<>> all;
+    return all;
+}
+
+// False when the value is bad.
+bool try_set(const FlagInfo& flag, const std::string& value) {
+    const auto rule = rules().find(flag.defined);
+    if (rule != rules().end() && !rule->second.accepts(value)) return false;
+    return !gflags::SetCommandLineOption(flag.defined.c_str(), value.c_str()).empty();
+}
+
+// An env file with CRLF line ends leaves a CR on every value. Earlier releases kept it, so it stays on a path that they
+// created. Keys keep it too, because their reader needs the original bytes.
+std::string without_carriage_return(const std::string& flag, const std::string& value) {
+    if (!value.ends_with('\r') || ::access(value.c_str(), F_OK) == 0) return value;
+    const bool is_key = flag.ends_with("secret_key") || flag == "encryption_key";
+    return is_key && value.size() > 1 ? value : value.substr(0, value.size() - 1);
+}
+
 std::vector<std::string> environment_names(const std::string& flag) {
     std::string name(kPrefix);
     for (const char c : flag) name.push_back(static_cast<char>(std::toupper(static_cast<unsigned char>(c))));
@@ -149,6 +171,7 @@ std::string_view nearest(std::string_view word, const std::vector<std::string>& 
 class Parser {
  public:
     Parser(const CommandSpec& spec, const Environment& environment) : spec_(spec), environment_(environment) {
+        flags_.clear();
         for (const FlagGroup& group : spec.groups) {
             for (const std::string_view name : group.names) {
                 FlagInfo info = flag_info(name);
@@ -162,6 +185,7 @@ class Parser {
     ParsedCommandLine run(std::span<const std::string> arguments) {
         read_arguments(arguments);
         if (!done()) apply_environment();
+        if (!done()) apply_protection();
         if (!done()) check_complete();
         warn_about_unknown_variables();
         return std::move(result_);
@@ -290,13 +314,6 @@ class Parser {
                      see_help()));
     }
 
-    // False when the value is bad.
-    static bool try_set(const FlagInfo& flag, const std::string& value) {
-        const auto rule = rules().find(flag.defined);
-        if (rule != rules().end() && !rule->second.accepts(value)) return false;
-        return !gflags::SetCommandLineOption(flag.defined.c_str(), value.c_str()).empty();
-    }
-
     void set(const FlagInfo& flag, const std::string& value) {
         if (value.find('\0') != std::string::npos || !try_set(flag, value)) {
             return fail(
@@ -310,8 +327,11 @@ class Parser {
             if (sources()[name] != "default" || !reads_environment(spec_, name)) continue;
             for (const std::string& variable : environment_names(name)) {
                 const auto found = environment_.find(variable);
-                if (found == environment_.end() || found->second.empty()) continue;
-                if (!try_set(flag, found->second)) {
+                if (found == environment_.end()) continue;
+                const std::string value = without_carriage_return(name, found->second);
+                if (value.empty()) continue;
+                const std::string plain = plain_variable(environment_, variable);
+                if (!try_set(flag, value) && (plain.empty() || !try_set(flag, plain))) {
                     return fail(str_cat("bad value \"", found->second, "\" in the environment variable ", variable,
                                         " for --", hyphened(name), ": expected ", expected_value(flag)));
                 }
@@ -319,6 +339,13 @@ class Parser {
                 break;
             }
         }
+    }
+
+    void apply_protection() {
+        std::vector<std::string> warnings;
+        const std::string problem = apply_protection_variables(spec_, environment_, &warnings);
+        for (const std::string& warning : warnings) result_.warnings.push_back(str_cat(prefix(), "warning: ", warning));
+        if (!problem.empty()) fail(problem);
     }
 
     void check_complete() {
@@ -352,6 +379,7 @@ class Parser {
         warn_about_absent_flags(&known);
         for (const auto& [name, value] : environment_) {
             if (!name.starts_with(kPrefix) || std::find(known.begin(), known.end(), name) != known.end()) continue;
+            if (is_protection_switch(name)) continue;
             const std::string_view match = nearest(name, known);
             result_.warnings.push_back(str_cat(prefix(), "warning: ignoring the unknown environment variable ",
                                                one_line(name), match.empty() ? "" : ": did you mean ", match,
@@ -365,7 +393,7 @@ class Parser {
             for (const std::string& variable : environment_names(std::string(flag.name))) {
                 known->push_back(variable);
                 const auto found = environment_.find(variable);
-                if (found == environment_.end() || found->second.empty()) continue;
+                if (found == environment_.end() || found->second.empty() || done()) continue;
                 result_.warnings.push_back(str_cat(prefix(), "warning: ignoring the environment variable ", variable,
                                                    ": --", hyphened(flag.name), " ", flag.why));
             }
@@ -374,7 +402,7 @@ class Parser {
 
     const CommandSpec& spec_;
     const Environment& environment_;
-    std::map<std::string, FlagInfo> flags_;
+    std::map<std::string, FlagInfo, std::less<>>& flags_ = current_flags();
     ParsedCommandLine result_;
 };
 
@@ -463,6 +491,28 @@ std::string help_text(const CommandSpec& spec) {
     str_append(&text, "\nHelp\n  --help, -h\n      Shows this text.\n  --version\n      Shows the version.\n");
     if (!spec.notes.empty()) str_append(&text, "\n", spec.notes, "\n");
     return text;
+}
+
+bool command_takes_flag(std::string_view flag) {
+    return current_flags().contains(flag);
+}
+
+std::string flag_value(std::string_view flag) {
+    std::string value;
+    const auto found = current_flags().find(flag);
+    if (found != current_flags().end()) gflags::GetCommandLineOption(found->second.defined.c_str(), &value);
+    return value;
+}
+
+std::string set_flag(std::string_view flag, const std::string& value, const std::string& source) {
+    const auto found = current_flags().find(flag);
+    if (found == current_flags().end()) return str_cat("unknown flag --", hyphened(flag));
+    if (!try_set(found->second, value)) {
+        return str_cat("bad value \"", value, "\" for --", hyphened(flag), ": expected ",
+                       expected_value(found->second));
+    }
+    sources()[found->first] = source;
+    return "";
 }
 
 std::string flag_source(std::string_view flag) {

@@ -255,6 +255,9 @@ void Bootstrap::consider_view(Context& context) {
             "Correct the record or --etcd-endpoints",
             {{"directory", cluster_id}, {"record", view_->cluster_id()}});
     }
+    if (!node_.new_cluster_id().empty() && node_.new_cluster_id() != cluster_id) {
+        context.warn("Ignoring CLUSTER_NAME, because the cluster already has another id", {{"cluster", cluster_id}});
+    }
     if (!fresh_) {
         if (!belongs_to_us(cluster_id, context)) return;
         return identity_->begun() ? look_at_log(context) : note_start(context);
@@ -396,6 +399,7 @@ std::string Bootstrap::decide_cluster_id() const {
     if (!fresh_ && node_.static_members_size() == 0 && !node_.single_node()) return identity_->cluster_id();
     if (!view_->cluster_id().empty()) return view_->cluster_id();
     if (!fresh_) return identity_->cluster_id();
+    if (!node_.new_cluster_id().empty()) return node_.new_cluster_id();
     const bool from_list = node_.single_node() || node_.static_members_size() > 0;
     return derived_cluster_id(from_list ? "static" : "etcd", ids_of(*view_));
 }
@@ -464,7 +468,7 @@ bool Bootstrap::belongs_to_us(const std::string& cluster_id, Context& context) {
     // Nothing names the cluster this time. With etcd neither a lost cluster record nor a wrong list does harm: the
     // others' hellos tell clusters apart. A start with a fixed list is as its operator wrote it, and then the name that
     // was given once belongs there too.
-    if (node_.static_members_size() == 0) return true;
+    if (node_.static_members_size() == 0 || node_.new_cluster_id() == identity_->cluster_id()) return true;
     if (!is_derived_cluster_id(identity_->cluster_id())) {
         refuse(str_cat(owner, ", but no cluster id is configured: use another --data-dir, or --cluster-id=",
                        identity_->cluster_id()),

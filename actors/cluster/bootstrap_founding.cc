@@ -147,6 +147,11 @@ std::string Bootstrap::no_common_founding(const pb::NodeStatus& other) const {
 // Somebody belongs to a cluster already. False: that one says nothing about us.
 bool Bootstrap::consider_running(const pb::ClusterStatus& answer, Context& context) {
     const pb::NodeStatus& other = answer.nodes(0);
+    // A cluster that was created before CLUSTER_NAME had an effect keeps its derived id when a disk is replaced.
+    const std::string derived = derived_cluster_id(node_.static_members().empty() ? "etcd" : "static", first_members());
+    if (node_.cluster_id().empty() && cluster_to_claim_ == node_.new_cluster_id() && answer.cluster_id() == derived) {
+        cluster_to_claim_ = derived;
+    }
     if (answer.cluster_id() != cluster_to_claim_) {
         refuse(str_cat(other.id(), " belongs to cluster ", answer.cluster_id(),
                        ", which is already running, but this node would bootstrap cluster ", cluster_to_claim_,

@@ -18,6 +18,7 @@
 #include "apps/backup/manifest.h"
 #include "apps/common/files.h"
 #include "runtime/crc32c.h"
+#include "runtime/flags.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -141,7 +142,9 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
     Json::Value facts;
     std::string why;
     if (!file) {
-        *error = str_cat(path, ": not a backup directory (sandstore-backup.json is missing)");
+        *error = errno == ENOENT || errno == ENOTDIR
+                     ? str_cat(path, ": not a backup directory (sandstore-backup.json is missing)")
+                     : str_cat(about, ": ", strerror(errno));
         return nullptr;
     }
     if (!Json::parseFromStream(Json::CharReaderBuilder(), file, &facts, &why) || !facts.isObject() ||
@@ -161,7 +164,10 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
                          ": give each cluster its own directory");
         return nullptr;
     }
-    if (const std::string problem = opened->unlock(sealed_key); !problem.empty()) {
+    // A node's ENABLE_ENCRYPTION does not prevent reading older, unencrypted backups in the same environment.
+    const bool needs_no_key =
+        sealed_key.empty() && use != Use::kWrite && flag_source("encryption_key") == "environment ENCRYPTION_KEY";
+    if (const std::string problem = needs_no_key ? "" : opened->unlock(sealed_key); !problem.empty()) {
         *error = str_cat(path, ": ", problem);
         return nullptr;
     }

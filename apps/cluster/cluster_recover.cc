@@ -10,6 +10,7 @@
 #include "actors/log/snapshot_format.h"
 #include "apps/cluster/cluster_tools.h"
 #include "apps/common/encryption_flags.h"
+#include "apps/common/variable_aliases.h"
 #include "apps/node/offline_directory.h"
 #include "runtime/event_runtime.h"
 #include "runtime/flags.h"
@@ -191,6 +192,7 @@ std::string follow(OfflineDirectory& directory) {
 int cluster_recover(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec());
     if (parsed.exit_code) return finish(parsed);
+    apply_variable_aliases(spec());
     if (!FLAGS_founding.empty() && !is_founding(FLAGS_founding)) {
         return usage_error(spec(),
                            "bad value for --founding: expected the value that cluster recover printed (founding-...)");

@@ -7,6 +7,7 @@
 
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
+#include "apps/common/variable_aliases.h"
 #include "apps/operator/http_call.h"
 #include "apps/operator/node_calls.h"
 #include "apps/terminal/repair_view.h"
@@ -193,7 +194,14 @@ int health_command(int argc, char** argv) {
     if (address.starts_with("[::]:")) address.replace(0, 4, "[::1]");
     const char* question = FLAGS_maintenance ? "/health?maintenance" : "/readyz?verbose";
     const char* scheme = program_security() ? "https://" : "http://";
-    const HttpAnswer answer = http_call(str_cat(scheme, address, question), "", kHealthTimeoutMs);
+    HttpAnswer answer;
+    if (const std::string alias = http_address_alias(process_environment()); !alias.empty()) {
+        answer = http_call(str_cat(scheme, alias, question), "", kHealthTimeoutMs);
+    }
+    // The node may have ignored the alias.
+    if (answer.code != 200 && answer.code != 503) {
+        answer = http_call(str_cat(scheme, address, question), "", kHealthTimeoutMs);
+    }
     if (answer.code == 0) {
         std::fprintf(stderr,
                      "sandstore health: request to %s failed: %s; check that the node is running and that --http is "

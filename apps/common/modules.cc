@@ -39,6 +39,7 @@ constexpr Belonging kFlags[] = {
     {"tls_cert", "TLS", "on"},
     {"tls_key", "TLS", "on"},
     {"encryption", "TLS", "on"},
+    {"encryption_key", "TLS", "on"},
     {"encryption_key_file", "TLS", "on"},
     {"encryption_key_command", "TLS", "on"},
     {"encryption_former_key_file", "TLS", "on"},

@@ -17,6 +17,7 @@ enum class IdentityUse { kOff, kOptional, kRequired };
 struct NodeOptions {
     std::string node_id;
     std::string cluster_id;                      // Empty: from discovery.
+    std::string new_cluster_id;                  // For a new cluster that has no other name. Empty: derive one.
     std::string listen;                          // Peers and clients.
     std::string http_listen;                     // Health, metrics, status.
     std::string data_directory;                  // Made when missing.

@@ -218,6 +218,7 @@ void send_start(Dispatcher& dispatcher, const NodeOptions& options) {
     pb::StartNode start;
     start.set_node_id(options.node_id);
     start.set_cluster_id(options.cluster_id);
+    start.set_new_cluster_id(options.new_cluster_id);
     start.set_single_node(options.single_node);
     start.set_join(options.join);
     start.set_ask_members(true);

@@ -12,6 +12,7 @@
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
 #include "apps/common/modules.h"
+#include "apps/common/variable_aliases.h"
 #include "apps/node/node.h"
 #include "apps/node/node_checks.h"
 #include "apps/terminal/units.h"
@@ -140,6 +141,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     NodeOptions options;
     options.node_id = FLAGS_node_id;
     options.cluster_id = FLAGS_cluster_id;
+    options.new_cluster_id = cluster_name_alias(process_environment());
     options.listen = FLAGS_listen;
     options.http_listen = FLAGS_http_listen;
     options.data_directory = FLAGS_data_dir;
@@ -193,6 +195,7 @@ int fail(Logger& logger, const std::string& reason) {
 int node_command(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec());
     if (parsed.exit_code) return finish(parsed);
+    apply_variable_aliases(spec());
     std::vector<pb::Member> peers;
     if (!FLAGS_peers.empty()) {
         std::string error;

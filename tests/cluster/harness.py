@@ -33,7 +33,8 @@ SANITIZED = os.path.basename(BINARY_DIR) in ("asan", "tsan", "fuzz")
 
 def clean_environment(**extra):
     """The caller's environment without what Sandstore reads from it."""
-    short = {"NODE_ID", "LISTEN_ADDR", "HTTP_ADDR", "DATA_DIR", "ETCD_ENDPOINTS", "PEERS", "LOG_LEVEL", "LOG_DIR"}
+    short = {"NODE_ID", "LISTEN_ADDR", "HTTP_ADDR", "DATA_DIR", "ETCD_ENDPOINTS", "PEERS", "LOG_LEVEL", "LOG_DIR",
+             "CLUSTER_NAME", "ENABLE_ENCRYPTION", "ENABLE_TLS", "ENCRYPTION_KEY", "REPLICATION_FACTOR", "STORAGE_PATH"}
     kept = {name: value for name, value in os.environ.items()
             if name not in short and not name.startswith("SANDSTORE_")}
     return {**kept, **extra}

@@ -4,7 +4,10 @@
 
 #include <algorithm>
 
+#include "apps/common/variable_aliases.h"
+#include "runtime/flag_environment.h"
 #include "runtime/flags.h"
+#include "runtime/text.h"
 
 namespace sandstore {
 namespace {
@@ -42,6 +45,74 @@ TEST(Modules, each_has_a_name_and_brings_only_flags_that_exist) {
         CommandSpec spec = {.name = "node", .groups = {{"All", module->node_flags}}};
         EXPECT_FALSE(parse_flags(std::span<const std::string>(), {}, spec).exit_code);
     }
+}
+
+class VariableAliases : public testing::Test {
+ protected:
+    // Parses a node's flags and applies the aliases. Returns the warnings.
+    std::string apply(std::vector<std::string> arguments = {}) {
+        const CommandSpec spec = {
+            .name = "node",
+            .groups = {{"Node", {"node_id", "cluster_id", "data_dir", "listen", "http_listen", "peers", "log_level"}},
+                       {"Discovery", discovery_module().node_flags},
+                       {"Replication", replicator_module().node_flags},
+                       {"Security", tls_module().node_flags},
+                       {"S3", tls_module().s3_flags}}};
+        EXPECT_EQ(parse_flags(arguments, environment, spec).error, "");
+        std::string warnings;
+        for (const std::string& warning : apply_variable_aliases(environment)) str_append(&warnings, warning, "\n");
+        return warnings;
+    }
+    void TearDown() override {
+        environment.clear();
+        apply();
+    }
+
+    Environment environment = {{"NODE_ID", "node-2"},
+                               {"CLUSTER_SEEDS", "first:7000, second:7000"},
+                               {"CLUSTER_NODES", "first,second"},
+                               {"REPLICATION_FACTOR", "2   # Both nodes"},
+                               {"NODE_RPC_PORT", "7000"},
+                               {"NODE_API_PORT", "9000"},
+                               {"NODE_ADMIN_PORT", "8080"},
+                               {"METRICS_PORT", "8080"},
+                               {"RUST_LOG", "ironbucket=warn,cluster=debug"},
+                               {"SANDSTORE_ROOT_ACCESS_KEY", "admin"}};
+};
+
+TEST_F(VariableAliases, replace_defaults) {
+    EXPECT_EQ(apply(), "");
+    EXPECT_EQ(flag_value("peers"), "node-1=first:7000,node-2=second:7000");
+    EXPECT_EQ(flag_value("copies"), "2");
+    EXPECT_EQ(flag_value("listen"), ":7000");
+    EXPECT_EQ(flag_value("http_listen"), ":8080");
+    EXPECT_EQ(flag_value("s3_listen"), ":9000");
+    EXPECT_EQ(flag_value("log_level"), "warn");
+    apply({"--node-id=second", "--copies=3"});
+    EXPECT_EQ(flag_value("peers"), "first=first:7000,second=second:7000");
+    EXPECT_EQ(flag_value("copies"), "3");
+}
+
+TEST_F(VariableAliases, do_not_move_a_node_that_is_configured_otherwise) {
+    for (const std::string discovery : {"--peers=node-2=second:8080", "--etcd-endpoints=etcd:2379"}) {
+        const std::string warnings = apply({discovery});
+        EXPECT_EQ(flag_value("listen"), ":8080");
+        EXPECT_EQ(flag_value("http_listen"), ":9400");
+        EXPECT_EQ(flag_value("peers").find("7000"), std::string::npos);
+        for (const char* name : {"CLUSTER_SEEDS", "NODE_RPC_PORT", "NODE_ADMIN_PORT"}) {
+            EXPECT_NE(warnings.find(name), std::string::npos) << warnings;
+        }
+    }
+}
+
+TEST_F(VariableAliases, that_make_no_sense_are_warnings) {
+    environment = {{"NODE_ID", "stranger"},     {"CLUSTER_SEEDS", "a:1,b:1"},  {"METRICS_PORT", "tcp://10.0.0.1:80"},
+                   {"REPLICATION_FACTOR", "9"}, {"CLUSTER_NAME", "not an id"}, {"NODE_ROLE", "primary"}};
+    const std::string warnings = apply();
+    for (const auto& [name, value] : environment) {
+        EXPECT_EQ(warnings.find(name) == std::string::npos, name == "NODE_ID") << warnings;
+    }
+    EXPECT_EQ(flag_value("copies"), "3");
 }
 
 }  // namespace

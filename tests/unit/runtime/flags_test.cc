@@ -4,6 +4,7 @@
 #include <gflags/gflags.h>
 #include <gtest/gtest.h>
 
+#include "runtime/input_text.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
 
@@ -403,6 +404,76 @@ TEST(NearestMatch, swapped_missing_and_extra_letters_are_close) {
     EXPECT_EQ(nearest_match("nodde", names), "node");
     EXPECT_EQ(nearest_match("xyz", names), "");
     EXPECT_EQ(nearest_match("", names), "");
+}
+
+// This test has no TLS flags, like a build with TLS=off.
+TEST(Protection, a_build_without_it_refuses_variables_that_ask_for_it) {
+    for (const auto& [name, value] : Environment{{"ENABLE_TLS", "true"},
+                                                 {"ENABLE_ENCRYPTION", "\"Yes\"\r"},
+                                                 {"\xef\xbb\xbf"
+                                                  "ENABLE_SSL",
+                                                  "1 # please"},
+                                                 {"SANDSTORE_AUTH_ENABLED", "on"},
+                                                 {"SANDSTORE_TLS", "required"},
+                                                 {"SANDSTORE_TLS_CERT", "node.crt"},
+                                                 {"SANDSTORE_ENCRYPTION", "on"},
+                                                 {"SANDSTORE_ENCRYPTION_KEY_FILE", "key"},
+                                                 {"SANDSTORE_CLUSTER_KEY_FILE", "key"}}) {
+        SCOPED_TRACE(name);
+        expect_refused(node({}, {{name, value}}), "needs TLS=on");
+    }
+    expect_refused(list({"/"}, {{"ENABLE_TLS", "true"}}), "needs TLS=on");
+    expect_refused(list({"/"}, {{"SANDSTORE_TLS_CA", "ca.crt"}}), "needs TLS=on");
+}
+
+TEST(Protection, variables_that_ask_for_nothing_stop_nothing) {
+    EXPECT_FALSE(
+        node({}, {{"ENABLE_TLS", "false"}, {"ENABLE_ENCRYPTION", ""}, {"SANDSTORE_ENCRYPTION", "auto"}}).exit_code);
+    EXPECT_FALSE(node({}, {{"SANDSTORE_TLS", "off"}, {"SANDSTORE_TLS_CA", "ca.crt"}}).exit_code);
+    EXPECT_FALSE(list({"/"}, {{"ENABLE_ENCRYPTION", "true"}, {"SSL_ENABLED", "true"}}).exit_code);
+    const ParsedCommandLine key_alone = node({}, {{"ENCRYPTION_KEY", "of another program"}});
+    EXPECT_FALSE(key_alone.exit_code);
+    ASSERT_EQ(key_alone.warnings.size(), 1u);
+    EXPECT_NE(key_alone.warnings[0].find("NOT encrypted"), std::string::npos);
+}
+
+TEST(InputText, values_from_an_env_file_lose_their_carriage_return_and_comment) {
+    ASSERT_FALSE(
+        node({}, {{"DATA_DIR", "/data #1\r"}, {"SANDSTORE_COPIES", "2  # two\r"}, {"LOG_LEVEL", "\r"}}).exit_code);
+    EXPECT_EQ(FLAGS_data_dir, "/data #1");
+    EXPECT_EQ(FLAGS_copies, 2);
+    EXPECT_EQ(flag_source("log_level"), "default");
+}
+
+TEST(InputText, a_text_key_is_the_same_however_it_was_saved) {
+    using namespace std::string_literals;
+    for (const std::string& saved : {"a \xc3\xa4\nb"s, "a \xc3\xa4\r\nb\r\n"s,
+                                     "\xef\xbb\xbf"
+                                     "a \xc3\xa4\nb\n"s,
+                                     "\n\t a \xc3\xa4\nb \xc2\xa0\n\n"s,
+                                     "\xff\xfe"
+                                     "a\0 \0\xe4\0\r\0\n\0b\0\r\0\n\0"s,
+                                     "\xfe\xff\0a\0 \0\xe4\0\n\0b"s, "a\0 \0\xe4\0\n\0b\0"s}) {
+        EXPECT_EQ(parse_key_text(saved).key, "a \xc3\xa4\nb") << saved;
+    }
+    EXPECT_EQ(decode_text("\xff\xfe"
+                          "a\0b\0\x3d\xd8\x11\xdd"s),
+              "ab\xf0\x9f\x94\x91");
+    EXPECT_EQ(parse_key_text("\xef\xbb\xbf"
+                             "key \r\n")
+                  .legacy,
+              "\xef\xbb\xbf"
+              "key ");
+    EXPECT_EQ(parse_key_text(std::string(5000, 'k')).key, std::string(kKeyFileBytesMax, 'k'));
+}
+
+TEST(InputText, a_binary_key_keeps_its_bytes) {
+    for (const std::string binary :
+         {" \x01\x9c\xf3\r\n\x7e\t", "\xef\xbb\xbf\x80\x11 ", "\xff\xfe\x41\x93\x27\x6e\x20\x51"}) {
+        EXPECT_EQ(parse_key_text(binary + "\n").key, binary);
+        EXPECT_EQ(parse_key_text(binary).key, binary);
+        EXPECT_EQ(parse_key_text(binary).legacy_forms(), std::vector{binary});
+    }
 }
 
 }  // namespace
