@@ -7,6 +7,7 @@
 #include "actors/raft/raft_node.h"
 #include "apps/cluster/cluster_tools.h"
 #include "apps/common/modules.h"
+#include "apps/terminal/units.h"
 #include "runtime/event_runtime.h"
 
 DEFINE_string(replicator, "raft", "replication mode: raft, or noop for a single node without replication");
@@ -14,10 +15,10 @@ DEFINE_bool(join, false, "start as a new node of an existing cluster and wait to
 DEFINE_string(rejoin, "auto",
               "how a voter that lost its disk rejoins (as a learner until it has caught up); auto: automatically; ask: "
               "after `sandstore cluster rejoin`");
-DEFINE_uint64(
-    election_timeout, 300,
+DEFINE_string(
+    election_timeout, "300",
     "election timeout in milliseconds; a follower starts an election after 1 to 2 times this without a heartbeat");
-DEFINE_uint64(heartbeat_interval, 50, "interval between the leader's heartbeats, in milliseconds");
+DEFINE_string(heartbeat_interval, "50", "interval between the leader's heartbeats, in milliseconds");
 DEFINE_uint32(election_priority, 50,
               "election priority, 0 to 100; the eligible node with the highest value becomes leader; 0: never lead");
 DEFINE_bool(lease_reads, false,
@@ -37,8 +38,8 @@ namespace {
 
 const FlagRule kReplicatorRule("replicator", one_of({"raft", "noop"}));
 const FlagRule kRejoinRule("rejoin", one_of({"auto", "ask"}));
-const FlagRule kElectionRule("election_timeout", number_between(50, 60'000, "milliseconds"));
-const FlagRule kHeartbeatRule("heartbeat_interval", number_between(5, 10'000, "milliseconds"));
+const FlagRule kElectionRule("election_timeout", milliseconds_between(50, 60'000));
+const FlagRule kHeartbeatRule("heartbeat_interval", milliseconds_between(5, 10'000));
 const FlagRule kPriorityRule("election_priority", number_between(0, 100));
 const FlagRule kVotersRule("voters", one_of({"3", "5", "7"}));
 const FlagRule kCopiesRule("copies", number_between(1, 7));
@@ -48,9 +49,9 @@ void read_flags(NodeOptions* options) {
     options->single_node = FLAGS_replicator == "noop";
     options->join = FLAGS_join;
     options->ask_to_rejoin = FLAGS_rejoin == "ask";
-    options->election_timeout_ms = FLAGS_election_timeout;
-    options->election_timeout_max_ms = 2 * FLAGS_election_timeout;
-    options->heartbeat_interval_ms = FLAGS_heartbeat_interval;
+    options->election_timeout_ms = parse_duration_ms(FLAGS_election_timeout).value();
+    options->election_timeout_max_ms = 2 * options->election_timeout_ms;
+    options->heartbeat_interval_ms = parse_duration_ms(FLAGS_heartbeat_interval).value();
     options->election_priority = FLAGS_election_priority;
     options->lease_reads = FLAGS_lease_reads;
     options->voters = FLAGS_voters;

@@ -4,6 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <charconv>
 #include <cstdio>
@@ -16,9 +17,11 @@
 #include "apps/common/common_flags.h"
 #include "apps/mount/mounted.h"
 #include "apps/terminal/units.h"
+#include "runtime/flag_environment.h"
 #include "runtime/text.h"
 
-DEFINE_string(mount_options, "", "mount options as for mount(8), comma separated: ro, allow_other, noatime, ...");
+DEFINE_string(mount_options, "",
+              "mount options as for mount(8), comma separated: ro, allow_other, noatime, trash=7d, ...");
 DEFINE_bool(foreground, false, "stay in the foreground and log to standard output");
 DEFINE_string(cache_time, "60s",
               "how long directory entries and attributes are cached, unless another client changes them");
@@ -67,6 +70,24 @@ std::optional<uint32_t> id_in(std::string_view option, std::string_view name) {
     return error == std::errc() && end == option.data() + option.size() ? std::optional(id) : std::nullopt;
 }
 
+// Returns the flag that an option such as trash=7d sets, or an empty string. /etc/fstab cannot pass flags.
+std::string flag_of_mount_option(const std::string& option) {
+    std::string name = option.substr(0, option.find('='));
+    std::ranges::replace(name, '-', '_');
+    const bool is_duration = name == "trash" || name == "timeout" || name == "cache_time";
+    return is_duration && name.size() < option.size() ? name : "";
+}
+
+// Returns an empty string, or what is wrong with an option.
+std::string set_flags_from_options() {
+    for (const std::string& option : split_list(FLAGS_mount_options)) {
+        const std::string flag = flag_of_mount_option(option);
+        std::string problem = flag.empty() ? "" : set_flag(flag, option.substr(flag.size() + 1), "command line");
+        if (!problem.empty()) return problem;
+    }
+    return "";
+}
+
 // What is ours among the options of mount(8); the rest is the kernel's.
 void read_options(MountSettings* settings) {
     for (const std::string& option : split_list(FLAGS_mount_options)) {
@@ -77,7 +98,7 @@ void read_options(MountSettings* settings) {
         } else if (const auto gid = id_in(option, "gid=")) {
             settings->gid = gid;
         } else if (option == "relatime" || option == "_netdev" || option == "auto" || option == "noauto" ||
-                   option == "rw" || option == "default_permissions") {
+                   option == "rw" || option == "default_permissions" || !flag_of_mount_option(option).empty()) {
             continue;
         } else {
             if (option == "ro") settings->read_only = true;
@@ -135,6 +156,7 @@ int mount_command(int argc, char** argv) {
     const CommandSpec spec = mount_spec();
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
+    if (const std::string problem = set_flags_from_options(); !problem.empty()) return usage_error(spec, problem);
     MountSettings settings;
     settings.servers = parsed.positionals.size() == 2 ? split_list(parsed.positionals.front()) : servers_from_flags();
     char* directory = realpath(parsed.positionals.back().c_str(), nullptr);

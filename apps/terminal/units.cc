@@ -4,32 +4,74 @@
 
 #include <charconv>
 #include <cmath>
+#include <utility>
 
 #include "runtime/text.h"
 
 namespace sandstore {
 
-std::optional<uint64_t> parse_duration_us(std::string_view text) {
-    double number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, std::chars_format::fixed);
-    if (error != std::errc() || !std::isfinite(number) || number < 0) return std::nullopt;
-    const std::string_view unit = text.substr(static_cast<size_t>(end - text.data()));
-    double scale = 0;
-    if (unit == "us") scale = 1;
-    if (unit == "ms") scale = 1e3;
-    if (unit == "s" || unit.empty()) scale = 1e6;
-    if (unit == "m") scale = 60e6;
-    if (unit == "h") scale = 3600e6;
-    const double microseconds = std::round(number * scale);
-    if (scale == 0 || microseconds > 1e15) return std::nullopt;
+namespace {
+
+// Returns 0 for an unknown unit.
+double microseconds_per(std::string_view unit) {
+    constexpr std::pair<std::string_view, double> kDurationUnits[] = {
+        {"us", 1}, {"ms", 1e3}, {"s", 1e6}, {"m", 60e6}, {"h", 3600e6}, {"d", 86'400e6}, {"w", 7 * 86'400e6}};
+    for (const auto& [name, scale] : kDurationUnits) {
+        if (name == unit) return scale;
+    }
+    return 0;
+}
+
+std::optional<uint64_t> parse_duration_terms(std::string_view text, std::string_view default_unit) {
+    constexpr double kDurationMaxUs = 100 * 366 * 86'400e6;
+    double microseconds = 0;
+    double previous_scale = kDurationMaxUs;
+    std::string_view rest = text;
+    do {
+        double number = 0;
+        const auto [end, error] =
+            std::from_chars(rest.data(), rest.data() + rest.size(), number, std::chars_format::fixed);
+        if (error != std::errc() || !std::isfinite(number) || number < 0) return std::nullopt;
+        const bool is_first = rest.size() == text.size();
+        rest.remove_prefix(static_cast<size_t>(end - rest.data()));
+        const std::string_view unit = rest.substr(0, rest.find_first_of("0123456789"));
+        rest.remove_prefix(unit.size());
+        const double scale = microseconds_per(unit.empty() && is_first ? default_unit : unit);
+        if (scale == 0 || scale >= previous_scale) return std::nullopt;
+        previous_scale = scale;
+        microseconds += std::round(number * scale);
+    } while (!rest.empty());
+    if (microseconds > kDurationMaxUs) return std::nullopt;
     return static_cast<uint64_t>(microseconds);
 }
 
+}  // namespace
+
+std::optional<uint64_t> parse_duration_us(std::string_view text) {
+    return parse_duration_terms(text, "s");
+}
+
+std::optional<uint64_t> parse_duration_ms(std::string_view text) {
+    const std::optional<uint64_t> microseconds = parse_duration_terms(text, "ms");
+    if (!microseconds || *microseconds % 1'000 != 0) return std::nullopt;
+    return *microseconds / 1'000;
+}
+
 ValueRule duration_between(uint64_t least_us, uint64_t most_us) {
-    return {str_cat("duration such as 500ms, 5s or 2m, ", format_duration(least_us), " to ", format_duration(most_us)),
+    const bool allows_days = most_us >= 86'400'000'000;
+    return {str_cat("duration such as ", allows_days ? "5s, 2m, 3h or 1d, " : "500ms, 5s or 2m, ",
+                    format_duration(least_us), " to ", format_duration(most_us)),
             [least_us, most_us](std::string_view text) {
                 const std::optional<uint64_t> value = parse_duration_us(text);
                 return value && *value >= least_us && *value <= most_us;
+            }};
+}
+
+ValueRule milliseconds_between(uint64_t least_ms, uint64_t most_ms) {
+    return {str_cat("number ", least_ms, "..", most_ms, " (milliseconds), or a duration such as 2s"),
+            [least_ms, most_ms](std::string_view text) {
+                const std::optional<uint64_t> value = parse_duration_ms(text);
+                return value && *value >= least_ms && *value <= most_ms;
             }};
 }
 

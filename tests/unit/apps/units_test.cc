@@ -18,7 +18,15 @@ TEST(Units, durations_are_read_with_their_unit) {
     EXPECT_EQ(parse_duration_us("10us"), 10u);
     EXPECT_EQ(parse_duration_us("2m"), 120'000'000u);
     EXPECT_EQ(parse_duration_us("1h"), 3'600'000'000u);
-    for (const char* bad : {"", "s", "-1s", "5 s", "5sec", "1e3", "inf", "nan", "99999999999h", "5s5"}) {
+    EXPECT_EQ(parse_duration_us("7d"), 604'800'000'000u);
+    EXPECT_EQ(parse_duration_us("1w"), parse_duration_us("168h"));
+    EXPECT_EQ(parse_duration_us("1d12h"), parse_duration_us("1.5d"));
+    EXPECT_EQ(parse_duration_us(format_duration(457'200'000'000)), 457'200'000'000u);
+    EXPECT_EQ(parse_duration_ms("300"), 300u);
+    EXPECT_EQ(parse_duration_ms("1.5s"), 1'500u);
+    EXPECT_FALSE(parse_duration_ms("0.5"));
+    for (const char* bad : {"d", "1h1d", "1d1d", "1d-1h", "1dd", "", "s", "-1s", "5 s", "5sec", "1e3", "inf", "nan",
+                            "99999999999h", "5s5"}) {
         EXPECT_FALSE(parse_duration_us(bad).has_value()) << bad;
     }
 }
