@@ -313,7 +313,8 @@ Outcome Namespace::remove_directory(const pb::RemoveDirectory& request, const Oc
         if (only != 0 && inodes_.at(only).is_apart()) return {pb::STATUS_ENOTEMPTY, kHasSnapshots};
         return pb::STATUS_ENOTEMPTY;
     }
-    if (!keep_in_trash(place.parent, place.name, place.inode, request.keep_us(), when)) {
+    // Unlike remove_tree(), this keeps a directory only for the sake of the trash in it.
+    if (inode.entries == 0 || !keep_in_trash(place.parent, place.name, place.inode, request.keep_us(), when)) {
         remove_for_good(place.parent, place.name, place.inode, when);
     }
     tell_directory(place.parent, when, result);

@@ -32,7 +32,9 @@ bool Namespace::is_empty(uint64_t directory) const {
 bool Namespace::keep_in_trash(uint64_t parent, std::string_view name, uint64_t child, uint64_t keep_us,
                               const Occasion& when) {
     const Inode& removed = inodes_.at(child);
-    const bool is_lost = removed.is_directory() ? removed.entries > 0 : removed.links == 1;
+    constexpr uint32_t kEmptyTreesKeptLevel = 10;
+    const bool is_lost =
+        removed.is_directory() ? removed.entries > 0 || when.level >= kEmptyTreesKeptLevel : removed.links == 1;
     if (keep_us == 0 || !is_lost || removed.is_apart() || is_apart(parent) || inodes_.size() >= kInodesMax)
         return false;
     uint64_t trash = trash_of(parent);
