@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "runtime/input_text.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/names.h"
 #include "runtime/random.h"
@@ -40,7 +41,7 @@ bool for_each_pair(std::string_view text, std::string* error, Use use) {
             *error = str_cat(quoted(part), " is not of the form id=value");
             return false;
         }
-        if (!use(part.substr(0, equals), part.substr(equals + 1))) return false;
+        if (!use(trim_blanks(part.substr(0, equals)), trim_blanks(part.substr(equals + 1)))) return false;
         start = end + 1;
     }
     return true;
@@ -85,7 +86,7 @@ std::optional<pb::Member> parse_member_record(std::string_view id_in_key, std::s
         *error = "the record is empty";
         return std::nullopt;
     }
-    const std::optional<Json::Value> record = parse_json(text, error);
+    const std::optional<Json::Value> record = parse_json(decode_text(text), error);
     if (!record) return std::nullopt;
     if (!record->isObject()) {
         *error = "the record is not a JSON object";
@@ -140,7 +141,7 @@ std::optional<ClusterRecord> parse_cluster_record(std::string_view text, std::st
         *error = "the record is empty";
         return std::nullopt;
     }
-    const std::optional<Json::Value> record = parse_json(text, error);
+    const std::optional<Json::Value> record = parse_json(decode_text(text), error);
     if (!record) return std::nullopt;
     const std::optional<std::string> id = json_string(*record, "id");
     if (!id || !is_cluster_name(*id)) {

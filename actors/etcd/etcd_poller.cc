@@ -17,6 +17,7 @@ namespace {
 constexpr uint64_t kDiskTimeoutUs = 10'000'000;
 constexpr uint64_t kHttpSlackUs = 1'000'000;  // The HTTP client ends a request before the runtime does.
 constexpr uint64_t kFailureTextMax = 500;
+constexpr std::string_view kValueTooLarge = "the value is too large";
 constexpr unsigned kBackoffDoublingsMax = 16;
 
 Counter& polls_failed(MetricsRegistry& metrics) {
@@ -52,8 +53,10 @@ void EtcdPoller::receive(Message message, Context& context) {
         case pb::Envelope::kBootProgress:
             return on_boot_progress(std::move(message), context);
         case pb::Envelope::kRoleChanged:
+            known_members_.on_role(message->role_changed());
             return auto_join_.on_role(message->role_changed(), context);
         case pb::Envelope::kConfigurationChanged:
+            known_members_.on_configuration(message->configuration_changed());
             return auto_join_.on_configuration(message->configuration_changed(), context);
         case pb::Envelope::kMembershipChanged:
             return on_membership_changed(std::move(message), context);
@@ -106,6 +109,7 @@ void EtcdPoller::cache_read(const Message& message, Context& context) {
         cached_ = parse_view_cache(text, &error);
         if (cached_) {
             saved_ = text;
+            known_members_.on_cache(*cached_);
         } else {
             context.warn("The member list cache is unusable", {{"file", kViewCacheFile}, {"error", error}});
         }
@@ -118,11 +122,12 @@ void EtcdPoller::cache_read(const Message& message, Context& context) {
 void EtcdPoller::on_boot_progress(Message message, Context& context) {
     if (message->boot_progress().cluster_id().empty()) return;
     may_write_ = true;
+    known_members_.on_cluster_id(message->boot_progress().cluster_id());
     save_view(context);
 }
 
 void EtcdPoller::save_view(Context& context) {
-    if (!may_write_ || write_request_ != 0 || !view_ || view_->from_cache()) return;
+    if (!may_write_ || write_request_ != 0 || !view_ || view_->from_cache() || known_members_.is_foreign()) return;
     std::string text = view_cache_text(*view_);
     if (text == saved_) return;
     pb::DiskRequest request;
@@ -144,6 +149,11 @@ void EtcdPoller::begin_round(Context& context) {
 }
 
 void EtcdPoller::ask_endpoint(Context& context) {
+    scan_ = RecordScan();
+    ask_next_range(context);
+}
+
+void EtcdPoller::ask_next_range(Context& context) {
     pb::HttpRequest request;
     request.set_method("POST");
     request.set_url(endpoints_[endpoint_] + "/v3/kv/range");
@@ -151,22 +161,27 @@ void EtcdPoller::ask_endpoint(Context& context) {
     request.set_timeout_ms(config_.request_timeout_ms());
     request.set_response_bytes_max(kJsonBytesMax);
     const uint64_t timeout_us = config_.request_timeout_ms() * 1000 + kHttpSlackUs;
-    http_request_ = context.ask(pb::PORT_HTTP_CLIENT,
-                                message_of(std::move(request), Payload(etcd_range_body(kConfigPrefix))), timeout_us);
+    http_request_ =
+        context.ask(pb::PORT_HTTP_CLIENT, message_of(std::move(request), Payload(scan_.request())), timeout_us);
 }
 
 void EtcdPoller::on_http_reply(Message message, Context& context) {
     if (message->reply_to() != http_request_) return context.unexpected(message);
     http_request_ = 0;
     const pb::HttpReply& reply = message->http_reply();
-    if (reply.code() == 0) return endpoint_failed(reply.error().empty() ? "no response" : reply.error(), context);
-    if (reply.code() != 200) {
-        return endpoint_failed(etcd_refusal(reply.code(), message.payload.to_string()), context);
+    std::string problem;
+    if (reply.too_large()) {
+        problem = scan_.on_too_large();
+    } else if (reply.code() == 0) {
+        problem = reply.error().empty() ? "no response" : reply.error();
+    } else if (reply.code() != 200) {
+        problem = etcd_refusal(reply.code(), message.payload.to_string());
+    } else {
+        problem = scan_.on_response(message.payload.to_string());
     }
-    std::string error;
-    const std::optional<std::vector<EtcdRecord>> records = parse_etcd_range(message.payload.to_string(), &error);
-    if (!records) return endpoint_failed(std::move(error), context);
-    round_succeeded(*records, context);
+    if (!problem.empty()) return endpoint_failed(std::move(problem), context);
+    if (!scan_.is_done()) return ask_next_range(context);
+    round_succeeded(scan_.records(), context);
 }
 
 void EtcdPoller::on_membership_changed(Message message, Context& context) {
@@ -262,7 +277,7 @@ void EtcdPoller::round_succeeded(const std::vector<EtcdRecord>& records, Context
         confirmed_ = false;
     } else {
         empty_warned_ = false;
-        accept(std::move(view), context);
+        accept(view, context);
     }
     cached_.reset();
     state_ = State::kPausing;
@@ -299,8 +314,9 @@ pb::ClusterView EtcdPoller::read_records(const std::vector<EtcdRecord>& records,
 
 void EtcdPoller::read_member(const EtcdRecord& record, pb::ClusterView* view, Context& context) {
     const std::string id = record.key.substr(kNodesPrefix.size());
-    std::string error;
-    std::optional<pb::Member> member = parse_member_record(id, record.value, &error);
+    std::string error(kValueTooLarge);
+    std::optional<pb::Member> member;
+    if (!record.too_large) member = parse_member_record(id, record.value, &error);
     if (member && view->members_size() >= static_cast<int>(kMembersMax)) {
         error = str_cat("there are more than ", kMembersMax, " members");
         member.reset();
@@ -320,8 +336,9 @@ void EtcdPoller::read_member(const EtcdRecord& record, pb::ClusterView* view, Co
 }
 
 void EtcdPoller::read_cluster(const EtcdRecord& record, pb::ClusterView* view, Context& context) {
-    std::string error;
-    const std::optional<ClusterRecord> cluster = parse_cluster_record(record.value, &error);
+    std::string error(kValueTooLarge);
+    std::optional<ClusterRecord> cluster;
+    if (!record.too_large) cluster = parse_cluster_record(record.value, &error);
     if (cluster) {
         warned_.erase(record.key);
         view->set_cluster_id(cluster->id);
@@ -362,11 +379,16 @@ void EtcdPoller::warn_about_shared_addresses(const pb::ClusterView& view, Contex
     shared_address_warned_ = std::move(shared);
 }
 
-void EtcdPoller::accept(pb::ClusterView view, Context& context) {
+void EtcdPoller::accept(const pb::ClusterView& listed, Context& context) {
     context.metrics()
         .gauge("sandstore_etcd_members", "Members with a valid record in etcd.")
-        .set(static_cast<double>(view.members_size()));
+        .set(static_cast<double>(listed.members_size()));
+    const bool was_foreign = known_members_.is_foreign();
+    pb::ClusterView view = known_members_.reconcile(listed, context);
+    // A record that was only kept must not bring a node back after its removal.
+    if (!known_members_.is_foreign()) auto_join_.on_view(listed, context);
     if (view_ && !view_->from_cache() && same_view(*view_, view)) {
+        if (was_foreign) save_view(context);
         if (!confirmed_) context.send(pb::ACTOR_BOOTSTRAP, message_of(*view_));
         confirmed_ = true;
         return;
@@ -378,7 +400,6 @@ void EtcdPoller::accept(pb::ClusterView view, Context& context) {
     view_ = std::move(view);
     publish(*view_, context);
     save_view(context);
-    auto_join_.on_view(*view_, context);
 }
 
 void EtcdPoller::publish(const pb::ClusterView& view, Context& context) {

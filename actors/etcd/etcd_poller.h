@@ -4,10 +4,10 @@
 //      HttpReply       of its requests to PORT_HTTP_CLIENT (or RequestFailed).
 //      DiskReply       of its requests to PORT_LOG_DISK (or RequestFailed).
 //      BootProgress    from Bootstrap: with a cluster id the data directory is known to be ours, and may be written.
-//      RoleChanged, ConfigurationChanged   from RaftNode, for --auto-join (auto_join.h).
+//      RoleChanged, ConfigurationChanged   from RaftNode, for known_members.h and auto_join.h.
 //      MembershipChanged   (or RequestFailed) of what --auto-join proposed.
 //      TimerFired      the next poll; the end of a pause of --auto-join.
-// Out: HttpRequest     to PORT_HTTP_CLIENT: one range request brings members and cluster record.
+// Out: HttpRequest     to PORT_HTTP_CLIENT: normally one range request brings all records (record_scan.h).
 //      ClusterView     to Bootstrap, PORT_TRANSPORT, FileService, StatusService, ChunkService and Repairer when it
 //                      changes; to Bootstrap alone a second time when the next poll confirms it.
 //      ChangeMembership    to RaftNode, with --auto-join on the leader: a node that etcd lists, as a learner.
@@ -16,7 +16,8 @@
 // All endpoints are tried in turn, from the one that answered last; a round in which none answers is one attempt, with
 // one log line, followed by a growing, jittered delay. Once etcd has answered, an outage is one warning, and its end
 // one line: the last view stays. A record that cannot be used is warned about by key, once until it changes; when there
-// was a good one before, that stays in use. An empty list never replaces a list.
+// was a good one before, that stays in use. An empty list never replaces a list, and neither
+// does a partial or foreign one (known_members.h).
 //
 // Persists cluster-view.json. Never decides who votes: the view is how nodes find each other.
 #pragma once
@@ -29,6 +30,8 @@
 
 #include "actors/cluster/auto_join.h"
 #include "actors/etcd/etcd_range.h"
+#include "actors/etcd/known_members.h"
+#include "actors/etcd/record_scan.h"
 #include "messages/cluster.pb.h"
 #include "runtime/actor.h"
 
@@ -53,6 +56,7 @@ class EtcdPoller final : public Actor {
     void cache_read(const Message& message, Context& context);
     void begin_round(Context& context);
     void ask_endpoint(Context& context);
+    void ask_next_range(Context& context);
     void endpoint_failed(std::string why, Context& context);
     void round_failed(Context& context);
     void round_succeeded(const std::vector<EtcdRecord>& records, Context& context);
@@ -64,7 +68,7 @@ class EtcdPoller final : public Actor {
     const pb::ClusterView* last_view() const;  // Published, or read from disk; null without one.
     void warn_once(const EtcdRecord& record, std::string_view why, Context& context);
     void warn_about_shared_addresses(const pb::ClusterView& view, Context& context);
-    void accept(pb::ClusterView view, Context& context);
+    void accept(const pb::ClusterView& listed, Context& context);
     void publish(const pb::ClusterView& view, Context& context);
     void save_view(Context& context);
 
@@ -88,6 +92,8 @@ class EtcdPoller final : public Actor {
     std::map<std::string, std::string> warned_;  // Bad records by key; as many as etcd's bounded answer holds.
     std::string shared_address_warned_;
 
+    RecordScan scan_;  // Of the endpoint that is being asked.
+    KnownMembers known_members_;
     AutoJoin auto_join_{kTagAutoJoin};
     bool may_write_ = false;
     std::string saved_;  // What cluster-view.json holds, as far as known.

@@ -12,6 +12,7 @@ namespace sandstore {
 struct EtcdRecord {
     std::string key;
     std::string value;
+    bool too_large = false;  // The value was not read (record_scan.h).
 };
 
 // The JSON body of POST /v3/kv/range for all keys that start with `prefix`.

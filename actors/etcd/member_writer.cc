@@ -7,6 +7,7 @@
 
 #include "actors/cluster/member_record.h"
 #include "actors/etcd/etcd_range.h"
+#include "actors/etcd/record_scan.h"
 #include "runtime/json/base64.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
@@ -16,6 +17,10 @@ namespace sandstore {
 namespace {
 
 constexpr int kAttemptsMax = 5;  // Others may write at the same time; each attempt starts from what is there then.
+
+// etcd's default --max-txn-ops, which limits the comparisons and the writes of a transaction separately.
+constexpr size_t kTransactionOperationsMax = 128;
+constexpr size_t kValueBytesShown = 300;
 
 std::string key_of(const pb::Member& member) {
     return str_cat(kNodesPrefix, member.id());
@@ -81,6 +86,7 @@ std::string MemberWriter::compare(const ClusterPlan& plan, const std::vector<Etc
     if (const EtcdRecord* record = find_record(there, kClusterKey)) {
         const std::optional<ClusterRecord> cluster = parse_cluster_record(record->value, &error);
         if (!cluster) {
+            if (record->too_large) error = "the value is too large";
             return str_cat("the record ", kClusterKey, " is not valid (", error, "): ", delete_hint(kClusterKey));
         }
         if (cluster->members != ids || (!plan.cluster_id.empty() && cluster->id != plan.cluster_id)) {
@@ -100,29 +106,57 @@ std::string MemberWriter::compare(const ClusterPlan& plan, const std::vector<Etc
         } else if (same_record(member, record->value)) {
             difference->seen.push_back(*record);
         } else {
-            return str_cat("the record ", record->key, " has different content: ", record->value, ": ",
-                           delete_hint(record->key));
+            return str_cat("the record ", record->key, " has different content: ",
+                           record->too_large ? "a value that is too large" : record->value.substr(0, kValueBytesShown),
+                           ": ", delete_hint(record->key));
         }
     }
     return "";
 }
 
-MemberWriter::Result MemberWriter::attempt(const ClusterPlan& plan, bool* again) {
-    std::string answer;
-    std::string error;
-    if (!call_("/v3/kv/range", etcd_range_body(kConfigPrefix), &answer)) {
-        return {Outcome::kFailed, "no usable response from etcd: nothing was written"};
+std::string MemberWriter::read(std::vector<EtcdRecord>* there) {
+    RecordScan scan;
+    while (!scan.is_done()) {
+        std::string answer;
+        if (!call_("/v3/kv/range", scan.request(), &answer)) return "no usable response from etcd: nothing was written";
+        const std::string problem = answer.empty() ? scan.on_too_large() : scan.on_response(answer);
+        if (!problem.empty()) return str_cat("invalid response from etcd: ", problem);
     }
-    const std::optional<std::vector<EtcdRecord>> there = parse_etcd_range(answer, &error);
-    if (!there) return {Outcome::kFailed, str_cat("invalid response from etcd: ", error)};
+    *there = scan.records();
+    return "";
+}
+
+MemberWriter::Result MemberWriter::attempt(const ClusterPlan& plan, bool* again) {
+    std::vector<EtcdRecord> there;
+    if (std::string problem = read(&there); !problem.empty()) return {Outcome::kFailed, std::move(problem)};
     Difference difference;
-    if (std::string conflict = compare(plan, *there, &difference); !conflict.empty()) {
+    if (std::string conflict = compare(plan, there, &difference); !conflict.empty()) {
         return {Outcome::kConflict, std::move(conflict)};
     }
     if (difference.missing.empty()) return {Outcome::kUnchanged, "the records already exist: nothing changed"};
 
-    if (!call_("/v3/kv/txn", transaction(difference.missing, difference.seen), &answer)) {
-        return {Outcome::kFailed, "etcd is not responding: run this again"};
+    // Each transaction writes the cluster record or checks it, so that two plans cannot mix.
+    std::vector<std::string> written;
+    for (auto next = difference.missing.begin(); next != difference.missing.end();) {
+        const auto count = std::min<ptrdiff_t>(difference.missing.end() - next, kTransactionOperationsMax - 1);
+        const std::vector<EtcdRecord> batch(next, next + count);
+        next += count;
+        std::vector<EtcdRecord> guards = difference.seen;
+        guards.resize(std::min(guards.size(), kTransactionOperationsMax - batch.size()));
+        Result result = commit(batch, guards, again);
+        if (result.outcome != Outcome::kWritten || *again) return result;
+        if (batch.front().key == kClusterKey) difference.seen.insert(difference.seen.begin(), batch.front());
+        for (const EtcdRecord& record : batch) written.push_back(record.key);
+    }
+    return {Outcome::kWritten, str_cat("wrote ", id_list(written))};
+}
+
+MemberWriter::Result MemberWriter::commit(const std::vector<EtcdRecord>& records, const std::vector<EtcdRecord>& seen,
+                                          bool* again) {
+    std::string answer;
+    std::string error;
+    if (!call_("/v3/kv/txn", transaction(records, seen), &answer)) {
+        return {Outcome::kFailed, "etcd did not confirm the write: run this again to complete the records"};
     }
     const std::optional<Json::Value> outcome = parse_json(answer, &error);
     if (!outcome || !outcome->isObject()) return {Outcome::kFailed, str_cat("invalid response from etcd: ", error)};
@@ -132,9 +166,7 @@ MemberWriter::Result MemberWriter::attempt(const ClusterPlan& plan, bool* again)
     // False is left out by the gateway.
     const Json::Value& succeeded = (*outcome)["succeeded"];
     *again = !succeeded.isBool() || !succeeded.asBool();
-    std::vector<std::string> written;
-    for (const EtcdRecord& record : difference.missing) written.push_back(record.key);
-    return {Outcome::kWritten, str_cat("wrote ", id_list(written))};
+    return {Outcome::kWritten, ""};
 }
 
 }  // namespace sandstore

@@ -1,4 +1,5 @@
-// Writes the records of a new cluster into etcd: all of them in one transaction, or none. For the command line: it
+// Writes the records of a new cluster into etcd: in one transaction, or in several where etcd's limit of 128 operations
+// requires it. The cluster record goes first, so that nodes wait for the rest. For the command line: it
 // knows what to say to etcd, and its caller waits for the answers.
 #pragma once
 
@@ -21,7 +22,7 @@ struct ClusterPlan {
 class MemberWriter {
  public:
     // The body of a POST to etcd's gateway at `path`, and its answer. Nothing: no endpoint answered (and that was
-    // said).
+    // said). An empty answer means that it exceeded kJsonBytesMax.
     using Call = std::function<bool(const std::string& path, const std::string& body, std::string* answer)>;
 
     enum class Outcome { kWritten, kUnchanged, kConflict, kFailed };
@@ -40,6 +41,9 @@ class MemberWriter {
     };
     // Empty, or why what is there does not go with the plan.
     static std::string compare(const ClusterPlan& plan, const std::vector<EtcdRecord>& there, Difference* difference);
+    // Returns an empty string, or why the records cannot be read.
+    std::string read(std::vector<EtcdRecord>* there);
+    Result commit(const std::vector<EtcdRecord>& records, const std::vector<EtcdRecord>& seen, bool* again);
     Result attempt(const ClusterPlan& plan, bool* again);
 
     Call call_;

@@ -12,6 +12,7 @@
 #include "apps/cluster/cluster_tools.h"
 #include "apps/common/common_flags.h"
 #include "apps/common/modules.h"
+#include "apps/common/variable_aliases.h"
 #include "apps/operator/node_calls.h"
 #include "apps/terminal/units.h"
 #include "runtime/event_runtime.h"
@@ -40,7 +41,7 @@ const FlagRule kTimeoutRule("init_timeout", duration_between(1'000, 3'600'000'00
 const CommandSpec& spec() {
     static const CommandSpec kSpec = {
         .name = "cluster init",
-        .summary = "Register a new cluster and its members in etcd, in one transaction.",
+        .summary = "Register a new cluster and its members in etcd.",
         .usage = "sandstore cluster init --nodes=node-1=host:port,... [flags]",
         .groups = {{"Cluster", {"nodes=members", "zones", "racks", "cluster_id"}},
                    {"etcd", {"etcd_endpoints", "etcd_ca", "etcd_cert", "etcd_key", "timeout=init_timeout"}}},
@@ -64,7 +65,7 @@ class EtcdCaller {
             bool refused = true;  // By all: that will not change while one waits.
             for (const std::string& endpoint : endpoints_) {
                 HttpAnswer reply = etcd_call(endpoint, path, body, kCallTimeoutMs);
-                if (reply.code == 200) {
+                if (reply.code == 200 || (reply.code == kEtcdResponseTooLarge && !reply.error.empty())) {
                     *answer = std::move(reply.body);
                     return true;
                 }
@@ -126,6 +127,7 @@ int cluster_init(int argc, char** argv) {
     plan.cluster_id = FLAGS_cluster_id;
     plan.members = std::move(*members);
     plan.new_cluster_id = running_cluster(plan.members);
+    if (plan.new_cluster_id.empty()) plan.new_cluster_id = cluster_name_alias(process_environment());
     if (plan.new_cluster_id.empty()) {
         plan.new_cluster_id = str_format("sandstore-%016llx", static_cast<unsigned long long>(random_seed_of_system()));
     }

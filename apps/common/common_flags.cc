@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "runtime/flags.h"
+#include "runtime/input_text.h"
 
 DEFINE_string(log_level, "info", "minimum level of messages to log");
 DEFINE_string(log_format, "text", "log format: plain text, or one JSON object per line");
@@ -22,7 +23,7 @@ std::vector<std::string> split_list(const std::string& text) {
     std::vector<std::string> parts;
     for (size_t start = 0; start < text.size();) {
         const size_t comma = std::min(text.find(',', start), text.size());
-        std::string part = text.substr(start, comma - start);
+        std::string part(trim_blanks(std::string_view(text).substr(start, comma - start)));
         if (part.starts_with("http://")) part.erase(0, 7);
         if (part.ends_with('/')) part.pop_back();
         if (!part.empty()) parts.push_back(std::move(part));

@@ -107,6 +107,8 @@ std::string why_command_is_absent(std::string_view command);
 
 // One request to an endpoint of --etcd-endpoints, as a node would make it, and waited for: for command line tools. GET
 // without a body, POST of JSON with one. A build without etcd answers nothing.
+// A response beyond kJsonBytesMax has the code kEtcdResponseTooLarge and no body.
+inline constexpr int kEtcdResponseTooLarge = 413;
 HttpAnswer etcd_call(const std::string& endpoint, const std::string& path, std::string_view json_body,
                      uint64_t timeout_ms);
 

@@ -13,17 +13,21 @@
 
 #include "actors/cluster/member_record.h"
 #include "actors/etcd/etcd_range.h"
+#include "actors/etcd/record_scan.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
+#include "apps/common/variable_aliases.h"
 #include "apps/doctor/disk_probe.h"
 #include "apps/doctor/machine_probe.h"
 #include "apps/doctor/network_probe.h"
 #include "apps/operator/node_calls.h"
 #include "apps/terminal/units.h"
 #include "net/address.h"
+#include "runtime/disk/disk_cipher.h"
 #include "runtime/flags.h"
+#include "runtime/input_text.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
@@ -136,6 +140,9 @@ class Doctor {
             return findings_.fail("identity", str_cat(path, ": ", error_text(errno)),
                                   "run this as the user that the node runs as");
         }
+        if (read_input_bytes(path, DiskCipher::kMagic.size(), &error) == DiskCipher::kMagic) {
+            return findings_.ok("identity", str_cat(FLAGS_data_dir, " is encrypted; its owner was not checked"));
+        }
         if (!Json::parseFromStream(Json::CharReaderBuilder(), file, &identity, &error) || !identity.isObject() ||
             !identity["node_id"].isString() ||
             !(identity["cluster_id"].isString() || identity["cluster_id"].isNull())) {
@@ -233,21 +240,28 @@ class Doctor {
     }
 
     bool read_records(const std::string& endpoint, std::vector<pb::Member>* members) {
-        const HttpAnswer answer =
-            etcd_call(endpoint, "/v3/kv/range", etcd_range_body(kNodesPrefix), kConnectTimeoutUs / 1000);
-        std::string error = answer.error;
-        const auto records = answer.code == 200 ? parse_etcd_range(answer.body, &error) : std::nullopt;
-        if (!records) {
+        RecordScan scan;
+        while (!scan.is_done()) {
+            const HttpAnswer answer = etcd_call(endpoint, "/v3/kv/range", scan.request(), kConnectTimeoutUs / 1000);
+            std::string error = answer.error;
+            if (answer.code == kEtcdResponseTooLarge) {
+                error = scan.on_too_large();
+            } else if (answer.code != 0) {
+                error = answer.code == 200 ? scan.on_response(answer.body) : etcd_refusal(answer.code, answer.body);
+            }
+            if (error.empty()) continue;
             // The path is unknown to older ones.
             const bool is_old = answer.code == 404;
-            if (answer.code != 0 && answer.code != 200) error = etcd_refusal(answer.code, answer.body);
             findings_.warn(
                 "members", str_cat(endpoint, ": ", error),
                 is_old ? "etcd must be 3.4 or newer" : "nodes send the same request and will get the same error");
             return false;
         }
-        for (const EtcdRecord& record : *records) {
+        for (const EtcdRecord& record : scan.records()) {
+            if (!record.key.starts_with(kNodesPrefix)) continue;
+            std::string error;
             const auto member = parse_member_record(record.key.substr(kNodesPrefix.size()), record.value, &error);
+            if (record.too_large) error = "the value is too large";
             if (member) members->push_back(*member);
             if (!member) findings_.warn("members", str_cat(record.key, ": ", error), "correct or delete the record");
         }
@@ -385,6 +399,7 @@ int doctor_command(int argc, char** argv) {
         "Exit status: 0 no check failed, 1 a check failed, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
+    apply_variable_aliases(spec);
     catch_interrupts();
     const Findings findings = Doctor(node_options()).examine();
     if (interrupted()) return kInterruptedStatus;

@@ -1,15 +1,15 @@
 // DISCOVERY=etcd: the members come from etcd, unless --peers names them.
 #include <gflags/gflags.h>
 
-#include <fstream>
-#include <iterator>
-
 #include "actors/etcd/etcd_poller.h"
 #include "apps/cluster/cluster_tools.h"
 #include "apps/common/common_flags.h"
 #include "apps/common/modules.h"
+#include "apps/terminal/units.h"
 #include "net/curl/http_client.h"
 #include "runtime/event_runtime.h"
+#include "runtime/input_text.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
@@ -19,7 +19,7 @@ DEFINE_string(etcd_endpoints, "127.0.0.1:2379",
 DEFINE_string(etcd_ca, "", "PEM file of the CA that signed etcd's certificate; empty: use the system trust store");
 DEFINE_string(etcd_cert, "", "PEM file of the client certificate for mTLS with etcd");
 DEFINE_string(etcd_key, "", "PEM file of the private key for --etcd-cert, without a passphrase");
-DEFINE_uint64(poll_interval, 2000, "interval between polls of etcd for the member list, in milliseconds");
+DEFINE_string(poll_interval, "2000", "interval between polls of etcd for the member list, in milliseconds");
 DEFINE_bool(auto_join, false, "when this node is the leader, add nodes that appear in etcd as learners");
 
 namespace sandstore {
@@ -46,8 +46,8 @@ ValueRule endpoint_list() {
 ValueRule pem_file(std::string_view what, std::string_view heading) {
     return {str_cat("a readable PEM file containing ", what), [heading](std::string_view path) {
                 if (path.empty()) return true;
-                std::ifstream file{std::string(path), std::ios::binary};
-                const std::string text{std::istreambuf_iterator<char>(file), {}};
+                std::string error;
+                const std::string text = read_pem_file(std::string(path), &error).value_or("");
                 return text.find(heading) != std::string::npos && text.find("ENCRYPTED") == std::string::npos;
             }};
 }
@@ -56,11 +56,11 @@ const FlagRule kEtcdEndpointsRule("etcd_endpoints", endpoint_list());
 const FlagRule kEtcdCaRule("etcd_ca", pem_file("a certificate", "-----BEGIN CERTIFICATE-----"));
 const FlagRule kEtcdCertRule("etcd_cert", pem_file("a certificate", "-----BEGIN CERTIFICATE-----"));
 const FlagRule kEtcdKeyRule("etcd_key", pem_file("a private key without a passphrase", "PRIVATE KEY-----"));
-const FlagRule kPollIntervalRule("poll_interval", number_between(kPollIntervalMinMs, 3'600'000, "milliseconds"));
+const FlagRule kPollIntervalRule("poll_interval", milliseconds_between(kPollIntervalMinMs, 3'600'000));
 
 void read_flags(NodeOptions* options) {
     options->etcd_endpoints = split_list(FLAGS_etcd_endpoints);
-    options->poll_interval_ms = FLAGS_poll_interval;
+    options->poll_interval_ms = parse_duration_ms(FLAGS_poll_interval).value();
     options->auto_join = FLAGS_auto_join;
 }
 
@@ -131,13 +131,14 @@ HttpAnswer etcd_call(const std::string& endpoint, const std::string& path, std::
     request.set_url(str_cat(endpoint.starts_with(kHttps) ? "" : "http://", endpoint, path));
     if (!json_body.empty()) request.set_content_type("application/json");
     request.set_timeout_ms(timeout_ms);
+    request.set_response_bytes_max(kJsonBytesMax);
     // The client itself keeps to the time.
     runtime.dispatcher().ask(pb::PORT_HTTP_CLIENT, message_of(std::move(request), Payload(std::string(json_body))),
                              2'000 * timeout_ms, [&answer](Message reply) { answer = std::move(reply); });
     runtime.run_until([&] { return answer.has_value(); }, 2'000 * timeout_ms + 1'000'000);
     if (!answer || !(*answer)->has_http_reply()) return {0, "no response", ""};
     const pb::HttpReply& reply = (*answer)->http_reply();
-    return {reply.code(), reply.error(), answer->payload.to_string()};
+    return {reply.too_large() ? kEtcdResponseTooLarge : reply.code(), reply.error(), answer->payload.to_string()};
 }
 
 const Module& discovery_module() {

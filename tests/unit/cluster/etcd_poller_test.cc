@@ -6,6 +6,7 @@
 #include "actors/cluster/member_record.h"
 #include "actors/cluster/view_cache.h"
 #include "runtime/json/base64.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "tests/kit/step_kit.h"
@@ -78,6 +79,46 @@ class EtcdPollerTest : public testing::Test {
         pb::HttpReply reply;
         reply.set_error(std::move(error));
         kit.answer(kit.take(pb::Envelope::kHttpRequest), message_of(reply));
+    }
+
+    // Answers all requests of one poll from `records`, as etcd and the HTTP client would.
+    void serve(const Records& records) {
+        while (std::optional<Message> request = kit.try_take(pb::Envelope::kHttpRequest)) {
+            std::string error;
+            const Json::Value range = parse_json(request->payload.to_string(), &error).value();
+            Records found(records.lower_bound(base64_decode(range["key"].asString()).value()),
+                          records.lower_bound(base64_decode(range["range_end"].asString()).value()));
+            size_t bytes = 0;
+            for (auto& [key, value] : found) {
+                if (range["keys_only"].asBool()) value.clear();
+                bytes += value.size() * 4 / 3;
+            }
+            pb::HttpReply reply;
+            reply.set_too_large(bytes > (*request)->http_request().response_bytes_max());
+            reply.set_code(reply.too_large() ? 0 : 200);
+            kit.answer(*request, message_of(reply, Payload(reply.too_large() ? "" : gateway_answer(found))));
+        }
+    }
+    // Returns the view that the next poll publishes, if it differs from the last one.
+    std::optional<pb::ClusterView> poll(const Records& records) {
+        kit.advance(kPollMs * 1000);
+        serve(records);
+        std::optional<pb::ClusterView> view;
+        while (std::optional<Message> message = kit.try_take(pb::Envelope::kClusterView)) {
+            if ((*message)->to_actor() == pb::PORT_TRANSPORT) view = (*message)->cluster_view();
+        }
+        return view;
+    }
+    void configure(const std::vector<std::string>& voters) {
+        pb::ConfigurationChanged change;
+        change.mutable_configuration()->mutable_voters()->Add(voters.begin(), voters.end());
+        change.set_committed(true);
+        kit.deliver(message_of(change));
+    }
+    void set_leader(const std::string& id) {
+        pb::RoleChanged role;
+        role.set_leader_id(id);
+        kit.deliver(message_of(role));
     }
 
     // The view as sent to everybody, each exactly once.
@@ -436,6 +477,72 @@ TEST_F(EtcdPollerTest, more_members_than_the_bound_are_skipped) {
     answer(records);
     EXPECT_EQ(take_ids().size(), kMembersMax);
     EXPECT_TRUE(kit.logged("more than"));
+}
+
+TEST_F(EtcdPollerTest, huge_values_are_named_and_hide_no_other_record) {
+    start();
+    Records records = three_nodes();
+    records["/sandstore/config/cluster"] = R"({"id":"blue","members":["node-1","node-2","node-3"]})";
+    const std::string huge[] = {"notes", "a", "nodes/node-15", "nodes/node-2/notes"};
+    for (const std::string& key : huge) records["/sandstore/config/" + key] = std::string(1'200'000, 'a');
+    serve(records);
+    const auto view = take_view();
+    ASSERT_TRUE(view);
+    EXPECT_EQ(view->members_size(), 3);
+    EXPECT_EQ(view->cluster_id(), "blue");
+    for (const std::string& key : huge) EXPECT_TRUE(kit.logged(str_cat("key=/sandstore/config/", key, " "))) << key;
+    records["/sandstore/config/nodes/node-3"] = records["/sandstore/config/cluster"] = std::string(1'200'000, 'a');
+    EXPECT_FALSE(poll(records)) << "the last good records stay in use";
+}
+
+TEST_F(EtcdPollerTest, a_member_keeps_its_address_until_it_leaves_the_configuration) {
+    start({"etcd:1"}, cached_three());
+    const Records partial = {{"/sandstore/config/nodes/node-1", node_record(1)}};
+    serve(partial);
+    EXPECT_EQ(take_ids(), kThree) << "after a restart the configuration is not known yet";
+    EXPECT_TRUE(kit.logged("etcd has no record of these members"));
+    configure(kThree);
+    EXPECT_FALSE(poll(partial));
+    configure({"node-1", "node-3"});
+    const auto view = poll(partial);
+    ASSERT_TRUE(view);
+    ASSERT_EQ(view->members_size(), 2);
+    EXPECT_EQ(view->members(1).address(), "c:3");
+}
+
+TEST_F(EtcdPollerTest, a_full_list_of_strangers_displaces_no_member) {
+    start({"etcd:1"}, cached_three());
+    Records records = three_nodes();
+    for (int i = 0; i < static_cast<int>(kMembersMax); ++i) {
+        records[str_cat("/sandstore/config/nodes/node-", -i - 1)] = node_record(-i - 1);
+    }
+    serve(records);
+    const std::vector<std::string> ids = take_ids();
+    EXPECT_EQ(ids.size(), kMembersMax);
+    EXPECT_TRUE(std::ranges::includes(ids, kThree));
+}
+
+TEST_F(EtcdPollerTest, another_clusters_addresses_are_tried_only_without_a_leader_and_never_cached) {
+    start({"etcd:1"}, cached_three());
+    Records foreign = three_nodes();
+    foreign["/sandstore/config/cluster"] = R"({"id":"green","members":["node-1","node-2","node-3"]})";
+    serve(foreign);
+    EXPECT_EQ(take_view().value().members(1).address(), "b:2");
+    pb::BootProgress ours;
+    ours.set_cluster_id("blue");
+    kit.deliver(message_of(ours));
+    configure(kThree);
+    set_leader("node-2");
+    for (int i = 0; i < 10; ++i) EXPECT_FALSE(poll(foreign));
+    set_leader("");
+    std::vector<std::string> tried;
+    for (int i = 0; i < 10; ++i) {
+        if (const auto view = poll(foreign)) tried.push_back(view->members(1).address());
+    }
+    EXPECT_EQ(tried, (std::vector<std::string>{"node-2:8080", "b:2"}));
+    EXPECT_FALSE(kit.has(pb::Envelope::kDiskRequest));
+    foreign["/sandstore/config/cluster"] = R"({"id":"blue","members":["node-1","node-2","node-3"]})";
+    EXPECT_EQ(poll(foreign).value().members(1).address(), "node-2:8080");
 }
 
 }  // namespace

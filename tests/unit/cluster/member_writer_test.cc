@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 
 #include "actors/cluster/member_record.h"
@@ -50,13 +51,14 @@ class MemberWriterTest : public testing::Test {
         for (const auto& [key, value] : records) {
             if (key < from || key >= to) continue;
             str_append(&pairs, pairs.empty() ? "" : ",", R"({"key":")", base64_encode(key), R"(","value":")",
-                       base64_encode(value), R"("})");
+                       request["keys_only"].asBool() ? "" : base64_encode(value), R"("})");
         }
         return pairs.empty() ? R"({"header":{}})" : str_cat(R"({"header":{},"kvs":[)", pairs, "]}");
     }
 
     std::string transaction(const Json::Value& request) {
         ++transactions;
+        EXPECT_LE(std::max(request["compare"].size(), request["success"].size()), 128u) << "etcd's limit";
         for (const Json::Value& compare : request["compare"]) {
             const std::string key = *base64_decode(compare["key"].asString());
             const auto found = records.find(key);
@@ -153,6 +155,22 @@ TEST_F(MemberWriterTest, a_run_at_the_same_time_does_not_mix_with_this_one) {
 TEST_F(MemberWriterTest, no_answer_is_a_failure) {
     answers = false;
     EXPECT_EQ(init().outcome, MemberWriter::Outcome::kFailed);
+}
+
+TEST_F(MemberWriterTest, the_largest_cluster_is_written_and_completed_within_etcds_limit) {
+    std::string peers;
+    for (size_t i = 1; i <= kMembersMax; ++i) str_append(&peers, i == 1 ? "" : ",", "node-", i, "=host:", i);
+    EXPECT_EQ(init(peers).outcome, MemberWriter::Outcome::kWritten);
+    EXPECT_EQ(records.size(), kMembersMax + 1);
+    records.erase("/sandstore/config/nodes/node-200");
+    EXPECT_EQ(init(peers).outcome, MemberWriter::Outcome::kWritten);
+    EXPECT_EQ(init(peers).outcome, MemberWriter::Outcome::kUnchanged);
+}
+
+TEST_F(MemberWriterTest, a_huge_foreign_value_does_not_prevent_it) {
+    records["/sandstore/config/notes"] = std::string(kJsonBytesMax, 'a');
+    EXPECT_EQ(init().outcome, MemberWriter::Outcome::kWritten);
+    EXPECT_EQ(init().outcome, MemberWriter::Outcome::kUnchanged);
 }
 
 }  // namespace
