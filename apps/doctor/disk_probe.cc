@@ -104,7 +104,7 @@ int measure_stream(int file, uint64_t bytes_max, DiskSpeed* speed) {
     return 0;
 }
 
-void look_at_space(const std::string& directory, DiskSpace* space) {
+void look_at_space(const std::string& directory, DiskUsage* space) {
     struct statvfs facts {};
     if (::statvfs(directory.c_str(), &facts) == 0) {
         space->total_bytes = uint64_t{facts.f_blocks} * facts.f_frsize;

@@ -13,7 +13,7 @@ struct DiskProbe {
     bool exists = false;
     int error = 0;  // Why nothing can be written there.
     DiskSpeed speed;
-    DiskSpace space;
+    DiskUsage space;
 };
 
 // `gently`: a node works in this directory; a few syncs only.

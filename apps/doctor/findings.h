@@ -43,7 +43,7 @@ struct DiskSpeed {
     uint64_t sync_p99_us = 0;
     uint64_t bytes_per_second = 0;  // 0: not measured.
 };
-struct DiskSpace {
+struct DiskUsage {
     uint64_t total_bytes = 0;
     uint64_t free_bytes = 0;
     uint64_t inodes = 0;  // 0: the file system does not count them.
@@ -70,7 +70,7 @@ struct ClockState {
 uint64_t suggested_election_timeout_ms(uint64_t sync_p99_us, uint64_t round_trip_us, uint64_t heartbeat_ms);
 
 void judge_disk_speed(const DiskSpeed& speed, Findings* findings);
-void judge_disk_space(const DiskSpace& space, bool container, Findings* findings);
+void judge_disk_space(const DiskUsage& space, bool container, Findings* findings);
 void judge_machine(const Machine& machine, Findings* findings);
 void judge_clock(const ClockState& clock, Findings* findings);
 void judge_election_timeout(uint64_t election_ms, uint64_t heartbeat_ms, uint64_t sync_p99_us, uint64_t round_trip_us,

@@ -67,7 +67,7 @@ void judge_disk_speed(const DiskSpeed& speed, Findings* findings) {
     }
 }
 
-void judge_disk_space(const DiskSpace& space, bool container, Findings* findings) {
+void judge_disk_space(const DiskUsage& space, bool container, Findings* findings) {
     const uint64_t percent =
         space.total_bytes == 0 ? 0 : space.free_bytes / std::max<uint64_t>(space.total_bytes / 100, 1);
     const std::string text =

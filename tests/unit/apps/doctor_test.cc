@@ -51,14 +51,14 @@ TEST(Doctor, the_suggested_election_timeout_follows_the_slower_of_disk_and_netwo
 }
 
 TEST(Doctor, space_file_systems_and_containers_that_do_not_fit_are_named) {
-    const auto judged = [](DiskSpace space, bool container) {
+    const auto judged = [](DiskUsage space, bool container) {
         Findings findings;
         judge_disk_space(space, container, &findings);
         return findings;
     };
-    DiskSpace space{100 * kGiB, 50 * kGiB, 1'000'000, 900'000, false, "ext4", false};
+    DiskUsage space{100 * kGiB, 50 * kGiB, 1'000'000, 900'000, false, "ext4", false};
     EXPECT_EQ(judged(space, true).worst(), Health::kOk);
-    DiskSpace full = space;
+    DiskUsage full = space;
     full.free_bytes = 100 << 20;
     EXPECT_EQ(of(judged(full, false), "space").health, Health::kFail);
     full.free_bytes = 5 * kGiB;
@@ -66,7 +66,7 @@ TEST(Doctor, space_file_systems_and_containers_that_do_not_fit_are_named) {
     full = space;
     full.free_inodes = 100;
     EXPECT_EQ(of(judged(full, false), "inodes").health, Health::kWarn);
-    DiskSpace type = space;
+    DiskUsage type = space;
     type.type = "overlay";
     EXPECT_EQ(of(judged(type, true), "filesystem").health, Health::kWarn);
     EXPECT_EQ(of(judged(type, false), "filesystem").health, Health::kOk);
