@@ -5,10 +5,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 
+#include "apps/common/files.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -35,6 +37,39 @@ bool is_descriptor(const std::string& path) {
     return length > 0 && std::string_view(target, static_cast<size_t>(length)).starts_with("/proc/");
 }
 
+// Whether rename() failed because the name cannot be replaced: it is a mount point, or the directory forbids it.
+bool forbids_rename(int error) {
+    return error == EBUSY || error == EXDEV || error == EPERM || error == EACCES;
+}
+
+// Overwrites the regular file at `path` with the content and modification time of `source`. Returns 0 or errno.
+int overwrite_from(int source, const std::string& path) {
+    struct stat facts {};
+    if (::fstat(source, &facts) != 0) return errno;
+    const int target = ::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (target < 0) return errno;
+    // Reserving the space first keeps the old content intact when the disk is full.
+    const bool is_full = facts.st_size > 0 && ::fallocate(target, FALLOC_FL_KEEP_SIZE, 0, facts.st_size) != 0 &&
+                         (errno == ENOSPC || errno == EDQUOT);
+    int error = is_full ? errno : 0;
+    std::array<char, size_t{64} << 10> block{};
+    for (off_t at = 0; error == 0 && at < facts.st_size;) {
+        const ssize_t count = ::pread(source, block.data(), block.size(), at);
+        if (count <= 0) {
+            error = count < 0 ? errno : EIO;
+            break;
+        }
+        error = write_all(target, {block.data(), static_cast<size_t>(count)});
+        at += count;
+    }
+    // A device, such as /dev/null mounted over the name, cannot be truncated.
+    if (error == 0 && ::ftruncate(target, facts.st_size) != 0 && errno != EINVAL) error = errno;
+    const std::array<timespec, 2> times = {{{0, UTIME_OMIT}, facts.st_mtim}};
+    if (error == 0) ::futimens(target, times.data());  // Only the owner may; the content is what counts.
+    if (::close(target) != 0 && error == 0) error = errno;
+    return error;
+}
+
 // To read it is to change it: so that is done before there are threads.
 const mode_t kUmask = [] {
     const mode_t mask = ::umask(0);
@@ -50,8 +85,13 @@ LocalTarget::~LocalTarget() {
 }
 
 int LocalTarget::open() {
-    if (replaces_) return open_beside(path_);
     struct stat there {};
+    if (replaces_) {
+        // In a directory that takes no new files, a file that has no other name can still be written in place.
+        const int error = open_beside(path_);
+        const bool is_sole_name = ::lstat(path_.c_str(), &there) == 0 && S_ISREG(there.st_mode) && there.st_nlink == 1;
+        if (!is_sole_name || (error != EROFS && !forbids_rename(error))) return error;
+    }
     if (::stat(path_.c_str(), &there) != 0) {
         const int error = errno;
         // As cp: where a link leads that leads nowhere is not guessed.
@@ -87,10 +127,18 @@ int LocalTarget::commit(mode_t mode) {
     if (place_.empty()) return close();
     if (!is_new_ && ::fchown(descriptor_, owner_, group_) != 0 && errno != EPERM) return errno;
     if (::fchmod(descriptor_, is_new_ ? mode & 0777 & ~kUmask : mode_) != 0) return errno;
-    if (const int error = close(); error != 0) return error;
-    if (::rename(temporary_.c_str(), place_.c_str()) != 0) return errno;
-    temporary_.clear();
-    return 0;
+    // Closing reports delayed write errors. The duplicate can read the content whatever its mode is by now.
+    const int duplicate = ::fcntl(descriptor_, F_DUPFD_CLOEXEC, 0);
+    if (duplicate < 0) return errno;
+    const int close_error = close();
+    descriptor_ = duplicate;
+    if (close_error != 0) return close_error;
+    if (::rename(temporary_.c_str(), place_.c_str()) == 0) {
+        temporary_.clear();
+        return close();
+    }
+    const int error = errno;
+    return forbids_rename(error) && exists(place_) ? overwrite_from(descriptor_, place_) : error;
 }
 
 int LocalTarget::close() {
