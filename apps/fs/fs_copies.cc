@@ -4,6 +4,7 @@
 #include <cinttypes>
 #include <cstdio>
 
+#include "actors/chunk/chunk_file.h"
 #include "actors/fs/limits.h"
 #include "apps/common/relabel_tree.h"
 #include "apps/common/remote_path.h"
@@ -63,8 +64,10 @@ int fs_setcopies(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     const std::optional<uint32_t> copies = parse_copies(parsed.positionals.front());
     if (!copies) {
-        return usage_error(spec, str_cat("bad replication factor \"", parsed.positionals.front(), "\": expected 1..",
-                                         kOwnCopiesMax, " or ", kInherit));
+        return usage_error(
+            spec, str_cat("bad replication factor \"", parsed.positionals.front(), "\": expected 1..", kOwnCopiesMax,
+                          " or ", kInherit, ". A path's own factor is at most ", kOwnCopiesMax, "; for up to ",
+                          kChunkReplicasMax, " replicas, start the nodes with --copies and use ", kInherit));
     }
     Client client(fs_client_options());
     FsErrors errors;

@@ -70,6 +70,11 @@ uint64_t ClusterOperator::time_left_us() const {
     return deadline_us_ > now_us ? deadline_us_ - now_us : 1;
 }
 
+// A request that our own deadline ended says nothing about the cluster, and must not replace the last real error.
+bool ClusterOperator::is_cut_short(const Message& reply) const {
+    return reply->has_request_failed() && time_is_over() && !last_problem_.empty();
+}
+
 void ClusterOperator::note(std::string text) {
     if (text == said_) return;
     said_ = std::move(text);
@@ -143,6 +148,7 @@ std::string ClusterOperator::change(const pb::ChangeMembership& request, const I
             const pb::Status& status = reply->has_membership_changed() ? reply->membership_changed().status()
                                                                        : reply->request_failed().status();
             if (status.code() == pb::STATUS_OK) continue;  // Looks once more.
+            if (is_cut_short(reply)) continue;
             last_problem_ = status.message();
             if (!is_passing(status.code())) return status.message();
             note(str_cat("waiting: ", status.message()));
@@ -403,6 +409,7 @@ std::string ClusterOperator::transfer(const std::string& node) {
         const pb::Status& status =
             reply->has_status_reply() ? reply->status_reply().status() : reply->request_failed().status();
         if (status.code() == pb::STATUS_OK) continue;  // Looks once more.
+        if (is_cut_short(reply)) continue;
         last_problem_ = status.message();
         if (!is_passing(status.code())) return status.message();
         note(str_cat("waiting: ", status.message()));

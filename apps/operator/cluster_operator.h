@@ -84,6 +84,7 @@ class ClusterOperator {
     std::string out_of_time(std::string_view doing) const;
     bool time_is_over() const;
     uint64_t time_left_us() const;
+    bool is_cut_short(const Message& reply) const;
     void note(std::string text);  // Says it, unless it was the last thing said.
 
     NodeCalls calls_;

@@ -76,6 +76,8 @@ LeaderFound await_leader(Client& client, const std::string& log_directory, uint6
                             seen_in_log.empty() ? ", according to the nodes" : ", according to the logs and the nodes");
                 return result;
             }
+            // The last request fails because the time is over, which says nothing about the nodes.
+            if (!status.ok() && !result.how.empty() && clock.monotonic_us() >= until_us) break;
             result.how = status.ok() ? "the nodes respond but know no leader" : status.text();
         }
         client.run_until([] { return false; }, kLookIntervalUs);
