@@ -96,6 +96,7 @@ static_assert(sizeof(Inode) <= 88);
 struct EntryKey {
     uint64_t directory = 0;
     std::string name;
+    size_t payload_bytes() const { return name.size(); }
 };
 struct EntryView {
     uint64_t directory = 0;

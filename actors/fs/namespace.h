@@ -154,6 +154,9 @@ class Namespace {
 
     size_t inode_count() const { return inodes_.size(); }
     size_t chunk_count() const { return chunks_.size() - chunks_.unused().size(); }  // That files use.
+    // Estimates, without the tables that have small fixed limits.
+    uint64_t memory_bytes() const;
+    uint64_t snapshot_bytes() const;
     // The first version of snapshots that has all that is here (actors/fs/file_state_format.h).
     uint64_t format_version() const;
     uint64_t hash() const;
@@ -259,6 +262,7 @@ class Namespace {
     void remove_for_good(uint64_t parent, std::string_view name, uint64_t child, const Occasion& when);
 
     Outcome check_room_to_copy(uint64_t from, uint64_t to_parent, const Occasion& when) const;
+    uint64_t memory_to_copy(const Inode& top, uint64_t names_below) const;
     void begin_copy(TreeCopy copy, uint64_t from, const Occasion& when, pb::MutationResult* result);
     uint64_t copy_inode(uint64_t from, uint64_t parent);
     void copy_entry(const std::string& name, uint64_t from);

@@ -219,4 +219,23 @@ void Namespace::chunks_of_node(const pb::ChunksOfNode& query, pb::QueryResult* r
     }
 }
 
+uint64_t Namespace::memory_bytes() const {
+    constexpr uint64_t kInlineOverheadBytes = 80;  // The shared string around the content.
+    return inodes_.inodes().memory_bytes() + inodes_.entries().memory_bytes() + inodes_.wishes().memory_bytes() +
+           extents_.runs().memory_bytes() + chunks_.chunks().memory_bytes() + chunks_.unused().memory_bytes() +
+           chunks_.collected().memory_bytes() + chunks_.own_copies().memory_bytes() + chunks_.stripes().memory_bytes() +
+           inline_.contents().memory_bytes() + inline_.size() * kInlineOverheadBytes + inline_.bytes() +
+           attributes_.values().memory_bytes() + attributes_.bytes() + usage_.memory_bytes() + trash_.memory_bytes() +
+           open_files_.removed().memory_bytes() + open_files_.uses().memory_bytes() + locks_.locks().memory_bytes();
+}
+
+uint64_t Namespace::snapshot_bytes() const {
+    constexpr uint64_t kInodeRecordBytes = 48;
+    constexpr uint64_t kOtherRecordBytes = 16;
+    const uint64_t other_records = inodes_.entries().size() + extents_.size() + 2 * chunks_.size() +
+                                   chunks_.collected().size() + inline_.size() + attributes_.values().size();
+    return inodes_.size() * kInodeRecordBytes + other_records * kOtherRecordBytes + inodes_.entries().payload_bytes() +
+           inline_.bytes() + attributes_.bytes();
+}
+
 }  // namespace sandstore

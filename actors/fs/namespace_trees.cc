@@ -116,6 +116,17 @@ Outcome Namespace::check_changeable(uint64_t id) const {
     return {pb::STATUS_EROFS, "snapshots are read-only"};
 }
 
+// Takes the tree's files to be average ones. The result decides whether a command is refused, so it uses only counts
+// and constants that are the same on every replica.
+uint64_t Namespace::memory_to_copy(const Inode& top, uint64_t names_below) const {
+    constexpr uint64_t kCopiedInodeBytes = 240;
+    constexpr uint64_t kCopiedExtentBytes = 72;
+    const uint64_t variable_bytes =
+        extents_.size() * kCopiedExtentBytes + attributes_.bytes() + inodes_.entries().payload_bytes();
+    return (names_below + 1) * kCopiedInodeBytes + names_below * (variable_bytes / inodes_.size()) +
+           top.extents * kCopiedExtentBytes;
+}
+
 // Snapshots count in no directory: `to_parent` is 0.
 Outcome Namespace::check_room_to_copy(uint64_t from, uint64_t to_parent, const Occasion& when) const {
     const Inode& inode = inodes_.at(from);
@@ -126,6 +137,11 @@ Outcome Namespace::check_room_to_copy(uint64_t from, uint64_t to_parent, const O
     if (inodes_.size() + below.names + 2 > kInodesMax) return pb::STATUS_ENOSPC;
     if (attributes_.bytes() >= kAttributeBytesMax) {
         return {pb::STATUS_ENOSPC, "no space left for extended attributes"};
+    }
+    if (memory_to_copy(inode, below.names) > when.memory_room_bytes) {
+        return {pb::STATUS_ENOSPC,
+                "the copy would exceed a node's memory limit for replicated state (--state-memory); `sandstore status` "
+                "shows the nodes' limits"};
     }
     return to_parent == 0 ? Outcome() : check_room(to_parent, {below.bytes, below.names + 1}, {}, when);
 }

@@ -38,6 +38,7 @@ class TrashTable {
     std::optional<Place> first_until(uint64_t clock_us) const;
     uint64_t due_us() const { return places_.empty() ? 0 : places_.begin().key().until_s * 1'000'000; }
 
+    uint64_t memory_bytes() const { return places_.memory_bytes(); }
     bool discard(size_t* nodes) { return places_.discard(nodes); }
 
  private:

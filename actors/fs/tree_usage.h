@@ -55,6 +55,7 @@ class TreeUsage {
     };
     Home first_home(uint64_t inode, uint64_t from = 0) const;  // That was made first, of those from `from` on.
 
+    uint64_t memory_bytes() const { return below_.memory_bytes() + bounds_.memory_bytes() + names_.memory_bytes(); }
     bool discard(size_t* nodes) { return below_.discard(nodes) && bounds_.discard(nodes) && names_.discard(nodes); }
 
  private:

@@ -67,6 +67,7 @@ class Step {
         if (request_.has_if_match() && !exists) return pb::REFUSAL_NO_SUCH_KEY;
         if (exists && (put.if_absent() || !matches(current->object))) return pb::REFUSAL_PRECONDITION;
         if (would_replace_locked()) return pb::REFUSAL_LOCKED;
+        if (when_.inline_full && object.data().size() > kAlwaysInlineBytes) return pb::REFUSAL_INLINE_FULL;
         if (object.upload() != 0) {
             if (const pb::ObjectRefusal refusal = end_upload(object.upload(), object)) return refusal;
         } else if (!object.parts().empty() && !claim(object.parts(0).blob())) {

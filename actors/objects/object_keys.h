@@ -21,6 +21,8 @@ namespace sandstore {
 
 inline constexpr uint32_t kObjectsLevel = 8;  // actors/raft/feature_level.h
 inline constexpr size_t kObjectKeyBytesMax = 1024;
+// Content up to this size is inline whatever --s3-inline-memory says, because a blob takes more memory.
+inline constexpr uint64_t kAlwaysInlineBytes = 256;
 inline constexpr size_t kBlobIdBytes = 16;
 inline constexpr uint32_t kPartsMax = 10'000;
 inline constexpr int kBatchKeysMax = 100;

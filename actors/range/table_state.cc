@@ -31,6 +31,7 @@ void TableState::pass_time() {
 }
 
 Outcome TableState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (when.history_bytes_max != 0) rows_.trim_history(when.history_bytes_max);
     if (mutation.has_change_object()) {
         const Outcome outcome = change_object(mutation.change_object(), when, &rows_, result->mutable_object());
         if (outcome.ok()) changed_key_ = row_of(mutation.change_object().key());
@@ -75,6 +76,13 @@ bool TableState::has_news(const pb::Query& query) const {
     const pb::WatchRows& watch = query.watch_rows();
     const bool waits = watch.after_version() != 0 && watch.after_version() >= rows_.version_at(applied_index_);
     return !waits || !rows_.has(watch.range());
+}
+
+// The rows of a split in progress are counted by the group that receives them.
+void TableState::fill_size(pb::StateSize* size) const {
+    size->set_memory_bytes(rows_.memory_bytes() + sessions_.memory_bytes());
+    size->set_snapshot_bytes(rows_.snapshot_bytes() + sessions_.results().weight());
+    size->set_row_bytes(rows_.row_bytes());
 }
 
 std::unique_ptr<StateWriter> TableState::freeze() const {

@@ -34,6 +34,7 @@ class TableState final : public SessionedState {
     std::unique_ptr<StateRestorer> restorer(const pb::StartStateMachine& settings) const override;
     void configure(const pb::StartStateMachine& settings) override;
     void fill_shape(pb::GroupShape* shape) const override;
+    void fill_size(pb::StateSize* size) const override;
     std::string_view changed_key() const override { return changed_key_; }
     bool fill_piece(std::string_view after, pb::TakeRows* piece) const override;
     bool has_news(const pb::Query& query) const override;

@@ -26,6 +26,10 @@ class FileState final : public SessionedState {
     uint64_t answer(const pb::Query& query, pb::QueryResult* result) const override;
 
     uint64_t work_due_us() const override;
+    void fill_size(pb::StateSize* size) const override {
+        size->set_memory_bytes(namespace_.memory_bytes() + sessions_.memory_bytes());
+        size->set_snapshot_bytes(namespace_.snapshot_bytes() + sessions_.results().weight());
+    }
     bool has_own_copies() const override { return namespace_.has_own_copies(); }
     bool is_watched() const override { return namespace_.open_files().has_clients(); }
     void note_changes(bool wanted) override { namespace_.note_changes(wanted); }

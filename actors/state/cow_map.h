@@ -6,6 +6,9 @@
 // copyable. Each node knows how many entries are below it and what they weigh together (Weight, of a value), so that a
 // part of a map can be taken out at the price of finding its two ends. Reference counts are plain numbers: all copies
 // of a map belong to one thread.
+//
+// A key or value that owns memory outside the tree reports its size with a member function payload_bytes(). The nodes
+// sum these too, so a map knows its memory use at any time, also after extract().
 #pragma once
 
 #include <algorithm>
@@ -34,10 +37,16 @@ class CowMap {
     static constexpr size_t kLeafEntries = std::clamp<size_t>(kLeafBytes / (sizeof(Key) + sizeof(Value)), 8, 64);
     static constexpr size_t kChildren = 32;
     static constexpr size_t kDepthMax = 24;
+    static constexpr uint64_t kAllocationOverheadBytes = 24;
+    template <typename Item>
+    static constexpr bool kHasPayload = requires(const Item& item) {
+        item.payload_bytes();
+    };
 
     struct Totals {
         uint64_t entries = 0;
         uint64_t weight = 0;
+        uint64_t payload_bytes = 0;
     };
     struct Node {
         uint32_t references = 1;
@@ -130,7 +139,14 @@ class CowMap {
     size_t size() const { return root_ == nullptr ? 0 : root_->totals.entries; }
     bool empty() const { return root_ == nullptr; }
     uint64_t weight() const { return root_ == nullptr ? 0 : root_->totals.weight; }  // Of all values together.
-    // Of the entries with lower keys.
+    uint64_t payload_bytes() const { return root_ == nullptr ? 0 : root_->totals.payload_bytes; }
+    // An estimate, which takes leaves to be two thirds full. Memory shared with copies is included.
+    uint64_t memory_bytes() const {
+        constexpr uint64_t kPayloads = uint64_t{kHasPayload<Key>} + uint64_t{kHasPayload<Value>};
+        constexpr uint64_t kEntryBytes = (sizeof(Key) + sizeof(Value)) * 3 / 2 + kPayloads * kAllocationOverheadBytes;
+        return size() * kEntryBytes + payload_bytes();
+    }
+    // Of the entries with lower keys; without their payload_bytes.
     Totals totals_before(const Key& key) const {
         Totals sum;
         descend([&](const Node* node) {
@@ -154,7 +170,7 @@ class CowMap {
         const size_t at = entry_index(leaf, key);
         return at < leaf->count && !Less()(key, leaf->keys[at]) ? &leaf->values[at] : nullptr;
     }
-    // For changing the value in place, but not its weight; good until the next change or copy of the map.
+    // For changing the value in place, but not its weight or payload; good until the next change or copy of the map.
     template <typename Sought>
     Value* edit(const Sought& key) {
         if (root_ == nullptr) return nullptr;
@@ -225,7 +241,7 @@ class CowMap {
     bool replace(const Sought& key, Value value) {
         const Value* before = find(key);
         if (before == nullptr) return false;
-        const Totals more{0, Weight()(value) - Weight()(*before)};
+        const Totals more{0, Weight()(value) - Weight()(*before), payload_of(value) - payload_of(*before)};
         Node** slot = &root_;
         while (true) {
             unshare(slot);
@@ -242,10 +258,9 @@ class CowMap {
     // False when the key is not there.
     template <typename Sought>
     bool erase(const Sought& key) {
-        const Value* value = find(key);
-        if (value == nullptr) return false;
+        if (find(key) == nullptr) return false;
         unshare(&root_);
-        erase_below(root_, key, Weight()(*value));
+        erase_below(root_, key);
         lower(&root_);
         return true;
     }
@@ -356,10 +371,19 @@ class CowMap {
     static void add(Node* node, const Totals& more) {
         node->totals.entries += more.entries;
         node->totals.weight += more.weight;
+        node->totals.payload_bytes += more.payload_bytes;
+    }
+    template <typename Item>
+    static uint64_t payload_of([[maybe_unused]] const Item& item) {
+        if constexpr (kHasPayload<Item>) return item.payload_bytes();
+        return 0;
+    }
+    static Totals totals_of(const Key& key, const Value& value) {
+        return {1, Weight()(value), payload_of(key) + payload_of(value)};
     }
     static void recount(Leaf* leaf) {
-        leaf->totals = {leaf->count, 0};
-        for (size_t i = 0; i < leaf->count; ++i) leaf->totals.weight += Weight()(leaf->values[i]);
+        leaf->totals = {};
+        for (size_t i = 0; i < leaf->count; ++i) add(leaf, totals_of(leaf->keys[i], leaf->values[i]));
     }
     static void recount(Inner* inner) {
         inner->totals = {};
@@ -383,7 +407,7 @@ class CowMap {
     }
 
     static void put(Leaf* leaf, size_t at, Key* key, Value* value) {
-        add(leaf, {1, Weight()(*value)});
+        add(leaf, totals_of(*key, *value));
         open_gap(leaf->keys, at, leaf->count);
         open_gap(leaf->values, at, leaf->count);
         leaf->keys[at] = std::move(*key);
@@ -454,7 +478,7 @@ class CowMap {
     static bool insert_below(Node* node, Key* key, Value* value, Sibling* made) {
         if (node->is_leaf) return insert_into_leaf(as_leaf(node), key, value, made);
         Inner* inner = as_inner(node);
-        const Totals one{1, Weight()(*value)};
+        const Totals one = totals_of(*key, *value);
         const size_t at = child_index(inner, *key);
         unshare(&inner->children[at]);
         if (at + 1 < inner->count && goes_to_the_next(inner->children[at], inner->children[at + 1], *key)) {
@@ -476,23 +500,28 @@ class CowMap {
                Less()(as_leaf(node)->keys[kLeafEntries - 1], key);
     }
 
+    // Returns the totals of the erased entry.
     template <typename Sought>
-    static void erase_below(Node* node, const Sought& key, uint64_t weight) {
-        --node->totals.entries;
-        node->totals.weight -= weight;
+    static Totals erase_below(Node* node, const Sought& key) {
+        Totals erased;
         if (node->is_leaf) {
             Leaf* leaf = as_leaf(node);
             const size_t at = entry_index(leaf, key);
+            erased = totals_of(leaf->keys[at], leaf->values[at]);
             close_gap(leaf->keys, at, leaf->count);
             close_gap(leaf->values, at, leaf->count);
             --leaf->count;
-            return;
+        } else {
+            Inner* inner = as_inner(node);
+            const size_t at = child_index(inner, key);
+            unshare(&inner->children[at]);
+            erased = erase_below(inner->children[at], key);
+            mend(inner, at);
         }
-        Inner* inner = as_inner(node);
-        const size_t at = child_index(inner, key);
-        unshare(&inner->children[at]);
-        erase_below(inner->children[at], key, weight);
-        mend(inner, at);
+        node->totals.entries -= erased.entries;
+        node->totals.weight -= erased.weight;
+        node->totals.payload_bytes -= erased.payload_bytes;
+        return erased;
     }
 
     // What is taken out of a node, as one of the same height; null when that is nothing. The node may be left empty.

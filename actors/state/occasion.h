@@ -17,6 +17,10 @@ struct Occasion {
     uint32_t umask = 0;
     uint32_t level = 0;       // The log's feature level, when it is 4 or higher (actors/raft/feature_level.h).
     bool has_caller = false;  // The cluster has identities: owners and access control lists protect something.
+    // The leader's admission control; see pb::Command.
+    uint64_t history_bytes_max = 0;
+    uint64_t memory_room_bytes = UINT64_MAX;
+    bool inline_full = false;
 };
 
 }  // namespace sandstore

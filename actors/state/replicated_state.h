@@ -56,6 +56,8 @@ class ReplicatedState {
     virtual bool has_own_copies() const { return false; }
     // Of all of it. Costs the same whatever its size.
     virtual uint64_t hash() const = 0;
+    // Estimates for admission control. Costs the same whatever its size.
+    virtual void fill_size(pb::StateSize*) const {}
 
     // What writes this state down as it is now, while it goes on. Costs nothing; never null.
     virtual std::unique_ptr<StateWriter> freeze() const = 0;

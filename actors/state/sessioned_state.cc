@@ -112,6 +112,9 @@ std::string SessionedState::carry_out(const pb::Command& command, uint64_t index
     when.umask = mutation.umask();
     when.level = command.level();
     when.has_caller = mutation.has_caller();
+    when.history_bytes_max = command.history_bytes_max();
+    if (command.has_memory_room_bytes()) when.memory_room_bytes = command.memory_room_bytes();
+    when.inline_full = command.inline_full();
     return apply_in_session(mutation, when);
 }
 

@@ -38,7 +38,10 @@ class Sessions {
         auto operator<=>(const ResultKey&) const = default;
     };
     using Table = CowMap<uint64_t, Session>;
-    using Results = CowMap<ResultKey, std::string>;
+    struct ResultBytes {
+        uint64_t operator()(const std::string& result) const { return result.size(); }
+    };
+    using Results = CowMap<ResultKey, std::string, std::less<>, ResultBytes>;
 
     void configure(uint64_t timeout_us, size_t sessions_max);
 
@@ -58,6 +61,9 @@ class Sessions {
     size_t results_of(uint64_t session_id) const;
     const Table& table() const { return sessions_; }
     const Results& results() const { return results_; }
+    uint64_t memory_bytes() const {
+        return sessions_.memory_bytes() + by_activity_.memory_bytes() + results_.memory_bytes() + results_.weight();
+    }
     uint64_t hash() const { return hash_; }
     uint64_t walk_hash() const;  // The same, computed from scratch.
 

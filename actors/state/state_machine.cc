@@ -140,6 +140,7 @@ void StateMachine::end_batch(Context& context) {
     SANDSTORE_CHECK(!reader.damaged(), "in a committed entry after ", state_->applied_index(), ": ", reader.problem());
     SANDSTORE_CHECK(batch->records == batch->announced, "records=", batch->records, " announced=", batch->announced);
     batch->applied.set_last_index(state_->applied_index());
+    state_->fill_size(batch->applied.mutable_size());
     context.send({pb::ACTOR_RAFT, context.self().instance}, message_of(std::move(batch->applied)));
     if (!batch->collected.ids().empty()) {
         context.send({pb::ACTOR_REPAIRER, context.self().instance}, message_of(std::move(batch->collected)));

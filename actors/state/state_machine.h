@@ -133,7 +133,7 @@ class StateMachine final : public Actor {
     void watch_exports(Context& context);
 
     bool ready_for(uint64_t minimum_index) const {
-        return started_ && minimum_index + state_->is_unfinished() <= state_->applied_index();
+        return started_ && !is_discarded_ && minimum_index + state_->is_unfinished() <= state_->applied_index();
     }
     uint64_t index_needed(const pb::Query& query) const;
     void go_on_with_entry(uint64_t* work);
@@ -169,6 +169,7 @@ class StateMachine final : public Actor {
     std::map<uint64_t, Export> exports_;
     bool watching_exports_ = false;  // A timer is armed.
     std::unique_ptr<Restoring> restoring_;
+    bool is_discarded_ = false;  // state_ is an empty placeholder until a snapshot has been restored.
     RingQueue<std::unique_ptr<ReplicatedState>> discarded_;
     RingQueue<Message> orders_;           // Apply, TakeSnapshot and RestoreSnapshot as they came, not begun yet.
     std::unique_ptr<Batch> batch_;        // Under way.

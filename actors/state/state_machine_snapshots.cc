@@ -89,6 +89,10 @@ void StateMachine::on_restore_snapshot(const Message& message, Context& context)
         return end_restoring(pb::STATUS_INVALID_ARGUMENT, "The state is newer than this snapshot", context);
     }
     context.info("Restoring a snapshot", {{"index", meta.index()}, {"term", meta.term()}});
+    if (message->restore_snapshot().discard_first()) {
+        is_discarded_ = true;
+        let_go(std::exchange(state_, state_->restorer(settings_)->take()), context);
+    }
     ask_section(0, context);
 }
 
@@ -125,6 +129,7 @@ void StateMachine::on_request_failed(const Message& message, Context& context) {
 
 void StateMachine::use_restored(Context& context) {
     std::unique_ptr<ReplicatedState> replaced = std::exchange(state_, restoring_->restorer->take());
+    is_discarded_ = false;
     changes_.jump(state_->applied_index());
     end_restoring(pb::STATUS_OK, "", context);
     let_go(std::move(replaced), context);
@@ -138,6 +143,7 @@ void StateMachine::use_restored(Context& context) {
 void StateMachine::end_restoring(pb::StatusCode code, std::string_view why, Context& context) {
     pb::SnapshotRestored restored;
     restored.set_index(restoring_->meta.index());
+    state_->fill_size(restored.mutable_size());
     if (code != pb::STATUS_OK) {
         *restored.mutable_status() =
             make_status(code, str_cat("The snapshot at index ", restoring_->meta.index(), " was not restored: ", why));

@@ -32,6 +32,7 @@ class SharedBytes {
         return head_ == nullptr ? std::string_view()
                                 : std::string_view(reinterpret_cast<char*>(head_ + 1), head_->size);
     }
+    size_t payload_bytes() const { return view().size(); }
 
  private:
     struct Head {  // The bytes follow.
@@ -57,6 +58,7 @@ class PackedRow {
 
     RowView unpack() const;  // Its value is good while this, or a copy of it, is.
     uint64_t hash() const { return hash_; }
+    size_t payload_bytes() const { return unpack().value.size(); }
 
  private:
     SharedBytes bytes_;  // The numbers as varints, then the value.

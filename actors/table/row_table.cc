@@ -12,6 +12,10 @@ namespace sandstore {
 
 namespace {
 
+// What a change counts for in trim_history(), beside its key and value. Replicas must agree on it.
+constexpr uint64_t kChangeOverheadBytes = 128;
+constexpr uint64_t kRecordOverheadBytes = 24;  // Of a row, change or lease in a snapshot.
+
 Outcome check_key(std::string_view key) {
     if (key.empty()) return {pb::STATUS_EINVAL, "a key must not be empty"};
     if (key.size() > RowTable::kKeyBytesMax) return {pb::STATUS_EINVAL, "a key must be at most 4096 bytes long"};
@@ -147,8 +151,6 @@ uint64_t RowTable::store(const std::string& key, std::string_view value, uint64_
     const RowView before = found == nullptr ? RowView{{}, 0, version, 0} : found->unpack();
     const RowView row{value, version, before.created, lease};
     PackedRow packed(row, hash_of(key, row));
-    row_bytes_ += value.size() + (found == nullptr ? key.size() : 0);
-    row_bytes_ -= std::min<uint64_t>(row_bytes_, before.value.size());
     if (found == nullptr) {
         rows_.insert(SharedBytes(key), std::move(packed));
     } else {
@@ -164,7 +166,6 @@ uint64_t RowTable::store(const std::string& key, std::string_view value, uint64_
 uint64_t RowTable::erase(const std::string& key) {
     ++rows_touched_;
     const RowView row = rows_.find(key)->unpack();
-    row_bytes_ -= std::min<uint64_t>(row_bytes_, key.size() + row.value.size());
     unhang(key, row.lease);
     rows_.erase(key);
     return row.created;
@@ -279,13 +280,10 @@ void RowTable::end_leases(uint64_t version, uint64_t clock_us, size_t leases_max
 
 RowTable RowTable::cut(const std::string& at) {
     SANDSTORE_CHECK(at > from_ && has(at), "a cut outside the range");
-    const uint64_t rows_before = rows_.size();
     const Rows taken = rows_.extract(at, std::string(kKeyBytesMax + 1, '\xff'));  // Up to behind any key.
     RowTable other(*this);
     other.rows_ = taken;
     other.from_ = to_ = at;
-    other.row_bytes_ = rows_before == 0 ? 0 : row_bytes_ / rows_before * taken.size();
-    row_bytes_ -= other.row_bytes_;
     const CowMap<Leased, Nothing> leased = leased_;
     for (auto row = leased.begin(); row.valid(); row.next()) {
         RowTable& loser = row.key().key < at ? other : *this;
@@ -306,6 +304,15 @@ void RowTable::remember(Change change, uint64_t version) {
     changes_hash_ += hash_of(at, change);
     changes_.insert(at, std::move(change));
     while (changes_.size() > kRememberedMax || changes_.weight() > kRememberedBytesMax) forget_oldest();
+}
+
+void RowTable::trim_history(uint64_t bytes_max) {
+    const size_t before = changes_.size();
+    while (changes_.weight() + changes_.size() * kChangeOverheadBytes > bytes_max &&
+           changes_.begin().key().version != version_ && before - changes_.size() < kTrimmedPerCommand) {
+        forget_oldest();
+    }
+    rows_touched_ += before - changes_.size();
 }
 
 // All of a version, or nothing: whoever watches is told of it at once.
@@ -375,6 +382,15 @@ Outcome RowTable::read(const pb::ReadRows& query, pb::QueryResult* result) const
 }
 
 // --- The hash, and snapshots -----------------------------------------------------------------------------------------
+
+uint64_t RowTable::memory_bytes() const {
+    return rows_.memory_bytes() + changes_.memory_bytes() + leases_.memory_bytes() + ends_.memory_bytes() +
+           leased_.memory_bytes();
+}
+
+uint64_t RowTable::snapshot_bytes() const {
+    return row_bytes() + changes_.weight() + (rows_.size() + changes_.size() + leases_.size()) * kRecordOverheadBytes;
+}
 
 Outcome RowTable::digest(const pb::KeyRange& range, pb::RowsDigest* answer) const {
     if (!has(range)) return {pb::STATUS_ESTALE, kMoved};
@@ -446,7 +462,6 @@ bool RowTable::restore_lease(uint64_t id, uint64_t ends_us) {
 bool RowTable::restore_row(const std::string& key, const RowView& row) {
     const bool is_ours = key >= from_ && (to_.empty() || key < to_ || merging_.takes_from != 0);
     if (!is_ours || (row.lease != 0 && leases_.find(row.lease) == nullptr)) return false;
-    row_bytes_ += key.size() + row.value.size();
     if (!rows_.insert(SharedBytes(key), PackedRow(row, hash_of(key, row)))) return false;
     hang(key, row.lease);
     return true;

@@ -34,6 +34,7 @@ class RowTable {
     static constexpr size_t kLeasesMax = 1'000'000;
     static constexpr size_t kRememberedMax = 20'000;  // Changes,
     static constexpr size_t kRememberedBytesMax = size_t{64} << 20;
+    static constexpr size_t kTrimmedPerCommand = 2 * kChangesMax;  // Changes; more than a command adds.
     static constexpr uint64_t kLeaseMaxUs = uint64_t{24} * 3600 * 1'000'000;
     static constexpr size_t kAnswerBytesMax = size_t{1} << 20;  // Of keys and values; at least one row is given.
     static constexpr size_t kRowsPerAnswerMax = 10'000;
@@ -51,6 +52,7 @@ class RowTable {
         uint64_t created = 0;
         uint64_t lease = 0;
         bool removed = false;
+        size_t payload_bytes() const { return key.size() + value.size(); }
     };
     struct ChangeKey {
         uint64_t version = 0;
@@ -86,6 +88,9 @@ class RowTable {
     void end_leases(uint64_t version, uint64_t clock_us, size_t leases_max);
     // 0: there is none.
     uint64_t lease_due_us() const { return ends_.empty() || is_closed() ? 0 : ends_.begin().key().at_us; }
+    // Forgets the oldest changes, about kTrimmedPerCommand at most, while the watch history exceeds this size. The
+    // newest version stays, so a watcher that is up to date loses nothing.
+    void trim_history(uint64_t bytes_max);
 
     // For rules that check keys and values themselves (actors/objects/). Nothing is remembered: who watches reads anew.
     void put_unwatched(const std::string& key, std::string_view value, uint64_t index);
@@ -129,9 +134,13 @@ class RowTable {
     uint64_t hash() const;
     const std::string& from() const { return from_; }        // The first key of its range,
     const std::string& to() const { return to_; }            // and the first behind it; empty: there is none.
-    uint64_t row_bytes() const { return row_bytes_; }        // Of keys and values, about. Not part of the state.
     uint64_t walk_hash() const;                              // The same, computed from scratch.
     uint64_t rows_touched() const { return rows_touched_; }  // So far, for the measure of work. Not part of the state.
+
+    uint64_t row_bytes() const { return rows_.payload_bytes(); }  // Of keys and values.
+    // Estimates, with leases and the watch history.
+    uint64_t memory_bytes() const;
+    uint64_t snapshot_bytes() const;
 
     // --- From a snapshot: new, and in the order of the keys; leases before rows. False: it cannot be so.
     void restore(uint64_t version, uint64_t known_after, std::string from, std::string to);
@@ -156,6 +165,7 @@ class RowTable {
         uint64_t lease = 0;
         std::string key;
         auto operator<=>(const Leased&) const = default;
+        size_t payload_bytes() const { return key.size(); }
     };
 
     static Outcome check(const pb::ChangeRows& request);
@@ -203,7 +213,6 @@ class RowTable {
     uint64_t changes_hash_ = 0;
     Merging merging_;
     Groups taken_;
-    uint64_t row_bytes_ = 0;
     uint64_t rows_touched_ = 0;
 };
 

@@ -527,5 +527,28 @@ TEST_F(Trees, another_replica_gets_all_of_it_and_goes_on) {
     EXPECT_EQ(state_.files().inode_count(), 1u);
 }
 
+TEST_F(Trees, a_copy_that_exceeds_the_memory_left_is_refused) {
+    ASSERT_EQ(mkdir("/tree"), pb::STATUS_OK);
+    for (uint64_t i = 1; i <= 100; ++i) ASSERT_EQ(put("/tree/" + std::to_string(i), i), pb::STATUS_OK);
+    const auto copy_with_room = [this](uint64_t bytes) {
+        pb::Command command;
+        command.set_level(10);
+        command.set_memory_room_bytes(bytes);
+        fill_copy("/tree", "/copy", *command.mutable_mutation());
+        command.mutable_mutation()->set_session_id(session_);
+        command.mutable_mutation()->set_sequence(++sequence_);
+        pb::MutationResult result;
+        EXPECT_TRUE(result.ParseFromString(state_.apply(state_.applied_index() + 1, command.SerializeAsString())));
+        while (state_.is_unfinished()) state_.go_on();
+        return result.status().code();
+    };
+    const uint64_t before = state_.files().memory_bytes();
+    EXPECT_EQ(copy_with_room(10'000), pb::STATUS_ENOSPC);
+    EXPECT_EQ(state_.files().memory_bytes(), before);
+    EXPECT_EQ(copy_with_room(50'000), pb::STATUS_OK);
+    EXPECT_GT(state_.files().memory_bytes(), before + 10'000);
+    EXPECT_LT(state_.files().memory_bytes(), before + 50'000);
+}
+
 }  // namespace
 }  // namespace sandstore

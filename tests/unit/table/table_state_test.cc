@@ -376,5 +376,34 @@ TEST_F(TableTest, random_changes_survive_snapshots) {
     restore();
 }
 
+TEST(RowTableSize, is_exact_on_both_sides_of_a_cut) {
+    RowTable lower;
+    for (int i = 0; i < 1000; ++i) lower.put_unwatched(std::to_string(1000 + i), std::string(i < 500 ? 1 : 99, 'v'), 1);
+    RowTable upper = lower.cut("1500");
+    EXPECT_EQ(lower.row_bytes(), 500u * (4 + 1));
+    EXPECT_EQ(upper.row_bytes(), 500u * (4 + 99));
+    upper.put_unwatched("1500", "short", 2);
+    EXPECT_EQ(upper.row_bytes(), 500u * (4 + 99) - 94);
+    for (int i = 0; i < 500; ++i) lower.remove_unwatched(std::to_string(1000 + i), 2);
+    EXPECT_EQ(lower.memory_bytes(), 0u);
+}
+
+TEST_F(TableTest, a_trimmed_history_frees_memory_and_tells_late_watchers) {
+    uint64_t newest = 0;
+    for (int i = 0; i < 20; ++i) newest = put("key", std::string(10'000, 'v')).rows().version();
+    ASSERT_GT(state_->rows().memory_bytes(), 200'000u);
+    pb::Command command;
+    command.set_history_bytes_max(1);
+    command.mutable_mutation()->set_session_id(session_);
+    command.mutable_mutation()->set_sequence(++sequence_);
+    *command.mutable_mutation()->mutable_change_rows()->add_changes()->mutable_remove() = Table::only("key");
+    state_->apply(state_->applied_index() + 1, command.SerializeAsString());
+    EXPECT_EQ(state_->hash(), state_->walk_hash());
+    EXPECT_LT(state_->rows().memory_bytes(), 11'000u);
+    EXPECT_EQ(changes(newest - 1).changes_size(), 2);
+    EXPECT_TRUE(changes(newest - 2).lost());
+    restore();
+}
+
 }  // namespace
 }  // namespace sandstore
