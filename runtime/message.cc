@@ -59,6 +59,7 @@ constexpr ActorNames kActorNames[] = {
     {pb::ACTOR_GROUPS, "groups", "GroupHost"},
     {pb::ACTOR_GROUP_LOGS, "group-logs", "GroupLogs"},
     {pb::ACTOR_BALANCER, "balancer", "Balancer"},
+    {pb::ACTOR_RESOURCES, "resources", "ResourceMonitor"},
     {pb::ACTOR_ETCD_POLLER, "etcd", "EtcdPoller"},
     {pb::ACTOR_STATUS, "status", "StatusService"},
     {pb::ACTOR_SNAPSHOTS, "snapshots", "SnapshotStore"},

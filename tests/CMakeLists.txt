@@ -315,7 +315,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
         set(tls_tests access cert contract encryption etcd_https input tls)
-        foreach(name api backup clients cluster commands consistency operations protocol)
+        foreach(name api backup clients cluster commands consistency memory operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()
     endif()

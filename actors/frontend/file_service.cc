@@ -49,45 +49,6 @@ bool is_about_chunks(pb::Envelope::BodyCase body) {
     return body == pb::Envelope::kAllocateChunks || body == pb::Envelope::kChunkAudit;
 }
 
-// Sessions are needed for removing, holds and leases for reading: all are bounded.
-bool may_go_on_full_disk(const pb::Mutation& mutation) {
-    switch (mutation.operation_case()) {
-        case pb::Mutation::kOpenSession:
-        case pb::Mutation::kCloseSession:
-        case pb::Mutation::kRemoveFile:
-        case pb::Mutation::kRemoveDirectory:
-        case pb::Mutation::kRemoveTree:
-        case pb::Mutation::kHoldChunks:
-        case pb::Mutation::kReleaseHold:
-        case pb::Mutation::kEndLease:
-        case pb::Mutation::kAbandonChunks:
-        case pb::Mutation::kStartJob:
-        case pb::Mutation::kEndJob:
-        case pb::Mutation::kKeepFiles:
-        case pb::Mutation::kLockFile:
-        case pb::Mutation::kChangeIdentities:  // A key must be removable at any time.
-        case pb::Mutation::kMergeGroup:        // Once begun: nobody can read the rows before it is done.
-        case pb::Mutation::kCloseRows:
-        case pb::Mutation::kTakeRows:
-            return mutation.filler().empty();
-        case pb::Mutation::kChangeObject: {
-            const pb::ChangeObject& step = mutation.change_object();
-            return mutation.filler().empty() &&
-                   (step.has_remove() || step.has_abort_upload() || step.has_release() || step.has_forget());
-        }
-        case pb::Mutation::kLeaseFile:
-            return mutation.filler().empty() && !mutation.lease_file().upload();
-        case pb::Mutation::kSetAttributes:
-            return mutation.filler().empty() && mutation.set_attributes().has_size();
-        case pb::Mutation::kChangeRange:
-            return mutation.filler().empty() && mutation.change_range().change() == pb::RANGE_PUNCH;
-        case pb::Mutation::kCommitExtents:
-            return mutation.filler().empty() && mutation.commit_extents().extents().empty();
-        default:
-            return false;
-    }
-}
-
 bool brings_content(const pb::Mutation& mutation) {
     const auto has_data = [](const pb::Extent& extent) { return !extent.data().empty(); };
     return std::ranges::any_of(mutation.commit_extents().extents(), has_data);
@@ -122,6 +83,8 @@ void FileService::receive(Message message, Context& context) {
             return on_role_changed(message->role_changed(), context);
         case pb::Envelope::kUnfinishedWork:
             return on_unfinished_work(message->unfinished_work(), context);
+        case pb::Envelope::kGroupLimits:
+            return admission_.set_limits(message->group_limits());
         case pb::Envelope::kTimerFired:
             return on_timer_fired(context);
         case pb::Envelope::kPeerUp:
@@ -356,6 +319,10 @@ void FileService::on_mutation(Message message, Context& context) {
     if (!outcome.ok() && !is_leader()) return refuse(origin, not_leader(""), context);
     if (outcome.ok()) outcome = check_allocated(mutation);
     if (!outcome.ok()) return refuse(origin, status_of(outcome), context);
+    const bool from_node = !message->from_node().starts_with('~');
+    if (const std::string why = admission_.why_refused(mutation, from_node); !why.empty()) {
+        return refuse(origin, pb::STATUS_ENOSPC, why, context);
+    }
     if (is_clock_unknown()) return wait_for_clock(std::move(message), context);
     if (mutation.has_make_table()) choose_replicas(mutation.mutable_make_table());
     if (mutation.has_recover_group() && mutation.recover_group().node().empty()) {
@@ -371,17 +338,20 @@ void FileService::on_mutation(Message message, Context& context) {
         mutation.mutable_replace_extents()->mutable_extent()->mutable_chunk()->clear_addresses();
     }
     pb::Propose propose;
-    propose.set_on_full_disk(may_go_on_full_disk(mutation));
+    propose.set_on_full_disk(may_go_on_full_disk(mutation, from_node));
     const bool earlier_chunks = names_earlier_chunks(mutation);
     pb::Command made;
     *made.mutable_mutation() = std::move(mutation);
+    const Admission::Claim claim = admission_.add_limits(feature_level_, &made);
     std::string bytes = command(std::move(made), context);
     if (bytes.size() > kCommandBytesMax) {
+        admission_.release(claim);
         return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "the mutation is too large; split it", context);
     }
     Pending pending;
     pending.origin = origin;
     pending.origin.earlier_chunks = earlier_chunks;
+    pending.claim = claim;
     ask(pb::ACTOR_RAFT, message_of(propose, Payload(std::move(bytes))), std::move(pending), context);
 }
 
@@ -466,6 +436,7 @@ bool FileService::take_pending(const Message& answer, Pending* pending) {
     auto found = pending_.extract(answer->reply_to());
     if (found.empty()) return false;  // Of a request that ended already.
     *pending = std::move(found.mapped());
+    admission_.release(pending->claim);
     in_flight_->set(static_cast<double>(pending_.size()));
     return true;
 }

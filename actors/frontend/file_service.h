@@ -25,6 +25,7 @@
 #include <string_view>
 
 #include "actors/chunk/chunk_key.h"
+#include "actors/frontend/admission.h"
 #include "actors/placement/chunk_nodes.h"
 #include "actors/placement/placement.h"
 #include "actors/state/outcome.h"
@@ -73,6 +74,7 @@ class FileService final : public Actor {
         pb::AllocateChunks allocation;   // That waits for how many copies there shall be.
         bool confirms = false;           // A stale query that waits for Raft;
         std::optional<Confirmed> as_of;  // and as of when it is answered.
+        Admission::Claim claim;
     };
 
     void on_start_files(const pb::StartFiles& start, Context& context);
@@ -162,6 +164,7 @@ class FileService final : public Actor {
     bool housekeeping_proposed_ = false;
     uint64_t next_number_ = 1;
     std::map<RequestId, Pending> pending_;
+    Admission admission_;
     std::map<RequestId, Message> recoveries_;  // Of groups, until it is known which replica has the most.
 
     std::optional<RequestMetrics> metrics_;  // From the start on.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/frontend/admission.h"
 #include "actors/groups/groups_report.h"
 #include "actors/objects/object_keys.h"
 #include "messages/fs.pb.h"
@@ -280,6 +281,7 @@ void Balancer::split(const pb::Group& group, const pb::RaftStatus& status, Conte
     const bool is_settled = now.old_voters().empty() && now.learners().empty() &&
                             replicas == std::set<std::string>(now.voters().begin(), now.voters().end());
     if (!is_settled) return put_off("its voters are about to change", context);
+    if (!has_room_to_split(status.limits())) return put_off("a replica is short of memory or disk space", context);
     pb::Mutation mutation;
     pb::SplitGroup& split = *mutation.mutable_split_group();
     split.set_id(group.id());
@@ -363,7 +365,9 @@ void Balancer::propose(uint32_t group, pb::Mutation mutation, Context& context) 
     command.set_time_us(context.wall_us());
     command.set_clock_us(1);  // No wall clock moves the cluster's.
     *command.mutable_mutation() = std::move(mutation);
-    ask(Step::kRecord, pb::ACTOR_RAFT, message_of(pb::Propose(), Payload(command.SerializeAsString())), context);
+    pb::Propose proposal;
+    proposal.set_on_full_disk(may_go_on_full_disk(command.mutation(), true));
+    ask(Step::kRecord, pb::ACTOR_RAFT, message_of(proposal, Payload(command.SerializeAsString())), context);
 }
 
 // What it changed comes as GroupsChanged.

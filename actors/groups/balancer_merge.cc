@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/frontend/admission.h"
 #include "actors/groups/balancer.h"
 #include "actors/raft/feature_level.h"
 #include "actors/root/group_table.h"
@@ -68,6 +69,9 @@ void Balancer::merge(const pb::Group& group, const pb::RaftStatus& status, Conte
     if (upper == groups_.end()) return put_off("the adjacent group no longer exists", context);
     if (group.id() == merge_->into) {
         if (status.disk_full()) return put_off("no disk space for the adjacent group's rows", context);
+        if (!has_room_to_merge(status.limits(), MergePlan::kMovedBytesMax)) {
+            return put_off("a replica is short of memory or disk space", context);
+        }
         group_ = merge_->id;
         asked_.clear();
         return ask_for_leader(upper->second, "", context);

@@ -200,7 +200,7 @@ void GroupHost::remove(uint32_t group, Context& context) {
     if (running_.contains(group)) end(group, context);
     if (marks_.at(group) != 0) {
         DiskCall forget;
-        forget.replace(str_cat(kMarks, "/", group, "-0"), Payload(std::string("1")));
+        forget.replace(str_cat(kMarks, "/", group, "-0"), Payload());  // Empty, so that it fits on a full disk.
         forget.remove(mark_of(group));
         return ask_disk(Step::kForget, group, std::move(forget), context);
     }
@@ -336,6 +336,7 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     context.send({pb::ACTOR_SNAPSHOTS, id}, message_of(std::move(snapshots)));
     pb::StartRaft raft = settings_->raft();
     raft.set_may_sleep(true);
+    raft.set_holds_objects(is_object_table(group.name()));
     raft.clear_ask_to_rejoin();  // The operator has decided that for the whole node: see may_go_on().
     // Who comes later gets its log from a leader; only those on whom the group began may begin it. One that begins with
     // rows of another group has a log from the start: without one it waits for a leader, too.
@@ -374,6 +375,12 @@ void GroupHost::end(uint32_t id, Context& context) {
     led_.erase(id);
     shapes_.erase(id);
     figures_.erase(id);
+    if (settings_->raft().reports_usage()) {
+        pb::GroupUsage usage;
+        usage.set_group(id);
+        usage.set_ended(true);
+        context.send(pb::ACTOR_RESOURCES, message_of(std::move(usage)));
+    }
     pb::HostGroup host;
     host.set_group(id);
     host.set_end(true);

@@ -114,7 +114,9 @@ void GroupHost::divide(uint32_t group, pb::DivideRows divide, Context& context) 
     command.set_clock_us(1);  // No wall clock moves the cluster's.
     *command.mutable_mutation()->mutable_divide_rows() = std::move(divide);
     const Address raft{pb::ACTOR_RAFT, group};
-    divisions_.insert(context.ask(raft, message_of(pb::Propose(), Payload(command.SerializeAsString())), kRetryUs));
+    pb::Propose propose;
+    propose.set_on_full_disk(true);  // A group takes no snapshot until its split has ended.
+    divisions_.insert(context.ask(raft, message_of(propose, Payload(command.SerializeAsString())), kRetryUs));
 }
 
 }  // namespace sandstore

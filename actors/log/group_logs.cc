@@ -35,6 +35,9 @@ void GroupLogs::receive(Message message, Context& context) {
             return on_log_persisted(message->log_persisted(), context);
         case pb::Envelope::kLogSpace:
             return on_log_space(message->log_space(), context);
+        case pb::Envelope::kNodeResources:
+            disk_low_ = message->node_resources().disk_low();
+            return move_oldest(context);
         case pb::Envelope::kLogRecords:
             return on_log_records(message, context);
         case pb::Envelope::kRequestFailed:
@@ -181,6 +184,7 @@ void GroupLogs::on_log_compact(const Message& message, Context& context) {
     configurations.erase(configurations.begin(), configurations.lower_bound(group->second.index.first_index()));
     for (const uint64_t freed : group->second.index.take_freed()) release(freed);
     if (waiters_.empty()) drop_front(front(), context);
+    if (disk_low_) move_oldest(context);
 }
 
 // Nothing before `front` is needed, and whatever took its place is durable.
@@ -194,9 +198,13 @@ void GroupLogs::drop_front(uint64_t front, Context& context) {
 }
 
 void GroupLogs::move_oldest(Context& context) {
-    if (move_request_ != 0 || uses_.empty()) return;
+    if (state_ != State::kRunning || move_request_ != 0 || uses_.empty()) return;
     const auto& [place, use] = *uses_.begin();
-    const uint64_t room = 2 * (start_->segment_bytes() == 0 ? kSegmentBytesDefault : start_->segment_bytes());
+    const uint64_t segment_bytes = start_->segment_bytes() == 0 ? kSegmentBytesDefault : start_->segment_bytes();
+    // On a nearly full disk, an idle group's vote must not pin segments. Blocks take more of a segment than their
+    // entries do, so any garbage is reason enough, provided that what is moved fits into the log's reserve.
+    const bool is_eager = disk_low_ && used_bytes_ <= segment_bytes / kEagerShareOfSegment;
+    const uint64_t room = is_eager ? 0 : 2 * segment_bytes;
     if (written_bytes_ - use.offset <= room + kWasteTimes * used_bytes_) return;
     moved_place_ = place;
     pb::LogRead read;

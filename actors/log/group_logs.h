@@ -4,6 +4,7 @@
 // In    StartLog, once, from GroupHost; OpenGroupLog and CloseGroupLog (a request) from it
 //       LogWrite, LogRead (a request), LogCompact from the groups' RaftNodes; who says it is whose log is meant
 //       LogRecovered, LogPersisted, LogSpace, LogRecords, RequestFailed from its own LogStore
+//       NodeResources from the ResourceMonitor
 // Out   LogRecovered, LogPersisted, LogSpace, LogRecords to the RaftNodes; StatusReply to GroupHost
 //       StartLog, LogWrite, LogRead, LogCompact to its own LogStore: {ACTOR_LOG, 1}, in groups/log
 //
@@ -46,6 +47,7 @@ class GroupLogs final : public Actor {
     static constexpr uint64_t kPlacesInOneRead = 1024;
     static constexpr uint64_t kLogTimeoutUs = 300'000'000;
     static constexpr uint64_t kWasteTimes = 4;  // The log may be so many times as long as what is needed of it.
+    static constexpr uint64_t kEagerShareOfSegment = 8;
 
     void receive(Message message, Context& context) override;
 
@@ -117,6 +119,7 @@ class GroupLogs final : public Actor {
     State state_ = State::kIdle;
     std::optional<pb::StartLog> start_;
     pb::LogSpace space_;  // As told last.
+    bool disk_low_ = false;
     std::map<uint32_t, Group> groups_;
     std::set<uint32_t> opening_;                        // Until the common log has been read.
     std::deque<std::pair<uint32_t, ReplyTo>> closing_;  // Likewise.

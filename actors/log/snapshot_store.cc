@@ -39,6 +39,8 @@ void SnapshotStore::receive(Message message, Context& context) {
             return on_snapshot_verify(message, context);
         case pb::Envelope::kReadSection:
             return on_read_section(message, context);
+        case pb::Envelope::kRemoveOlderSnapshots:
+            return on_remove_older_snapshots(message->remove_older_snapshots(), context);
         case pb::Envelope::kDiskReply:
             return on_disk_reply(message, context);
         case pb::Envelope::kRequestFailed:
@@ -206,6 +208,14 @@ void SnapshotStore::keep(KeptSnapshot snapshot, Context& context) {
         return std::pair(a.meta.index(), a.meta.term()) > std::pair(b.meta.index(), b.meta.term());
     });
     for (; kept_.size() > kSnapshotsKept; kept_.pop_back()) {
+        retired_.push_back(path(snapshot_file(kept_.back().meta.index(), kept_.back().meta.term())));
+    }
+    retire_next(context);
+}
+
+void SnapshotStore::on_remove_older_snapshots(const pb::RemoveOlderSnapshots& remove, Context& context) {
+    if (find(remove.index(), remove.term()) == nullptr) return;
+    for (; kept_.back().meta.index() < remove.index(); kept_.pop_back()) {
         retired_.push_back(path(snapshot_file(kept_.back().meta.index(), kept_.back().meta.term())));
     }
     retire_next(context);

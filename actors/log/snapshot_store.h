@@ -6,6 +6,7 @@
 //      SnapshotRead, a request from RaftNode: bytes of a snapshot's file, for a peer
 //      SnapshotVerify, a request from RaftNode: is all of a snapshot as it was written?
 //      ReadSection, a request from StateMachine: one piece of a snapshot, its checksum verified
+//      RemoveOlderSnapshots, from RaftNode: the disk is nearly full
 //      StatePiece, DiskReply, RequestFailed, TimerFired
 // Out: SnapshotsRecovered to RAFT, once; then requests are served
 //      ReadState to STATE_MACHINE; SnapshotSaved, SnapshotReceived, SnapshotBytes, SnapshotVerified, SnapshotSection:
@@ -84,6 +85,7 @@ class SnapshotStore final : public Actor {
     std::string path(std::string_view name) const;
     const KeptSnapshot* find(uint64_t index, uint64_t term) const;
     void keep(KeptSnapshot snapshot, Context& context);
+    void on_remove_older_snapshots(const pb::RemoveOlderSnapshots& remove, Context& context);
     void retire_next(Context& context);
     void on_retire_reply(const pb::DiskReply& reply, Context& context);
 

@@ -27,6 +27,11 @@ void EntryCache::evict(uint64_t last_evictable) {
     }
 }
 
+void EntryCache::drop_up_to(uint64_t index) {
+    for (; !records_.empty() && first_index_ <= index; first_index_++) bytes_ -= records_.take_front().size();
+    records_.shrink();
+}
+
 void EntryCache::release() {
     first_index_ = next_index();
     records_ = {};

@@ -18,12 +18,14 @@ class EntryCache {
     uint64_t next_index() const { return first_index_ + records_.size(); }
     bool contains(uint64_t index) const { return index >= first_index_ && index < next_index(); }
     uint64_t bytes() const { return bytes_; }
+    uint64_t memory_bytes() const { return bytes_ + records_.size() * 2 * sizeof(Payload); }  // An estimate.
     uint64_t record_bytes(uint64_t index) const { return records_[index - first_index_].size(); }
 
     void append(Payload record);              // Becomes entry next_index().
     void truncate_after(uint64_t last_kept);  // May empty the cache: then next_index() is last_kept + 1.
     void evict(uint64_t last_evictable);      // Drops from the front while over the limit, never beyond this index.
     void release();                           // Drops everything, with the memory for it: the log has it.
+    void drop_up_to(uint64_t index);          // Whatever the limit.
 
     struct Range {
         Payload records;

@@ -20,6 +20,7 @@ void NoOpReplicator::receive(Message message, Context& context) {
     switch (message->body_case()) {
         case pb::Envelope::kStartRaft:
             start_ = message->start_raft();
+            resources_.start(*start_);
             metrics_.emplace(context.metrics());
             applier_.set_metrics(context.metrics());
             return begin_when_ready(context);
@@ -47,6 +48,13 @@ void NoOpReplicator::receive(Message message, Context& context) {
             return on_applied(message->mutable_applied(), context);
         case pb::Envelope::kRaftStatusRequest:
             return on_status_request(message, context);
+        case pb::Envelope::kNodeResources: {
+            TightestLimits limits;
+            limits.add(start_->node_id(), ReplicaResources::of(message->node_resources()));
+            return resources_.announce_limits(std::move(limits), context);
+        }
+        case pb::Envelope::kReleaseLogMemory:
+            return cache_.drop_up_to(std::min(applier_.applied_index(), commit_index_));
         case pb::Envelope::kPeerUp:
         case pb::Envelope::kPeerDown:
             return;  // There are no peers that matter.
@@ -183,6 +191,9 @@ void NoOpReplicator::on_applied(pb::Applied* applied, Context& context) {
     proposals_.resolve(context, applied);
     metrics_->set_pending(proposals_.size());
     cache_.evict(std::min(applier_.applied_index(), commit_index_));
+    applied->mutable_size()->clear_snapshot_bytes();  // This replicator takes no snapshots.
+    resources_.set_state_size(applied->size());
+    resources_.report_usage(cache_.memory_bytes(), 0, false, context);
     pump(context);
 }
 

@@ -13,6 +13,7 @@
 #include "actors/log/record.h"
 #include "actors/raft/apply_pump.h"
 #include "actors/raft/entry_cache.h"
+#include "actors/raft/group_resources.h"
 #include "actors/raft/proposal_table.h"
 #include "actors/raft/raft_metrics.h"
 #include "messages/envelope.pb.h"
@@ -50,6 +51,7 @@ class NoOpReplicator final : public Actor {
     uint64_t unwritten_bytes_ = 0;  // Appended, not durable yet.
     EntryCache cache_;
     ApplyPump applier_;
+    GroupResources resources_;
     ProposalTable proposals_;
     std::string encoded_;  // Entries of the write being formed.
     uint64_t first_encoded_ = 0;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "actors/raft/replica_resources.h"
 #include "runtime/check.h"
 #include "runtime/ring_queue.h"
 
@@ -151,6 +152,7 @@ class Progress {
     bool reading() const { return reading_; }
 
     PeerHealth health;
+    ReplicaResources resources;  // As in its last HeartbeatReply.
 
     // The configuration at this index leaves the peer out; it is told before it is dropped. 0: it is a member.
     void leave(uint64_t index, uint64_t now_us) {

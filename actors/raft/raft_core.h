@@ -110,6 +110,10 @@ class RaftCore {
     // Full: what room is left is for entries that free space or govern. Exhausted: for terms and votes.
     void on_disk_space(RaftInput input, bool full, bool exhausted);
     void on_disk_space(RaftInput input, bool full) { on_disk_space(input, full, full); }
+    // What this node has left. A follower passes it on to its leader.
+    void on_resources(RaftInput input, const pb::NodeResources& resources);
+    // Drops durable entries up to here from memory; peers that need them get them from the log.
+    void release_cache(uint64_t index) { cache_.drop_up_to(std::min(index, persisted_index_)); }
 
     enum class ProposeOutcome { kAccepted, kNotLeader, kTooMuchUncommitted, kTransferring, kDiskFull };
     struct Proposal {
@@ -193,6 +197,7 @@ class RaftCore {
     uint64_t owed_index() const { return is_up_to(owed_, {terms_.last_term(), terms_.last_index()}) ? 0 : owed_.index; }
     const std::string& transferring_to() const { return transfer_target_; }
     bool is_disk_full() const { return disk_full_; }
+    const ReplicaResources& resources() const { return resources_; }
     // Why this leader should take no entries but those that free space or govern: a sentence about the disks that have
     // no room for the log, this one's or too many others'. Empty: it may take all.
     std::string why_no_room() const;
@@ -325,6 +330,7 @@ class RaftCore {
     void fall_asleep();
     void wake_without(std::string_view lost);
     bool follows_to_sleep(const pb::Heartbeat& heartbeat);
+    void wake_leader();
 
     // Handing over (raft_transfer.cc)
     void on_timeout_now(std::string_view from, const pb::TimeoutNow& request);
@@ -360,6 +366,8 @@ class RaftCore {
     LogEnd owed_;                   // How far our log once reached, as a leader says who had it acknowledged.
     bool disk_full_ = false;
     bool disk_exhausted_ = false;
+    std::optional<pb::NodeResources> node_resources_;          // For the leader.
+    ReplicaResources resources_;                               // The same.
     std::pair<uint64_t, bool> noted_configuration_{0, false};  // Index, committed: as the last effects told.
 
     // Leader

@@ -101,6 +101,10 @@ void RaftNode::receive(Message message, Context& context) {
             return on_log_persisted(message->log_persisted(), context);
         case pb::Envelope::kLogSpace:
             return on_log_space(message->log_space(), context);
+        case pb::Envelope::kNodeResources:
+            return on_node_resources(message->node_resources(), context);
+        case pb::Envelope::kReleaseLogMemory:
+            return on_release_log_memory(context);
         case pb::Envelope::kLogRecords:
         case pb::Envelope::kReadIndexReply:
         case pb::Envelope::kSnapshotTaken:
@@ -119,6 +123,7 @@ void RaftNode::receive(Message message, Context& context) {
             return on_peer_down(message->peer_down(), context);
         case pb::Envelope::kTimerFired:
             if (message->timer_fired().tag() == kFactsTimer) return on_facts_timer(context);
+            if (message->timer_fired().tag() == kReclaimTimer) return on_reclaim_timer(context);
             return on_timer(context);
         case pb::Envelope::kClusterFacts:
             return on_cluster_facts(message, context);
@@ -135,6 +140,7 @@ void RaftNode::on_start_raft(const pb::StartRaft& start, Context& context) {
     SANDSTORE_CHECK(start_ != nullptr, "raft was started twice");
     start_->options = options_of(start);
     start_->options->feature_level = feature_level_;
+    resources_.start(start);
     metrics_.emplace(context.metrics());
     applier_.set_metrics(context.metrics());
     begin_when_ready(context);
@@ -200,7 +206,8 @@ void RaftNode::on_propose(Message message, Context& context) {
         const std::string why = core_->why_no_room();
         if (!why.empty()) return refuse_proposal(asker, pb::STATUS_ENOSPC, why, context);
     }
-    if (batch_bytes_ >= core_->room_for_proposals() && !planted("uncommitted-tail-unbounded")) {
+    const bool must_wait = !message->propose().on_full_disk() && outruns_a_replica(message.payload.size());
+    if ((must_wait || batch_bytes_ >= core_->room_for_proposals()) && !planted("uncommitted-tail-unbounded")) {
         return refuse_proposal(asker, pb::STATUS_RESOURCE_EXHAUSTED, "too many proposals are waiting to be committed",
                                context);
     }
@@ -256,10 +263,16 @@ void RaftNode::on_log_persisted(const pb::LogPersisted& persisted, Context& cont
 }
 
 void RaftNode::on_log_space(const pb::LogSpace& space, Context& context) {
-    if (space.full() && !disk_full_) context.warn("Disk full", {{"why", space.detail()}});
-    if (!space.full() && disk_full_) context.info("Disk has room again");
-    disk_full_ = space.full();
+    log_full_ = space.full();
     disk_exhausted_ = space.exhausted();
+    update_disk_space(space.detail(), context);
+}
+
+void RaftNode::update_disk_space(std::string_view why, Context& context) {
+    const bool full = log_full_ || no_snapshot_space_;
+    if (full && !disk_full_) context.warn("Disk full", {{"why", why}});
+    if (!full && disk_full_) context.info("Disk has room again");
+    disk_full_ = full;
     if (core_ == nullptr) return;  // It is told when it begins.
     core_->on_disk_space(input(context), disk_full_, disk_exhausted_);
     carry_out(context);
@@ -291,6 +304,8 @@ void RaftNode::on_log_answer(const Message& message, Context& context) {
 
 void RaftNode::on_applied(pb::Applied* applied, Context& context) {
     applier_.on_applied(*applied, context);
+    resources_.set_state_size(applied->size());
+    look_after_resources(context);
     proposals_.resolve(context, applied);
     metrics_->set_pending(proposals_.size());
     pump(context);
@@ -356,6 +371,7 @@ void RaftNode::carry_out(Context& context) {
     announce_condition(context);
     settle_requests(context);
     tell_hosts(false, context);
+    look_after_resources(context);
     pump(context);
     arm_tick(context);
 }

@@ -18,7 +18,8 @@
 //
 // It talks to the neighbours of its own instance: a node may hold several groups.
 // Files: raft_node.cc (start, peers, proposals, effects), raft_node_requests.cc (reads, operators, status),
-// raft_node_snapshots.cc, raft_node_hosts.cc (members without the log).
+// raft_node_snapshots.cc, raft_node_hosts.cc (members without the log), raft_node_resources.cc (memory and disk space:
+// NodeResources and ReleaseLogMemory from, GroupUsage to the ResourceMonitor; GroupLimits to FileService).
 #pragma once
 
 #include <map>
@@ -30,6 +31,7 @@
 #include <vector>
 
 #include "actors/raft/apply_pump.h"
+#include "actors/raft/group_resources.h"
 #include "actors/raft/proposal_table.h"
 #include "actors/raft/raft_core.h"
 #include "actors/raft/raft_metrics.h"
@@ -55,7 +57,7 @@ class RaftNode final : public Actor {
     bool is_restoring() const { return applier_.paused(); }
 
  private:
-    enum TimerTag : uint32_t { kTickTimer = 0, kFactsTimer = 1 };
+    enum TimerTag : uint32_t { kTickTimer = 0, kFactsTimer = 1, kReclaimTimer = 60 };
 
     void on_start_raft(const pb::StartRaft& start, Context& context);
     void on_log_recovered(const pb::LogRecovered& recovered, Context& context);
@@ -66,6 +68,7 @@ class RaftNode final : public Actor {
     void on_flush(Context& context);
     void on_log_persisted(const pb::LogPersisted& persisted, Context& context);
     void on_log_space(const pb::LogSpace& space, Context& context);
+    void update_disk_space(std::string_view why, Context& context);
     void on_answer(const Message& message, Context& context);
     void on_log_answer(const Message& message, Context& context);
     void on_applied(pb::Applied* applied, Context& context);
@@ -102,6 +105,19 @@ class RaftNode final : public Actor {
     pb::RoleChanged role_now() const;
     pb::ConfigurationChanged configuration_now() const;
     bool is_removed() const;
+
+    // raft_node_resources.cc
+    void on_node_resources(const pb::NodeResources& resources, Context& context);
+    void on_release_log_memory(Context& context);
+    void look_after_resources(Context& context);
+    uint64_t index_memory_bytes(uint64_t after_index, const Context& context) const;
+    bool outruns_a_replica(uint64_t proposal_bytes);
+    bool has_memory_for(const pb::SnapshotMeta& meta, Context& context);
+    bool is_snapshot_worthwhile() const;
+    bool can_drop_older_data() const;
+    void on_reclaim_timer(Context& context);
+    void on_newest_verified(const Message& message, Context& context);
+    void drop_older_data(Context& context);
 
     // raft_node_requests.cc
     void on_read_index(const Message& message, Context& context);
@@ -163,7 +179,9 @@ class RaftNode final : public Actor {
     };
     std::unique_ptr<Start> start_ = std::make_unique<Start>();  // Until all of it is there.
     std::optional<RaftMetrics> metrics_;                        // From StartRaft on.
-    bool disk_full_ = false;
+    bool log_full_ = false;                                     // As the log reports.
+    bool no_snapshot_space_ = false;                            // As the ResourceMonitor reports.
+    bool disk_full_ = false;                                    // Either of them.
     bool disk_exhausted_ = false;
     uint64_t relieved_at_us_ = 0;
     const uint32_t feature_level_;
@@ -194,6 +212,16 @@ class RaftNode final : public Actor {
     std::string facts_from_;       // and of whom. Empty: nobody leads, for all it knows.
     uint64_t facts_heard_us_ = 0;  // 0: they are its own.
     TimerId facts_timer_ = 0;
+
+    // Memory and disk space
+    GroupResources resources_;
+    uint64_t mean_proposal_bytes_ = 0;
+    uint64_t declined_index_ = 0;  // Of the last snapshot that was too large to install.
+    TimerId reclaim_timer_ = 0;
+    uint64_t reclaim_after_us_ = 0;  // No snapshot is taken for disk space before this time.
+    bool is_reclaiming_ = false;     // The last snapshot was taken for disk space, and older data is still there.
+    RequestId reclaim_verify_ = 0;
+    uint64_t verified_index_ = 0;  // Of the last snapshot that was read back for this purpose.
 
     // Operators' requests under way.
     struct PendingChange {

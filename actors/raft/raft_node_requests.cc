@@ -207,6 +207,7 @@ void RaftNode::on_status_request(const Message& message, Context& context) {
     status.set_snapshot_index(snapshot_index());
     status.set_removed(is_removed());
     status.set_disk_full(core_->is_disk_full());
+    if (core_->is_leader() && resources_.is_enabled()) *status.mutable_limits() = resources_.limits().message();
     status.set_disk_slow(core_->is_disk_slow(context.now_us()));
     status.set_transferring_to(core_->transferring_to());
     status.set_election_priority(core_->options().election_priority);

@@ -50,7 +50,8 @@ void RaftNode::consider_snapshot(Context& context) {
     if (core_->options().snapshot_log_bytes == 0 || take_request_ != 0 || save_request_ != 0 || applier_.paused())
         return;
     const uint64_t log_bytes = applier_.sent_bytes() - sent_bytes_at_snapshot_;
-    const bool relief = disk_full_ && context.now_us() - snapshot_began_us_ >= kReliefEveryUs &&
+    const bool is_unmanaged = disk_full_ && !core_->resources().disk_low;  // Otherwise see on_reclaim_timer().
+    const bool relief = is_unmanaged && context.now_us() - snapshot_began_us_ >= kReliefEveryUs &&
                         (log_can_shrink() || log_bytes >= kReliefLogBytes);
     if (relief && applier_.applied_index() > snapshot_index()) return take_snapshot(context);
     if (is_older_one_travelling(context.now_us())) return;
@@ -75,6 +76,7 @@ bool RaftNode::log_can_shrink() const {
 // When nobody writes, there is nothing for a second snapshot to hold that the first one does not: the leader sees to
 // that.
 void RaftNode::relieve_disk(Context& context) {
+    if (core_->resources().disk_low) return;
     consider_snapshot(context);
     const bool busy = take_request_ != 0 || save_request_ != 0 || applier_.applied_index() != snapshot_index();
     if (!core_->is_leader() || !log_can_shrink() || busy || snapshot_index() == 0) return;
@@ -92,6 +94,7 @@ void RaftNode::take_snapshot(Context& context) {
     snapshot_began_us_ = context.now_us();
     take_request_ =
         context.ask(neighbour(pb::ACTOR_STATE_MACHINE, context), message_of(pb::TakeSnapshot()), kAnswerTimeoutUs);
+    look_after_resources(context);
 }
 
 bool RaftNode::on_snapshot_answer(const Message& message, Context& context) {
@@ -102,6 +105,8 @@ bool RaftNode::on_snapshot_answer(const Message& message, Context& context) {
         on_snapshot_saved(message, context);
     } else if (request == restore_request_) {
         on_snapshot_restored(message, context);
+    } else if (request == reclaim_verify_) {
+        on_newest_verified(message, context);
     } else if (auto received = receiving_.extract(request); !received.empty()) {
         on_snapshot_received(message, received.mapped(), context);
     } else if (auto read = reads_for_transfers_.extract(request); !read.empty()) {
@@ -111,6 +116,7 @@ bool RaftNode::on_snapshot_answer(const Message& message, Context& context) {
     } else {
         return false;
     }
+    look_after_resources(context);
     return true;
 }
 
@@ -189,7 +195,7 @@ void RaftNode::on_install_snapshot(const Message& message, Context& context) {
     const pb::InstallSnapshot& request = message->install_snapshot();
     const bool wanted = core_->on_install_snapshot(input(context), message->from_node(), request);
     carry_out(context);
-    if (!wanted || receiving_.size() >= kPiecesBeingReceived) return;
+    if (!wanted || receiving_.size() >= kPiecesBeingReceived || !has_memory_for(request.meta(), context)) return;
     if (installing_index_ != request.meta().index()) {
         installing_index_ = request.meta().index();
         install_began_us_ = context.now_us();
@@ -249,6 +255,8 @@ void RaftNode::restore(const pb::SnapshotMeta& meta, Context& context) {
     restoring_ = meta;
     pb::RestoreSnapshot request;
     *request.mutable_meta() = meta;
+    const ReplicaResources& node = core_->resources();
+    request.set_discard_first(meta.file_bytes() > node.memory_room_bytes() / 2);
     restore_request_ =
         context.ask(neighbour(pb::ACTOR_STATE_MACHINE, context), message_of(std::move(request)), kWholeTimeoutUs);
 }
@@ -271,6 +279,7 @@ void RaftNode::on_snapshot_restored(const Message& message, Context& context) {
         context.info("snapshot restored", {{"index", restoring_.index()}});
     }
     end_install(context);
+    resources_.set_state_size(message->snapshot_restored().size());
     applier_.start(restoring_.index() - (planted("snapshot-entry-applied-again") ? 1 : 0));
     sent_bytes_at_snapshot_ = applier_.sent_bytes();
     pump(context);

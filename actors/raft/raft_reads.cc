@@ -74,6 +74,7 @@ void RaftCore::on_heartbeat(std::string_view from, const pb::Heartbeat& heartbea
     if (confirms) reply.set_round(heartbeat.round());
     reply.set_election_priority(options_.election_priority);
     reply.set_disk_full(disk_full_);
+    if (node_resources_) *reply.mutable_resources() = *node_resources_;
     reply.set_disk_slow(is_disk_slow(input_.now_us));
     // Without lease reads a node that restarts does not wait for what it may have promised.
     if (options_.lease_reads && confirms) reply.set_promise_us(options_.election_timeout_min_us);
@@ -109,6 +110,7 @@ void RaftCore::on_heartbeat_reply(std::string_view from, const pb::HeartbeatRepl
     }
     progress.health = {reply.election_priority(), reply.disk_full(), reply.disk_slow(), reply.waits_for_operator(),
                        feature_level_of(reply.feature_level())};
+    progress.resources = ReplicaResources::of(reply.resources());
     note_promise(progress, reply);
     confirm_reads();  // A new round may drop a peer that has left.
     found = peers_.find(from);

@@ -8,6 +8,10 @@
 
 namespace sandstore {
 
+namespace {
+constexpr uint64_t kCatchUpBatchBytesMin = uint64_t{256} << 10;
+}
+
 // --- Follower
 
 void RaftCore::on_append_entries(std::string_view from, const pb::AppendEntries& request, const Payload& payload) {
@@ -35,6 +39,10 @@ void RaftCore::on_append_entries(std::string_view from, const pb::AppendEntries&
     // What room is left is for terms and votes. The leader sends the entries again.
     const bool has_news = !records.empty() && !terms_.matches(last_of_request, records.back().term);
     if (disk_exhausted_ && has_news && last_of_request >= terms_.first_index()) return;
+    // The leader refuses writes for a full follower only while it can reach it. Catching up on more than the process
+    // can hold would end all of this node's groups, and no quorum waits for entries that are already committed.
+    const bool is_catching_up = request.leader_commit() >= last_of_request && payload.size() >= kCatchUpBatchBytesMin;
+    if (is_catching_up && has_news && resources_.exceeds_ceiling(resources_.memory_used_bytes)) return;
     adopt_records(records);
     // What the request proved, never our own longer log: it may hold what the leader does not have.
     const uint64_t match = planted("match-from-own-log") ? terms_.last_index() : std::max(last_of_request, compacted);
@@ -234,6 +242,7 @@ RaftCore::Peers::iterator RaftCore::answering(std::string_view from, uint64_t te
 void RaftCore::on_append_reply(std::string_view from, const pb::AppendReply& reply) {
     auto found = answering(from, reply.term());
     if (found == peers_.end()) return;
+    if (!reply.success() && sleep_round_ != 0) stir();  // See wake_leader().
     Progress& progress = found->second;
     if (reply.success()) {
         SANDSTORE_CHECK(reply.match_index() <= terms_.last_index() || planted("match-from-own-log"), from, " claims ",

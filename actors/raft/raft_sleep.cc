@@ -40,6 +40,15 @@ void RaftCore::stir() {
     send_heartbeats();
 }
 
+// A sleeping leader sends no heartbeats, so it would go on refusing or accepting writes by this follower's last
+// response. A rejection without a sequence number has no other effect, also on earlier releases.
+void RaftCore::wake_leader() {
+    if (!asleep_ || !follows()) return;
+    pb::AppendReply reply;
+    reply.set_term(term_);
+    send(leader_id_, message_of(std::move(reply)), Gate::kTerm);
+}
+
 // The leader's node is said to be gone, and with it hundreds of groups may have lost their leader: where all that are
 // left stood at the same time, some would split their votes again and again. So one stands first, when the others have
 // lost their patience with the old leader, too.

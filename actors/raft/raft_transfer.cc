@@ -20,9 +20,18 @@ constexpr uint64_t kSettledAfter = 2;
 void RaftCore::on_disk_space(RaftInput input, bool full, bool exhausted) {
     start_event(input);
     if (is_leader() && full != disk_full_) stir();
+    if (full != disk_full_) wake_leader();
     disk_full_ = full && !planted("full-disk-not-told");
     disk_exhausted_ = exhausted && disk_full_;
     if (!full && !writes_in_flight_.empty()) writes_in_flight_.front().since_us = input.now_us;
+    finish_event();
+}
+
+void RaftCore::on_resources(RaftInput input, const pb::NodeResources& resources) {
+    start_event(input);
+    if (resources.memory().full() != resources_.memory_full) wake_leader();
+    node_resources_ = resources;
+    resources_ = ReplicaResources::of(resources);
     finish_event();
 }
 

@@ -37,6 +37,9 @@ void StatusService::receive(Message message, Context& context) {
         case pb::Envelope::kRepairState:
             repair_state_ = std::move(*message->mutable_repair_state());
             return;
+        case pb::Envelope::kMemoryStatus:
+            memory_ = std::move(*message->mutable_memory_status());
+            return;
         case pb::Envelope::kMembershipChanged:
         case pb::Envelope::kStatusReply:
         case pb::Envelope::kSnapshotSaved:

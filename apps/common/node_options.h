@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -62,6 +63,9 @@ struct NodeOptions {
     uint64_t vacuum_bytes_per_s = 64 << 20;  // How fast at most. 0: as fast as it goes.
     uint64_t scrub_bytes_per_s = 1 << 20;    // How fast all chunks are verified in the background. 0: they are not.
     bool chunks_on_disk = true;
+
+    std::optional<uint64_t> state_memory_bytes;      // Absent: derived from the system's limits. 0: no limit.
+    std::optional<uint64_t> s3_inline_memory_bytes;  // Absent: no limit on this node.
 
     uint32_t copies = 3;  // Of each chunk; of as many nodes as there are when they are fewer.
     pb::PlacementStrategy placement = pb::PLACEMENT_LOAD;

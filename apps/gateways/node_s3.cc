@@ -29,9 +29,8 @@ DEFINE_string(s3_domain, "",
               "domain for virtual-hosted-style requests (BUCKET.DOMAIN); path-style requests always work");
 DEFINE_string(s3_inline_size, "4KiB",
               "objects up to this size are stored inline: one round trip and one fsync, and kept in memory");
-DEFINE_string(
-    s3_inline_memory, "256MiB",
-    "once the rows of the buckets in use take about this much memory, inline only objects of up to 256 bytes");
+DEFINE_string(s3_inline_memory, "256MiB",
+              "once the rows of all buckets on this node reach this size, inline only objects of up to 256 bytes");
 DEFINE_string(s3_reclaim_delay, "10m", "how long overwritten and deleted content is kept for downloads in progress");
 DEFINE_string(s3_day, "24h", "for tests only: length of a day in lifecycle rules");
 
@@ -124,6 +123,12 @@ struct Doors {
 std::vector<std::string_view> s3_flags() {
     return {"s3_listen",      "s3_advertise",     "s3_region",        "s3_domain", "s3_cache",
             "s3_inline_size", "s3_inline_memory", "s3_reclaim_delay", "s3_day"};
+}
+
+// A node without S3 does not impose the default on gateways that were given a higher limit.
+void read_s3_flags(NodeOptions* options) {
+    if (FLAGS_s3_listen.empty() && flag_source("s3_inline_memory") == "default") return;
+    options->s3_inline_memory_bytes = parse_size(FLAGS_s3_inline_memory);
 }
 
 std::string problem_with_s3_flags() {

@@ -20,6 +20,11 @@ namespace sandstore {
 
 namespace {
 
+void read_node_flags(NodeOptions* options) {
+    read_gate_flags(options);
+    read_s3_flags(options);
+}
+
 std::string check_node(const NodeOptions& options) {
     std::string error = problem_with_gate_flags();
     if (error.empty()) error = problem_with_s3_flags();
@@ -69,7 +74,7 @@ const Module& tls_module() {
         .option = "TLS",
         .value = "on",
         .node_flags = node_flags(),
-        .read_flags = read_gate_flags,
+        .read_flags = read_node_flags,
         .check = check_node,
         .gates = make_gates,
         .open_doors = open_doors,

@@ -16,6 +16,7 @@
 #include "actors/cluster/bootstrap.h"
 #include "actors/cluster/member_record.h"
 #include "actors/frontend/file_service.h"
+#include "actors/frontend/resource_monitor.h"
 #include "actors/groups/balancer.h"
 #include "actors/groups/group_host.h"
 #include "actors/log/group_logs.h"
@@ -31,6 +32,7 @@
 #include "apps/common/modules.h"
 #include "apps/node/debug_faults.h"
 #include "apps/node/encrypt_directory.h"
+#include "apps/node/memory_limit.h"
 #include "net/figures_sampler.h"
 #include "net/transport.h"
 #include "runtime/descriptors.h"
@@ -97,6 +99,7 @@ struct Node::Parts {
     std::unique_ptr<HttpServer> http;
     std::shared_ptr<void> s3;
     std::unique_ptr<FiguresSampler> sampler;
+    std::unique_ptr<MemoryLimitWatcher> memory_limit;
     EventPtr on_terminate;
     EventPtr on_interrupt;
     EventPtr on_hang_up;
@@ -126,6 +129,7 @@ void add_actors(Dispatcher& dispatcher) {
     add(pb::ACTOR_STATUS, static_cast<StatusService*>(nullptr));
     add(pb::ACTOR_GROUPS, static_cast<GroupHost*>(nullptr));
     add(pb::ACTOR_BALANCER, static_cast<Balancer*>(nullptr));
+    add(pb::ACTOR_RESOURCES, static_cast<ResourceMonitor*>(nullptr));
     add(pb::ACTOR_GROUP_LOGS, static_cast<GroupLogs*>(nullptr));
     dispatcher.add_actor({GroupLogs::kOwnLog, [] { return std::make_unique<LogStore>(); }});
 }
@@ -145,7 +149,17 @@ pb::StartRaft raft_configuration(const NodeOptions& options) {
     start.set_cache_bytes(options.log_cache_bytes);
     start.set_snapshot_log_bytes(options.snapshot_log_bytes);
     start.set_snapshot_piece_bytes(options.snapshot_piece_bytes);
+    start.set_reports_usage(true);
     return start;
+}
+
+// Without the memory limit, which MemoryLimitWatcher adds.
+pb::ResourceLimits resource_limits(const NodeOptions& options) {
+    pb::ResourceLimits limits;
+    if (options.s3_inline_memory_bytes) limits.set_inline_limit_bytes(*options.s3_inline_memory_bytes);
+    if (options.chunks_on_disk) limits.set_disk_reserve_bytes(options.disk_reserve_bytes);
+    limits.set_segment_bytes(options.segment_bytes);
+    return limits;
 }
 
 // What Bootstrap holds back until it knows the cluster.
@@ -308,6 +322,8 @@ std::string Node::start() {
     } catch (const std::runtime_error& problem) {
         return problem.what();
     }
+    parts_->memory_limit = std::make_unique<MemoryLimitWatcher>(runtime.base(), dispatcher, options_.state_memory_bytes,
+                                                                resource_limits(options_));
     send_configuration(dispatcher, options_);
     send_start(dispatcher, options_);
     for (const Module* module : modules()) {

@@ -47,6 +47,9 @@ DEFINE_string(inline_size, "4KiB",
               "writes up to this size are stored inline in the Raft log, which saves a round trip; 0: never inline");
 DEFINE_string(memory_budget, "256MiB",
               "memory limit for client traffic: partly received requests, writes in flight and unread responses");
+DEFINE_string(state_memory, "auto",
+              "memory limit for replicated state (metadata, rows, inline content); auto: derive it from the cgroup, "
+              "resource limits and physical memory; 0: no limit");
 DEFINE_string(code_after, "1h",
               "how long a file must be unmodified before erasure coding is applied (see `fs setcoding`)");
 DEFINE_string(range_size, "512MiB", "split a table's key range when its rows exceed this size; 0: no size limit");
@@ -93,6 +96,11 @@ const FlagRule kScrubRateRule("scrub_rate", size_between(0, uint64_t{1} << 40));
 const FlagRule kChunkSizeRule("chunk_size", size_between(64 << 10, kChunkBytesStored));
 const FlagRule kInlineSizeRule("inline_size", size_between(0, kInlineExtentBytesMax));
 const FlagRule kMemoryBudgetRule("memory_budget", size_between(64 << 20, uint64_t{1} << 40));
+const FlagRule kStateMemoryRule("state_memory", {"auto, 0, or a size of at least 1MiB", [](std::string_view text) {
+                                                     const std::optional<uint64_t> bytes = parse_size(text);
+                                                     return text == "auto" ||
+                                                            (bytes && (*bytes == 0 || *bytes >= 1 << 20));
+                                                 }});
 const FlagRule kCodeAfterRule("code_after", duration_between(0, 365 * 86'400'000'000));
 const FlagRule kRangeSizeRule("range_size", size_between(0, uint64_t{1} << 40));
 const FlagRule kRepairIntervalRule("repair_interval", duration_between(100'000, 600'000'000));
@@ -126,7 +134,7 @@ const CommandSpec& spec() {
                    group("Storage", {&chunk_store_module()},
                          {"snapshot_log_size", "disk_reserve", "chunk_size", "inline_size", "volume_size",
                           "vacuum_garbage", "vacuum_rate", "scrub_rate", "code_after", "range_size", "range_rows",
-                          "repair_interval", "repair_delay", "repair_rate", "memory_budget", "spin"}),
+                          "repair_interval", "repair_delay", "repair_rate", "memory_budget", "state_memory", "spin"}),
                    group("Logging", {&communicator_module(), &trace_module()},
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},
@@ -161,6 +169,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.vacuum_bytes_per_s = parse_size(FLAGS_vacuum_rate).value();
     options.scrub_bytes_per_s = parse_size(FLAGS_scrub_rate).value();
     options.memory_budget_bytes = parse_size(FLAGS_memory_budget).value();
+    if (FLAGS_state_memory != "auto") options.state_memory_bytes = parse_size(FLAGS_state_memory);
     options.spin_us = parse_duration_us(FLAGS_spin).value();
     options.code_after_us = parse_duration_us(FLAGS_code_after).value();
     options.repair_interval_us = parse_duration_us(FLAGS_repair_interval).value();

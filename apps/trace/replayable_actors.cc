@@ -4,6 +4,7 @@
 #include "actors/chunk/repairer.h"
 #include "actors/cluster/bootstrap.h"
 #include "actors/frontend/file_service.h"
+#include "actors/frontend/resource_monitor.h"
 #include "actors/groups/balancer.h"
 #include "actors/groups/group_host.h"
 #include "actors/log/group_logs.h"
@@ -41,6 +42,7 @@ const std::map<std::string, ReplayableActor>& replayable_actors() {
             {"LogStore", pb::ACTOR_LOG, make<LogStore>},
             {"Mover", pb::ACTOR_MOVER, make<Mover>},
             {"Repairer", pb::ACTOR_REPAIRER, make<Repairer>},
+            {"ResourceMonitor", pb::ACTOR_RESOURCES, make<ResourceMonitor>},
             {"SnapshotStore", pb::ACTOR_SNAPSHOTS, make<SnapshotStore>},
             {"StateMachine", pb::ACTOR_STATE_MACHINE, make_file_state_machine},
             {"StatusService", pb::ACTOR_STATUS, make<StatusService>},

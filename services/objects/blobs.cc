@@ -86,16 +86,31 @@ Task<> BlobWriter::attach(pb::ChangeObject* step) {
         object->set_data(piece_);
     } else if (size() != 0) {
         pb::ObjectPart* part = object != nullptr ? object->add_parts() : step->mutable_put_part()->mutable_part();
-        part->set_size(size());
-        part->set_blob(id_);
-        co_await store_piece();
-        co_await await_stored();
+        co_await store_as(part);
     }
+}
+
+Task<> BlobWriter::store_as(pb::ObjectPart* part) {
+    part->set_size(size());
+    part->set_blob(id_);
+    co_await store_piece();
+    co_await await_stored();
+}
+
+Task<> BlobWriter::move_to_blob(pb::ChangeObject* step) {
+    if (step->put().object().data().size() <= kAlwaysInlineBytes) co_return;
+    pb::ObjectVersion* object = step->mutable_put()->mutable_object();
+    object->clear_data();
+    co_await store_as(object->add_parts());
 }
 
 Task<pb::ObjectChanged> BlobWriter::commit(pb::ChangeObject step) {
     co_await attach(&step);
-    const pb::ObjectChanged changed = co_await store_.change(bucket_, key_, std::move(step));
+    pb::ObjectChanged changed = co_await store_.change(bucket_, key_, step);
+    if (changed.refusal() == pb::REFUSAL_INLINE_FULL) {
+        co_await move_to_blob(&step);
+        changed = co_await store_.change(bucket_, key_, std::move(step));
+    }
     demand(changed.refusal());
     note_committed();
     co_return changed;

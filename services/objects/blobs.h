@@ -20,9 +20,12 @@ class BlobWriter {
     Task<pb::ObjectChanged> commit(pb::ChangeObject step);
     // The same in two halves, for who sends the step along with others in between.
     Task<> attach(pb::ChangeObject* step);
+    // After REFUSAL_INLINE_FULL: moves the content that attach() put into `step` to a blob, unless it is tiny.
+    Task<> move_to_blob(pb::ChangeObject* step);
     void note_committed() { reserved_us_.reset(); }
 
  private:
+    Task<> store_as(pb::ObjectPart* part);
     Task<> keep_reserved();
     Task<> store_piece();
     Task<> await_stored();

@@ -11,7 +11,6 @@ namespace {
 
 constexpr int kAttempts = 8;  // Of a writer and a deletion that keep getting in each other's way.
 constexpr uint64_t kRetentionDayUs = 86'400'000'000;
-constexpr uint64_t kAlwaysInlineBytes = 256;  // A blob takes more memory than that.
 constexpr uint64_t kPutsPerMeasure = 251;
 constexpr uint64_t kRepairEveryUs = 10'000'000;  // At most.
 constexpr size_t kPieceBytesMin = 128 << 10;

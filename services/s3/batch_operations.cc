@@ -95,7 +95,14 @@ Task<Json::Value> change_all(Call& call, const std::vector<BatchItem>& items) {
         writers.push_back(writer);
     }
     const std::string lowest = std::ranges::min_element(items, {}, &BatchItem::key)->key;
-    const pb::ObjectChanged changed = co_await call.store.change(call.bucket, lowest, all);
+    pb::ObjectChanged changed = co_await call.store.change(call.bucket, lowest, all);
+    if (changed.refusal() == pb::REFUSAL_INLINE_FULL) {
+        auto writer = writers.begin();
+        for (pb::ChangeObject& step : steps) {
+            if (step.has_put()) co_await (*writer++)->move_to_blob(&step);
+        }
+        changed = co_await call.store.change(call.bucket, lowest, all);
+    }
     call.request.key = steps[changed.steps_size() - 1].key();
     demand(changed.refusal());
     for (BlobWriter* writer : writers) writer->note_committed();

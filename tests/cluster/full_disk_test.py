@@ -172,6 +172,24 @@ class FullDisk(ClusterTest):
             with open(f"{mounted}/{name}", "rb") as file:
                 self.assertEqual(file.read(), content, name)
 
+    def test_rows_and_tables_can_be_deleted_from_a_full_disk_and_their_space_returns(self):
+        cluster = self.small_disks(disk_mib=126)
+        cluster.await_feature_level(10)
+
+        def kv(*words):
+            return cluster.sandstore("kv", *words)
+        self.assertEqual(kv("put", "--table=other", "key", "value").returncode, 0)
+        value, rows = "v" * 130_000, 0
+        while (done := kv("put", f"row{rows:03}", value)).returncode == 0:
+            rows += 1
+        self.assertIn(b"No space left", done.stderr)
+        for words in (["del", "row000"], ["drop", "other"], ["del", "row", f"row{rows // 2:03}"]):
+            done = kv(*words)
+            self.assertEqual(done.returncode, 0, done.stderr)
+        wait_until("no disk is full", lambda: not any(node["disk_full"] for node in cluster.status()["nodes"]))
+        wait_until("writes resume", lambda: kv("put", "again", value).returncode == 0)
+        self.assertEqual(kv("get", f"row{rows - 1:03}").stdout.decode().strip(), value)
+
     def test_nodes_start_again_on_full_disks(self):
         cluster = self.small_disks()
         contents, _ = self.fill(cluster)

@@ -8,6 +8,7 @@
 #include "actors/cluster/bootstrap.h"
 #include "actors/etcd/etcd_poller.h"
 #include "actors/frontend/file_service.h"
+#include "actors/frontend/resource_monitor.h"
 #include "actors/groups/balancer.h"
 #include "actors/groups/group_actors.h"
 #include "actors/groups/group_host.h"
@@ -46,6 +47,18 @@ struct SimCluster::Ports {
 namespace {
 
 constexpr uint64_t kDiskReserveBytes = 64 * 1024;
+
+pb::ResourceLimits resource_limits_of(const std::string& id, const SimOptions& options) {
+    pb::ResourceLimits limits;
+    if (const auto limit = options.memory_limits.find(id); limit != options.memory_limits.end()) {
+        limits.set_memory_limit_bytes(limit->second);
+        limits.set_memory_ceiling_bytes(2 * limit->second);
+    }
+    limits.set_memory_limit_source("--state-memory");
+    limits.set_disk_reserve_bytes(kDiskReserveBytes);
+    limits.set_segment_bytes(options.segment_bytes);
+    return limits;
+}
 
 template <typename SomeActor>
 void add(Dispatcher& dispatcher, pb::ActorKind kind, bool restartable = false) {
@@ -186,6 +199,7 @@ void SimCluster::start(const std::string& id) {
     add<GroupHost>(dispatcher, pb::ACTOR_GROUPS);
     add<Balancer>(dispatcher, pb::ACTOR_BALANCER);
     add<GroupLogs>(dispatcher, pb::ACTOR_GROUP_LOGS);
+    if (options_.monitors_resources) add<ResourceMonitor>(dispatcher, pb::ACTOR_RESOURCES);
     dispatcher.add_actor({GroupLogs::kOwnLog, [] { return std::make_unique<LogStore>(); }});
     ports_[id]->groups = std::make_unique<GroupActors>(
         dispatcher, [level] { return std::make_unique<RaftNode>(level); }, look_at_raft);
@@ -207,6 +221,9 @@ void SimCluster::start(const std::string& id) {
     snapshot_conduct_.node_started(id);
     watch(dispatcher, id);
     post_start_messages(dispatcher, id);
+    if (options_.monitors_resources) {
+        dispatcher.send(pb::ACTOR_RESOURCES, message_of(resource_limits_of(id, options_)));
+    }
 }
 
 // Of the program that this start of the node runs. What else an older program lacks is not imitated.
@@ -241,6 +258,7 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     }
     raft.set_uncommitted_bytes_max(own(id, options_.uncommitted_bytes_max));
     raft.set_lease_reads(options_.lease_reads);
+    raft.set_reports_usage(options_.monitors_resources);
     raft.set_snapshot_log_bytes(own(id, options_.snapshot_log_bytes));
     raft.set_snapshot_piece_bytes(own(id, options_.snapshot_piece_bytes));
     pb::StartStateMachine state;

@@ -74,6 +74,8 @@ struct SimOptions {
     bool older = false;             // Half of the first members know feature level 1 only, until their first restart.
     uint64_t mailbox_messages = 0;  // That wait for an actor of a node at most; 0: the dispatcher's own default.
     bool varied = false;            // Nodes have sizes of their own, up to four times these.
+    bool monitors_resources = false;                // Nodes run a ResourceMonitor,
+    std::map<std::string, uint64_t> memory_limits;  // with this limit, by node, and a ceiling of twice as much.
 };
 
 class SimCluster {

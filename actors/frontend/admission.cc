@@ -1,0 +1,189 @@
+#include "actors/frontend/admission.h"
+
+#include <algorithm>
+
+#include "actors/objects/object_keys.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+namespace {
+
+// Other groups on the node use up the same room for inline content at the same time.
+constexpr uint64_t kInlineShareInFlight = 4;
+constexpr uint64_t kMemoryPerRowByte = 4;  // For rows so small that the overhead dominates.
+
+// What a mutation does to the size of the state.
+enum class Effect {
+    kFrees,       // It deletes, or serves deletes and reads within a fixed limit. Always accepted.
+    kMayAdd,      // A delete that can add a record, as a delete marker does.
+    kKeepsSize,   // Needs log space, but no memory to speak of.
+    kAddsInodes,  // Creates or empties a file, and needs no log space for content.
+    kGrows,
+};
+
+Effect effect_of(const pb::ChangeObject& step) {
+    switch (step.step_case()) {
+        case pb::ChangeObject::kRemove: {
+            const bool adds_marker =
+                step.remove().version() == kCurrentVersion && step.versioning() != pb::VERSIONING_OFF;
+            return adds_marker ? Effect::kMayAdd : Effect::kFrees;
+        }
+        case pb::ChangeObject::kAbortUpload:
+        case pb::ChangeObject::kRenew:
+        case pb::ChangeObject::kRelease:
+        case pb::ChangeObject::kForget:
+        case pb::ChangeObject::kSeal:  // The first step of deleting a bucket.
+            return Effect::kFrees;
+        case pb::ChangeObject::kAmend:  // A legal hold or a retention period may have to be lifted before a delete.
+            return step.amend().tags().tags().empty() ? Effect::kFrees : Effect::kGrows;
+        case pb::ChangeObject::kPut:  // Completing an upload replaces the rows of its parts.
+            return step.put().object().upload() != 0 ? Effect::kKeepsSize : Effect::kGrows;
+        case pb::ChangeObject::kBatch: {
+            Effect effect = Effect::kFrees;
+            for (const pb::ChangeObject& one : step.batch().steps()) effect = std::max(effect, effect_of(one));
+            return effect;
+        }
+        default:
+            return Effect::kGrows;
+    }
+}
+
+// A node deletes a bucket by first marking its row, with a compare-and-swap. The same update sets a lifecycle rule or
+// lifts a policy, which may be how the objects get deleted.
+bool replaces_one_row(const pb::ChangeRows& rows) {
+    return rows.changes_size() == 1 && rows.conditions_size() == 1 && rows.conditions(0).version() != 0 &&
+           rows.conditions(0).key() == rows.changes(0).put().key();
+}
+
+Effect effect_of(const pb::ChangeRows& rows, bool from_node) {
+    const bool only_removes = std::ranges::none_of(rows.changes(), &pb::ChangeRows::Change::has_put);
+    return only_removes || (from_node && replaces_one_row(rows)) ? Effect::kFrees : Effect::kGrows;
+}
+
+Effect effect_of(const pb::Mutation& mutation, bool from_node) {
+    switch (mutation.operation_case()) {
+        case pb::Mutation::kOpenSession:
+        case pb::Mutation::kCloseSession:
+        case pb::Mutation::kRemoveFile:
+        case pb::Mutation::kRemoveDirectory:
+        case pb::Mutation::kRemoveTree:
+        case pb::Mutation::kRemoveTable:
+        case pb::Mutation::kHoldChunks:
+        case pb::Mutation::kReleaseHold:
+        case pb::Mutation::kEndLease:
+        case pb::Mutation::kAbandonChunks:
+        case pb::Mutation::kStartJob:
+        case pb::Mutation::kEndJob:
+        case pb::Mutation::kKeepFiles:
+        case pb::Mutation::kLockFile:
+        case pb::Mutation::kChangeIdentities:  // A key must be removable at any time.
+        case pb::Mutation::kChangeGroup:       // Replicas must be able to leave a full node.
+        case pb::Mutation::kRecoverGroup:
+        case pb::Mutation::kMergeGroup:  // Once begun: nobody can read the rows before it is done.
+        case pb::Mutation::kCloseRows:
+        case pb::Mutation::kTakeRows:
+            return Effect::kFrees;
+        case pb::Mutation::kRename:
+        case pb::Mutation::kPublishFile:
+        case pb::Mutation::kReplaceExtents:
+            return Effect::kKeepsSize;
+        case pb::Mutation::kChangeObject:
+            return effect_of(mutation.change_object());
+        case pb::Mutation::kChangeRows:
+            return effect_of(mutation.change_rows(), from_node);
+        case pb::Mutation::kLeaseRows:  // A refused renewal would delete the lease's rows.
+            return mutation.lease_rows().lease_id() != 0 ? Effect::kFrees : Effect::kGrows;
+        case pb::Mutation::kLeaseFile:
+            return mutation.lease_file().upload() ? Effect::kGrows : Effect::kFrees;
+        case pb::Mutation::kSetAttributes:
+            return mutation.set_attributes().has_size() ? Effect::kFrees : Effect::kKeepsSize;
+        case pb::Mutation::kSetExtendedAttribute:
+            return mutation.set_extended_attribute().has_value() ? Effect::kGrows : Effect::kFrees;
+        case pb::Mutation::kChangeRange:  // A hole may cut an extent in two.
+            return mutation.change_range().change() == pb::RANGE_PUNCH ? Effect::kMayAdd : Effect::kKeepsSize;
+        case pb::Mutation::kCommitExtents:
+            if (!mutation.commit_extents().extents().empty()) return Effect::kGrows;
+            return mutation.commit_extents().create() ? Effect::kAddsInodes : Effect::kFrees;
+        default:
+            return Effect::kGrows;
+    }
+}
+
+uint64_t inline_bytes_of(const pb::ChangeObject& step) {
+    const uint64_t own = step.put().object().data().size();
+    uint64_t bytes = own > kAlwaysInlineBytes ? own : 0;
+    for (const pb::ChangeObject& one : step.batch().steps()) bytes += inline_bytes_of(one);
+    return bytes;
+}
+
+uint64_t room_of(const pb::MemoryStatus& memory) {
+    return memory.limit_bytes() - std::min(memory.limit_bytes(), memory.used_bytes());
+}
+
+std::string in_mebibytes(uint64_t bytes) {
+    return str_format("%.1f MiB", static_cast<double>(bytes) / (1 << 20));
+}
+
+}  // namespace
+
+bool may_go_on_full_disk(const pb::Mutation& mutation, bool from_node) {
+    const Effect effect = effect_of(mutation, from_node);
+    return mutation.filler().empty() && effect != Effect::kKeepsSize && effect != Effect::kGrows;
+}
+
+bool has_room_to_split(const pb::GroupLimits& limits) {
+    return !limits.disk_low() && !limits.memory().full();
+}
+
+// The closed range keeps its rows for ten minutes, and no delete reaches them. So merges leave a quarter free.
+bool has_room_to_merge(const pb::GroupLimits& limits, uint64_t row_bytes) {
+    const pb::MemoryStatus& memory = limits.memory();
+    const bool has_memory =
+        memory.limit_bytes() == 0 || room_of(memory) > memory.limit_bytes() / 4 + row_bytes * kMemoryPerRowByte;
+    return has_memory && !limits.disk_low();
+}
+
+std::string Admission::why_refused(const pb::Mutation& mutation, bool from_node) const {
+    const pb::MemoryStatus& memory = limits_.memory();
+    if (!memory.full()) return "";
+    const Effect effect = effect_of(mutation, from_node);
+    const bool is_far_over = memory.used_bytes() > memory.limit_bytes() + memory.limit_bytes() / 4;
+    if (effect == Effect::kFrees || effect == Effect::kKeepsSize || (effect == Effect::kMayAdd && !is_far_over)) {
+        return "";
+    }
+    return str_cat(limits_.node_id(), " has reached its memory limit for replicated state (",
+                   in_mebibytes(memory.used_bytes()), " used, limit ", in_mebibytes(memory.limit_bytes()),
+                   "). Delete data, or give the node more memory (--state-memory)");
+}
+
+Admission::Claim Admission::add_limits(uint32_t feature_level, pb::Command* command) {
+    Claim claim;
+    if (feature_level < kAdmissionLevel) return claim;
+    const pb::Mutation& mutation = command->mutation();
+    if (mutation.has_change_rows() || mutation.has_lease_rows()) {
+        command->set_history_bytes_max(limits_.history_bytes_max());
+    }
+    if ((mutation.has_copy_tree() || mutation.has_snapshot_directory()) && limits_.memory().limit_bytes() != 0) {
+        // Concurrent copies get a half, a sixth, a twelfth and so on of the room, after the first one's whole.
+        const uint64_t share = std::max<uint64_t>(1, copies_in_flight_ * (copies_in_flight_ + 1));
+        command->set_memory_room_bytes(room_of(limits_.memory()) / share);
+        claim.is_copy = true;
+        ++copies_in_flight_;
+    }
+    const uint64_t bytes = limits_.has_inline_room_bytes() ? inline_bytes_of(mutation.change_object()) : 0;
+    if (bytes != 0 && inline_bytes_in_flight_ + bytes > limits_.inline_room_bytes() / kInlineShareInFlight) {
+        command->set_inline_full(true);
+    } else {
+        claim.inline_bytes = bytes;
+        inline_bytes_in_flight_ += bytes;
+    }
+    return claim;
+}
+
+void Admission::release(const Claim& claim) {
+    inline_bytes_in_flight_ -= claim.inline_bytes;
+    copies_in_flight_ -= claim.is_copy ? 1 : 0;
+}
+
+}  // namespace sandstore

@@ -1,0 +1,199 @@
+#include "actors/frontend/resource_monitor.h"
+
+#include <algorithm>
+
+#include "actors/log/disk_reserve.h"
+#include "actors/raft/replica_resources.h"
+#include "runtime/message_of.h"
+#include "runtime/metrics.h"
+
+namespace sandstore {
+
+namespace {
+
+constexpr uint64_t kWholePercent = 100;
+constexpr uint64_t kBroadcastShareOfLimit = 32;  // Smaller changes are not worth a message to every group.
+constexpr uint64_t kInlineMarginShare = 16;      // Covers what the groups and their leaders do not know yet.
+constexpr uint64_t kReleaseIntervalUs = 10'000;
+constexpr uint64_t kFreeSpaceTimeoutUs = 300'000'000;
+constexpr uint64_t kDiskChecksPerSegment = 16;  // While the state grows.
+constexpr uint64_t kSnapshotMarginShare = 8;    // Snapshot sizes are estimates.
+
+uint64_t saturating_difference(uint64_t from, uint64_t less) {
+    return from - std::min(from, less);
+}
+
+bool differ_noticeably(uint64_t a, uint64_t b, uint64_t limit) {
+    return a != b && std::max(a, b) - std::min(a, b) >= limit / kBroadcastShareOfLimit;
+}
+
+}  // namespace
+
+void ResourceMonitor::receive(Message message, Context& context) {
+    if (!message->from_node().empty()) return context.unexpected(message);
+    switch (message->body_case()) {
+        case pb::Envelope::kResourceLimits:
+            return on_resource_limits(message->resource_limits(), context);
+        case pb::Envelope::kGroupUsage:
+            return on_group_usage(message->group_usage(), context);
+        case pb::Envelope::kDiskReply:
+            disk_request_ = 0;
+            return on_disk_reply(message->disk_reply(), context);
+        case pb::Envelope::kRequestFailed:  // The timer asks again.
+            disk_request_ = 0;
+            return;
+        case pb::Envelope::kTimerFired:
+            disk_timer_ = context.arm_timer(kDiskCheckIntervalUs, 0);
+            return ask_free_space(context);
+        default:
+            return context.unexpected(message);
+    }
+}
+
+void ResourceMonitor::on_resource_limits(const pb::ResourceLimits& limits, Context& context) {
+    limits_ = limits;
+    if (disk_timer_ == 0 && limits.disk_reserve_bytes() != 0) disk_timer_ = context.arm_timer(0, 0);
+    judge_memory(context);
+}
+
+void ResourceMonitor::on_group_usage(const pb::GroupUsage& usage, Context& context) {
+    const auto [found, is_new] = replicas_.try_emplace(usage.group());
+    const Replica before = found->second;
+    Replica now;
+    if (!usage.ended()) {
+        now = {usage.state().memory_bytes() + kReplicaBytes,
+               usage.log_memory_bytes(),
+               usage.holds_objects() ? usage.state().row_bytes() : 0,
+               usage.state().snapshot_bytes(),
+               usage.saved_snapshot_bytes(),
+               usage.saving()};
+    }
+    total_.memory_bytes += now.memory_bytes - before.memory_bytes;
+    total_.log_memory_bytes += now.log_memory_bytes - before.log_memory_bytes;
+    total_.object_row_bytes += now.object_row_bytes - before.object_row_bytes;
+    total_.snapshot_bytes += now.snapshot_bytes - before.snapshot_bytes;
+    found->second = now;
+    if (usage.ended()) {
+        replicas_.erase(found);
+    } else if (is_new) {
+        context.send({pb::ACTOR_RAFT, usage.group()}, message_of(pb::NodeResources(broadcast_)));
+    }
+    judge_memory(context);
+    release_log_memory(context);
+    const uint64_t growth = saturating_difference(total_.snapshot_bytes, snapshot_bytes_at_check_);
+    if (growth > limits_.segment_bytes() / kDiskChecksPerSegment) ask_free_space(context);
+}
+
+// --- Memory
+
+void ResourceMonitor::judge_memory(Context& context) {
+    const uint64_t used = total_.memory_bytes;
+    const uint64_t limit = limits_.memory_limit_bytes();
+    pb::MemoryStatus& memory = *current_.mutable_memory();
+    const bool was_full = memory.full();
+    const bool full = limit != 0 && used >= limit / kWholePercent * (was_full ? kResumePercent : kFullPercent);
+    if (full && !was_full) {
+        context.warn("Memory limit reached; refusing writes that grow the replicated state",
+                     {{"used_bytes", used}, {"limit_bytes", limit}, {"limit_from", limits_.memory_limit_source()}});
+    } else if (was_full && !full) {
+        context.info("Memory is available again", {{"used_bytes", used}, {"limit_bytes", limit}});
+    }
+    memory.set_used_bytes(used);
+    memory.set_limit_bytes(limit);
+    memory.set_full(full);
+    current_.set_memory_ceiling_bytes(limits_.memory_ceiling_bytes());
+    if (limits_.has_inline_limit_bytes()) {
+        const uint64_t usable = limits_.inline_limit_bytes() - limits_.inline_limit_bytes() / kInlineMarginShare;
+        current_.set_inline_room_bytes(saturating_difference(usable, total_.object_row_bytes));
+    }
+
+    if (used_gauge_ == nullptr) {
+        MetricsRegistry& metrics = context.metrics();
+        used_gauge_ = &metrics.gauge("sandstore_state_memory_bytes",
+                                     "Estimated memory that the replicated state of all groups takes on this node.");
+        limit_gauge_ = &metrics.gauge("sandstore_state_memory_limit_bytes",
+                                      "Memory limit for replicated state on this node; 0: none.");
+        full_gauge_ = &metrics.gauge("sandstore_state_memory_full",
+                                     "Whether writes that grow the state are refused because of this node's limit.");
+    }
+    used_gauge_->set(static_cast<double>(used));
+    limit_gauge_->set(static_cast<double>(limit));
+    full_gauge_->set(full ? 1 : 0);
+    pb::MemoryStatus status = memory;
+    status.set_limit_source(limits_.memory_limit_source());
+    context.send(pb::ACTOR_STATUS, message_of(std::move(status)));
+    broadcast_if_news(context);
+}
+
+// If every group that is asked releases all it has, at most half the budget remains in use.
+void ResourceMonitor::release_log_memory(Context& context) {
+    const uint64_t budget = limits_.memory_limit_bytes() / kLogShareOfLimit;
+    if (budget == 0 || total_.log_memory_bytes <= budget || context.now_us() < release_after_us_) return;
+    release_after_us_ = context.now_us() + kReleaseIntervalUs;
+    for (const auto& [group, replica] : replicas_) {
+        if (replica.log_memory_bytes <= budget / 2 / replicas_.size()) continue;
+        context.send({pb::ACTOR_RAFT, group}, message_of(pb::ReleaseLogMemory()));
+    }
+}
+
+// --- Disk space
+
+void ResourceMonitor::ask_free_space(Context& context) {
+    if (disk_request_ != 0 || limits_.disk_reserve_bytes() == 0) return;
+    snapshot_bytes_at_check_ = total_.snapshot_bytes;
+    pb::DiskRequest request;
+    request.add_operations()->mutable_space();
+    disk_request_ = context.ask(pb::PORT_CHUNK_DISK, message_of(std::move(request)), kFreeSpaceTimeoutUs);
+}
+
+void ResourceMonitor::on_disk_reply(const pb::DiskReply& reply, Context& context) {
+    if (reply.error() != 0 || reply.total_bytes() == 0) return;
+    // A shared log segment is freed only when all its groups have a newer snapshot, so the growth of all groups must
+    // fit at once. Beyond that, the groups can replace their old snapshots one after another.
+    uint64_t growth = 0;
+    uint64_t replaced = 0;
+    uint64_t being_written = 0;
+    for (const auto& [group, replica] : replicas_) {
+        growth += saturating_difference(replica.snapshot_bytes, replica.saved_snapshot_bytes);
+        replaced = std::max(replaced, std::min(replica.snapshot_bytes, replica.saved_snapshot_bytes));
+        if (replica.saving) being_written += replica.snapshot_bytes;
+    }
+    const uint64_t needed = growth + replaced + (growth + replaced) / kSnapshotMarginShare;
+    // A log leaves half the reserve free when it creates a segment. More than that it may take at any moment.
+    const uint64_t reserve = disk_reserve(limits_.disk_reserve_bytes(), reply.total_bytes());
+    const uint64_t wanted = needed <= reserve / 2 ? 0 : needed + limits_.segment_bytes();
+    // A snapshot in progress already occupies the space that is kept for it.
+    const uint64_t free_bytes = reply.free_bytes() + (current_.no_snapshot_space() ? 0 : being_written);
+    current_.set_no_snapshot_space(free_bytes < wanted);
+    current_.set_disk_low(reply.free_bytes() < reserve + 2 * (limits_.segment_bytes() + needed));
+    broadcast_if_news(context);
+}
+
+// --- The groups
+
+bool ResourceMonitor::is_news() const {
+    const ReplicaResources now = ReplicaResources::of(current_);
+    const ReplicaResources known = ReplicaResources::of(broadcast_);
+    const bool has_other_verdict =
+        now.memory_full != known.memory_full || now.disk_low != known.disk_low ||
+        current_.no_snapshot_space() != broadcast_.no_snapshot_space() ||
+        now.inline_room_bytes.has_value() != known.inline_room_bytes.has_value() ||
+        now.exceeds_ceiling(now.memory_used_bytes) != known.exceeds_ceiling(known.memory_used_bytes);
+    const uint64_t limit = now.memory_limit_bytes;
+    return has_other_verdict || limit != known.memory_limit_bytes ||
+           now.memory_ceiling_bytes != known.memory_ceiling_bytes ||
+           (limit != 0 && differ_noticeably(now.memory_used_bytes, known.memory_used_bytes, limit)) ||
+           differ_noticeably(current_.inline_room_bytes(), broadcast_.inline_room_bytes(),
+                             limits_.inline_limit_bytes());
+}
+
+void ResourceMonitor::broadcast_if_news(Context& context) {
+    if (!is_news()) return;
+    broadcast_ = current_;
+    context.send(pb::ACTOR_GROUP_LOGS, message_of(pb::NodeResources(broadcast_)));
+    for (const auto& [group, replica] : replicas_) {
+        context.send({pb::ACTOR_RAFT, group}, message_of(pb::NodeResources(broadcast_)));
+    }
+}
+
+}  // namespace sandstore

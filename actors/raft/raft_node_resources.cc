@@ -1,0 +1,184 @@
+// RaftNode: memory and disk space. It reports what the group uses, slows writes down near a replica's limit, and
+// shrinks the log and the snapshots when the disk is nearly full.
+#include <algorithm>
+#include <utility>
+
+#include "actors/log/group_logs.h"
+#include "actors/raft/raft_node.h"
+#include "runtime/message_of.h"
+
+namespace sandstore {
+
+namespace {
+
+// Memory for each entry that the log holds. The shared log of table groups needs two tree nodes for each write.
+constexpr uint64_t kRootIndexEntryBytes = 16;
+constexpr uint64_t kGroupIndexEntryBytes = 160;
+constexpr uint64_t kIndexBytesKept = uint64_t{256} << 10;
+constexpr uint64_t kIndexShareOfState = 16;
+
+// Writes in flight were admitted before their effect was known, so they may take only a part of what is left.
+constexpr uint64_t kInFlightShareOfRoom = 4;
+constexpr uint64_t kInFlightBytesMin = uint64_t{256} << 10;
+constexpr uint64_t kInFlightBytesOnLowDisk = uint64_t{4} << 20;
+constexpr uint64_t kProposalsAveraged = 32;
+
+constexpr uint64_t kReclaimIntervalUs = 1'000'000;
+constexpr uint64_t kReclaimBytesMin = uint64_t{1} << 20;
+constexpr uint64_t kReclaimBytesPerUs = 20;  // Limits how much the snapshots of one group write, on average.
+constexpr uint64_t kReclaimVerifyTimeoutUs = 3'600'000'000;
+
+}  // namespace
+
+void RaftNode::on_node_resources(const pb::NodeResources& resources, Context& context) {
+    if (core_ == nullptr) return;
+    core_->on_resources(input(context), resources);
+    if (resources.no_snapshot_space() == no_snapshot_space_) return carry_out(context);
+    no_snapshot_space_ = resources.no_snapshot_space();
+    update_disk_space("the free space is needed for snapshots of the replicated state", context);
+}
+
+// Runs after every event, so it only compares numbers unless something has changed.
+void RaftNode::look_after_resources(Context& context) {
+    if (!resources_.is_enabled()) return;
+    const uint64_t log_bytes = core_->cache().memory_bytes() + index_memory_bytes(core_->first_index() - 1, context);
+    resources_.report_usage(log_bytes, snapshots_.empty() ? 0 : snapshots_.front().file_bytes(),
+                            take_request_ != 0 || save_request_ != 0, context);
+    // Every replica must apply what is committed, so one full replica is enough to refuse a write. A replica that is
+    // down does not stop the group.
+    TightestLimits limits;
+    if (core_->is_leader()) {
+        limits.add(core_->options().node_id, core_->resources());
+        for (const auto& [peer, progress] : core_->peers()) {
+            if (core_->is_reachable(peer)) limits.add(peer, progress.resources);
+        }
+    }
+    resources_.announce_limits(std::move(limits), context);
+    if (reclaim_timer_ == 0 && core_->resources().disk_low && (is_snapshot_worthwhile() || can_drop_older_data())) {
+        const uint64_t delay_us = kReclaimIntervalUs / 2 + context.random() % kReclaimIntervalUs;
+        reclaim_timer_ = context.arm_timer(delay_us, kReclaimTimer);
+    }
+}
+
+// --- Memory
+
+uint64_t RaftNode::index_memory_bytes(uint64_t after_index, const Context& context) const {
+    const uint64_t entries = core_->last_index() - std::min(core_->last_index(), after_index);
+    return entries * (context.self().instance == 0 ? kRootIndexEntryBytes : kGroupIndexEntryBytes);
+}
+
+void RaftNode::on_release_log_memory(Context& context) {
+    if (core_ == nullptr) return;
+    core_->release_cache(applier_.applied_index());
+    const uint64_t kept_bytes = std::max(kIndexBytesKept, resources_.state_size().memory_bytes() / kIndexShareOfState);
+    if (core_->options().snapshot_log_bytes != 0 && index_memory_bytes(snapshot_index(), context) > kept_bytes &&
+        !is_older_one_travelling(context.now_us())) {
+        take_fresh_snapshot(context);
+    }
+    look_after_resources(context);
+}
+
+// True if the client must retry later: what some replica has yet to apply could already use up its room.
+bool RaftNode::outruns_a_replica(uint64_t proposal_bytes) {
+    if (!resources_.is_enabled()) return false;
+    mean_proposal_bytes_ = (mean_proposal_bytes_ * (kProposalsAveraged - 1) + proposal_bytes) / kProposalsAveraged;
+    const auto is_too_much = [this](uint64_t bytes, const ReplicaResources& replica) {
+        return bytes + batch_bytes_ > std::max(kInFlightBytesMin, replica.memory_room_bytes() / kInFlightShareOfRoom);
+    };
+    const uint64_t uncommitted = core_->uncommitted_bytes();
+    if (resources_.limits().disk_low() && uncommitted + batch_bytes_ > kInFlightBytesOnLowDisk) return true;
+    if (is_too_much(uncommitted, core_->resources())) return true;
+    return std::ranges::any_of(core_->peers(), [&](const auto& entry) {
+        const Progress& progress = entry.second;
+        const bool keeps_up = progress.state() == Progress::State::kReplicate && !progress.health.disk_full &&
+                              !progress.health.disk_slow && core_->is_reachable(entry.first);
+        const uint64_t lag_bytes = (core_->last_index() - progress.match()) * mean_proposal_bytes_;
+        return keeps_up && is_too_much(std::max(uncommitted, lag_bytes), progress.resources);
+    });
+}
+
+// A state takes at least as much memory as its snapshot file. The leader keeps offering a declined snapshot.
+bool RaftNode::has_memory_for(const pb::SnapshotMeta& meta, Context& context) {
+    const ReplicaResources& node = core_->resources();
+    const uint64_t own_bytes = std::min(node.memory_used_bytes, resources_.state_size().memory_bytes());
+    if (!node.exceeds_ceiling(node.memory_used_bytes - own_bytes + meta.file_bytes())) return true;
+    if (std::exchange(declined_index_, meta.index()) != meta.index()) {
+        context.error("Not enough memory to install the leader's snapshot; give this node more memory",
+                      {{"snapshot_bytes", meta.file_bytes()}, {"state_bytes_max", node.memory_ceiling_bytes}});
+    }
+    return false;
+}
+
+// --- Disk space
+//
+// Deleting rows frees no disk space until a snapshot replaces the log and the earlier snapshots. A nearly full disk
+// cannot hold the usual two snapshots and the log between them, so the newest one is read back and then kept alone.
+
+bool RaftNode::is_snapshot_worthwhile() const {
+    if (core_->options().snapshot_log_bytes == 0 || applier_.applied_index() <= snapshot_index()) return false;
+    if (disk_full_) return true;
+    const uint64_t needed = resources_.state_size().snapshot_bytes();
+    uint64_t held = applier_.sent_bytes() - sent_bytes_at_snapshot_;
+    for (const pb::SnapshotMeta& meta : snapshots_) held += meta.file_bytes();
+    return held > 3 * needed + kReclaimBytesMin;
+}
+
+bool RaftNode::can_drop_older_data() const {
+    if (snapshots_.empty() || !(disk_full_ || is_reclaiming_)) return false;
+    return snapshots_.size() > 1 || core_->first_index() <= snapshot_index();
+}
+
+void RaftNode::on_reclaim_timer(Context& context) {
+    reclaim_timer_ = 0;
+    const bool is_busy = take_request_ != 0 || save_request_ != 0 || reclaim_verify_ != 0 || applier_.paused();
+    if (is_busy || !core_->resources().disk_low) return look_after_resources(context);
+    if (can_drop_older_data() && verified_index_ != snapshot_index()) {
+        pb::SnapshotVerify verify;
+        verify.set_index(snapshots_.front().index());
+        verify.set_term(snapshots_.front().term());
+        reclaim_verify_ =
+            context.ask(neighbour(pb::ACTOR_SNAPSHOTS, context), message_of(verify), kReclaimVerifyTimeoutUs);
+        return look_after_resources(context);
+    }
+    if (can_drop_older_data()) drop_older_data(context);
+    if (is_snapshot_worthwhile() && context.now_us() >= reclaim_after_us_) {
+        reclaim_after_us_ = context.now_us() + resources_.state_size().snapshot_bytes() / kReclaimBytesPerUs;
+        is_reclaiming_ = true;
+        take_snapshot(context);
+    }
+    look_after_resources(context);
+}
+
+void RaftNode::on_newest_verified(const Message& message, Context& context) {
+    reclaim_verify_ = 0;
+    if (!message->has_snapshot_verified()) return;
+    const pb::SnapshotVerified& verified = message->snapshot_verified();
+    if (verified.status().code() != pb::STATUS_OK) return on_snapshot_verified(message, "", context);
+    verified_index_ = verified.index();
+    if (verified_index_ == snapshot_index() && can_drop_older_data()) drop_older_data(context);
+}
+
+// The newest snapshot has been verified. Entries that a peer is about to receive stay until the next attempt.
+void RaftNode::drop_older_data(Context& context) {
+    const uint64_t travelling = transferred_index(context.now_us()).value_or(snapshot_index());
+    if (snapshots_.size() > 1 && travelling >= snapshot_index()) {
+        pb::RemoveOlderSnapshots remove;
+        remove.set_index(snapshots_.front().index());
+        remove.set_term(snapshots_.front().term());
+        context.send(neighbour(pb::ACTOR_SNAPSHOTS, context), message_of(remove));
+        snapshots_.resize(1);
+    }
+    uint64_t index =
+        std::min({snapshots_.back().index(), travelling, applier_.applied_index(), core_->compactable_index()});
+    for (const auto& [peer, progress] : core_->peers()) {
+        if (progress.state() == Progress::State::kReplicate) index = std::min(index, progress.match());
+    }
+    if (index == snapshot_index()) is_reclaiming_ = false;
+    if (index < core_->first_index()) return;
+    core_->compact(index);
+    pb::LogCompact compact;
+    compact.set_first_index(index + 1);
+    context.send(log_of(context.self().instance), message_of(compact));
+}
+
+}  // namespace sandstore

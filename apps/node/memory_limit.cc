@@ -1,0 +1,136 @@
+#include "apps/node/memory_limit.h"
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <fstream>
+#include <string_view>
+#include <utility>
+
+#include "runtime/message_of.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+namespace {
+
+constexpr uint64_t kLimitCheckIntervalUs = 200'000;
+constexpr uint64_t kChecksPerCgroupRead = 5;
+constexpr uint64_t kMebibyte = uint64_t{1} << 20;
+constexpr uint64_t kBufferAllowanceBytes = 512 * kMebibyte;  // Client buffers and caches, at their default sizes.
+constexpr uint64_t kProgramBytes = 16 * kMebibyte;           // Code and stacks.
+constexpr uint64_t kIgnoredChangeShare = 32;
+constexpr uint64_t kNoCgroupLimitFrom = uint64_t{1} << 62;  // cgroup v1 has no word for "unlimited".
+
+void lower_to(uint64_t bytes, std::string_view source, AvailableMemory* available) {
+    if (bytes < available->bytes) *available = {bytes, std::string(source)};
+}
+
+uintptr_t heap_end() {
+    return reinterpret_cast<uintptr_t>(sbrk(0));
+}
+
+// The value of a line like "VmData:   1234 kB" of /proc/self/status, in bytes; 0 if there is none.
+uint64_t process_status_bytes(std::string_view name) {
+    std::ifstream status("/proc/self/status");
+    for (std::string word; status >> word;) {
+        uint64_t kibibytes = 0;
+        if (word == name && status >> kibibytes) return kibibytes << 10;
+    }
+    return 0;
+}
+
+}  // namespace
+
+std::optional<uint64_t> cgroup_memory_limit(const std::string& root) {
+    std::optional<uint64_t> lowest;
+    // In a container the group's own path may not exist, and the mount point is the group.
+    const auto read_up_from = [&](std::string_view mount, std::string path, std::string_view file) {
+        while (true) {
+            uint64_t bytes = 0;
+            if (std::ifstream(str_cat(root, mount, path, "/", file)) >> bytes && bytes < kNoCgroupLimitFrom) {
+                lowest = std::min(bytes, lowest.value_or(bytes));
+            }
+            const size_t slash = path.rfind('/');
+            if (slash == std::string::npos) return;
+            path.resize(slash);
+        }
+    };
+    std::ifstream groups(root + "/proc/self/cgroup");
+    for (std::string line; std::getline(groups, line);) {  // "0::/path" in v2, "7:memory:/path" in v1.
+        const size_t first = line.find(':');
+        const size_t second = first == std::string::npos ? first : line.find(':', first + 1);
+        if (second == std::string::npos) continue;
+        const std::string controllers = str_cat(",", line.substr(first + 1, second - first - 1), ",");
+        const std::string path = line.substr(second + 1);
+        if (controllers == ",,") {
+            read_up_from("/sys/fs/cgroup", path, "memory.max");
+            read_up_from("/sys/fs/cgroup", path, "memory.high");
+        } else if (controllers.find(",memory,") != std::string::npos) {
+            read_up_from("/sys/fs/cgroup/memory", path, "memory.limit_in_bytes");
+        }
+    }
+    return lowest;
+}
+
+// The reserve is for buffers, log caches, heap fragmentation and the copies that snapshots and splits make.
+void fill_memory_limits(std::optional<uint64_t> wanted_bytes, const AvailableMemory& available,
+                        pb::ResourceLimits* limits) {
+    const uint64_t reserve = std::min(available.bytes / 2, available.bytes / 4 + kBufferAllowanceBytes);
+    const uint64_t limit = wanted_bytes.value_or(std::max(kMebibyte, (available.bytes - reserve) & ~(kMebibyte - 1)));
+    const uint64_t ceiling = available.bytes - reserve / 2;
+    limits->set_memory_limit_bytes(limit);
+    limits->set_memory_limit_source(wanted_bytes ? "--state-memory" : available.source);
+    // An operator who allows more than that relies on swap.
+    limits->set_memory_ceiling_bytes(limit != 0 && limit < ceiling ? ceiling : 0);
+}
+
+MemoryLimitWatcher::MemoryLimitWatcher(event_base* base, PortHost& host, std::optional<uint64_t> wanted_bytes,
+                                       pb::ResourceLimits limits)
+    : host_(host),
+      wanted_bytes_(wanted_bytes),
+      limits_(std::move(limits)),
+      heap_start_(heap_end()),
+      timer_(base, [this] { check(); }) {
+    check();
+}
+
+AvailableMemory MemoryLimitWatcher::available_memory() {
+    if (checks_ % kChecksPerCgroupRead == 0) {
+        const auto physical = static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE));
+        machine_ = {physical, "physical memory"};
+        if (const std::optional<uint64_t> limit = cgroup_memory_limit()) {
+            lower_to(*limit - std::min(*limit, kProgramBytes), "cgroup", &machine_);
+        }
+    }
+    AvailableMemory available = machine_;
+    // Resource limits also count thread stacks and other mappings. The state lives on the heap, which never shrinks
+    // but is reused, so the whole heap is available.
+    const auto apply = [&](auto resource, std::string_view counter, std::string_view source) {
+        rlimit limit{};
+        if (getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return;
+        const uint64_t mapped = process_status_bytes(counter);
+        const uint64_t heap = heap_end() - std::min(heap_end(), heap_start_);
+        const uint64_t outside_heap = mapped - std::min(mapped, heap);
+        lower_to(limit.rlim_cur - std::min<uint64_t>(limit.rlim_cur, outside_heap), source, &available);
+    };
+    apply(RLIMIT_DATA, "VmData:", "RLIMIT_DATA");
+    apply(RLIMIT_AS, "VmSize:", "RLIMIT_AS");
+    return available;
+}
+
+void MemoryLimitWatcher::check() {
+    timer_.start_us(kLimitCheckIntervalUs);
+    const AvailableMemory available = available_memory();
+    const uint64_t change = std::max(available.bytes, sent_.bytes) - std::min(available.bytes, sent_.bytes);
+    if (checks_++ != 0 && change <= available.bytes / kIgnoredChangeShare) return;
+    sent_ = available;
+    fill_memory_limits(wanted_bytes_, available, &limits_);
+    Message message = message_of(pb::ResourceLimits(limits_));
+    message->set_to_actor(pb::ACTOR_RESOURCES);
+    message->set_from_actor(pb::ACTOR_EXTERNAL);
+    host_.deliver(std::move(message));
+}
+
+}  // namespace sandstore

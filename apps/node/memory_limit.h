@@ -1,0 +1,49 @@
+// A node's memory limit for replicated state: from --state-memory, or else from what the operating system grants the
+// process. The system's limits can change while the node runs, so they are read again and again.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "messages/raft.pb.h"
+#include "net/event_handle.h"
+#include "runtime/actor.h"
+
+namespace sandstore {
+
+struct AvailableMemory {
+    uint64_t bytes = UINT64_MAX;
+    std::string source;  // As pb::MemoryStatus::limit_source.
+};
+
+// The lowest memory limit of this process's control group and its ancestors, in cgroup v1 or v2. `root` is put in
+// front of /proc and /sys. Nothing: there is no limit, or it cannot be read.
+std::optional<uint64_t> cgroup_memory_limit(const std::string& root = "");
+
+// Sets the memory fields of `limits`. `wanted_bytes` is the flag: absent for the default, 0 for no limit.
+void fill_memory_limits(std::optional<uint64_t> wanted_bytes, const AvailableMemory& available,
+                        pb::ResourceLimits* limits);
+
+// Sends ResourceLimits to the ResourceMonitor at once, and again whenever they change. Loop thread only.
+class MemoryLimitWatcher {
+ public:
+    // `limits` has all fields but those about memory.
+    MemoryLimitWatcher(event_base* base, PortHost& host, std::optional<uint64_t> wanted_bytes,
+                       pb::ResourceLimits limits);
+
+ private:
+    void check();
+    AvailableMemory available_memory();
+
+    PortHost& host_;
+    const std::optional<uint64_t> wanted_bytes_;
+    pb::ResourceLimits limits_;
+    const uintptr_t heap_start_;
+    AvailableMemory machine_;  // The lower of physical memory and the cgroup's limit.
+    AvailableMemory sent_;
+    uint64_t checks_ = 0;
+    LoopTimer timer_;
+};
+
+}  // namespace sandstore

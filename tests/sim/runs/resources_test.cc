@@ -1,0 +1,184 @@
+// Nodes that run out of memory or disk space: growth is refused, deletes continue, and writes resume afterwards.
+#include <gtest/gtest.h>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "actors/raft/raft_node.h"
+#include "runtime/message_of.h"
+#include "runtime/text.h"
+#include "tests/sim/runs/time_units.h"
+#include "tests/sim/sim_cluster.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kSmallLimitBytes = uint64_t{1} << 20;
+constexpr size_t kFillerBytes = 16'000;
+constexpr int kFillRowsMax = 2000;
+
+class LimitedCluster {
+ public:
+    LimitedCluster(uint64_t seed, SimOptions options) : cluster_(3, seed, with_monitor(std::move(options))) {
+        cluster_.start_all();
+        const auto is_ready = [this] {
+            const std::string leader = cluster_.leader();
+            return !leader.empty() && cluster_.core_of(leader)->configuration().feature_level() == kFeatureLevel;
+        };
+        EXPECT_TRUE(cluster_.runtime().run_until(is_ready, 60 * kSecond));
+        cluster_.add_client("client-1");
+    }
+
+    SimCluster& cluster() { return cluster_; }
+    void wait(uint64_t us) { cluster_.runtime().run_for(us); }
+
+    uint32_t make_table(const std::string& name) {
+        pb::Mutation make;
+        make.mutable_make_table()->set_name(name);
+        const uint32_t group = cluster_.call("client-1", message_of(make))->mutation_result().groups(0).id();
+        wait(2 * kSecond);
+        return group;
+    }
+    pb::Status change_root(const pb::Mutation& mutation) {
+        return cluster_.call("client-1", message_of(pb::Mutation(mutation)))->mutation_result().status();
+    }
+    pb::Status put(uint32_t group, int row, size_t bytes = kFillerBytes) {
+        pb::Mutation mutation;
+        pb::TableRow* put = mutation.mutable_change_rows()->add_changes()->mutable_put();
+        put->set_key(key_of_row(row));
+        put->set_value(std::string(bytes, 'v'));
+        return ask(group, message_of(std::move(mutation)))->mutation_result().status();
+    }
+    pb::Status remove_before(uint32_t group, int row) {
+        pb::Mutation mutation;
+        mutation.mutable_change_rows()->add_changes()->mutable_remove()->set_to(key_of_row(row));
+        return ask(group, message_of(std::move(mutation)))->mutation_result().status();
+    }
+    uint64_t count_rows(uint32_t group) {
+        pb::Query query;
+        query.mutable_digest_rows();
+        return ask(group, message_of(std::move(query)))->query_result().digest().rows();
+    }
+    // Puts rows into the groups in turn until a refusal has lasted for ten seconds. Returns how many were stored.
+    int fill(const std::vector<uint32_t>& groups, pb::Status* refusal) {
+        for (int row = 0; row < kFillRowsMax; ++row) {
+            const uint32_t group = groups[row % groups.size()];
+            if (put(group, row).code() == pb::STATUS_OK) continue;
+            wait(10 * kSecond);
+            *refusal = put(group, row);
+            if (refusal->code() != pb::STATUS_OK) return row;
+        }
+        return kFillRowsMax;
+    }
+    const RaftCore& core(const std::string& node, uint32_t group) {
+        return *static_cast<RaftNode*>(cluster_.runtime().node(node)->actor({pb::ACTOR_RAFT, group}))->core();
+    }
+
+ private:
+    static SimOptions with_monitor(SimOptions options) {
+        options.monitors_resources = true;
+        options.snapshot_log_bytes = uint64_t{64} << 20;
+        return options;
+    }
+    static std::string key_of_row(int row) { return str_format("%06d", row); }
+    Message ask(uint32_t group, Message message) {
+        std::optional<Message> answer;
+        cluster_.ask_group("client-1", group, std::move(message), 20 * kSecond,
+                           [&answer](Message reply) { answer = std::move(reply); });
+        EXPECT_TRUE(cluster_.runtime().run_until([&answer] { return answer.has_value(); }, 40 * kSecond));
+        return answer ? std::move(*answer) : Message();
+    }
+
+    SimCluster cluster_;
+};
+
+SimOptions with_small_follower() {
+    SimOptions options;
+    options.memory_limits["node-3"] = kSmallLimitBytes;
+    options.priorities["node-3"] = 0;
+    return options;
+}
+
+TEST(MemoryLimit, a_full_follower_stops_growth_in_all_its_groups_until_rows_are_deleted) {
+    LimitedCluster limited(1, with_small_follower());
+    const uint32_t busy = limited.make_table("busy");
+    const uint32_t idle = limited.make_table("idle");
+    ASSERT_EQ(limited.put(idle, 0, 1).code(), pb::STATUS_OK);
+    limited.wait(10 * kSecond);
+    ASSERT_TRUE(limited.core("node-3", idle).is_asleep());
+
+    pb::Status refusal;
+    const int rows = limited.fill({busy}, &refusal);
+    EXPECT_EQ(refusal.code(), pb::STATUS_ENOSPC);
+    EXPECT_NE(refusal.message().find("node-3 has reached its memory limit"), std::string::npos) << refusal.message();
+    EXPECT_LE(rows * kFillerBytes, kSmallLimitBytes);
+    EXPECT_GE(rows * kFillerBytes, kSmallLimitBytes * 3 / 4) << "the watch history must give way to rows";
+    EXPECT_EQ(limited.put(idle, 1, 1).code(), pb::STATUS_ENOSPC);
+    pb::Mutation mkdir;
+    mkdir.mutable_make_directory()->mutable_at()->set_path("/new");
+    EXPECT_EQ(limited.change_root(mkdir).code(), pb::STATUS_ENOSPC);
+    EXPECT_EQ(limited.count_rows(busy), static_cast<uint64_t>(rows));
+
+    limited.wait(10 * kSecond);
+    ASSERT_TRUE(limited.core("node-3", idle).is_asleep());
+    ASSERT_EQ(limited.remove_before(busy, rows / 4).code(), pb::STATUS_OK);
+    limited.wait(kSecond);
+    EXPECT_EQ(limited.put(idle, 1, 1).code(), pb::STATUS_OK);
+    EXPECT_EQ(limited.put(busy, rows).code(), pb::STATUS_OK);
+    EXPECT_EQ(limited.change_root(mkdir).code(), pb::STATUS_OK);
+}
+
+TEST(MemoryLimit, a_follower_that_was_down_does_not_catch_up_beyond_what_it_can_hold) {
+    SimOptions options = with_small_follower();
+    options.append_bytes_max = 300'000;
+    options.append_window = 1;
+    LimitedCluster limited(2, options);
+    const uint32_t group = limited.make_table("rows");
+    limited.cluster().kill("node-3");
+    for (int row = 0; row < 60; ++row) ASSERT_EQ(limited.put(group, row, 100'000).code(), pb::STATUS_OK);
+    limited.cluster().start("node-3");
+    limited.wait(10 * kSecond);
+    EXPECT_LT(limited.core("node-3", group).resources().memory_used_bytes, 4 * kSmallLimitBytes);
+    EXPECT_EQ(limited.put(group, 60).code(), pb::STATUS_ENOSPC);
+    EXPECT_EQ(limited.remove_before(group, 60).code(), pb::STATUS_OK);
+}
+
+// The parameter is the number of tables that share the log.
+class FullDiskOfRows : public testing::TestWithParam<int> {};
+
+TEST_P(FullDiskOfRows, deleting_half_of_the_rows_lets_writes_resume) {
+    LimitedCluster limited(GetParam(), {});
+    SimCluster& cluster = limited.cluster();
+    const uint32_t idle = limited.make_table("idle");
+    ASSERT_EQ(limited.put(idle, 0, 1).code(), pb::STATUS_OK);
+    std::vector<uint32_t> groups;
+    for (int i = 0; i < GetParam(); ++i) groups.push_back(limited.make_table(str_cat("table-", i)));
+    for (const std::string& id : cluster.ids()) {
+        cluster.disk(id).set_capacity(cluster.disk(id).used_bytes() + (uint64_t{3} << 20));
+    }
+    pb::Status refusal;
+    const int rows = limited.fill(groups, &refusal);
+    ASSERT_EQ(refusal.code(), pb::STATUS_ENOSPC) << refusal.message();
+
+    // What was stored survives on a single snapshot, and a new session opens on the full disk.
+    for (const std::string& id : cluster.ids()) cluster.power_cut(id);
+    cluster.start_all();
+    limited.wait(5 * kSecond);
+    for (const uint32_t group : groups) ASSERT_EQ(limited.remove_before(group, rows / 2).code(), pb::STATUS_OK);
+    limited.wait(10 * kSecond);
+    for (const std::string& id : cluster.ids()) {
+        EXPECT_FALSE(limited.core(id, 0).is_disk_full()) << id;
+        EXPECT_FALSE(limited.core(id, idle).is_disk_full()) << id;
+    }
+    uint64_t left = 0;
+    for (const uint32_t group : groups) left += limited.count_rows(group);
+    EXPECT_EQ(left, static_cast<uint64_t>(rows - rows / 2));
+    EXPECT_EQ(limited.count_rows(idle), 1u);
+    EXPECT_EQ(limited.put(groups[0], rows).code(), pb::STATUS_OK);
+}
+
+INSTANTIATE_TEST_SUITE_P(Tables, FullDiskOfRows, testing::Values(1, 4));
+
+}  // namespace
+}  // namespace sandstore
