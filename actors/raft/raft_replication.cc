@@ -9,7 +9,7 @@
 namespace sandstore {
 
 namespace {
-constexpr uint64_t kCatchUpBatchBytesMin = uint64_t{256} << 10;
+constexpr uint64_t kBacklogBytesAlwaysTaken = uint64_t{1} << 20;
 }
 
 // --- Follower
@@ -41,8 +41,10 @@ void RaftCore::on_append_entries(std::string_view from, const pb::AppendEntries&
     if (disk_exhausted_ && has_news && last_of_request >= terms_.first_index()) return;
     // The leader refuses writes for a full follower only while it can reach it. Catching up on more than the process
     // can hold would end all of this node's groups, and no quorum waits for entries that are already committed.
-    const bool is_catching_up = request.leader_commit() >= last_of_request && payload.size() >= kCatchUpBatchBytesMin;
-    if (is_catching_up && has_news && resources_.exceeds_ceiling(resources_.memory_used_bytes)) return;
+    if (has_news && resources_.exceeds_ceiling(resources_.memory_used_bytes)) {
+        const uint64_t backlog = request.leader_commit() - std::min(request.leader_commit(), last_of_request);
+        if (backlog * (payload.size() / records.size()) > kBacklogBytesAlwaysTaken) return;
+    }
     adopt_records(records);
     // What the request proved, never our own longer log: it may hold what the leader does not have.
     const uint64_t match = planted("match-from-own-log") ? terms_.last_index() : std::max(last_of_request, compacted);
@@ -242,7 +244,10 @@ RaftCore::Peers::iterator RaftCore::answering(std::string_view from, uint64_t te
 void RaftCore::on_append_reply(std::string_view from, const pb::AppendReply& reply) {
     auto found = answering(from, reply.term());
     if (found == peers_.end()) return;
-    if (!reply.success() && sleep_round_ != 0) stir();  // See wake_leader().
+    if (!reply.success() && reply.sequence() == 0 && reply.prev_log_index() == 0) {  // See wake_leader().
+        stir();
+        return send_heartbeat(found->first, found->second);
+    }
     Progress& progress = found->second;
     if (reply.success()) {
         SANDSTORE_CHECK(reply.match_index() <= terms_.last_index() || planted("match-from-own-log"), from, " claims ",

@@ -40,10 +40,11 @@ void RaftCore::stir() {
     send_heartbeats();
 }
 
-// A sleeping leader sends no heartbeats, so it would go on refusing or accepting writes by this follower's last
-// response. A rejection without a sequence number has no other effect, also on earlier releases.
+// Asks for a heartbeat at once, whose response tells the leader what this follower has left. A sleeping leader would
+// otherwise go on refusing or accepting writes by an old response. The request is a rejection that names no append,
+// which also wakes a leader of an earlier release.
 void RaftCore::wake_leader() {
-    if (!asleep_ || !follows()) return;
+    if (!follows()) return;
     pb::AppendReply reply;
     reply.set_term(term_);
     send(leader_id_, message_of(std::move(reply)), Gate::kTerm);

@@ -20,7 +20,7 @@ constexpr uint64_t kSettledAfter = 2;
 void RaftCore::on_disk_space(RaftInput input, bool full, bool exhausted) {
     start_event(input);
     if (is_leader() && full != disk_full_) stir();
-    if (full != disk_full_) wake_leader();
+    if (asleep_ && full != disk_full_) wake_leader();
     disk_full_ = full && !planted("full-disk-not-told");
     disk_exhausted_ = exhausted && disk_full_;
     if (!full && !writes_in_flight_.empty()) writes_in_flight_.front().since_us = input.now_us;
@@ -29,9 +29,11 @@ void RaftCore::on_disk_space(RaftInput input, bool full, bool exhausted) {
 
 void RaftCore::on_resources(RaftInput input, const pb::NodeResources& resources) {
     start_event(input);
-    if (resources.memory().full() != resources_.memory_full) wake_leader();
+    const bool was_full = resources_.memory_full;
     node_resources_ = resources;
     resources_ = ReplicaResources::of(resources);
+    // Near the limit, the writes of one heartbeat interval may be more than what is left.
+    if (resources_.memory_full != was_full || (resources_.is_memory_low() && !asleep_)) wake_leader();
     finish_event();
 }
 
@@ -47,7 +49,7 @@ std::string RaftCore::why_no_room() const {
     };
     if (configuration().is_quorum(has_room)) return "";
     return str_cat("the disks of ", full,
-                   " have no space for the Raft log, so no majority can accept writes; delete files or add space");
+                   " have no space for the Raft log, so no majority can accept writes; delete data or add space");
 }
 
 // No sync has ended for an election timeout, although there is something to sync.
