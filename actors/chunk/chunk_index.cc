@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/chunk/chunk_digests.h"
 #include "runtime/check.h"
 
 namespace sandstore {
@@ -67,6 +68,10 @@ std::span<const ChunkIndex::Entry> ChunkIndex::some_after(ChunkKey key) const {
 
 void ChunkIndex::count(const Entry& entry, int sign) {
     size_ += static_cast<size_t>(sign);
+    ++version_;
+    const auto digest = digests_.try_emplace(digests_.end(), bucket_of(entry.key));
+    digest->second += static_cast<uint64_t>(sign) * digest_of(entry.key, entry.damaged);
+    if (digest->second == 0) digests_.erase(digest);
     if (entry.damaged) return;
     intact_ += static_cast<uint64_t>(sign);
     intact_bytes_ += static_cast<uint64_t>(sign) * entry.length;
@@ -140,6 +145,8 @@ void ChunkIndex::clear() {
     blocks_.clear();
     size_ = 0;
     intact_ = intact_bytes_ = 0;
+    digests_.clear();
+    ++version_;
 }
 
 size_t ChunkIndex::memory_bytes() const {

@@ -49,6 +49,9 @@ class ChunkIndex {
     uint64_t intact_bytes() const { return intact_bytes_; }  // and the bytes of their chunks.
     uint64_t damaged() const { return size_ - intact_; }
     size_t memory_bytes() const;  // Of the blocks.
+    // The digest of each bucket that is not empty (chunk_digests.h).
+    const std::map<ChunkKey, uint64_t>& digests() const { return digests_; }
+    uint64_t version() const { return version_; }  // Rises whenever an entry is put, erased or marked.
 
  private:
     using Block = std::vector<Entry>;
@@ -66,6 +69,8 @@ class ChunkIndex {
     size_t size_ = 0;
     uint64_t intact_ = 0;
     uint64_t intact_bytes_ = 0;
+    std::map<ChunkKey, uint64_t> digests_;
+    uint64_t version_ = 0;
 };
 
 }  // namespace sandstore

@@ -258,7 +258,8 @@ void ChunkScrubber::on_several_read(const std::vector<Entry>& entries, const std
         if (is_there(entry) && (!outcome.ok() || !problem_of(entry, record).empty())) doubtful_.push_back(entry);
         count(entry);
     }
-    end_piece(outcome.payload.size(), context);
+    // The CPU time goes with the number of chunks, so a rate in bytes alone would not bound it.
+    end_piece(std::max<uint64_t>(outcome.payload.size(), entries.size() * kChunkCostBytes), context);
 }
 
 std::string ChunkScrubber::problem_of(const Entry& entry, const Payload& record) const {

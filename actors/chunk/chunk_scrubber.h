@@ -35,6 +35,7 @@ class ChunkScrubber {
     static constexpr uint64_t kPieceBytes = 256 * 1024;  // Read at once,
     static constexpr size_t kPieceChunks = 256;          // with so many chunks at most,
     static constexpr uint64_t kGapBytes = 16 * 1024;     // and no more than this of something else between two.
+    static constexpr uint64_t kChunkCostBytes = 1024;    // A smaller chunk counts as this large towards the rate.
     static constexpr size_t kWindowChunks = 32 * 1024;   // Places known in advance: 24 bytes each.
     static constexpr int kBlocksPerTurn = 32;            // Of the index, when it is looked through for them.
     static constexpr uint64_t kUntoldUs = 100'000;       // Between looks whether somebody was told of it.

@@ -224,6 +224,7 @@ void ChunkService::set_damaged(ChunkKey key, const std::string& why, Context& co
                   {{"chunk", to_string(key)}, {"file", place.file}, {"offset", place.head_at}, {"reason", why}});
     metrics_.damaged->add();
     tables_.erase(key);
+    losses_++;
     disks_.set_damaged(key, true, context);
 }
 
@@ -232,6 +233,7 @@ void ChunkService::lose(ChunkKey key, Context& context) {
     if (entry == nullptr) return;
     context.error("Chunk file is missing", {{"chunk", to_string(key)}, {"file", disks_.place_of(*entry).file}});
     tables_.erase(key);
+    losses_++;
     disks_.forget(key);
 }
 

@@ -285,6 +285,7 @@ class ChunkService final : public Actor {
     std::deque<Message> waiting_;
     uint64_t waiting_bytes_ = 0;
     bool headers_read_ = false;
+    uint64_t losses_ = 0;  // ChunkStats.losses
     std::deque<ChunkKey> headers_to_read_;
     ChunkKey unreadable_header_;  // Could not be read once.
     std::deque<std::pair<pb::ChunkList, ReplyTo>> waiting_lists_;

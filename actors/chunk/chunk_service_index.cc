@@ -206,6 +206,11 @@ void ChunkService::on_chunk_list(const Message& message, Context& context) {
 void ChunkService::answer_list(const pb::ChunkList& list, const ReplyTo& reply, Context& context) {
     const uint32_t limit = list.limit() == 0 ? kListDefault : std::min(list.limit(), kListMax);
     pb::ChunkListReply answer;
+    if (list.digests()) {
+        disks_.fill_digests(key_of(list.after()), answer.mutable_digests());
+        answer.set_total_chunks(disks_.intact() + disks_.damaged());
+        return context.reply(reply, message_of(std::move(answer)));
+    }
     std::vector<ChunkKey> listed;
     const Entry* entry = disks_.first_after(list.has_after() ? key_of(list.after()) : ChunkKey());
     for (; entry != nullptr; entry = disks_.first_after(entry->key)) {

@@ -28,6 +28,8 @@ void ChunkService::tell_stats(Context& context) {
         stats.set_rack(member.rack());
     }
     stats.set_takes_parts(true);
+    stats.set_holdings_version(disks_.holdings_version());
+    stats.set_losses(losses_);
     stats.set_chunk_count(disks_.intact());
     stats.set_chunk_bytes(disks_.intact_bytes());
     stats.set_volumes(static_cast<uint32_t>(disks_.volumes()));

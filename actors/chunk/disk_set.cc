@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "actors/chunk/chunk_checks.h"
+#include "actors/chunk/chunk_digests.h"
 #include "runtime/check.h"
 #include "runtime/disk/disk_error.h"
 #include "runtime/metrics.h"
@@ -170,6 +171,24 @@ uint64_t DiskSet::damaged() const {
 
 size_t DiskSet::memory_bytes() const {
     return sum(disks_, [](const Disk& disk) { return disk.index.memory_bytes(); });
+}
+
+void DiskSet::fill_digests(ChunkKey after, pb::ChunkDigests* page) const {
+    std::map<ChunkKey, uint64_t> merged;
+    for (const auto& disk : disks_) {
+        const std::map<ChunkKey, uint64_t>& digests = disk->index.digests();
+        auto at = digests.lower_bound(bucket_of(after));
+        for (int taken = 0; at != digests.end() && taken <= kDigestsPerPageMax; ++at, ++taken) {
+            merged[at->first] += at->second;
+        }
+    }
+    for (const auto& [bucket, digest] : merged) {
+        if (!add_digest(bucket, digest, page)) break;
+    }
+}
+
+uint64_t DiskSet::holdings_version() const {
+    return 1 + sum(disks_, [](const Disk& disk) { return disk.index.version(); });
 }
 
 // Each with a chance as large as its room is: so disks that were empty catch up with fuller ones, and all are written

@@ -62,6 +62,9 @@ class DiskSet {
     uint64_t intact_bytes() const;
     uint64_t damaged() const;
     size_t memory_bytes() const;
+    // One page of digests, from the bucket of `after` on. A chunk that is on two disks counts twice.
+    void fill_digests(ChunkKey after, pb::ChunkDigests* page) const;
+    uint64_t holdings_version() const;  // ChunkStats.holdings_version
 
     bool has_room(uint64_t record_bytes, Context& context);
     // The disk for a new chunk; never one of those whose bit is set in `tried`. Nothing: there is no room.

@@ -168,10 +168,20 @@ void Repairer::end_round(std::string failure, Context& context) {
     tell_state(context);
     const std::string& problem = !failure.empty() ? failure : !round.no_room.empty() ? round.no_room : brake_;
     answer_askers(round.askers, problem, context);
+    const uint64_t pause_us = std::max(failure.empty() ? interval_us_ : std::min(interval_us_, kRetryUs), rest_us());
     round_.reset();
     if (!askers_.empty() && is_node_id(leader_id_)) return begin_round(context);
     answer_askers(std::exchange(askers_, {}), str_cat(node_id_, " has lost its leader"), context);
-    plan_round(failure.empty() ? interval_us_ : std::min(interval_us_, kRetryUs), context);
+    plan_round(pause_us, context);
+}
+
+// Some differences last: orphans within their grace period, stopped deletions, chunks that do not fit. The leader's
+// Mover restores missing replicas in the meantime, and a new leader or an operator starts a round regardless.
+uint64_t Repairer::rest_us() const {
+    const uint64_t listed = std::max(round_->checked, round_->local);
+    const bool was_cut_short = !round_->judged;
+    if (listed <= kListedFreely || round_->deleted > 0 || was_cut_short) return 0;
+    return (listed - kListedFreely) * kRestPerChunkUs;
 }
 
 // A round that has not seen everything cannot know that what was missing before is there.
@@ -203,6 +213,7 @@ void Repairer::ask_audit(Context& context) {
     audit.set_node_id(node_id_);
     if (round_->after != ChunkKey{}) *audit.mutable_after() = id_of(round_->after);
     audit.set_limit(kPageChunks);
+    audit.set_digests(!round_->comparison.covers(round_->after));
     const std::string node = leader_id_ == node_id_ ? "" : leader_id_;
     const RequestId id = context.ask(Address(node, pb::ACTOR_FILES), message_of(std::move(audit)), kAuditTimeoutUs);
     asked_[id] = Asked{round_number_, Step::kAudit, 0, {}};
@@ -242,6 +253,7 @@ std::string Repairer::take_page(const pb::ChunkAuditReply& reply) {
     round.last = key_of(reply.last());
     round.listed = round.after;
     round.all_listed = false;
+    if (reply.has_digests()) round.digests = reply.digests();
     for (const pb::ChunkPlace& place : reply.chunks()) {
         const ChunkKey key = key_of(place.id());
         if (key <= round.after || (!round.done && key > round.last)) {
@@ -271,6 +283,7 @@ void Repairer::on_chunk_list_reply(const Message& message, Context& context) {
     if (!asked) return;
     Round& round = *round_;
     const pb::ChunkListReply& reply = message->chunk_list_reply();
+    if (asked->step == Step::kDigests) return compare_digests(reply, context);
     for (const pb::ChunkStatus& chunk : reply.chunks()) {
         const ChunkKey key = key_of(chunk.id());
         if (key <= round.listed || (!round.done && key > round.last)) {
@@ -366,6 +379,7 @@ void Repairer::on_status(const Message& message, const pb::Status& status, Conte
         case Step::kAudit:
             return end_round(str_cat("audit: ", failure), context);
         case Step::kList:
+        case Step::kDigests:
             return end_round(str_cat("list: ", failure), context);
         case Step::kJudge:
             return end_round(str_cat("audit of deletion candidates: ", failure), context);
@@ -399,8 +413,31 @@ void Repairer::on_status(const Message& message, const pb::Status& status, Conte
 }
 
 void Repairer::next_page(Context& context) {
-    round_->after = round_->last;
-    ask_audit(context);
+    Round& round = *round_;
+    if (round.digests) {
+        pb::ChunkList list;
+        *list.mutable_after() = id_of(round.last);
+        list.set_digests(true);
+        const RequestId id = context.ask(pb::ACTOR_CHUNKS, message_of(std::move(list)), kLocalTimeoutUs);
+        asked_[id] = Asked{round_number_, Step::kDigests, 0, {}};
+        return;
+    }
+    if (const std::optional<ChunkKey> after = round.comparison.skip_equal(round.last)) {
+        round.after = *after;
+        return ask_audit(context);
+    }
+    round.done = true;
+    judge_candidates(context);
+}
+
+// Skipping a range fetches and deletes nothing, so a change between the two pages of digests does no harm: the next
+// round sees it.
+void Repairer::compare_digests(const pb::ChunkListReply& held, Context& context) {
+    Round& round = *round_;
+    round.comparison = DigestComparison(round.digests.value_or(pb::ChunkDigests()), held.digests());
+    round.digests.reset();
+    round.total = held.total_chunks();
+    next_page(context);
 }
 
 }  // namespace sandstore

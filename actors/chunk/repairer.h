@@ -20,6 +20,10 @@
 // begins every interval (jittered), and soon after a new leader or the way back to it. What the state machine of this
 // node says is collected is deleted without waiting for a round.
 //
+// After the first page, the round compares digests and skips the ranges of ids on which the node and the namespace
+// agree (chunk_digests.h). Its cost thus depends on the differences, not on the number of chunks. A leader of an
+// earlier release sends no digests; the round then lists everything.
+//
 // A few that are missing are fetched at once. More are left to the leader, whose Mover has them copied here: first
 // those that are most in danger, and no faster than --repair-rate.
 //
@@ -39,6 +43,7 @@
 #include <vector>
 
 #include "actors/chunk/chunk_key.h"
+#include "actors/chunk/digest_comparison.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 
@@ -68,13 +73,16 @@ class Repairer final : public Actor {
     // What the leader said of a chunk is not acted upon when it is older. A copy that was made here since is safe for
     // longer (ChunkService::kFetchedKeptUs).
     static constexpr uint64_t kVerdictsHoldUs = 120'000'000;
+    // A round that lists more chunks than this and deletes none is followed by a pause in proportion to them.
+    static constexpr uint64_t kListedFreely = 20'000;
+    static constexpr uint64_t kRestPerChunkUs = 200;
     static constexpr size_t kAskersMax = 16;  // Operators who wait for the end of a round.
 
     void receive(Message message, Context& context) override;
 
  private:
     enum TimerTag : uint32_t { kRoundTimer = 1 };
-    enum class Step { kAudit, kList, kJudge, kDelete, kCollect, kFetch };
+    enum class Step { kAudit, kList, kDigests, kJudge, kDelete, kCollect, kFetch };
 
     struct Asked {
         uint64_t round = 0;
@@ -101,13 +109,16 @@ class Repairer final : public Actor {
         bool done = false;
         ChunkKey listed;  // This node's chunks have been compared up to here.
         bool all_listed = false;
+        std::optional<pb::ChunkDigests> digests;  // From the leader, with the page at hand; not compared yet.
+        DigestComparison comparison;
+        uint64_t total = 0;  // Chunks that are here, those in skipped ranges included; 0 if none were skipped.
         std::deque<Candidate> candidates;  // Not judged yet.
         std::vector<Candidate> judging;    // Asked about.
         std::vector<ChunkKey> aged;        // Never committed, and older than the grace,
         uint64_t foreign = 0;              // so many of them from before the namespace.
         std::deque<ChunkKey> doomed;
         std::deque<pb::ChunkPlace> missing;
-        uint64_t local = 0;         // Chunks that are here.
+        uint64_t local = 0;         // Chunks that were listed here.
         uint64_t does_not_fit = 0;  // Missing, and there is no room.
         std::string no_room;        // Why.
         uint64_t judging_since_us = 0;
@@ -156,6 +167,8 @@ class Repairer final : public Actor {
     void go_on(Context& context);  // With whatever is due next in this page, else with the next page.
     void fetch_missing(Context& context);
     void next_page(Context& context);
+    void compare_digests(const pb::ChunkListReply& held, Context& context);
+    uint64_t rest_us() const;
     void end_round(std::string failure, Context& context);
     uint64_t missing_now(bool complete) const;
     void show_missing(bool complete, Context& context);

@@ -105,12 +105,13 @@ void Repairer::end_judging(Context& context) {
     Round& round = *round_;
     round.judged = true;
     const size_t aged = round.aged.size();
-    const bool many = aged > kBrakeChunks && aged * 100 > round.local * kBrakePercent;
+    const uint64_t local = std::max(round.local, round.total);
+    const bool many = aged > kBrakeChunks && aged * 100 > local * kBrakePercent;
     const bool stop = (many || round.foreign > 0) && !allowed_ && !planted("deletes-without-brake");
     std::string why;
     if (stop) {
         why =
-            str_cat("the namespace has no record of ", aged, " of the ", round.local, " chunks on ", node_id_,
+            str_cat("the namespace has no record of ", aged, " of the ", local, " chunks on ", node_id_,
                     round.foreign > 0 ? str_cat(", and ", round.foreign, " of them are older than the namespace") : "",
                     ", so none of them will be deleted. Check that this is the right cluster and data directory. To "
                     "delete them, run: sandstore cluster allow-deletions ",

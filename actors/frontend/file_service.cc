@@ -418,6 +418,7 @@ void FileService::on_chunk_audit(const Message& message, Context& context) {
     *chunks.mutable_after() = audit.after();
     chunks.set_limit(std::min(audit.limit(), kAuditChunksMax));
     *chunks.mutable_candidates() = audit.candidates();
+    chunks.set_digests(audit.digests());
     pb::ReadIndex read;
     read.set_leader_only(true);
     ask(pb::ACTOR_RAFT, message_of(read), std::move(pending), context);

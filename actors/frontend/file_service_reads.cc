@@ -71,6 +71,7 @@ void FileService::answer_audit(pb::QueryResult* result, const Pending& pending, 
     reply.set_clock_us(result->clock_us());
     reply.set_began_us(result->began_us());
     *reply.mutable_verdicts() = std::move(*result->mutable_verdicts());
+    if (result->has_chunk_digests()) *reply.mutable_digests() = std::move(*result->mutable_chunk_digests());
     for (pb::ChunkPlace& place : *result->mutable_chunks()) {
         fill_addresses(&place);
         *reply.add_chunks() = std::move(place);

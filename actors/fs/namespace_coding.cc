@@ -18,6 +18,7 @@ FileCoding Namespace::coding_at(uint64_t directory) const {
 void Namespace::ranges_to_code(const pb::RangesToCode& query, pb::QueryResult* result) const {
     result->set_clock_us(clock_us_);
     if (!has_own_copies()) return;
+    result->set_fingerprint(inodes_.hash() + extents_hash_);
     const EntryView from{query.from().directory(), query.from().name()};
     const uint32_t limit = std::clamp<uint32_t>(query.limit(), 1, kRangesToCodeMax);
     uint64_t directory = 0;
@@ -102,7 +103,12 @@ bool Namespace::add_ranges(uint64_t id, const FileCoding& coding, const pb::Rang
                            uint32_t* looked_at, pb::QueryResult* result) const {
     ++*looked_at;
     const Inode& inode = inodes_.at(id);
-    if (inode.is_directory() || inode.extents == 0 || inode.change_time_us >= query.changed_before_us()) return true;
+    if (inode.is_directory() || inode.extents == 0) return true;
+    if (inode.change_time_us >= query.changed_before_us()) {
+        const uint64_t earliest_us = result->next_change_time_us();
+        if (earliest_us == 0 || inode.change_time_us < earliest_us) result->set_next_change_time_us(inode.change_time_us);
+        return true;
+    }
     RangeBuilder range(id, coding, query);
     const uint32_t limit = std::clamp<uint32_t>(query.limit(), 1, kRangesToCodeMax);
     bool complete = true;

@@ -187,7 +187,10 @@ void Namespace::fill_jobs(pb::QueryResult* result) const {
 void Namespace::chunks_of_node(const pb::ChunksOfNode& query, pb::QueryResult* result) const {
     result->set_clock_us(clock_us_);
     result->set_began_us(began_us());
-    if (query.every_node()) fill_jobs(result);
+    if (query.every_node()) {
+        fill_jobs(result);
+        result->set_fingerprint(chunks_.hash());
+    }
     if (!query.candidates().empty()) {
         for (const pb::ChunkStatus& candidate : query.candidates()) {
             result->add_verdicts(verdict_of(candidate, query.node_id()));
@@ -202,6 +205,9 @@ void Namespace::chunks_of_node(const pb::ChunksOfNode& query, pb::QueryResult* r
         const bool full = scanned >= kAuditScanMax || static_cast<uint32_t>(result->chunks_size()) >= limit;
         if (full && at.key() > stripe_end) {
             result->set_more(true);
+            if (query.digests()) {
+                chunks_.fill_digests(query.node_id(), key_of(result->last_chunk()), result->mutable_chunk_digests());
+            }
             return;
         }
         ++scanned;

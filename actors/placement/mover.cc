@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/state/state_hasher.h"
 #include "runtime/check.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
@@ -130,6 +131,10 @@ void Mover::on_chunk_stats(const pb::ChunkStats& stats, Context& context) {
         return begin_anew(kEarlyRoundUs, context);
     }
     if (stats.scrub().damaged() > before.scrub().damaged()) on_earlier_chunks(context);
+    if (leads_ && stats.losses() > before.losses() && report_.chunks() > kPageChunks) {
+        has_losses_ = true;
+        plan_round(kEarlyRoundUs, context);
+    }
 }
 
 void Mover::on_peer(const std::string& node, bool up, Context& context) {
@@ -151,7 +156,7 @@ void Mover::on_peer(const std::string& node, bool up, Context& context) {
 void Mover::on_earlier_chunks(Context& context) {
     if (!started_ || !leads_) return;
     count_again_ = round_.has_value();
-    rests_until_us_ = 0;
+    rests_until_us_ = settled_inputs_ = 0;
     if (report_.current()) {
         report_.set_current(false);
         report(context);
@@ -164,7 +169,7 @@ void Mover::on_earlier_chunks(Context& context) {
 void Mover::begin_anew(uint64_t delay_us, Context& context) {
     drop_round(context);
     next_intact_max_ = 1;
-    rests_until_us_ = 0;
+    rests_until_us_ = settled_inputs_ = 0;
     plan_.reset();
     if (!started_) return;
     report_.set_current(false);
@@ -245,6 +250,30 @@ void Mover::know_nodes(Round& round, Context& context) {
     nodes.copies = std::min(settings_.copies(), static_cast<uint32_t>(nodes.homes.size()));
 }
 
+// A node's statistics may be older than the count. Its version never returns to an earlier value, so the next
+// statistics reveal any change that the count has missed.
+uint64_t Mover::fingerprint(const pb::QueryResult& first_page) const {
+    if (!first_page.more() || first_page.fingerprint() == 0) return 0;
+    StateHasher hasher(StateHasher::Kind::kChunk);
+    hasher.add(first_page.fingerprint());
+    for (const std::string& node : up_) {
+        const auto stats = stats_.find(node);
+        if (stats == stats_.end() || stats->second.holdings_version() == 0) return 0;
+        hasher.add(node).add(stats->second.holdings_version());
+    }
+    for (const auto& [name, node] : nodes_.all()) {
+        hasher.add(name).add(node.zone).add(node.rack);
+        for (const bool fact : {node.is_member, node.serves(), node.nearly_full(), node.full()}) hasher.add(fact ? 1 : 0);
+    }
+    return hasher.value();
+}
+
+bool Mover::is_count_current(const Round& round, Context& context) const {
+    if (has_losses_ || !(round.nodes == counted_)) return false;
+    const bool is_unchanged = round.inputs != 0 && round.inputs == settled_inputs_;
+    return context.now_us() < rests_until_us_ || (is_unchanged && context.now_us() < recount_at_us_);
+}
+
 void Mover::end_round(Context& context) {
     Round& round = *round_;
     pb::CopiesReport& report = round.report;
@@ -272,6 +301,10 @@ void Mover::end_round(Context& context) {
     const uint64_t next_us = more ? kSoonUs : urgent ? kRetryUs : settings_.interval_ms() * 1000;
     const uint64_t took_us = context.now_us() - round.began_us;
     rests_until_us_ = more ? 0 : context.now_us() + took_us * (urgent ? 1 : kRestTimes);
+    // Replicas that are missing because their node is down, or that exist nowhere, do not return through counting.
+    const bool has_failed = !report.problem().empty() && report.none() == 0;
+    settled_inputs_ = more || leaving || job_ || has_failed || report.copies_to_make() > 0 ? 0 : round.inputs;
+    recount_at_us_ = context.now_us() + kRecountUs;
     next_intact_max_ = std::max<size_t>(round.least_left, 1);
     counted_ = std::move(round.nodes);
     report_ = std::move(report);
@@ -309,10 +342,13 @@ void Mover::on_query_result(const Message& message, Context& context) {
     if (round.after == ChunkKey{}) {
         // Counting many chunks takes long. While nothing has happened that could have changed the count, a round ends
         // here: it has looked for jobs, and for nodes that have been away for too long.
-        if (context.now_us() < rests_until_us_ && round.nodes == counted_) {
+        round.inputs = fingerprint(result);
+        if (is_count_current(round, context)) {
             drop_round(context);
             return plan_round(settings_.interval_ms() * 1000, context);
         }
+        has_losses_ = false;
+        settled_inputs_ = 0;
         // All are on this page, which puts them in their order.
         if (!result.more()) round.intact_max = SIZE_MAX;
     }

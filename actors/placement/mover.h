@@ -21,7 +21,8 @@
 // The most endangered chunks come first, over the whole namespace and without a list of them: a round leaves those
 // alone that have more intact copies than it is for, and the next round is for the least of what was left. A namespace
 // of one page needs one round for all. When nothing is to be done, counting takes a tenth of the time at most, however
-// many chunks there are.
+// many chunks there are. A count of several pages that left nothing to do is not repeated while the namespace's
+// chunks, the nodes and what they hold stay the same, except once in kRecountUs.
 //
 // A place is added before the copy is made, so that the new home's own audit wants it from then on; it is taken away
 // after the copies that remain have been seen on disk. So it is, too, when a job moves chunks from fuller to emptier
@@ -62,6 +63,7 @@ class Mover final : public Actor {
     static constexpr uint64_t kPageTookMaxUs = 50'000;    // More was spent waiting.
     static constexpr uint64_t kRestTimes = 9;             // After a round with nothing to do, as long as it took.
     static constexpr uint64_t kTellEveryUs = 1'000'000;   // While copies are made.
+    static constexpr uint64_t kRecountUs = 3'600'000'000;
     static constexpr size_t kNodesKeptMax = 4096;
     static constexpr uint64_t kRaftTimeoutUs = 10'000'000;
     static constexpr uint64_t kListTimeoutUs = 10'000'000;
@@ -97,6 +99,7 @@ class Mover final : public Actor {
         uint64_t index = 0;
         CopyHomes nodes;
         uint64_t began_us = 0;
+        uint64_t inputs = 0;     // fingerprint() at the first page.
         size_t intact_max = 1;   // Chunks with more intact copies are left for later.
         size_t least_left = 0;   // The least of those that were left; 0: none was.
         bool balancing = false;  // It follows a plan,
@@ -143,6 +146,9 @@ class Mover final : public Actor {
     void plan_round(uint64_t delay_us, Context& context);
     void begin_round(Context& context);
     void know_nodes(Round& round, Context& context);
+    // Of everything but Round::nodes that a count depends on. 0: unknown, or the namespace fits on one page.
+    uint64_t fingerprint(const pb::QueryResult& first_page) const;
+    bool is_count_current(const Round& round, Context& context) const;
     void ask_page(Context& context);
     void ask_lists(Context& context);
     void ask_list(const std::string& node, ChunkKey after, Context& context);
@@ -216,6 +222,9 @@ class Mover final : public Actor {
     CopyHomes counted_;            // The nodes as the last complete round knew them.
     uint64_t rests_until_us_ = 0;  // Nothing was to be done then.
     bool count_again_ = false;     // The round at hand may have missed chunks that came into use, or copies that went.
+    uint64_t settled_inputs_ = 0;  // Round::inputs of the last count, if it left nothing to do; otherwise 0.
+    uint64_t recount_at_us_ = 0;   // When such a count is repeated anyway.
+    bool has_losses_ = false;      // A node has found a chunk damaged or missing since the last count began.
     std::map<RequestId, Asked> asked_;
     pb::CopiesReport report_;  // Of the last complete round.
 

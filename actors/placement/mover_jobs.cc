@@ -25,7 +25,7 @@ void Mover::note_jobs(const pb::QueryResult& page, Context& context) {
     plan_.reset();
     round_->balancing = false;
     balanced_bytes_ = 0;
-    rests_until_us_ = 0;
+    rests_until_us_ = settled_inputs_ = 0;
     report(context);
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/chunk/chunk_digests.h"
 #include "actors/state/state_hasher.h"
 #include "runtime/check.h"
 
@@ -75,6 +76,7 @@ bool ChunkTable::restore(const ChunkKey& key, const Chunk& chunk) {
     ReplicaList* list = replica_lists_.edit(chunk.replica_list);
     if (list == nullptr || !chunks_.insert(key, chunk)) return false;
     ++list->chunks;
+    count_in_digests(key, list->nodes, 1);
     hash_ += hash_of(key, chunk);
     return true;
 }
@@ -191,6 +193,8 @@ void ChunkTable::move(const ChunkKey& key, std::vector<std::string> replicas) {
     SANDSTORE_CHECK(chunk != nullptr, "chunk ", key.term, "-", key.number, " is not known");
     hash_ -= hash_of(key, *chunk);
     const uint64_t before = chunk->replica_list;
+    count_in_digests(key, replicas_of(*chunk), -1);
+    count_in_digests(key, replicas, 1);
     chunk->replica_list = list_of(std::move(replicas));
     ++replica_lists_.edit(chunk->replica_list)->chunks;
     hash_ += hash_of(key, *chunk);
@@ -201,6 +205,7 @@ void ChunkTable::move(const ChunkKey& key, std::vector<std::string> replicas) {
 void ChunkTable::erase(const ChunkKey& key) {
     set_copies(key, 0);
     const uint64_t id = chunks_.find(key)->replica_list;
+    count_in_digests(key, replica_lists_.find(id)->nodes, -1);
     chunks_.erase(key);
     leave_list(id);
 }
@@ -221,6 +226,25 @@ void ChunkTable::fill_place(const ChunkKey& key, const Chunk& chunk, pb::ChunkPl
     if (!stripe.valid()) return;
     place->set_copies(1);
     fill_stripe(stripe, place->mutable_stripe());
+}
+
+void ChunkTable::count_in_digests(const ChunkKey& key, const std::vector<std::string>& nodes, int sign) {
+    const uint64_t change = static_cast<uint64_t>(sign) * digest_of(key);
+    for (const std::string& node : nodes) {
+        const NodeBucket bucket{node, bucket_of(key)};
+        uint64_t* digest = digests_.edit(bucket);
+        if (digest == nullptr) {
+            digests_.insert(bucket, change);
+            continue;
+        }
+        *digest += change;
+        if (*digest == 0) digests_.erase(bucket);
+    }
+}
+
+void ChunkTable::fill_digests(const std::string& node, const ChunkKey& after, pb::ChunkDigests* page) const {
+    auto at = digests_.lower_bound(NodeBucket{node, bucket_of(after)});
+    while (at.valid() && at.key().node == node && add_digest(at.key().bucket, at.value(), page)) at.next();
 }
 
 // --- Stripes ---------------------------------------------------------------------------------------------------------

@@ -104,6 +104,8 @@ class ChunkTable {
     }
 
     void fill_place(const ChunkKey& key, const Chunk& chunk, pb::ChunkPlace* place) const;
+    // One page of the digests of the chunks assigned to `node`, from the bucket of `after` on (chunk_digests.h).
+    void fill_digests(const std::string& node, const ChunkKey& after, pb::ChunkDigests* page) const;
 
     size_t size() const { return chunks_.size(); }
     const Chunks& chunks() const { return chunks_; }                 // In id order.
@@ -130,10 +132,18 @@ class ChunkTable {
     bool discard(size_t* nodes) {
         return chunks_.discard(nodes) && replica_lists_.discard(nodes) && list_ids_.discard(nodes) &&
                unused_.discard(nodes) && collected_.discard(nodes) && own_copies_.discard(nodes) &&
-               stripes_.discard(nodes);
+               stripes_.discard(nodes) && digests_.discard(nodes);
     }
 
  private:
+    struct NodeBucket {
+        std::string node;
+        ChunkKey bucket;
+        auto operator<=>(const NodeBucket&) const = default;
+    };
+
+    // Adds the chunk to the digests of the nodes (`sign` 1) or takes it out (-1).
+    void count_in_digests(const ChunkKey& key, const std::vector<std::string>& nodes, int sign);
     uint64_t hash_of(const ChunkKey& key, const Chunk& chunk) const;
     static uint64_t hash_of(const Collected& collected);
     static uint64_t hash_of_copies(const ChunkKey& key, uint32_t copies);
@@ -152,6 +162,7 @@ class ChunkTable {
     CollectedChunks collected_;
     OwnCopies own_copies_;
     Stripes stripes_;
+    CowMap<NodeBucket, uint64_t> digests_;  // Derived from the chunks: in neither the hash nor a snapshot.
     uint64_t coded_bytes_ = 0;  // Both follow from the stripes.
     uint64_t parity_bytes_ = 0;
     uint64_t commit_floor_us_ = 0;

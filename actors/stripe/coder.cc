@@ -79,6 +79,7 @@ void Coder::on_timer_fired(const pb::TimerFired& fired, Context& context) {
     round_timer_ = 0;
     began_us_ = context.now_us();
     found_some_ = false;
+    walk_ = {};
     pb::ReadIndex read;
     read.set_leader_only(true);
     ask(pb::ACTOR_RAFT, message_of(read), kRaftTimeoutUs, {Step::kIndex}, context);
@@ -142,14 +143,35 @@ void Coder::ask_ranges(Context& context) {
     pb::RangesToCode& ranges = *query.mutable_ranges_to_code();
     *ranges.mutable_from() = next_;
     ranges.set_limit(kRangesPerQuery);
-    ranges.set_changed_before_us(context.wall_us() - std::min(context.wall_us(), settings_.after_us()));
+    ranges.set_changed_before_us(changed_before_us(context));
     ranges.set_range_bytes_max(settings_.chunk_bytes_max());
     ranges.set_part_bytes_min(settings_.part_bytes_min());
     ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kRaftTimeoutUs, {Step::kQuery}, context);
 }
 
+uint64_t Coder::changed_before_us(Context& context) const {
+    return context.wall_us() - std::min(context.wall_us(), settings_.after_us());
+}
+
+// Records the page in walk_. Returns true if it is the first page and the rest would again hold nothing.
+bool Coder::repeats_empty_walk(const pb::QueryResult& page, Context& context) {
+    walk_.is_empty = walk_.is_empty && page.ranges().empty();
+    if (page.next_change_time_us() != 0) {
+        walk_.next_change_time_us = std::min(walk_.next_change_time_us, page.next_change_time_us());
+    }
+    if (++walk_.pages > 1) return false;
+    walk_.fingerprint = page.fingerprint();
+    const bool is_unchanged = walk_.fingerprint != 0 && walk_.fingerprint == last_walk_.fingerprint;
+    return is_unchanged && last_walk_.is_empty && walk_.is_empty &&
+           changed_before_us(context) <= last_walk_.next_change_time_us;
+}
+
 void Coder::take_ranges(const pb::QueryResult& result, Context& context) {
     if (result.status().code() != pb::STATUS_OK) return fail_round(result.status(), context);
+    if (repeats_empty_walk(result, context)) {
+        drop_round(context);
+        return plan_round(settings_.interval_ms() * 1000, context);
+    }
     next_ = result.next();
     more_ = result.more();
     clock_us_ = result.clock_us();
@@ -170,8 +192,10 @@ void Coder::go_on(Context& context) {
             rate_timer_ = context.arm_timer(kPagePauseUs, kRateTimer);
             return;
         }
+        const bool all_refused = !refused_.empty() && !walk_.has_coded;
         drop_round(context);
-        const uint64_t took_us = found_some_ ? 0 : context.now_us() - began_us_;
+        last_walk_ = walk_;
+        const uint64_t took_us = found_some_ && !all_refused ? 0 : context.now_us() - began_us_;
         const uint64_t rest_us = std::min(kRestTimes * took_us, kRestMaxUs);
         return plan_round(std::max(settings_.interval_ms() * 1000, rest_us), context);
     }
@@ -250,6 +274,7 @@ void Coder::end_range(uint64_t number, const pb::Status& status, Context& contex
     const auto range = ranges_.extract(number);
     if (status.code() == pb::STATUS_OK) {
         if (refused_.empty()) problem_.clear();  // The next pause is logged, even if it has the same reason.
+        walk_.has_coded = true;
         metrics_.ranges->add();
         metrics_.bytes->add(range.mapped().length);
         if (range.mapped().changes != changes_) context.send(pb::ACTOR_MOVER, message_of(pb::EarlierChunks()));

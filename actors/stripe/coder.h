@@ -14,6 +14,8 @@
 // A round walks all directories that want it. For each range the parts get places, are written and read back, and only
 // then take the place of the copies, in one step of the log; it does nothing when the file has changed meanwhile. What
 // is broken off before that step has done no harm: the parts belong to no file, and are removed.
+//
+// A walk that found nothing is not repeated until the files change or one that it skipped has become old enough.
 #pragma once
 
 #include <cstdint>
@@ -56,6 +58,14 @@ class Coder final : public Actor {
         uint64_t changes = 0;  // Among the nodes, when the parts got their places.
     };
 
+    struct Walk {
+        uint64_t pages = 0;
+        uint64_t fingerprint = 0;                   // Of the files, at the first page. 0: unknown.
+        uint64_t next_change_time_us = UINT64_MAX;  // The earliest of the files that were skipped as too recent.
+        bool is_empty = true;                       // No range was found.
+        bool has_coded = false;
+    };
+
     void on_role_changed(const pb::RoleChanged& role, Context& context);
     void on_timer_fired(const pb::TimerFired& fired, Context& context);
     void on_answer(Message message, Context& context);
@@ -64,6 +74,8 @@ class Coder final : public Actor {
     void drop_round(Context& context);
     void ask_ranges(Context& context);
     void take_ranges(const pb::QueryResult& result, Context& context);
+    bool repeats_empty_walk(const pb::QueryResult& page, Context& context);
+    uint64_t changed_before_us(Context& context) const;
     void go_on(Context& context);
     void allocate(uint64_t number, Context& context);
     void write(uint64_t number, const pb::AllocateChunksReply& parts, Context& context);
@@ -79,9 +91,11 @@ class Coder final : public Actor {
     uint64_t changes_ = 0;  // Among the nodes, so far.
     TimerId round_timer_ = 0;
     TimerId rate_timer_ = 0;
+    Walk last_walk_;  // The last complete one.
 
     // The round at hand.
     uint64_t index_ = 0;
+    Walk walk_;
     pb::FileCursor next_;
     bool more_ = false;
     uint64_t clock_us_ = 0;  // The cluster's clock when it was asked last.
