@@ -233,6 +233,27 @@ TEST_F(ThreadDiskTest, names_change_under_open_files) {
     EXPECT_EQ(content("two"), "new");
 }
 
+TEST_F(ThreadDiskTest, lists_directories_and_removes_only_empty_ones) {
+    const auto remove = [&](const std::string& directory) {
+        return execute(request([&](Operation* one) { one->mutable_remove_directory()->set_directory(directory); }))
+            .reply.error();
+    };
+    fs::create_directories(data_ / "a/b");
+    fs::create_directory_symlink("a", data_ / "link");
+    ASSERT_EQ(write("a/file", 0, "1"), 0);
+    std::ofstream(data_ / "a/b/.tmp-77") << "left by a crash";
+    const Outcome listed = execute(request([](Operation* one) { one->mutable_list()->set_directories(true); }));
+    ASSERT_EQ(listed.reply.files_size(), 1);
+    EXPECT_EQ(listed.reply.files(0).name(), "a/");
+    EXPECT_NE(remove("link/b"), 0);
+    EXPECT_EQ(remove(""), EINVAL);
+    EXPECT_EQ(remove("a/b"), 0);
+    EXPECT_FALSE(fs::exists(data_ / "a/b"));
+    EXPECT_EQ(remove("a/b"), 0) << "removing what is missing succeeds";
+    EXPECT_EQ(remove("a"), ENOTEMPTY);
+    EXPECT_EQ(content("a/file"), "1");
+}
+
 TEST_F(ThreadDiskTest, lists_regular_files_by_name) {
     const auto list = [](std::string directory) {
         return request([&](Operation* operation) { operation->mutable_list()->set_directory(std::move(directory)); });
