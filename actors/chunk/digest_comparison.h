@@ -39,7 +39,8 @@ class DigestComparison {
         const auto next =
             after == bucket_end(after) ? differing_.upper_bound(after) : differing_.lower_bound(bucket_of(after));
         // No chunk has the number 0.
-        if (next != differing_.end()) return std::max(after, ChunkKey{next->term, std::max<uint64_t>(next->number, 1) - 1});
+        if (next != differing_.end())
+            return std::max(after, ChunkKey{next->term, std::max<uint64_t>(next->number, 1) - 1});
         if (until_ == kEnd) return std::nullopt;
         return std::max(after, until_);
     }

@@ -106,7 +106,8 @@ bool Namespace::add_ranges(uint64_t id, const FileCoding& coding, const pb::Rang
     if (inode.is_directory() || inode.extents == 0) return true;
     if (inode.change_time_us >= query.changed_before_us()) {
         const uint64_t earliest_us = result->next_change_time_us();
-        if (earliest_us == 0 || inode.change_time_us < earliest_us) result->set_next_change_time_us(inode.change_time_us);
+        if (earliest_us == 0 || inode.change_time_us < earliest_us)
+            result->set_next_change_time_us(inode.change_time_us);
         return true;
     }
     RangeBuilder range(id, coding, query);

@@ -263,7 +263,8 @@ uint64_t Mover::fingerprint(const pb::QueryResult& first_page) const {
     }
     for (const auto& [name, node] : nodes_.all()) {
         hasher.add(name).add(node.zone).add(node.rack);
-        for (const bool fact : {node.is_member, node.serves(), node.nearly_full(), node.full()}) hasher.add(fact ? 1 : 0);
+        for (const bool fact : {node.is_member, node.serves(), node.nearly_full(), node.full()})
+            hasher.add(fact ? 1 : 0);
     }
     return hasher.value();
 }

@@ -1,6 +1,7 @@
 // What is found at start, list, delete, statistics.
 #include <cerrno>
 
+#include "actors/chunk/chunk_digests.h"
 #include "runtime/crc32c.h"
 #include "tests/unit/chunk/chunk_fixture.h"
 
@@ -421,6 +422,22 @@ TEST_F(ChunkIndexTest, damaged_and_deleted_chunks_do_not_count) {
     const Message stats = kit->take(Body::kChunkStats);
     EXPECT_EQ(stats->chunk_stats().chunk_count(), 1u);
     EXPECT_EQ(stats->chunk_stats().chunk_bytes(), 2u);
+}
+
+TEST_F(ChunkIndexTest, digests_are_rebuilt_at_a_restart) {
+    store({1, 1}, "x");
+    store({1, 2}, "y");
+    store({1, kDigestBucketIds}, "z");
+    start();
+    pb::ChunkList request;
+    request.set_digests(true);
+    *request.mutable_after() = id_of({1, 2});
+    const pb::ChunkListReply reply = kit->take_answer(kit->request(message_of(request), repairer_))->chunk_list_reply();
+    ASSERT_EQ(reply.digests().buckets_size(), 2);
+    EXPECT_EQ(reply.digests().buckets(0).sum(), digest_of({1, 1}) + digest_of({1, 2}));
+    EXPECT_EQ(key_of(reply.digests().buckets(1).first()), (ChunkKey{1, kDigestBucketIds}));
+    EXPECT_EQ(reply.total_chunks(), 3u);
+    EXPECT_TRUE(reply.chunks().empty());
 }
 
 }  // namespace

@@ -237,5 +237,17 @@ TEST(ChunkScrubber, a_mark_that_was_changed_is_none) {
     }
 }
 
+TEST_F(ChunkScrubberTest, tiny_chunks_count_towards_the_rate_with_a_minimum_size) {
+    constexpr uint64_t kPerSecond = ChunkScrubber::kPieceChunks;
+    for (uint64_t number = 1; number <= 8 * kPerSecond; number++) store({1, number}, "x");
+    scrub_bytes_per_s = kPerSecond * ChunkScrubber::kChunkCostBytes;
+    start();
+    state();
+    run(2 * kSecondUs);
+    const uint64_t checked = state().checked_bytes();
+    EXPECT_GT(checked, 0u);
+    EXPECT_LE(checked, 4 * kPerSecond);
+}
+
 }  // namespace
 }  // namespace sandstore

@@ -423,5 +423,80 @@ TEST_F(MoverTest, a_node_that_does_not_list_its_chunks_is_not_counted) {
     EXPECT_TRUE(fetches.empty());
 }
 
+// A namespace of several pages that has been counted once.
+class SettledMoverTest : public MoverTest {
+ protected:
+    SettledMoverTest() {
+        page_chunks = Mover::kPageChunks;
+        for (uint64_t number = 1; number <= Mover::kPageChunks + 1; ++number) {
+            place(number, {"node-1", "node-2", "node-3"});
+            for (const char* node : {"node-1", "node-2", "node-3"}) held[node].insert(number);
+        }
+        for (const char* node : {"node-1", "node-2", "node-3"}) tell_version(node, 1);
+        lead();
+        EXPECT_GT(lists_within(kIntervalUs), 0u);
+    }
+    void tell_version(const std::string& node, uint64_t version, uint64_t losses = 0) {
+        pb::ChunkStats stats;
+        stats.set_node_id(node);
+        stats.set_holdings_version(version);
+        stats.set_losses(losses);
+        kit.deliver(message_of(stats), Address(node == "node-1" ? "" : node, pb::ACTOR_CHUNKS));
+    }
+    // Answers everything for that long; returns how often a node was asked for its chunks.
+    uint64_t lists_within(uint64_t duration_us) {
+        uint64_t lists = 0;
+        for (const uint64_t end_us = kit.now_us() + duration_us; kit.now_us() < end_us; kit.advance(Mover::kSoonUs)) {
+            while (auto read = kit.try_take(Body::kReadIndex)) kit.answer(*read, message_of(pb::ReadIndexReply()));
+            while (auto query = kit.try_take(Body::kQuery)) {
+                pb::QueryResult result = page((*query)->query().chunks_of_node().after().number());
+                result.set_fingerprint(fingerprint);
+                kit.answer(*query, message_of(std::move(result)));
+            }
+            for (; kit.has(Body::kChunkList); ++lists) answer_list(kit.take(Body::kChunkList));
+            while (auto fetch = kit.try_take(Body::kChunkFetch)) answer_fetch(*fetch);
+            while (auto report = kit.try_take(Body::kCopiesReport)) last = (*report)->copies_report();
+        }
+        return lists;
+    }
+
+    uint64_t fingerprint = 1;
+    pb::CopiesReport last;
+};
+
+TEST_F(SettledMoverTest, counts_again_only_after_a_change) {
+    EXPECT_EQ(lists_within(5 * kIntervalUs), 0u);
+    EXPECT_TRUE(last.current());
+    ++fingerprint;
+    EXPECT_GT(lists_within(2 * kIntervalUs), 0u);
+    EXPECT_EQ(lists_within(3 * kIntervalUs), 0u);
+    tell_version("node-3", 2);
+    EXPECT_GT(lists_within(2 * kIntervalUs), 0u);
+    tell_version("node-3", 0);
+    lists_within(2 * kIntervalUs);
+    EXPECT_GT(lists_within(2 * kIntervalUs), 0u) << "a node of an earlier release does not report changes";
+}
+
+TEST_F(SettledMoverTest, a_lost_replica_is_restored_without_waiting_for_the_next_round) {
+    lists_within(2 * Mover::kEarlyRoundUs);
+    held["node-2"].erase(Mover::kPageChunks + 1);
+    tell_version("node-2", 2, 1);
+    lists_within(4 * Mover::kEarlyRoundUs);
+    EXPECT_EQ(fetches, Names{str_cat("node-2 ", Mover::kPageChunks + 1)});
+}
+
+TEST_F(SettledMoverTest, a_node_that_goes_or_returns_is_counted_once) {
+    peer_down("node-3");
+    EXPECT_GT(lists_within(2 * Mover::kEarlyRoundUs), 0u);
+    EXPECT_EQ(lists_within(3 * kIntervalUs), 0u);
+    kit.advance(kDelayUs);
+    EXPECT_GT(lists_within(kIntervalUs), 0u);
+    EXPECT_EQ(last.fewer(), places.size()) << "the node has been down for too long";
+    EXPECT_EQ(lists_within(kIntervalUs), 0u);
+    peer_up("node-3");
+    EXPECT_GT(lists_within(2 * Mover::kEarlyRoundUs), 0u);
+    EXPECT_EQ(last.fewer(), 0u);
+}
+
 }  // namespace
 }  // namespace sandstore

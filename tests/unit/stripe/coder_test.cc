@@ -138,5 +138,34 @@ TEST_F(CoderTest, only_the_leader_works) {
     kit.expect_nothing();
 }
 
+TEST_F(CoderTest, an_empty_walk_is_repeated_only_when_files_change_or_come_of_age) {
+    constexpr int kPages = 3;
+    // Runs one round over files with nothing to code; returns how many pages the Coder read.
+    const auto pages_read = [&](uint64_t fingerprint, uint64_t change_time_us) {
+        kit.advance(kIntervalUs);
+        kit.answer(kit.take(Body::kReadIndex), message_of(pb::ReadIndexReply()));
+        int pages = 0;
+        for (; kit.has(Body::kQuery); kit.advance(Coder::kPagePauseUs)) {
+            const Message query = kit.take(Body::kQuery);
+            pb::QueryResult result;
+            result.set_fingerprint(fingerprint);
+            result.set_more(++pages < kPages);
+            const bool is_young = change_time_us >= query->query().ranges_to_code().changed_before_us();
+            if (!result.more() && is_young) result.set_next_change_time_us(change_time_us);
+            kit.answer(query, message_of(std::move(result)));
+        }
+        return pages;
+    };
+    lead();
+    EXPECT_EQ(pages_read(1, 0), kPages);
+    EXPECT_EQ(pages_read(1, 0), 1);
+    const uint64_t changed_us = kit.wall_us() - 25'000'000;  // Old enough in 35 s.
+    EXPECT_EQ(pages_read(2, changed_us), kPages);
+    EXPECT_EQ(pages_read(2, changed_us), 1);
+    EXPECT_EQ(pages_read(2, changed_us), 1);
+    EXPECT_EQ(pages_read(2, changed_us), kPages);
+    EXPECT_EQ(pages_read(2, changed_us), 1);
+}
+
 }  // namespace
 }  // namespace sandstore
