@@ -69,6 +69,7 @@ Task<pb::ObjectChanged> ObjectStore::send(const Bucket& bucket, const pb::Change
 
 Task<pb::ObjectChanged> ObjectStore::change(BucketPointer bucket, std::string key, pb::ChangeObject step) {
     step.set_key(std::move(key));
+    if (changed_buckets_.size() < kChangedBucketsMax) changed_buckets_.insert(bucket->settings.name());
     for (int attempt = 1;; ++attempt) {
         bucket = co_await buckets_.renew(bucket);
         follow_settings(bucket->settings, router_.wall_us(), &step);

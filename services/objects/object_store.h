@@ -2,6 +2,9 @@
 // (actors/objects/object_rows.h). Everything here throws Error when the cluster does not answer.
 #pragma once
 
+#include <set>
+#include <utility>
+
 #include "actors/objects/object_keys.h"
 #include "services/objects/blob_cache.h"
 #include "services/objects/buckets.h"
@@ -46,6 +49,11 @@ class ObjectStore {
     // From this row on (object_keys.h), over as many ranges as it takes: fewer than the limit only at the end.
     Task<pb::ObjectsRead> list(BucketPointer bucket, std::string from, List list, Reading* reading = nullptr);
 
+    // The names of the buckets in which this gateway has changed an object since the last call, at most
+    // kChangedBucketsMax of them. For the sweeper.
+    static constexpr size_t kChangedBucketsMax = 10'000;
+    std::set<std::string> take_changed_buckets() { return std::exchange(changed_buckets_, {}); }
+
     void repair_soon();  // A read has met a copy that is damaged or missing.
 
     // BucketNotEmpty while it has a version or an upload. Its ranges are sealed before they are looked into, and a
@@ -77,6 +85,7 @@ class ObjectStore {
     Router router_;
     Buckets buckets_;
     BlobCache cache_;
+    std::set<std::string> changed_buckets_;
     uint64_t next_repair_us_ = 0;
     size_t transfers_ = 0;
     uint64_t puts_ = 0;

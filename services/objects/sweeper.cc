@@ -34,6 +34,7 @@ class Sweep {
         do {
             page = co_await store_.list(bucket_, page.next(), list);
             bucket_ = co_await store_.buckets().renew(bucket_);  // A rule that was taken back deletes no more.
+            if (kind == List::LOOSE && !page.entries().empty()) has_loose_blobs_ = true;
             std::vector<Task<>> steps;
             for (const pb::ObjectEntry& entry : page.entries()) {
                 steps.push_back(kind == List::LOOSE ? reclaim(entry) : expire(entry, kind == List::UPLOADS));
@@ -41,6 +42,8 @@ class Sweep {
             for (const Task<>& step : steps) co_await step;
         } while (!page.next().empty());
     }
+
+    bool has_loose_blobs() const { return has_loose_blobs_; }
 
  private:
     Task<> expire(const pb::ObjectEntry& entry, bool is_upload) {
@@ -101,15 +104,17 @@ class Sweep {
     ObjectStore& store_;
     BucketPointer bucket_;
     bool names_tags_ = false;
+    bool has_loose_blobs_ = false;
     std::string key_;     // Of the entry before,
     uint64_t newer_ = 0;  // and its noncurrent versions so far.
 };
 
 // Nobody is asked, so it goes on when disks are full; and where only one node serves S3, each bucket comes to that.
-bool is_ours(const World& world, const Bucket& bucket, uint64_t turn) {
+bool is_due(const World& world, const Bucket& bucket, size_t buckets, bool is_busy, uint64_t turn) {
     const auto place =
         static_cast<uint64_t>(std::distance(world.nodes.begin(), world.nodes.find(world.dispatcher.node_id())));
-    return (crc32c(bucket.settings.id()) + turn + place) % std::max<size_t>(world.nodes.size(), 1) == 0;
+    const bool is_idle = !is_busy && !bucket.settings.deleted() && bucket.settings.lifecycle().empty();
+    return is_idle_bucket_due(bucket, is_idle ? buckets : 1, place, std::max<size_t>(world.nodes.size(), 1), turn);
 }
 
 void complain(Router& router, std::string_view bucket, const Error& error) {
@@ -121,13 +126,20 @@ void complain(Router& router, std::string_view bucket, const Error& error) {
 
 }  // namespace
 
-Task<> sweep(ObjectStore& store, BucketPointer bucket) {
+bool is_idle_bucket_due(const Bucket& bucket, uint64_t buckets, uint64_t place, uint64_t nodes, uint64_t turn) {
+    const uint64_t rotations = std::max<uint64_t>((buckets / nodes + kIdleBucketsPerTurn - 1) / kIdleBucketsPerTurn, 1);
+    // The gateways are evenly spaced over the period.
+    return (crc32c(bucket.settings.id()) + turn + place * rotations) % (nodes * rotations) == 0;
+}
+
+Task<> sweep(ObjectStore& store, BucketPointer bucket, bool* has_loose_blobs) {
     if (bucket->settings.deleted()) {
         co_await store.buckets().bury(bucket->settings.name());
         co_return;
     }
     Sweep sweep(store, bucket);
     co_await sweep.through(List::LOOSE);
+    if (has_loose_blobs != nullptr) *has_loose_blobs = sweep.has_loose_blobs();
     if (!bucket->settings.lifecycle().empty()) {
         co_await sweep.learn_level();
         co_await sweep.through(List::VERSIONS);
@@ -139,21 +151,31 @@ Task<> keep_sweeping(ObjectStore& store) {
     Router& router = store.router();
     const uint64_t turn_us =
         std::min(kTurnMaxUs, std::min(store.options().reclaim_delay_us, store.options().day_us) / 2);
+    std::set<std::string> busy;  // Buckets that are swept until they have no loose blobs.
     for (uint64_t turn = router.wall_us() / turn_us;; ++turn) {
         co_await router.world().sleep(turn_us);
         std::vector<BucketPointer> buckets;
         try {
             buckets = co_await store.buckets().list();
             const bool must_wait = co_await store.buckets().are_being_restored();
+            std::set<std::string> changed = store.take_changed_buckets();
+            changed.merge(busy);
+            busy.clear();
+            const size_t count = buckets.size();
             std::erase_if(buckets, [&](const BucketPointer& bucket) {
-                return must_wait || !is_ours(router.world(), *bucket, turn);
+                const bool is_busy = changed.contains(bucket->settings.name());
+                if (is_busy) busy.insert(bucket->settings.name());
+                return must_wait || !is_due(router.world(), *bucket, count, is_busy, turn);
             });
         } catch (const Error& error) {
             complain(router, "all", error);
         }
         for (const BucketPointer& bucket : buckets) {
+            busy.insert(bucket->settings.name());  // A sweep that fails is repeated.
             try {
-                co_await sweep(store, bucket);
+                bool has_loose_blobs = false;
+                co_await sweep(store, bucket, &has_loose_blobs);
+                if (!has_loose_blobs) busy.erase(bucket->settings.name());
             } catch (const Error& error) {
                 complain(router, bucket->settings.name(), error);
             }

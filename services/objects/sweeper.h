@@ -7,7 +7,16 @@
 
 namespace sandstore::s3 {
 
-Task<> sweep(ObjectStore& store, BucketPointer bucket);
+// Sweeping a bucket wakes its Raft groups. So a gateway sweeps about this many idle buckets per turn, in rotation: those
+// without lifecycle rules, in which it has neither changed an object nor seen a blob that awaits removal.
+inline constexpr uint64_t kIdleBucketsPerTurn = 64;
+
+// Whether the gateway at `place` among `nodes` sweeps an idle bucket, one of `buckets`, in this turn. Each gateway
+// reaches every bucket in the end, because the other nodes may not serve S3.
+bool is_idle_bucket_due(const Bucket& bucket, uint64_t buckets, uint64_t place, uint64_t nodes, uint64_t turn);
+
+// `has_loose_blobs`, if given, is set when the bucket had blobs that belong to no object.
+Task<> sweep(ObjectStore& store, BucketPointer bucket, bool* has_loose_blobs = nullptr);
 // All buckets, again and again, for as long as the task lives. What fails is logged, and tried in the next turn.
 Task<> keep_sweeping(ObjectStore& store);
 

@@ -8,6 +8,7 @@
 #include "runtime/logging.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
+#include "services/objects/sweeper.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -76,6 +77,23 @@ TEST_F(Replicas, a_row_that_comes_and_goes_is_no_difference_and_hides_none) {
     EXPECT_EQ(compare(), "");
     rows["c"].remove_unwatched("key-50", questions);
     EXPECT_EQ(compare(), "bc key-50; ca key-50; ");
+}
+
+TEST(Sweeper, a_gateway_reaches_every_idle_bucket_with_a_bounded_number_per_turn) {
+    constexpr uint64_t kNodes = 3;
+    for (const uint64_t count : {30u, 1500u}) {
+        std::vector<Bucket> buckets(count);
+        for (uint64_t i = 0; i < count; ++i) buckets[i].settings.set_id(str_cat("id-", i));
+        std::set<std::string> swept;
+        for (uint64_t turn = 0; turn < count / kIdleBucketsPerTurn + kNodes; ++turn) {
+            const size_t before = swept.size();
+            for (const Bucket& bucket : buckets) {
+                if (is_idle_bucket_due(bucket, count, 1, kNodes, turn)) swept.insert(bucket.settings.id());
+            }
+            EXPECT_LE(swept.size() - before, 2 * kIdleBucketsPerTurn);
+        }
+        EXPECT_EQ(swept.size(), count);
+    }
 }
 
 }  // namespace
