@@ -28,12 +28,8 @@ void Balancer::receive(Message message, Context& context) {
         case pb::Envelope::kStartBalancer:
             return on_start(message->start_balancer(), context);
         case pb::Envelope::kGroupsChanged:
-            groups_.clear();
-            for (const pb::Group& group : message->groups_changed().groups()) groups_.emplace(group.id(), group);
-            groups_index_ = message->groups_changed().index();
-            maintenance_ = message->groups_changed().maintenance();
-            tell_hosts(context);
-            return go_on_soon(kSoonUs, context);
+            if (!message->from_node().empty()) return context.unexpected(message);
+            return on_groups_changed(message->groups_changed(), context);
         case pb::Envelope::kRoleChanged:
             return on_role_changed(message->role_changed(), context);
         case pb::Envelope::kConfigurationChanged:
@@ -122,33 +118,6 @@ void Balancer::on_peer(const std::string& node, bool up, Context& context) {
     go_on_soon(kSoonUs, context);
 }
 
-// Others hear it from their own state of the first group.
-void Balancer::tell_hosts(Context& context) {
-    if (!settings_ || !leads_ || groups_index_ == 0) return;
-    told_hosts_us_ = context.now_us();
-    for (const std::string& host : members_.hosts()) {
-        if (up_.contains(host)) context.send({host, pb::ACTOR_GROUPS}, message_of(groups_of(host)));
-    }
-}
-
-// Those that the node has, and their families: a replica begins with what its group's parent has on the same node, and
-// rows may be on their way to another group.
-pb::GroupsChanged Balancer::groups_of(const std::string& node) const {
-    std::set<uint32_t> here;
-    std::set<uint32_t> takers;
-    for (const auto& [id, group] : groups_) {
-        if (std::ranges::count(group.replicas(), node, &pb::GroupReplica::node) == 0) continue;
-        here.insert(id);
-        takers.insert(group.joins());
-    }
-    pb::GroupsChanged told;
-    told.set_index(groups_index_);
-    for (const auto& [id, group] : groups_) {
-        if (here.contains(id) || here.contains(group.parent()) || takers.contains(id)) *told.add_groups() = group;
-    }
-    return told;
-}
-
 GroupNodes Balancer::known_nodes(Context& context) {
     GroupNodes nodes;
     for (const std::string& name : members_of(members_)) {
@@ -194,15 +163,15 @@ void Balancer::go_on_soon(uint64_t delay_us, Context& context) {
 }
 
 void Balancer::go_on(Context& context) {
-    if (context.now_us() - told_hosts_us_ >= kTellEveryUs) tell_hosts(context);
+    if (context.now_us() - told_hosts_us_ >= kTellEveryUs) remind_hosts(context);
     if (!leads_ || groups_.empty() || request_ != 0) return;
     step_ = Step::kIdle;
     splits_now_ = false;
     merge_.reset();
     if (end_merges(context)) return;
     size_t moving = 0;
-    for (const auto& [id, group] : groups_) {
-        if (!is_moving(group)) continue;
+    for (const uint32_t id : moving_) {
+        const pb::Group& group = groups_.at(id);
         ++moving;
         const auto until_us = put_off_us_.find(id);
         if (until_us != put_off_us_.end() && until_us->second > context.now_us()) continue;
@@ -225,9 +194,7 @@ void Balancer::go_on(Context& context) {
     go_on_soon(moving > 0 ? kRetryUs : kRestUs, context);
     // Who has just begun to lead has yet to hear from most of the others.
     if (moving >= kMovesAtOnce || context.now_us() - leads_since_us_ < kClusterSettlesUs) return;
-    std::vector<pb::Group> groups;
-    for (const auto& [id, group] : groups_) groups.push_back(group);
-    std::optional<GroupMove> move = plan_group_move(groups, known_nodes(context));
+    std::optional<GroupMove> move = plan_move(context);
     if (!move || put_off_us_[move->change.id()] > context.now_us()) return;
     why_ = std::move(move->why);
     change(std::move(move->change), context);

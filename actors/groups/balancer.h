@@ -9,7 +9,8 @@
 //       GroupsCensus, a request of a StatusService: how healthy are the groups? (groups_report.h)
 // Out   Propose (ChangeGroup, SplitGroup) to the first group's RaftNode, Mutation (MergeGroup) to its FileService
 //       RaftStatusRequest and ChangeMembership to the RaftNodes of other groups, on any node
-//       GroupsChanged to the GroupHosts of members without the first group's log: what concerns them
+//       GroupsChanged to the GroupHosts of members without the first group's log: what concerns them, or
+//       the differences (balancer_changes.cc)
 // Disk  nothing
 //
 // A move is written down first, in the first group's log: a replica comes, another one goes (group_plan.h says which).
@@ -46,6 +47,12 @@ class Balancer final : public Actor {
     static constexpr size_t kMovesAtOnce = 4;                 // More are begun when these are done.
     static constexpr uint64_t kTellEveryUs = 5'000'000;       // Hosts, though nothing has changed.
     static constexpr uint64_t kClusterSettlesUs = 3'000'000;  // From a new leader's first look to its first move.
+    // Planning looks at all groups. With more than kPlanAlwaysGroups and no cause for a move, the time between two
+    // plans grows with their number, so that an idle Balancer's work stays the same.
+    static constexpr size_t kPlanAlwaysGroups = 64;
+    static constexpr uint64_t kPlanRestPerGroupUs = 10'000;
+    // From this feature level on, all members understand GroupsChanged.changes.
+    static constexpr uint32_t kGroupChangesLevel = 10;
 
     void receive(Message message, Context& context) override;
 
@@ -80,8 +87,17 @@ class Balancer final : public Actor {
     void record_merge(const GroupMerge& merge, bool done, Context& context);
 
     void on_census(const Message& message, Context& context);
-    void tell_hosts(Context& context);
+
+    // What the root group says: balancer_changes.cc. Every change passes through note_group() or forget_group().
+    void on_groups_changed(const pb::GroupsChanged& changed, Context& context);
+    void note_group(const pb::Group& group, Context& context);  // New, changed, or listed again.
+    void forget_group(uint32_t id);
+    void tell_hosts(Context& context);  // All that concerns each of them.
+    void tell_hosts(const pb::GroupChanges& changes, Context& context);
+    void remind_hosts(Context& context);
     pb::GroupsChanged groups_of(const std::string& node) const;
+    std::optional<GroupMove> plan_move(Context& context);
+
     void go_on_soon(uint64_t delay_us, Context& context);
     void go_on(Context& context);
     GroupNodes known_nodes(Context& context);
@@ -99,6 +115,10 @@ class Balancer final : public Actor {
     std::map<uint32_t, pb::Group> groups_;
     uint64_t groups_index_ = 0;  // The entry after which they are so.
     uint64_t told_hosts_us_ = 0;
+    std::set<uint32_t> moving_;             // Those of groups_ for which is_moving() holds.
+    std::map<uint32_t, pb::Group> ranges_;  // Those of tables with several ranges: only they can be merged.
+    GroupNodes planned_nodes_;              // As the last plan saw them.
+    uint64_t plan_rests_until_us_ = 0;      // The last plan found no move. 0: a group has changed since.
     pb::RaftConfiguration members_;
     NodeLabels labels_;
     std::set<std::string> up_;

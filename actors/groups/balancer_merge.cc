@@ -46,7 +46,7 @@ bool Balancer::end_merges(Context& context) {
 
 bool Balancer::begin_merge(Context& context) {
     if (members_.feature_level() < GroupTable::kMergeLevel) return false;
-    const std::optional<GroupMerge> merge = merges_.next(groups_, context.now_us(), small_for_us());
+    const std::optional<GroupMerge> merge = merges_.next(ranges_, context.now_us(), small_for_us());
     if (!merge || put_off_us_[merge->into] > context.now_us() || put_off_us_[merge->id] > context.now_us()) {
         return false;
     }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <iterator>
 #include <utility>
 
 #include "actors/fs/limits.h"
@@ -20,8 +19,16 @@ namespace {
 
 constexpr std::string_view kMarks = "groups";
 
+constexpr std::string_view kGroupDirectoryPrefix = "group-";
+
 std::string snapshots_of(uint32_t group) {
-    return str_cat("group-", group, "/snapshots");
+    return str_cat(kGroupDirectoryPrefix, group, "/snapshots");
+}
+
+// Only if they are empty.
+void remove_directories_of(uint32_t group, DiskCall* call) {
+    call->remove_directory(snapshots_of(group));
+    call->remove_directory(str_cat(kGroupDirectoryPrefix, group));
 }
 
 std::optional<uint64_t> number_in(std::string_view text) {
@@ -39,6 +46,16 @@ std::optional<std::pair<uint32_t, uint64_t>> parse_mark(std::string_view name) {
     const std::optional<uint64_t> since = number_in(name.substr(dash + 1));
     if (!group || !since || *group == 0 || *group > UINT32_MAX) return std::nullopt;
     return std::pair(static_cast<uint32_t>(*group), *since);
+}
+
+// "group-7/"
+std::optional<uint32_t> parse_group_directory(std::string_view name) {
+    if (!name.starts_with(kGroupDirectoryPrefix) || !name.ends_with('/')) return std::nullopt;
+    name.remove_prefix(kGroupDirectoryPrefix.size());
+    name.remove_suffix(1);
+    const std::optional<uint64_t> group = number_in(name);
+    if (!group || *group == 0 || *group > UINT32_MAX) return std::nullopt;
+    return static_cast<uint32_t>(*group);
 }
 
 }  // namespace
@@ -89,7 +106,7 @@ void GroupHost::receive(Message message, Context& context) {
             if (reply.status().code() != pb::STATUS_OK) return try_again_later(reply.status().message(), context);
             pb::Query query;
             query.set_minimum_index(reply.index());
-            query.mutable_list_groups();
+            query.mutable_list_groups()->set_epoch_only(!asked_for_all_);
             request_ = context.ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kConfirmTimeoutUs);
             return;
         }
@@ -119,46 +136,6 @@ const pb::GroupReplica* GroupHost::own_replica(const pb::Group& group) const {
     return own == group.replicas().end() ? nullptr : &*own;
 }
 
-void GroupHost::on_groups_changed(const Message& message, Context& context) {
-    const pb::GroupsChanged& changed = message->groups_changed();
-    const bool is_told = !message->from_node().empty();
-    // Others say it again and again, also leaders that were; and who gets a log of its own begins with older entries.
-    const bool is_usual = (is_told || is_told_by_others_) && changed.index() <= known_index_;
-    if (is_usual || (is_told && !settings_)) return;
-    if (!settings_ || changed.index() <= known_index_) return context.unexpected(message);
-    is_told_by_others_ = is_told;
-    known_index_ = changed.index();
-    is_confirmed_ = false;
-    take_up(changed.groups(), context);
-}
-
-void GroupHost::take_up(const google::protobuf::RepeatedPtrField<pb::Group>& groups, Context& context) {
-    const std::map<uint32_t, pb::Group> before = std::exchange(wanted_, {});
-    std::set<std::string> neighbours;
-    std::set<std::set<std::string>> voters;
-    for (const pb::Group& group : groups) {
-        if (own_replica(group) == nullptr) continue;
-        for (const pb::GroupReplica& replica : group.replicas()) {
-            if (replica.node() != settings_->node_id()) neighbours.insert(replica.node());
-        }
-        wanted_.emplace(group.id(), group);
-        if (group.gone_at_us() == 0) std::ranges::move(voters_of(group), std::inserter(voters, voters.end()));
-    }
-    for (const auto& [id, group] : wanted_) {
-        if (!before.contains(id) && !running_.contains(id)) watch_.expect(id, context.now_us());
-    }
-    report_health_soon(kHealthSoonUs, context);
-    voters_.Clear();
-    for (const auto& nodes : voters) voters_.Add()->mutable_nodes()->Add(nodes.begin(), nodes.end());
-    pulse_.set_neighbours(neighbours, context.now_us());
-    note_families(groups);
-    end_former_lives(groups, context);
-    note_merges(groups);
-    go_on(context);
-    see_to_splits(context);
-    see_to_merges(context);
-}
-
 // --- One thing after the other ---------------------------------------------------------------------------------------
 
 void GroupHost::go_on(Context& context) {
@@ -168,12 +145,18 @@ void GroupHost::go_on(Context& context) {
         if (is_busy) return;
         DiskCall look;
         look.make_directory(kMarks);
+        look.list_directories("");
         look.list(kMarks);
         return ask_disk(Step::kLook, 0, std::move(look), context);
     }
     const pb::Group* comes = nullptr;
     bool waits = false;
-    for (const auto& [id, group] : wanted_) {
+    std::erase_if(unsettled_, [this](uint32_t id) { return is_settled(id); });
+    // start() does not change the set.
+    for (const uint32_t id : unsettled_) {
+        const auto wanted = wanted_.find(id);
+        if (wanted == wanted_.end()) continue;
+        const pb::Group& group = wanted->second;
         const auto mark = marks_.find(id);
         if (mark == marks_.end() && comes == nullptr) comes = &group;
         const bool has_all = mark != marks_.end() && mark->second != 0 && !is_of_before(group) && can_start(group);
@@ -185,14 +168,37 @@ void GroupHost::go_on(Context& context) {
         }
     }
     // Once begun, a removal is ended, whatever is known by then.
-    const auto goes = std::ranges::find_if(marks_, [this](const auto& mark) {
-        const auto group = wanted_.find(mark.first);
-        return mark.second == 0 || group == wanted_.end() || is_of_before(group->second);
+    const auto goes = std::ranges::find_if(unsettled_, [this](uint32_t id) {
+        const auto mark = marks_.find(id);
+        const auto group = wanted_.find(id);
+        return mark != marks_.end() && (mark->second == 0 || group == wanted_.end() || is_of_before(group->second));
     });
-    if (is_busy || known_index_ == 0 || (comes == nullptr && goes == marks_.end() && !waits)) return;
+    if (is_busy) return;
+    if (needs_all_) return confirm(context);
+    if (known_index_ == 0 || (comes == nullptr && goes == unsettled_.end() && !waits)) return tidy(context);
     if (!is_confirmed_ && !planted("group-removed-on-old-word")) return confirm(context);
     if (comes != nullptr) return mark(*comes, context);
-    if (goes != marks_.end()) remove(goes->first, context);
+    if (goes != unsettled_.end()) remove(*goes, context);
+}
+
+// The group runs here as it should, or it is neither wanted nor marked.
+bool GroupHost::is_settled(uint32_t group) const {
+    const auto wanted = wanted_.find(group);
+    const auto mark = marks_.find(group);
+    if (wanted == wanted_.end()) return mark == marks_.end();
+    return mark != marks_.end() && mark->second != 0 && !is_of_before(wanted->second) && running_.contains(group);
+}
+
+// Earlier releases left the directories of a removed group behind. A directory that holds a file is kept, so this
+// needs no confirmation.
+void GroupHost::tidy(Context& context) {
+    while (!leftovers_.empty()) {
+        const uint32_t group = leftovers_.extract(leftovers_.begin()).value();
+        if (marks_.contains(group)) continue;
+        DiskCall removal;
+        remove_directories_of(group, &removal);
+        return ask_disk(Step::kTidy, group, std::move(removal), context);
+    }
 }
 
 // First that the group began here, if it did: what is half removed must not begin it anew.
@@ -216,10 +222,11 @@ void GroupHost::remove(uint32_t group, Context& context) {
 void GroupHost::confirm(Context& context) {
     step_ = Step::kConfirm;
     confirmed_index_ = known_index_;
+    asked_for_all_ = needs_all_;
     if (is_told_by_others_) {
         if (first_leader_.empty()) return try_again_later("the root group has no known leader", context);
         pb::Query query;
-        query.mutable_list_groups();
+        query.mutable_list_groups()->set_epoch_only(!asked_for_all_);
         const Address leader(first_leader_, pb::ACTOR_FILES);
         request_ = context.ask(leader, message_of(std::move(query)), kConfirmTimeoutUs);
         return;
@@ -229,7 +236,19 @@ void GroupHost::confirm(Context& context) {
 
 void GroupHost::on_confirmed(const pb::QueryResult& result, Context& context) {
     if (result.status().code() != pb::STATUS_OK) return try_again_later(result.status().message(), context);
-    if (known_index_ != confirmed_index_) return go_on(context);  // There is a later word than this one.
+    // A leader of an earlier release reports no epoch, and always lists all groups.
+    if (!asked_for_all_ && result.has_groups_epoch()) {
+        if (result.groups_epoch() == known_index_) {
+            is_confirmed_ = was_confirmed_ = true;
+        } else if (known_index_ == confirmed_index_) {
+            needs_all_ = true;
+        }
+        return go_on(context);
+    }
+    // A later list has arrived since the query was sent.
+    if (known_index_ != confirmed_index_ && result.groups_epoch() < known_index_) return go_on(context);
+    known_index_ = std::max<uint64_t>(result.has_groups_epoch() ? result.groups_epoch() : known_index_, 1);
+    needs_all_ = false;
     is_confirmed_ = was_confirmed_ = true;
     take_up(result.groups(), context);
 }
@@ -252,7 +271,11 @@ void GroupHost::ask_disk(Step step, uint32_t group, DiskCall call, Context& cont
     step_ = step;
     group_ = group;
     call_ = std::move(call);
-    request_ = context.ask(pb::PORT_LOG_DISK, message_of(call_.request, call_.payload), kDiskTimeoutUs);
+    // Snapshots are removed through the port that wrote them. It keeps files open, and would otherwise hold on to their
+    // space.
+    const bool is_of_snapshots = step == Step::kList || step == Step::kRemove;
+    request_ = context.ask(is_of_snapshots ? pb::PORT_CHUNK_DISK : pb::PORT_LOG_DISK,
+                           message_of(call_.request, call_.payload), kDiskTimeoutUs);
 }
 
 // What was begun is begun again from what is known then.
@@ -275,6 +298,17 @@ void GroupHost::on_disk_reply(const pb::DiskReply& reply, Context& context) {
             str_cat("Cannot write the group marker files: ", describe_failure(call_.request, reply),
                     ". Check the disk, then restart the node"));
     }
+    const bool is_of_directory =
+        reply.error() != 0 && reply.failed_operation() < static_cast<uint32_t>(call_.request.operations_size()) &&
+        call_.request.operations(static_cast<int>(reply.failed_operation())).has_remove_directory();
+    if (is_of_directory) {  // For example, it holds a file that is not the group's. That must not stop other work.
+        context.warn("Cannot remove the directory of a removed group",
+                     {{"group", group_}, {"error", describe_failure(call_.request, reply)}});
+        if (step_ == Step::kTidy) return go_on(context);
+        DiskCall removal;
+        removal.remove(mark_of(group_));
+        return ask_disk(Step::kUnmark, group_, std::move(removal), context);
+    }
     if (reply.error() != 0) return try_again_later(describe_failure(call_.request, reply), context);
     switch (step_) {
         case Step::kLook:
@@ -282,10 +316,12 @@ void GroupHost::on_disk_reply(const pb::DiskReply& reply, Context& context) {
             break;
         case Step::kMark:  // The group may have gone meanwhile: then the mark has it removed.
             marks_[group_] = marking_since_;
+            unsettled_.insert(group_);
             break;
         case Step::kList: {
             DiskCall removal;
             if (reply.files().empty()) {
+                remove_directories_of(group_, &removal);
                 removal.remove(mark_of(group_));
                 return ask_disk(Step::kUnmark, group_, std::move(removal), context);
             }
@@ -305,6 +341,7 @@ void GroupHost::on_disk_reply(const pb::DiskReply& reply, Context& context) {
             return remove(group_, context);
         case Step::kConfirm:
         case Step::kClose:
+        case Step::kTidy:
             break;
     }
     go_on(context);
@@ -313,9 +350,14 @@ void GroupHost::on_disk_reply(const pb::DiskReply& reply, Context& context) {
 void GroupHost::remember_marks(const pb::DiskReply& reply) {
     has_looked_ = true;
     for (const pb::DiskFile& file : reply.files()) {
-        if (const auto mark = parse_mark(file.name()))
+        if (const auto mark = parse_mark(file.name())) {
             marks_[mark->first] = std::max(marks_[mark->first], mark->second);
+            unsettled_.insert(mark->first);
+        } else if (const auto group = parse_group_directory(file.name())) {
+            leftovers_.insert(*group);
+        }
     }
+    std::erase_if(leftovers_, [this](uint32_t group) { return marks_.contains(group); });
 }
 
 // --- The actors of a group -------------------------------------------------------------------------------------------
@@ -323,6 +365,7 @@ void GroupHost::remember_marks(const pb::DiskReply& reply) {
 void GroupHost::start(const pb::Group& group, Context& context) {
     const uint32_t id = group.id();
     running_[id] = group.recovered_at();
+    is_here_stale_ = true;
     pb::HostGroup host;
     host.set_group(id);
     host.set_kind(group.kind());
@@ -381,6 +424,9 @@ void GroupHost::end(uint32_t id, Context& context) {
         usage.set_ended(true);
         context.send(pb::ACTOR_RESOURCES, message_of(std::move(usage)));
     }
+    split_asked_us_.erase(id);
+    unsettled_.insert(id);
+    is_here_stale_ = true;
     pb::HostGroup host;
     host.set_group(id);
     host.set_end(true);

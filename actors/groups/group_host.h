@@ -6,7 +6,7 @@
 //       ReplicaState (from RaftNodes), GroupShape and GroupFigures (from their StateMachines), HandRows (from the GroupHosts of other
 //       nodes, and as an answer of StateMachines), RowsTaken, ReadIndexReply, QueryResult, StatusReply, DiskReply,
 //       ProposeReply, MutationResult, RequestFailed, TimerFired
-// Out   HostGroup to PORT_GROUPS; DiskRequest to PORT_LOG_DISK; ReadIndex and Query to the first group
+// Out   HostGroup to PORT_GROUPS; DiskRequest to both disk ports; ReadIndex and Query to the first group
 //       OpenGroupLog, StartSnapshots, StartRaft, StartStateMachine, StartFiles and ClusterView to a group's actors
 //       PeerUp, PeerDown and TransferLeadership to its RaftNode; StartLog and CloseGroupLog to GroupLogs
 //       Propose (DivideRows) to it, where it leads; SplitWanted, GroupFigures and RowsMoved to the Balancer that works
@@ -19,6 +19,9 @@
 // leader has confirmed it: who would begin an old group anew could make up a second one of the same name. Groups that
 // have a mark wait for that too, since they may have been recovered without this node (group_host_recover.cc); but not
 // for long, so that tables serve while the first group has no leader.
+//
+// The work per change does not depend on the number of groups: GroupsChanged usually carries only the differences
+// (group_host_changes.cc), and go_on() looks only at the groups in `unsettled_`.
 //
 // Groups sleep when nobody uses them (raft_sleep.cc): so it is the hosts that tell each other that they are alive, a
 // few times in each election timeout, for all groups at once. And leaders are spread: a host that leads two groups more
@@ -56,6 +59,7 @@ class GroupHost final : public Actor {
     static constexpr uint64_t kOldWordUs = 10'000'000;       // After a restart; then what was known before it counts.
     static constexpr uint64_t kSplitAgainUs = 500'000;       // What a split or a merge needs is asked for so often.
     static constexpr uint64_t kFiguresEveryUs = 500'000;     // So often the Balancer hears how large groups are.
+    static constexpr size_t kFiguresRepeatedMax = 64;        // Unchanged ones in each message, in rotation.
     static constexpr uint64_t kMoveTimeoutUs = 3'000'000;    // Of one piece of rows.
     static constexpr uint64_t kHealthSoonUs = 20'000;        // Changes of many replicas are reported together.
     static constexpr uint64_t kHealthEveryUs = 200'000;      // While some replica does not count.
@@ -75,15 +79,16 @@ class GroupHost final : public Actor {
         kList,     // its snapshots, until there is none,
         kRemove,
         kUnmark,  // and its mark.
+        kTidy,    // The empty directories of a group that an earlier release removed.
     };
 
-    void on_groups_changed(const Message& message, Context& context);
     void on_cluster_view(const pb::ClusterView& view, Context& context);
     void on_role_changed(const Message& message, Context& context);
     void on_confirmed(const pb::QueryResult& result, Context& context);
     void on_disk_reply(const pb::DiskReply& reply, Context& context);
-    void take_up(const google::protobuf::RepeatedPtrField<pb::Group>& groups, Context& context);
     void go_on(Context& context);
+    bool is_settled(uint32_t group) const;
+    void tidy(Context& context);
     void mark(const pb::Group& group, Context& context);
     void remove(uint32_t group, Context& context);
     void confirm(Context& context);
@@ -97,9 +102,19 @@ class GroupHost final : public Actor {
     const pb::GroupReplica* own_replica(const pb::Group& group) const;  // Null: this node has none.
     std::string mark_of(uint32_t group) const;
 
+    // What the root group says: group_host_changes.cc. Every change passes through note_group() or forget_group().
+    void on_groups_changed(const Message& message, Context& context);
+    void take_changes(const pb::GroupChanges& changes, bool is_told, Context& context);
+    void take_up(const google::protobuf::RepeatedPtrField<pb::Group>& groups, Context& context);  // All of them.
+    void note_group(const pb::Group& group, Context& context);  // On any node; new, changed, or listed again.
+    void forget_group(uint32_t id);                             // Removed, or no longer of concern to this node.
+    void drop_wanted(uint32_t id);
+    void count_replicas(const pb::Group& group, int sign);
+    void end_changes(const google::protobuf::RepeatedPtrField<pb::Group>& groups, Context& context);
+
     // For groups that lost their majority: group_host_recover.cc.
     bool is_of_before(const pb::Group& group) const;
-    void end_former_lives(const google::protobuf::RepeatedPtrField<pb::Group>& groups, Context& context);
+    void end_former_life(const pb::Group& group, Context& context);
     bool may_go_on(Context& context);
     bool is_survivor(const pb::Group& group) const;
     void fill_life(const pb::Group& group, pb::StartRaft* raft) const;
@@ -119,7 +134,7 @@ class GroupHost final : public Actor {
     void report_health(Context& context);
 
     // For splits: group_host_split.cc.
-    void note_families(const google::protobuf::RepeatedPtrField<pb::Group>& groups);
+    void note_family(const pb::Group& group);
     void on_group_shape(const Message& message, Context& context);
     bool can_start(const pb::Group& group) const;
     pb::SaveSnapshot first_state_of(const pb::Group& group) const;
@@ -136,7 +151,8 @@ class GroupHost final : public Actor {
         int replica = 0;     // to the node of this one.
         bool is_done = false;
     };
-    void note_merges(const google::protobuf::RepeatedPtrField<pb::Group>& groups);
+    void note_merge(const pb::Group& group);
+    void note_merge_targets(const google::protobuf::RepeatedPtrField<pb::Group>& groups);
     void note_figures(const pb::GroupFigures& figures);
     void tell_figures(Context& context);
     void see_to_merges(Context& context);
@@ -163,6 +179,15 @@ class GroupHost final : public Actor {
     std::set<uint32_t> led_;  // Here.
     bool has_looked_ = false;
 
+    std::set<uint32_t> known_;                   // All that note_group() has seen and that are not forgotten.
+    std::set<uint32_t> unsettled_;               // Includes every group that has yet to be marked, started or removed.
+    std::set<uint32_t> leftovers_;               // Had a directory but no mark at startup.
+    bool needs_all_ = false;                     // A change was missed: the next confirmation fetches all groups.
+    bool asked_for_all_ = false;                 // The confirmation in progress does so.
+    std::map<std::string, int> neighbour_uses_;  // How many wanted groups have a replica on each other node,
+    std::map<std::set<std::string>, int> voter_uses_;  // and how many have each set of voters.
+    bool have_uses_changed_ = false;                   // Either has gained or lost a key.
+
     std::string first_leader_;                   // The node that leads the first group. Empty: not known.
     std::map<uint32_t, pb::GroupShape> shapes_;  // Of groups here that are large, or are being divided.
     std::map<uint32_t, pb::Group> beginning_;    // On any node, by their parents.
@@ -172,6 +197,8 @@ class GroupHost final : public Actor {
 
     std::map<uint32_t, pb::GroupFigures::Figures> figures_;  // Of groups here.
     uint64_t figures_told_us_ = 0;
+    std::set<uint32_t> new_figures_;        // Not sent yet.
+    uint32_t repeated_figures_ = 0;         // The group whose figures were repeated last.
     std::map<uint32_t, Handing> handings_;  // Of all groups that are merged, wherever they are.
     std::map<RequestId, ReplyTo> taking_;   // Pieces on their way into the logs of groups here.
 
@@ -185,6 +212,7 @@ class GroupHost final : public Actor {
     TimerId beat_ = 0;
     uint64_t spread_at_us_ = 0;
     google::protobuf::RepeatedPtrField<pb::GroupsHere::Voters> voters_;  // Of the groups that are wanted.
+    bool is_here_stale_ = false;  // running_, led_ or voters_ may differ from told_.
     std::string told_;                                                   // To the StatusService.
 
     RequestId request_ = 0;  // Under way.

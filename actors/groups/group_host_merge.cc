@@ -21,7 +21,9 @@ namespace sandstore {
 
 void GroupHost::note_figures(const pb::GroupFigures& figures) {
     for (const pb::GroupFigures::Figures& group : figures.groups()) {
-        if (running_.contains(group.group())) figures_[group.group()] = group;
+        if (!running_.contains(group.group())) continue;
+        figures_[group.group()] = group;
+        new_figures_.insert(group.group());
     }
 }
 
@@ -37,24 +39,40 @@ void GroupHost::tell_figures(Context& context) {
     pb::GroupFigures::Figures* limits = all.add_groups();
     limits->set_rows(settings_->state_machine().range_rows_max());
     limits->set_bytes(settings_->state_machine().range_bytes_max());
-    for (const auto& [id, figures] : figures_) {
-        if (led_.contains(id)) *all.add_groups() = figures;
+    // Unchanged figures are repeated in rotation, for a Balancer that is new or has missed them.
+    std::set<uint32_t> due = std::exchange(new_figures_, {});
+    for (size_t i = 0; i < std::min(led_.size(), kFiguresRepeatedMax); ++i) {
+        const auto next = led_.upper_bound(repeated_figures_);
+        repeated_figures_ = next == led_.end() ? *led_.begin() : *next;
+        due.insert(repeated_figures_);
+    }
+    for (const uint32_t id : due) {
+        const auto figures = figures_.find(id);
+        if (figures != figures_.end() && led_.contains(id)) *all.add_groups() = figures->second;
     }
     if (all.groups_size() > 1) context.send(balancer(), message_of(std::move(all)));
 }
 
 // --- What the leader of the upper group sees to ----------------------------------------------------------------------
 
-void GroupHost::note_merges(const google::protobuf::RepeatedPtrField<pb::Group>& groups) {
-    std::map<uint32_t, Handing> before = std::exchange(handings_, {});
-    for (const pb::Group& group : groups) {
-        if (group.joins() == 0) continue;
-        const auto to = std::ranges::find(groups, group.joins(), &pb::Group::id);
+void GroupHost::note_merge(const pb::Group& group) {
+    if (group.joins() == 0) {
+        handings_.erase(group.id());
+    } else if (Handing& handing = handings_[group.id()]; handing.to.id() != group.joins()) {
+        handing = {};
+        handing.to.set_id(group.joins());
+    }
+}
+
+// The entry that starts a merge changes both groups, so the target arrives together with the group that joins it.
+void GroupHost::note_merge_targets(const google::protobuf::RepeatedPtrField<pb::Group>& groups) {
+    for (auto& [id, handing] : handings_) {
+        const auto to = std::ranges::find(groups, handing.to.id(), &pb::Group::id);
         if (to == groups.end()) continue;
-        Handing& handing = handings_[group.id()] = std::move(before[group.id()]);
         if (handing.to.recovered_at() != to->recovered_at()) handing = {};  // It may have lost what it had taken.
         handing.to = *to;
     }
+    std::erase_if(handings_, [](const auto& merge) { return merge.second.to.replicas().empty(); });
 }
 
 void GroupHost::see_to_merges(Context& context) {

@@ -28,7 +28,7 @@ void GroupHost::beat(Context& context) {
     see_to_splits(context);
     see_to_merges(context);
     tell_figures(context);
-    tell_what_is_here(context);
+    if (std::exchange(is_here_stale_, false)) tell_what_is_here(context);
 }
 
 void GroupHost::on_groups_alive(const Message& message, Context& context) {
@@ -73,6 +73,7 @@ void GroupHost::on_role_changed(const Message& message, Context& context) {
         go_on(context);
     }
     const bool leads = message->role_changed().role() == pb::RoleChanged::LEADER;
+    is_here_stale_ = true;
     if (leads && running_.contains(group)) {
         led_.insert(group);
     } else {

@@ -30,14 +30,12 @@ bool GroupHost::is_of_before(const pb::Group& group) const {
     return mark->second < began && mark->second != own_replica(group)->since();
 }
 
-void GroupHost::end_former_lives(const google::protobuf::RepeatedPtrField<pb::Group>& groups, Context& context) {
-    for (const pb::Group& group : groups) {
-        const auto life = running_.find(group.id());
-        if (life == running_.end() || group.recovered_at() <= life->second) continue;
-        context.warn("Group was recovered after losing its majority; this node's replica predates the recovery",
-                     {{"group", group.id()}, {"goes_on_here", is_survivor(group)}});
-        end(group.id(), context);
-    }
+void GroupHost::end_former_life(const pb::Group& group, Context& context) {
+    const auto life = running_.find(group.id());
+    if (life == running_.end() || group.recovered_at() <= life->second) return;
+    context.warn("Group was recovered after losing its majority; this node's replica predates the recovery",
+                 {{"group", group.id()}, {"goes_on_here", is_survivor(group)}});
+    end(group.id(), context);
 }
 
 bool GroupHost::may_go_on(Context& context) {

@@ -17,18 +17,19 @@
 
 namespace sandstore {
 
-void GroupHost::note_families(const google::protobuf::RepeatedPtrField<pb::Group>& groups) {
-    const std::map<uint32_t, pb::Group> before = std::exchange(beginning_, {});
-    begun_.clear();
-    for (const pb::Group& group : groups) {
-        if (group.begins()) {
-            if (!before.contains(group.parent())) split_asked_us_.erase(group.parent());
-            beginning_[group.parent()] = group;
-        } else if (group.parent() != 0) {
-            if (before.contains(group.parent())) split_asked_us_.erase(group.parent());
-            begun_.insert(group.id());
-        }
+void GroupHost::note_family(const pb::Group& group) {
+    if (group.parent() == 0) return;
+    const auto family = beginning_.find(group.parent());
+    if (group.begins()) {
+        if (family == beginning_.end()) split_asked_us_.erase(group.parent());
+        beginning_[group.parent()] = group;
+        begun_.erase(group.id());
+        return;
     }
+    begun_.insert(group.id());
+    if (family == beginning_.end() || family->second.id() != group.id()) return;
+    beginning_.erase(family);
+    split_asked_us_.erase(group.parent());
 }
 
 void GroupHost::on_group_shape(const Message& message, Context& context) {

@@ -1,5 +1,7 @@
 #include "actors/groups/group_pulse.h"
 
+#include <algorithm>
+
 namespace sandstore {
 
 void GroupPulse::set_neighbours(const std::set<std::string>& nodes, uint64_t now_us) {
@@ -34,6 +36,7 @@ std::vector<GroupPulse::HandOver> GroupPulse::too_many(const std::string& self, 
     }
     std::vector<HandOver> moves;
     size_t own = led.size();
+    if (std::ranges::none_of(counts, [own](const auto& count) { return count.second + 2 <= own; })) return moves;
     for (const uint32_t id : led) {
         const auto group = groups.find(id);
         if (group == groups.end()) continue;

@@ -29,6 +29,7 @@ class MergePlan {
     // What stands there of group 0 is from what on a range is split; 0: it is not, by that measure.
     void note(const pb::GroupFigures& figures);
     void forget();
+    void forget(uint32_t group) { figures_.erase(group); }
     // Those that were small for so long. Nothing: there are none, or one of them is on its way somewhere.
     std::optional<GroupMerge> next(const std::map<uint32_t, pb::Group>& groups, uint64_t now_us, uint64_t small_for_us);
 

@@ -21,6 +21,7 @@ struct GroupNode {
     std::string zone;       // Empty: not known.
     std::string rack = {};  // Local to the zone. Empty: not known.
     bool is_home() const { return is_member && !is_leaving && !is_away; }
+    bool operator==(const GroupNode&) const = default;
 };
 using GroupNodes = std::map<std::string, GroupNode>;
 

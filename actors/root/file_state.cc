@@ -30,12 +30,14 @@ void FileState::begin_entry(uint64_t index) {
     SANDSTORE_CHECK(!is_unfinished(), "entry ", index - 1, " is not complete");
     moved_before_ = namespace_.extents_moved();
     namespace_.set_index(index);
+    groups_.begin_entry();
 }
 
 void FileState::end_entry() {
     namespace_.reclaim(kExtentsReclaimedPerCommand);
     work_ += namespace_.extents_moved() - moved_before_;
     namespace_.take_collected(&collected_);
+    groups_.end_entry();
 }
 
 void FileState::pass_time() {
@@ -255,6 +257,17 @@ void FileState::read_identities(const pb::ReadIdentities& known, pb::Identities*
     identities_.fill(known.version(), identities);
     identities->set_groups_version(groups_.epoch());
     if (known.groups_version() == groups_.epoch()) return;
+    if (pb::GroupChanges changes;
+        known.takes_table_changes() && groups_.fill_changes(known.groups_version(), &changes)) {
+        identities->set_only_table_changes(true);
+        *identities->mutable_removed_groups() = changes.removed();
+        for (const pb::Group& group : changes.groups()) {
+            pb::Identities::Table& table = *identities->add_tables();
+            table.set_group(group.id());
+            table.set_name(group.name());
+        }
+        return;
+    }
     for (auto at = groups_.groups().begin(); at.valid(); at.next()) {
         pb::Identities::Table& table = *identities->add_tables();
         table.set_group(at.key());

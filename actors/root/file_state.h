@@ -43,6 +43,9 @@ class FileState final : public SessionedState {
     }
     uint64_t groups_epoch() const override { return groups_.epoch(); }
     void fill_groups(google::protobuf::RepeatedPtrField<pb::Group>* groups) const override { groups_.fill(groups); }
+    bool fill_group_changes(uint64_t since, pb::GroupChanges* changes) const override {
+        return groups_.fill_changes(since, changes);
+    }
     bool is_in_maintenance() const override { return namespace_.jobs().has(pb::JOB_MAINTENANCE); }
 
     const Namespace& files() const { return namespace_; }

@@ -16,6 +16,14 @@ bool GroupTable::is_name(std::string_view name) {
     });
 }
 
+std::vector<uint32_t> GroupTable::ids_of(const std::string& table) const {
+    std::vector<uint32_t> ids;
+    for (auto at = names_.lower_bound(Named{table, 0}); at.valid() && at.key().name == table; at.next()) {
+        ids.push_back(at.key().id);
+    }
+    return ids;
+}
+
 Outcome GroupTable::make_table(const pb::MakeTable& request, uint64_t index, pb::MutationResult* result) {
     if (!is_name(request.name())) {
         return {pb::STATUS_EINVAL, "a table name must consist of 1 to 128 letters, digits, '-', '_' and '.'"};
@@ -25,9 +33,7 @@ Outcome GroupTable::make_table(const pb::MakeTable& request, uint64_t index, pb:
     if (nodes.empty() || nodes.size() > kReplicasMax || nodes.size() != static_cast<size_t>(request.replicas_size())) {
         return {pb::STATUS_INVALID_ARGUMENT, "a group must have 1 to 7 replicas"};
     }
-    for (auto at = groups_.begin(); at.valid(); at.next()) {
-        if (at.value().name == request.name()) return pb::STATUS_EEXIST;
-    }
+    if (!ids_of(request.name()).empty()) return pb::STATUS_EEXIST;
     if (groups_.size() >= kGroupsMax)
         return {pb::STATUS_ENOSPC, "too many Raft groups (limit 10000); remove unused tables or buckets"};
     Group group;
@@ -45,10 +51,7 @@ Outcome GroupTable::make_table(const pb::MakeTable& request, uint64_t index, pb:
 }
 
 Outcome GroupTable::remove_table(const pb::RemoveTable& request, uint64_t index) {
-    std::vector<uint32_t> gone;
-    for (auto at = groups_.begin(); at.valid(); at.next()) {
-        if (at.value().name == request.name()) gone.push_back(at.key());
-    }
+    const std::vector<uint32_t> gone = ids_of(request.name());
     if (gone.empty()) return pb::STATUS_ENOENT;
     for (const uint32_t id : gone) erase(id);
     epoch_ = index;
@@ -107,6 +110,8 @@ void GroupTable::erase(uint32_t id) {
     sum_ -= hash_of(id, group);
     merged_ -= group.is_merged() ? 1 : 0;
     gone_.erase(Gone{group.gone_at_us, id});
+    names_.erase(Named{group.name, id});
+    touched_.push_back(id);
     groups_.erase(id);
 }
 
@@ -228,12 +233,39 @@ void GroupTable::remove_gone(uint64_t index, uint64_t clock_us) {
 }
 
 Outcome GroupTable::list(const pb::ListGroups& query, pb::QueryResult* result) const {
-    for (auto at = groups_.begin(); at.valid(); at.next()) {
-        if (!query.table().empty() && at.value().name != query.table()) continue;
-        fill(at.key(), at.value(), result->add_groups());
+    if (query.table().empty()) {
+        result->set_groups_epoch(epoch_);
+        if (!query.epoch_only()) fill(result->mutable_groups());
+        return {};
     }
-    if (!query.table().empty() && result->groups().empty()) return {pb::STATUS_ENOENT, "the table does not exist"};
+    for (const uint32_t id : ids_of(query.table())) fill(id, *groups_.find(id), result->add_groups());
+    if (result->groups().empty()) return {pb::STATUS_ENOENT, "the table does not exist"};
     return {};
+}
+
+void GroupTable::end_entry() {
+    for (const uint32_t id : touched_) journal_.insert({epoch_, id}, {});
+    while (journal_.size() > kJournalMax) {
+        const Change oldest = journal_.begin().key();
+        journal_since_ = oldest.epoch;
+        journal_.erase(oldest);
+    }
+}
+
+bool GroupTable::fill_changes(uint64_t since, pb::GroupChanges* changes) const {
+    if (since == 0 || since < journal_since_ || since > epoch_) return false;
+    changes->set_since(since);
+    changes->set_index(epoch_);
+    std::set<uint32_t> ids;
+    for (auto at = journal_.lower_bound(Change{since + 1, 0}); at.valid(); at.next()) ids.insert(at.key().id);
+    for (const uint32_t id : ids) {
+        if (const Group* group = groups_.find(id)) {
+            fill(id, *group, changes->add_groups());
+        } else {
+            changes->add_removed(id);
+        }
+    }
+    return true;
 }
 
 void GroupTable::fill(google::protobuf::RepeatedPtrField<pb::Group>* groups) const {
@@ -296,7 +328,7 @@ uint64_t GroupTable::walk_hash() const {
 }
 
 void GroupTable::restore(uint64_t epoch, uint32_t next_id) {
-    epoch_ = epoch;
+    epoch_ = journal_since_ = epoch;
     next_id_ = next_id;
 }
 
@@ -306,6 +338,8 @@ bool GroupTable::restore_group(uint32_t id, Group group) {
     const bool is_merged = group.is_merged();
     if (id == 0 || id >= next_id_ || !groups_.insert(id, std::move(group))) return false;
     sum_ += hash;
+    names_.insert({groups_.find(id)->name, id}, {});
+    touched_.push_back(id);
     merged_ += is_merged ? 1 : 0;
     if (gone_at_us != 0) gone_.insert({gone_at_us, id}, {});
     return true;

@@ -12,12 +12,14 @@
 #include "actors/state/cow_map.h"
 #include "actors/state/outcome.h"
 #include "messages/fs.pb.h"
+#include "messages/groups.pb.h"
 
 namespace sandstore {
 
 class GroupTable {
  public:
     static constexpr size_t kGroupsMax = 10'000;
+    static constexpr size_t kJournalMax = 1024;  // Changes that fill_changes() can look back on.
     static constexpr size_t kNameBytesMax = 128;
     static constexpr size_t kKeyBytesMax = 4096;  // Of a table's rows.
     static constexpr int kReplicasMax = 7;  // Of those that stay or come; while some go there may be twice as many.
@@ -68,6 +70,13 @@ class GroupTable {
     // Of all groups, in the order of their numbers.
     void fill(google::protobuf::RepeatedPtrField<pb::Group>* groups) const;
 
+    // Around each log entry, so that the groups which it changes are recorded in the journal.
+    void begin_entry() { touched_.clear(); }
+    void end_entry();
+    // The changes after the epoch `since`, in the order of the groups' numbers. Returns false, and leaves `changes`
+    // alone, if `since` is 0 or the journal does not reach back to it.
+    bool fill_changes(uint64_t since, pb::GroupChanges* changes) const;
+
     const Groups& groups() const { return groups_; }
     uint64_t epoch() const { return epoch_; }  // The entry that changed any of them last. 0: there were none.
     uint32_t next_id() const { return next_id_; }
@@ -79,7 +88,9 @@ class GroupTable {
     void restore(uint64_t epoch, uint32_t next_id);
     bool restore_group(uint32_t id, Group group);
 
-    bool discard(size_t* nodes) { return groups_.discard(nodes) && gone_.discard(nodes); }
+    bool discard(size_t* nodes) {
+        return groups_.discard(nodes) && gone_.discard(nodes) && names_.discard(nodes) && journal_.discard(nodes);
+    }
 
  private:
     struct Gone {
@@ -88,7 +99,18 @@ class GroupTable {
         auto operator<=>(const Gone&) const = default;
     };
     struct Nothing {};
+    struct Named {
+        std::string name;
+        uint32_t id = 0;
+        auto operator<=>(const Named&) const = default;
+    };
+    struct Change {
+        uint64_t epoch = 0;
+        uint32_t id = 0;
+        auto operator<=>(const Change&) const = default;
+    };
 
+    std::vector<uint32_t> ids_of(const std::string& table) const;  // In ascending order.
     static bool is_name(std::string_view name);
     static bool is_settled(const Group& group);
     bool is_free(uint32_t id) const;
@@ -105,6 +127,12 @@ class GroupTable {
     uint64_t sum_ = 0;            // Of the groups' hashes.
     CowMap<Gone, Nothing> gone_;  // This and the next follow from the groups.
     size_t merged_ = 0;
+    CowMap<Named, Nothing> names_;  // An index of the groups.
+
+    // Not replicated state: a replica that has loaded a snapshot has a shorter journal.
+    CowMap<Change, Nothing> journal_;
+    uint64_t journal_since_ = 0;     // The journal holds all changes after this epoch.
+    std::vector<uint32_t> touched_;  // By the current entry.
 };
 
 }  // namespace sandstore

@@ -82,6 +82,8 @@ class ReplicatedState {
     // Which groups there are beside the first one, as its state says: the entry that changed it last, and all of them.
     virtual uint64_t groups_epoch() const { return 0; }
     virtual void fill_groups(google::protobuf::RepeatedPtrField<pb::Group>*) const {}
+    // The changes to them after an earlier epoch. False: those are no longer known.
+    virtual bool fill_group_changes(uint64_t, pb::GroupChanges*) const { return false; }
     virtual bool is_in_maintenance() const { return false; }
     // What GroupHost is to know of a table's group; nothing of others.
     virtual void fill_shape(pb::GroupShape*) const {}

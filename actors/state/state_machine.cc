@@ -264,11 +264,14 @@ void StateMachine::tell_groups(Context& context) {
     const bool are_the_same = state_->groups_epoch() == told_groups_;
     if (are_the_same && state_->is_in_maintenance() == told_maintenance_) return;
     told_maintenance_ = state_->is_in_maintenance();
-    told_groups_ = state_->groups_epoch();
     pb::GroupsChanged changed;
-    changed.set_index(told_groups_);
     changed.set_maintenance(told_maintenance_);
-    state_->fill_groups(changed.mutable_groups());
+    if (!state_->fill_group_changes(told_groups_, changed.mutable_changes())) {
+        changed.clear_changes();
+        changed.set_index(state_->groups_epoch());
+        state_->fill_groups(changed.mutable_groups());
+    }
+    told_groups_ = state_->groups_epoch();
     context.send(pb::ACTOR_BALANCER, message_of(pb::GroupsChanged(changed)));
     if (!are_the_same) context.send(pb::ACTOR_GROUPS, message_of(std::move(changed)));
 }

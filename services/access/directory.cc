@@ -70,13 +70,15 @@ pb::ReadIdentities Directory::question() const {
     pb::ReadIdentities known;
     known.set_version(version_);
     known.set_groups_version(groups_version_);
+    known.set_takes_table_changes(true);
     return known;
 }
 
 void Directory::update(const pb::Identities& identities) {
     if (identities.groups_version() != groups_version_) {
         groups_version_ = identities.groups_version();
-        tables_.clear();
+        if (!identities.only_table_changes()) tables_.clear();
+        for (const uint32_t group : identities.removed_groups()) tables_.erase(group);
         for (const pb::Identities::Table& table : identities.tables()) tables_[table.group()] = table.name();
     }
     if (identities.version() == version_) return;

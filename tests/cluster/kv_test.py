@@ -196,13 +196,43 @@ class Tables(ClusterTest):
         held = [os.path.join(node.data_dir, "groups") for node in cluster.nodes]
 
         def files():
-            return [name for folder in held for name in os.listdir(folder) if name != "log"]
+            markers = [name for folder in held for name in os.listdir(folder) if name != "log"]
+            return markers + [name for node in cluster.nodes for name in os.listdir(node.data_dir)
+                              if name.startswith("group-")]
 
         self.assertNotEqual(files(), [])
         self.kv(cluster, "drop", "gone")
         wait_until("the group's files are removed", lambda: not files())
         for words in (("get", "--table=gone", "a"), ("list", "--table=gone"), ("drop", "gone")):
             self.assertEqual(self.kv(cluster, *words, code=1), "sandstore: table gone: the table does not exist\n")
+
+    def test_dropped_tables_hold_no_space_and_old_leftovers_go_at_startup(self):
+        cluster = self.tables(size=1, **{"snapshot-log-size": "1KiB"})
+        node = cluster.nodes[0]
+        snapshots = os.path.join(node.data_dir, "group-1", "snapshots")
+
+        def has_snapshot():
+            self.kv(cluster, "put", "--table=gone", "a", "x" * 2000)
+            return any(name.endswith(".snap") for name in os.listdir(snapshots))
+
+        def open_files():
+            folder = f"/proc/{node.child.pid}/fd"
+            return [os.path.realpath(os.path.join(folder, name)) for name in os.listdir(folder)]
+
+        def directories():
+            return [name for name in os.listdir(node.data_dir) if name.startswith("group-")]
+
+        wait_until("the table has a snapshot", has_snapshot)
+        self.kv(cluster, "drop", "gone")
+        wait_until("its directory is removed", lambda: not directories())
+        self.assertEqual([path for path in open_files() if snapshots in path], [])
+        node.kill()
+        for group in (7, 8):  # Earlier releases left such directories behind.
+            os.makedirs(os.path.join(node.data_dir, f"group-{group}", "snapshots"))
+        with open(os.path.join(node.data_dir, "group-7", "notes"), "w") as file:
+            file.write("not Sandstore's")
+        node.start()
+        wait_until("only the directory with a file is left", lambda: directories() == ["group-7"])
 
 
 if __name__ == "__main__":

@@ -1,4 +1,5 @@
 // Which groups there are, as the first group's state has it: what operators and the Balancer may change, and snapshots.
+#include "actors/chunk/chunk_digests.h"
 #include "actors/root/file_state_restorer.h"
 #include "actors/root/file_state_writer.h"
 #include "actors/root/group_table.h"
@@ -110,6 +111,86 @@ TEST_F(RecoverGroupRequest, is_refused_as_the_balancer_does) {
     kit_.answer(kit_.take(pb::Envelope::kMutation), message_of(std::move(refusal)));
     EXPECT_EQ(kit_.take_answer(request_)->mutation_result().status().message(), "it has a majority");
     EXPECT_FALSE(kit_.has(pb::Envelope::kPropose));
+}
+
+class GroupJournal : public RecoveredGroup {
+ protected:
+    uint32_t make(const std::string& name) {
+        pb::Mutation mutation;
+        mutation.mutable_make_table()->set_name(name);
+        mutation.mutable_make_table()->add_replicas()->set_id("n1");
+        return apply(std::move(mutation)).groups(0).id();
+    }
+    void remove(const std::string& name) {
+        pb::Mutation mutation;
+        mutation.mutable_remove_table()->set_name(name);
+        EXPECT_EQ(apply(std::move(mutation)).status().code(), pb::STATUS_OK);
+    }
+};
+
+TEST_F(GroupJournal, holds_only_the_groups_that_changed) {
+    for (int i = 0; i < 100; ++i) make("jobs-" + std::to_string(i));
+    const uint64_t since = state_.groups_epoch();
+    const uint32_t added = make("new");
+    remove("jobs");
+    pb::GroupChanges changes;
+    ASSERT_TRUE(state_.fill_group_changes(since, &changes));
+    EXPECT_EQ(changes.index(), state_.groups_epoch());
+    ASSERT_EQ(changes.groups_size(), 1);
+    EXPECT_EQ(changes.groups(0).id(), added);
+    ASSERT_EQ(changes.removed_size(), 1);
+    EXPECT_EQ(changes.removed(0), group_.id());
+
+    pb::Query query;
+    query.mutable_read_identities()->set_groups_version(since);
+    pb::QueryResult for_old_gate;
+    state_.answer(query, &for_old_gate);
+    EXPECT_EQ(for_old_gate.identities().tables_size(), 101);
+    query.mutable_read_identities()->set_takes_table_changes(true);
+    pb::QueryResult for_gate;
+    state_.answer(query, &for_gate);
+    EXPECT_TRUE(for_gate.identities().only_table_changes());
+    EXPECT_EQ(for_gate.identities().tables_size(), 1);
+    EXPECT_EQ(for_gate.identities().removed_groups_size(), 1);
+}
+
+TEST_F(GroupJournal, refuses_an_epoch_that_it_has_forgotten) {
+    const uint64_t first = state_.groups_epoch();
+    make("second");
+    const uint64_t second = state_.groups_epoch();
+    for (size_t i = 0; i < GroupTable::kJournalMax; ++i) make("jobs-" + std::to_string(i));
+    pb::GroupChanges changes;
+    EXPECT_FALSE(state_.fill_group_changes(first, &changes));
+    ASSERT_TRUE(state_.fill_group_changes(second, &changes));
+    EXPECT_EQ(static_cast<size_t>(changes.groups_size()), GroupTable::kJournalMax);
+
+    FileStateWriter writer(state_);
+    FileStateRestorer restorer(test_settings());
+    while (!writer.done()) ASSERT_TRUE(restorer.read(writer.next_piece())) << restorer.problem();
+    ASSERT_TRUE(restorer.finish(state_.applied_index())) << restorer.problem();
+    EXPECT_FALSE(restorer.state().fill_group_changes(second, &changes)) << "a snapshot has no journal";
+}
+
+TEST(ChunkDigests, follow_the_chunks_of_each_node) {
+    ChunkTable table;
+    const auto digest = [&table](const std::string& node) {
+        pb::ChunkDigests page;
+        table.fill_digests(node, {}, &page);
+        return page.buckets().empty() ? 0 : page.buckets(0).sum();
+    };
+    for (const uint64_t number : {1u, 2u}) {
+        table.insert({1, number}, {.length = 1, .allocated_at_us = 1, .replicas = {"n1", "n2"}});
+        table.reference({1, number});
+    }
+    table.move({1, 2}, {"n2", "n3"});
+    EXPECT_EQ(digest("n1"), digest_of({1, 1}));
+    EXPECT_EQ(digest("n2"), digest_of({1, 1}) + digest_of({1, 2}));
+    EXPECT_EQ(digest("n3"), digest_of({1, 2}));
+    table.release({1, 1}, 5, 0);
+    std::vector<ChunkKey> collected;
+    table.collect_unused(5, kReleasedKeptUs, 10, &collected);
+    EXPECT_EQ(digest("n1"), 0u);
+    EXPECT_EQ(digest("n2"), digest_of({1, 2}));
 }
 
 }  // namespace

@@ -243,5 +243,71 @@ TEST_F(BalancerTest, members_without_the_first_group_s_log_are_told_of_their_gro
     EXPECT_EQ(told->groups_changed().groups(0).id(), 7u);
 }
 
+class LargeBalancerTest : public BalancerTest {
+ protected:
+    static constexpr uint32_t kGroups = 2000;
+
+    // All groups are on n1, n2 and n3; the next plan is not due for many seconds.
+    void SetUp() override {
+        BalancerTest::SetUp();
+        configure(Balancer::kGroupChangesLevel, false);
+        pb::GroupsChanged changed;
+        changed.set_index(20);
+        for (uint32_t id = 1; id <= kGroups; ++id) {
+            *changed.add_groups() = group_;
+            changed.mutable_groups()->rbegin()->set_id(id);
+        }
+        kit_.deliver(message_of(std::move(changed)), {pb::ACTOR_STATE_MACHINE});
+        kit_.advance(Balancer::kClusterSettlesUs + Balancer::kRestUs);
+        kit_.expect_nothing();
+    }
+    void configure(uint32_t level, bool with_host) {
+        pb::ConfigurationChanged members;
+        for (const char* node : {"n1", "n2", "n3"}) members.mutable_configuration()->add_voters(node);
+        if (with_host) members.mutable_configuration()->add_hosts("n4");
+        members.mutable_configuration()->set_feature_level(level);
+        kit_.deliver(message_of(members), {pb::ACTOR_RAFT});
+    }
+    void add(const pb::Group& group) {
+        pb::GroupsChanged changed;
+        changed.mutable_changes()->set_since(index_);
+        changed.mutable_changes()->set_index(++index_);
+        *changed.mutable_changes()->add_groups() = group;
+        changed.mutable_changes()->mutable_groups(0)->set_id(kGroups + static_cast<uint32_t>(index_));
+        kit_.deliver(message_of(std::move(changed)), {pb::ACTOR_STATE_MACHINE});
+    }
+
+    uint64_t index_ = 20;
+};
+
+TEST_F(LargeBalancerTest, a_new_group_that_lacks_a_replica_gets_it_at_once) {
+    group_.mutable_replicas()->RemoveLast();
+    add(group_);
+    kit_.advance(Balancer::kSoonUs);
+    EXPECT_TRUE(kit_.has(Body::kPropose));
+}
+
+TEST_F(LargeBalancerTest, a_new_node_gets_replicas_at_once) {
+    configure(Balancer::kGroupChangesLevel, true);
+    kit_.advance(Balancer::kSoonUs);
+    EXPECT_TRUE(kit_.has(Body::kPropose));
+}
+
+TEST_F(LargeBalancerTest, hosts_get_differences_only_when_all_members_understand_them) {
+    configure(Balancer::kGroupChangesLevel - 1, true);
+    kit_.drop_effects();
+    add(group_);
+    const pb::GroupsChanged whole = kit_.take(Body::kGroupsChanged)->groups_changed();
+    EXPECT_FALSE(whole.has_changes());
+    EXPECT_EQ(whole.index(), index_);
+    configure(Balancer::kGroupChangesLevel, true);
+    kit_.drop_effects();
+    add(group_);
+    const pb::GroupsChanged difference = kit_.take(Body::kGroupsChanged)->groups_changed();
+    EXPECT_EQ(difference.index(), 0u) << "an earlier release would take it for the whole list";
+    EXPECT_EQ(difference.changes().since(), index_ - 1);
+    EXPECT_EQ(difference.changes().groups_size(), 1);
+}
+
 }  // namespace
 }  // namespace sandstore

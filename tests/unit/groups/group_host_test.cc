@@ -269,5 +269,138 @@ TEST_F(GroupHostTest, who_leads_two_more_than_another_hands_one_over) {
     EXPECT_EQ(transfer->transfer_leadership().node_id(), "node-2");
 }
 
+class GroupChangesTest : public GroupHostTest {
+ protected:
+    // Groups 1 to `count` run here, as of entry 20.
+    void run_groups(uint32_t count) {
+        std::vector<std::string> marks;
+        std::vector<pb::Group> groups;
+        for (uint32_t id = 1; id <= count; ++id) {
+            marks.push_back(std::to_string(id) + "-20");
+            groups.push_back(group(id, 20, {"node-1", "node-2"}));
+        }
+        disk(marks);
+        tell_and_confirm(20, groups);
+        kit_.drop_effects();
+    }
+    void tell_changes(uint64_t since, uint64_t index, const std::vector<pb::Group>& groups,
+                      const std::vector<uint32_t>& removed = {}) {
+        pb::GroupsChanged changed;
+        changed.mutable_changes()->set_since(since);
+        changed.mutable_changes()->set_index(index);
+        changed.mutable_changes()->mutable_groups()->Add(groups.begin(), groups.end());
+        changed.mutable_changes()->mutable_removed()->Add(removed.begin(), removed.end());
+        kit_.deliver(message_of(std::move(changed)), {pb::ACTOR_STATE_MACHINE});
+    }
+    // Answers a confirmation; returns whether it asked for all groups.
+    bool confirm_epoch(uint64_t epoch, const std::vector<pb::Group>& groups = {}) {
+        kit_.answer(kit_.take(Body::kReadIndex), message_of(pb::ReadIndexReply()));
+        const Message query = kit_.take(Body::kQuery);
+        const bool wants_all = !query->query().list_groups().epoch_only();
+        pb::QueryResult result;
+        result.set_groups_epoch(epoch);
+        if (wants_all) result.mutable_groups()->Add(groups.begin(), groups.end());
+        kit_.answer(query, message_of(std::move(result)));
+        return wants_all;
+    }
+    // The paths that the disk is asked to remove next. It answers with this errno for the first one.
+    std::vector<std::string> removed(int error = 0) {
+        const Message request = kit_.take(Body::kDiskRequest);
+        std::vector<std::string> paths;
+        for (const pb::DiskOperation& one : request->disk_request().operations()) {
+            paths.push_back(one.has_remove() ? one.remove().file() : one.remove_directory().directory() + "/");
+        }
+        pb::DiskReply reply;
+        reply.set_error(error);
+        kit_.answer(request, message_of(reply));
+        return paths;
+    }
+    void remove_up_to_its_directories(uint32_t id) {
+        tell_changes(20, 30, {}, {id});
+        EXPECT_FALSE(confirm_epoch(30));
+        EXPECT_EQ(kit_.take(Body::kHostGroup)->host_group().group(), id);
+        disk();
+        kit_.answer(kit_.take(Body::kCloseGroupLog), message_of(pb::StatusReply()));
+        disk();
+    }
+    using Paths = std::vector<std::string>;
+};
+
+TEST_F(GroupChangesTest, a_new_group_starts_without_a_list_of_the_others) {
+    run_groups(100);
+    tell_changes(20, 30, {group(101, 30, {"node-1"})});
+    EXPECT_FALSE(confirm_epoch(30));
+    EXPECT_EQ(disk(), "write groups/101-30");
+    EXPECT_EQ(kit_.take(Body::kHostGroup)->host_group().group(), 101u);
+    EXPECT_FALSE(kit_.has(Body::kHostGroup));
+    EXPECT_FALSE(kit_.has(Body::kDiskRequest));
+}
+
+TEST_F(GroupChangesTest, a_missed_change_makes_the_host_fetch_all_groups) {
+    run_groups(1);
+    const pb::Group missed = group(2, 30, {"node-1"});
+    tell_changes(30, 30, {});
+    EXPECT_TRUE(confirm_epoch(30, {group(1, 20, {"node-1", "node-2"}), missed}));
+    EXPECT_EQ(disk(), "write groups/2-30");
+    tell_changes(30, 30, {});
+    EXPECT_FALSE(kit_.has(Body::kReadIndex));
+}
+
+TEST_F(GroupChangesTest, nothing_is_removed_while_the_leader_has_a_later_epoch) {
+    run_groups(1);
+    tell_changes(20, 30, {group(1, 20, {"node-2"})});
+    EXPECT_FALSE(confirm_epoch(40));
+    EXPECT_TRUE(confirm_epoch(40, {group(1, 20, {"node-1", "node-2"})}));
+    kit_.expect_nothing();
+}
+
+TEST_F(GroupChangesTest, a_removed_group_leaves_no_directory) {
+    run_groups(3);
+    remove_up_to_its_directories(2);
+    EXPECT_EQ(removed(), (Paths{"group-2/snapshots/", "group-2/", "groups/2-0"}));
+    kit_.expect_nothing();
+}
+
+TEST_F(GroupChangesTest, a_foreign_file_keeps_its_directory_and_stops_nothing) {
+    run_groups(3);
+    remove_up_to_its_directories(2);
+    removed(ENOTEMPTY);
+    EXPECT_EQ(removed(), Paths{"groups/2-0"});
+    EXPECT_TRUE(kit_.logged("Group removed"));
+}
+
+TEST_F(GroupChangesTest, directories_without_a_mark_are_removed_if_empty) {
+    disk({"5-20/", "chunks/", "group-3/", "group-4/", "group-7/", "group-x/", "groups/", "3-20"});
+    EXPECT_EQ(removed(ENOTEMPTY), (Paths{"group-4/snapshots/", "group-4/"}));
+    EXPECT_EQ(removed(), (Paths{"group-7/snapshots/", "group-7/"}));
+    tell_and_confirm(20, {group(3, 20, {"node-1"})});
+    EXPECT_FALSE(kit_.has(Body::kDiskRequest));
+}
+
+TEST_F(GroupChangesTest, idle_groups_send_a_bounded_number_of_figures_and_each_in_turn) {
+    constexpr uint32_t kGroups = 3 * GroupHost::kFiguresRepeatedMax;
+    run_groups(kGroups);
+    pb::RoleChanged leads;
+    leads.set_role(pb::RoleChanged::LEADER);
+    leads.set_leader_id("node-1");
+    pb::GroupFigures figures;
+    for (uint32_t id = 0; id <= kGroups; ++id) {
+        kit_.deliver(message_of(pb::RoleChanged(leads)), {pb::ACTOR_RAFT, id});
+        figures.add_groups()->set_group(id);
+    }
+    kit_.deliver(message_of(std::move(figures)), {pb::ACTOR_STATE_MACHINE, 1});
+    kit_.advance(2 * GroupHost::kFiguresEveryUs);
+    kit_.drop_effects();
+    kit_.advance(4 * GroupHost::kFiguresEveryUs);
+    std::set<uint32_t> told;
+    while (const auto message = kit_.try_take(Body::kGroupFigures)) {
+        const auto& groups = (*message)->group_figures().groups();
+        EXPECT_LE(static_cast<size_t>(groups.size()), GroupHost::kFiguresRepeatedMax + 1);
+        for (const auto& one : groups) told.insert(one.group());
+    }
+    EXPECT_EQ(told.size(), kGroups + 1);
+    EXPECT_FALSE(kit_.has(Body::kGroupsHere));
+}
+
 }  // namespace
 }  // namespace sandstore
