@@ -16,8 +16,8 @@ endforeach()
 add_executable(etcd_load etcd_load.cc)
 target_link_libraries(etcd_load PRIVATE PkgConfig::LIBCURL)
 
-# Likewise of bench/churn, and of bench/groups.
-foreach(load file_load row_load)
+# Likewise of bench/background, of bench/churn, and of bench/groups.
+foreach(load chunk_load file_load row_load)
     add_executable(${load} ${load}.cc)
     target_link_libraries(${load} PRIVATE sandstore_client sandstore_net)
 endforeach()
