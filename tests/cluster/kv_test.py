@@ -1,4 +1,5 @@
 """Tables of keys and values: groups of their own, beside the files, on the same nodes."""
+import glob
 import json
 import os
 import subprocess
@@ -207,25 +208,22 @@ class Tables(ClusterTest):
             self.assertEqual(self.kv(cluster, *words, code=1), "sandstore: table gone: the table does not exist\n")
 
     def test_dropped_tables_hold_no_space_and_old_leftovers_go_at_startup(self):
-        cluster = self.tables(size=1, **{"snapshot-log-size": "1KiB"})
+        cluster = self.tables(size=1, **{"range-rows": 4})
         node = cluster.nodes[0]
-        snapshots = os.path.join(node.data_dir, "group-1", "snapshots")
-
-        def has_snapshot():
-            self.kv(cluster, "put", "--table=gone", "a", "x" * 2000)
-            return any(name.endswith(".snap") for name in os.listdir(snapshots))
+        for i in range(5):  # The upper half of a split starts with a snapshot.
+            self.kv(cluster, "put", "--table=gone", f"row-{i}", "x")
 
         def open_files():
-            folder = f"/proc/{node.child.pid}/fd"
-            return [os.path.realpath(os.path.join(folder, name)) for name in os.listdir(folder)]
+            return subprocess.run(["ls", "-l", f"/proc/{node.child.pid}/fd"], capture_output=True, text=True,
+                                  check=False).stdout.splitlines()
 
         def directories():
             return [name for name in os.listdir(node.data_dir) if name.startswith("group-")]
 
-        wait_until("the table has a snapshot", has_snapshot)
+        wait_until("the table has a snapshot", lambda: glob.glob(f"{node.data_dir}/group-*/snapshots/*.snap"))
         self.kv(cluster, "drop", "gone")
         wait_until("its directory is removed", lambda: not directories())
-        self.assertEqual([path for path in open_files() if snapshots in path], [])
+        wait_until("its files are closed", lambda: not any("/group-" in path for path in open_files()))
         node.kill()
         for group in (7, 8):  # Earlier releases left such directories behind.
             os.makedirs(os.path.join(node.data_dir, f"group-{group}", "snapshots"))
