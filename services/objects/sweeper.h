@@ -7,8 +7,8 @@
 
 namespace sandstore::s3 {
 
-// Sweeping a bucket wakes its Raft groups. So a gateway sweeps about this many idle buckets per turn, in rotation: those
-// without lifecycle rules, in which it has neither changed an object nor seen a blob that awaits removal.
+// Sweeping a bucket wakes its Raft groups. So a gateway sweeps about this many idle buckets per turn, in rotation:
+// those without lifecycle rules, in which it has neither changed an object nor seen a blob that awaits removal.
 inline constexpr uint64_t kIdleBucketsPerTurn = 64;
 
 // Whether the gateway at `place` among `nodes` sweeps an idle bucket, one of `buckets`, in this turn. Each gateway
