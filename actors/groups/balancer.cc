@@ -154,7 +154,9 @@ void Balancer::on_census(const Message& message, Context& context) {
 // --- One step after the other ----------------------------------------------------------------------------------------
 
 void Balancer::go_on_soon(uint64_t delay_us, Context& context) {
-    if (!settings_ || !leads_ || groups_.empty()) return;
+    // A host that was down when the last group was removed still has to learn of that.
+    const bool has_hosts_to_remind = groups_index_ != 0 && !members_.hosts().empty();
+    if (!settings_ || !leads_ || (groups_.empty() && !has_hosts_to_remind)) return;
     const uint64_t due_us = context.now_us() + delay_us;
     if (timer_ != 0 && timer_due_us_ <= due_us) return;
     context.cancel_timer(timer_);
@@ -164,7 +166,8 @@ void Balancer::go_on_soon(uint64_t delay_us, Context& context) {
 
 void Balancer::go_on(Context& context) {
     if (context.now_us() - told_hosts_us_ >= kTellEveryUs) remind_hosts(context);
-    if (!leads_ || groups_.empty() || request_ != 0) return;
+    if (groups_.empty()) return go_on_soon(kTellEveryUs, context);
+    if (!leads_ || request_ != 0) return;
     step_ = Step::kIdle;
     splits_now_ = false;
     merge_.reset();

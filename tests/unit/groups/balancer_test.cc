@@ -309,5 +309,15 @@ TEST_F(LargeBalancerTest, hosts_get_differences_only_when_all_members_understand
     EXPECT_EQ(difference.changes().groups_size(), 1);
 }
 
+TEST_F(LargeBalancerTest, hosts_are_reminded_also_when_no_group_is_left) {
+    configure(Balancer::kGroupChangesLevel, true);
+    pb::GroupsChanged none;
+    none.set_index(30);
+    kit_.deliver(message_of(std::move(none)), {pb::ACTOR_STATE_MACHINE});
+    kit_.drop_effects();
+    kit_.advance(2 * Balancer::kTellEveryUs);
+    EXPECT_EQ(kit_.take(Body::kGroupsChanged)->groups_changed().changes().index(), 30u);
+}
+
 }  // namespace
 }  // namespace sandstore
