@@ -31,9 +31,15 @@ constexpr size_t kPutsInFlightMax = 192;
 constexpr uint64_t kChunkBytes = 64;
 constexpr uint64_t kTimeoutUs = 60'000'000;
 
+ClientOptions options_for(const std::string& server) {
+    ClientOptions options;
+    options.servers.push_back(server);
+    return options;
+}
+
 class ChunkLoad {
  public:
-    explicit ChunkLoad(const std::string& leader) : leader_(leader), client_({.servers = {leader}}) {
+    explicit ChunkLoad(const std::string& leader) : leader_(leader), client_(options_for(leader)) {
         runtime_.own_port(LocalAddress{pb::PORT_TRANSPORT},
                           std::make_unique<Transport>(runtime_.base(), runtime_.dispatcher(),
                                                       TransportOptions::of_client(pb::Hello::CLIENT)));
