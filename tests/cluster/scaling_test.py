@@ -334,6 +334,33 @@ class Scaling(ClusterTest):
         self.assertEqual(cluster.cat("/file"), b"acknowledged by two")
         self.await_vote_of(cluster, two, storage)
 
+    def test_nine_nodes_of_which_five_vote(self):
+        """The others have chunks and tables, and no log of the files. Any two may be lost."""
+        cluster = self.cluster(size=9).start()
+        cluster.await_leader()
+        voters = [f"node-{i}" for i in range(1, 6)]
+        self.assertEqual(self.configuration(cluster), (voters, []))
+        wait_until("all nine are ready", lambda: all(node.ready() for node in cluster.nodes))
+        cluster.put("/before", b"kept by some of nine" * 100_000)
+        made = cluster.sandstore("kv", "put", "colour", "blue")
+        self.assertEqual(made.returncode, 0, made.stderr.decode())
+
+        leader = cluster.await_leader()
+        for lost in (leader, cluster.node("node-8")):
+            lost.kill()
+        cluster.await_leader(besides=leader.node_id)
+        self.assertEqual(cluster.cat("/before"), b"kept by some of nine" * 100_000)
+        cluster.put("/after", b"with seven")
+        self.assertEqual(cluster.sandstore("kv", "get", "colour").stdout.strip(), b"blue")
+
+        # A host can take the place of a voter.
+        self.change(cluster, "remove", leader.node_id, "--force")
+        after = self.change(cluster, "promote", "node-6")["configuration"]
+        self.assertEqual(len(after["voters"]), 5)
+        self.assertIn("node-6", after["voters"])
+        self.assertEqual(after["hosts"], ["node-7", "node-8", "node-9"])
+        self.assertEqual(cluster.cat("/after"), b"with seven")
+
     def test_a_cluster_of_one_grows_by_joining_only(self):
         cluster = self.cluster(**{"cluster-id": "one-name"})
         first, *others = cluster.nodes
@@ -492,33 +519,6 @@ def load_tests(loader, _, __):
     suite = loader.loadTestsFromTestCase(Scaling)
     suite.addTest(AutoJoin("test_nodes_that_appear_in_etcd_become_learners"))
     return suite
-
-    def test_nine_nodes_of_which_five_vote(self):
-        """The others have chunks and tables, and no log of the files. Any two may be lost."""
-        cluster = self.cluster(size=9).start()
-        cluster.await_leader()
-        voters = [f"node-{i}" for i in range(1, 6)]
-        self.assertEqual(self.configuration(cluster), (voters, []))
-        wait_until("all nine are ready", lambda: all(node.ready() for node in cluster.nodes))
-        cluster.put("/before", b"kept by some of nine" * 100_000)
-        made = cluster.sandstore("kv", "put", "colour", "blue")
-        self.assertEqual(made.returncode, 0, made.stderr.decode())
-
-        leader = cluster.await_leader()
-        for lost in (leader, cluster.node("node-8")):
-            lost.kill()
-        cluster.await_leader(besides=leader.node_id)
-        self.assertEqual(cluster.cat("/before"), b"kept by some of nine" * 100_000)
-        cluster.put("/after", b"with seven")
-        self.assertEqual(cluster.sandstore("kv", "get", "colour").stdout.strip(), b"blue")
-
-        # A host can take the place of a voter.
-        self.change(cluster, "remove", leader.node_id, "--force")
-        after = self.change(cluster, "promote", "node-6")["configuration"]
-        self.assertEqual(len(after["voters"]), 5)
-        self.assertIn("node-6", after["voters"])
-        self.assertEqual(after["hosts"], ["node-7", "node-8", "node-9"])
-        self.assertEqual(cluster.cat("/after"), b"with seven")
 
 
 if __name__ == "__main__":
