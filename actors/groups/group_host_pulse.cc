@@ -67,7 +67,7 @@ void GroupHost::tell_peer(const std::string& node, bool up, Context& context) {
 void GroupHost::on_role_changed(const Message& message, Context& context) {
     const uint32_t group = message->from_instance();
     if (group == 0) first_leader_ = message->role_changed().leader_id();
-    if (group == 0 && !watch_.knows_assignments()) report_health(context);
+    if (group == 0 && !watch_.knows_assignments()) report_health_soon(kHealthSoonUs, context);
     if (group == 0 && !first_leader_.empty() && retry_ != 0 && step_ == Step::kConfirm) {  // Who was waited for.
         context.cancel_timer(std::exchange(retry_, 0));
         go_on(context);
