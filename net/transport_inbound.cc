@@ -220,6 +220,10 @@ void Transport::on_inbound_message(Inbound& inbound, Message message) {
         return refuse_message(inbound, message,
                               "authentication is not enabled on this node: it runs without --cluster-key-file");
     }
+    // No chunk has term 0: a client of feature level 0 is reading inline content, which the file service has.
+    if (inbound.is_client() && message->chunk_get().id().term() == 0 && message->chunk_get().id().number() != 0) {
+        message->set_to_actor(pb::ACTOR_FILES);
+    }
     deliver_from(inbound.node(), std::move(message));
 }
 

@@ -9,6 +9,7 @@
 #include "actors/raft/feature_level.h"
 #include "actors/root/validate.h"
 #include "actors/state/known.h"
+#include "actors/state/level_0.h"
 #include "actors/state/outcome.h"
 #include "actors/state/state_hasher.h"
 #include "actors/table/table_check.h"
@@ -34,6 +35,7 @@ bool is_internal(pb::Envelope::BodyCase body) {
         case pb::Envelope::kAllocateChunks:
         case pb::Envelope::kChunkAudit:
         case pb::Envelope::kChunkStats:
+        case pb::Envelope::kChunkGet:
             return false;
         default:
             return true;
@@ -46,7 +48,8 @@ bool is_from_gate(const Message& message) {
 }
 
 bool is_about_chunks(pb::Envelope::BodyCase body) {
-    return body == pb::Envelope::kAllocateChunks || body == pb::Envelope::kChunkAudit;
+    return body == pb::Envelope::kAllocateChunks || body == pb::Envelope::kChunkAudit ||
+           body == pb::Envelope::kChunkGet;
 }
 
 bool brings_content(const pb::Mutation& mutation) {
@@ -107,6 +110,8 @@ void FileService::receive(Message message, Context& context) {
             return on_allocate_chunks(std::move(message), context);
         case pb::Envelope::kChunkAudit:
             return on_chunk_audit(message, context);
+        case pb::Envelope::kChunkGet:
+            return on_inline_read(message, context);
         case pb::Envelope::kProposeReply:
             return on_propose_reply(std::move(message), context);
         case pb::Envelope::kMutationResult:
@@ -259,6 +264,7 @@ bool FileService::admit(const Origin& origin, bool leader_only, Context& context
 void FileService::on_configuration_changed(const pb::ConfigurationChanged& change) {
     members_changed();
     feature_level_ = feature_level_of(change.configuration().feature_level());
+    level_0_ = change.level_0();
     log_is_new_ = change.index() == 1;
     configuration_ = change.configuration();
     takes_content_ = takes_content_ || (change.committed() && feature_level_ >= kContentLevel);
@@ -276,6 +282,7 @@ Outcome FileService::check(const pb::Query& query) const {
 
 // What the log may not hold yet (actors/raft/feature_level.h).
 Outcome FileService::check_level(const pb::Mutation& mutation) const {
+    if (level_0_ && !fits_level_0(mutation)) return {pb::STATUS_INVALID_ARGUMENT, kNotAtLevel0};
     if (std::max(feature_level_, settings_.feature_level()) >= level_needed(mutation)) return {};
     if (log_is_new_) {
         return {pb::STATUS_UNAVAILABLE,
@@ -392,6 +399,9 @@ void FileService::on_query(Message message, Context& context) {
     if (message->query().has_read_identities() && !is_from_gate(message)) {
         return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "only cluster nodes may read identities", context);
     }
+    if (message->query().read_extents().inline_id() != 0) {
+        return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "inline content is read through its file", context);
+    }
     if (!admit(origin, false, context)) return;
     Pending pending;
     pending.origin = origin;
@@ -454,6 +464,9 @@ void FileService::on_propose_reply(Message message, Context& context) {
         return refuse(pending.origin, pb::STATUS_INTERNAL, "cannot parse the result", context);
     }
     note_clock(reply->mutation_result().clock_us(), context);
+    if (reply->mutation_result().session_id() != 0 && !level_0_) {
+        reply->mutable_mutation_result()->set_feature_level(feature_level_);
+    }
     if (takes_content_) reply->mutable_mutation_result()->set_inline_bytes_max(settings_.inline_bytes_max());
     if (pending.origin.kind == Kind::kHousekeeping) {
         housekeeping_proposed_ = false;
@@ -487,6 +500,8 @@ void FileService::on_query_result(Message message, Context& context) {
     Pending pending;
     if (!take_pending(message, &pending)) return;
     if (pending.origin.kind == Kind::kClock) return on_clock(message->query_result(), context);
+    if (pending.origin.kind == Kind::kInlineRead)
+        return answer_inline_read(message->query_result(), pending.origin, context);
     if (pending.origin.kind == Kind::kAudit) return answer_audit(message->mutable_query_result(), pending, context);
     if (pending.origin.kind == Kind::kAllocation) {
         return give_places(pending.origin, pending.allocation, message->query_result().copies(), context);
@@ -524,6 +539,9 @@ void FileService::refuse(const Origin& origin, pb::Status status, Context& conte
             break;
         case Kind::kAudit:
             *reply->mutable_chunk_audit_reply()->mutable_status() = std::move(status);
+            break;
+        case Kind::kInlineRead:
+            *reply->mutable_chunk_get_reply()->mutable_status() = std::move(status);
             break;
         case Kind::kHousekeeping:  // The next timer, or the next leader, tries again.
             housekeeping_proposed_ = false;

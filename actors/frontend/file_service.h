@@ -50,7 +50,7 @@ class FileService final : public Actor {
     void receive(Message message, Context& context) override;
 
  private:
-    enum class Kind { kMutation, kQuery, kAllocation, kAudit, kHousekeeping, kClock };
+    enum class Kind { kMutation, kQuery, kAllocation, kAudit, kHousekeeping, kClock, kInlineRead };
 
     // All that was acknowledged before this time is at or below this index.
     struct Confirmed {
@@ -84,6 +84,8 @@ class FileService final : public Actor {
     void on_timer_fired(Context& context);
     void on_mutation(Message message, Context& context);
     void on_query(Message message, Context& context);
+    void on_inline_read(const Message& message, Context& context);
+    void answer_inline_read(const pb::QueryResult& result, const Origin& origin, Context& context);
     void on_stale_query(Pending pending, Context& context);
     void on_confirmation(const Message& reply, Pending pending, Context& context);
     void read_stale(Pending pending, Context& context);
@@ -150,6 +152,7 @@ class FileService final : public Actor {
     std::optional<Confirmed> confirmed_;
     std::optional<Confirmed> reached_;        // The last one that was seen to be applied.
     uint32_t feature_level_ = 1;              // Of the log.
+    bool level_0_ = false;                    // The log is at feature level 0; feature_level_ is 1 then.
     bool log_is_new_ = false;                 // The leader is about to raise its level.
     bool takes_content_ = false;              // The log, from every leader from now on.
     uint64_t allocation_term_ = 0;            // Numbers below have been given out in this term.

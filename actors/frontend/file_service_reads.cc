@@ -1,8 +1,10 @@
 // FileService: reads that may be stale, and what is added to the answers of all reads.
 #include <algorithm>
 
+#include "actors/frontend/file_operations.h"
 #include "actors/frontend/file_service.h"
 #include "actors/fs/file_coding.h"
+#include "runtime/crc32c.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 
@@ -39,10 +41,44 @@ void FileService::read_stale(Pending pending, Context& context) {
     ask(pb::ACTOR_STATE_MACHINE, std::move(question), std::move(pending), context);
 }
 
+// --- Inline content for clients of feature level 0
+//
+// Such a client ignores Extent.data, and its handshake is the same as that of later ones. It fetches every extent from
+// the addresses of its chunk, so an inline extent names this node, and the transport passes the ChunkGet here.
+
+void FileService::on_inline_read(const Message& message, Context& context) {
+    const pb::ChunkGet& get = message->chunk_get();
+    Pending pending;
+    pb::ReadExtents& read = *pending.query.mutable_read_extents();
+    read.set_inline_id(get.id().number());
+    read.set_offset(get.offset());
+    read.set_length(get.length());
+    pending.origin = {Kind::kInlineRead, operation_of(pending.query), reply_to(message), context.now_us()};
+    if (get.id().term() != 0 || get.id().number() == 0) {
+        return refuse(pending.origin, pb::STATUS_INVALID_ARGUMENT, "invalid chunk id", context);
+    }
+    if (!admit(pending.origin, false, context)) return;
+    // Inline content never changes, and this node has just named it: no read index is needed.
+    Message question = message_of(pending.query);
+    ask(pb::ACTOR_STATE_MACHINE, std::move(question), std::move(pending), context);
+}
+
+void FileService::answer_inline_read(const pb::QueryResult& result, const Origin& origin, Context& context) {
+    pb::ChunkGetReply reply;
+    *reply.mutable_status() = result.status();
+    reply.set_chunk_length(result.attributes().size());
+    reply.set_payload_crc32c(crc32c(result.value()));
+    answer(origin, result.status().code(), message_of(std::move(reply), Payload::copy_of(result.value())), context);
+}
+
 // --- Answers
 
 void FileService::answer_query(pb::QueryResult* result, Payload payload, const Pending& pending, Context& context) {
-    for (pb::Extent& extent : *result->mutable_extents()) fill_addresses(extent.mutable_chunk());
+    for (pb::Extent& extent : *result->mutable_extents()) {
+        fill_addresses(extent.mutable_chunk());
+        if (extent.data().empty()) continue;
+        extent.mutable_chunk()->add_addresses(std::string(nodes_.address_of(settings_.node_id())));
+    }
     for (pb::ChunkPlace& place : *result->mutable_chunks()) fill_addresses(&place);
     if (pending.as_of && result->status().code() == pb::STATUS_OK) {
         result->set_staleness_us(context.now_us() - pending.as_of->at_us);

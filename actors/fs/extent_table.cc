@@ -58,8 +58,8 @@ void ExtentTable::split(uint64_t content, uint64_t offset, Changes* changes) {
     }
 }
 
-void ExtentTable::clear_range(uint64_t content, uint64_t begin, uint64_t end, Changes* changes) {
-    for (size_t i = 0; i < kRemovedOneByOne; ++i) {
+void ExtentTable::clear_range(uint64_t content, uint64_t begin, uint64_t end, Changes* changes, size_t one_by_one) {
+    for (size_t i = 0; i < one_by_one; ++i) {
         const Runs::Cursor at = first_ending_after(content, begin);
         if (!at.valid() || at.key().offset >= end) return;
         const FileExtent old = extent_of(at);
@@ -78,10 +78,10 @@ void ExtentTable::clear_range(uint64_t content, uint64_t begin, uint64_t end, Ch
     changes->cut_off = runs_.extract(Key{content, begin}, Key{content, end});
 }
 
-void ExtentTable::overwrite(uint64_t content, const FileExtent& extent, Changes* changes) {
+void ExtentTable::overwrite(uint64_t content, const FileExtent& extent, Changes* changes, size_t one_by_one) {
     SANDSTORE_CHECK(extent.length > 0 && extent.offset <= UINT64_MAX - extent.length, "offset=", extent.offset,
                     " length=", extent.length);
-    clear_range(content, extent.offset, extent.end(), changes);
+    clear_range(content, extent.offset, extent.end(), changes, one_by_one);
     FileExtent merged = extent;
     std::optional<FileExtent> left;
     std::optional<FileExtent> right;

@@ -55,7 +55,7 @@ class ExtentTable {
 
     // The extent's bytes replace whatever was there. Runs that follow on from each other in one chunk become one.
     // The length must not be 0, nor offset + length overflow; checked.
-    void overwrite(uint64_t content, const FileExtent& extent, Changes* changes);
+    void overwrite(uint64_t content, const FileExtent& extent, Changes* changes, size_t one_by_one = kRemovedOneByOne);
 
     // A hole takes the place of whatever was there.
     void clear(uint64_t content, uint64_t begin, uint64_t end, Changes* changes) {
@@ -91,7 +91,8 @@ class ExtentTable {
     Runs::Cursor first_ending_after(uint64_t content, uint64_t offset) const;
     static void insert(Runs* runs, uint64_t content, const FileExtent& extent);
     void split(uint64_t content, uint64_t offset, Changes* changes);
-    void clear_range(uint64_t content, uint64_t begin, uint64_t end, Changes* changes);
+    void clear_range(uint64_t content, uint64_t begin, uint64_t end, Changes* changes,
+                     size_t one_by_one = kRemovedOneByOne);
 
     Runs runs_;
 };

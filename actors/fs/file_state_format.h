@@ -10,6 +10,7 @@ namespace sandstore {
 // groups, version 9 groups that are merged, version 10 identities. A state is written as the first version that has all
 // that it holds, byte for byte.
 inline constexpr uint64_t kStateFormatVersion = 1;
+inline constexpr uint64_t kStateFormatVersionOfLevel0 = 2;  // Version 1 with holds and the chunks that they keep.
 inline constexpr uint64_t kStateFormatVersionWithHolds = 4;
 inline constexpr uint64_t kStateFormatVersionOfLevel3 = 5;
 inline constexpr uint64_t kStateFormatVersionOfLevel4 = 6;

@@ -24,9 +24,16 @@ Namespace::Namespace() {
 void Namespace::set_clock(uint64_t clock_us, uint64_t chunk_commit_window_us) {
     clock_us_ = clock_us;
     chunk_commit_window_us_ = chunk_commit_window_us;
-    if (began_us() != 0 || clock_us == 0) return;
+    if (began_us() != 0 || clock_us == 0 || level_0_) return;
     auto root = inodes_.edit(kRootInode);
     root->birth_time_us = root->access_time_us = root->modify_time_us = root->change_time_us = clock_us;
+}
+
+// Level 0 does not record when the namespace began. The earliest possible time keeps set_clock() from overwriting the
+// root's times, and the repairer from taking existing chunks for those of another cluster.
+void Namespace::leave_level_0() {
+    level_0_ = false;
+    if (clock_us_ != 0 && began_us() == 0) inodes_.edit(kRootInode)->birth_time_us = 1;
 }
 
 // --- Finding ---------------------------------------------------------------------------------------------------------

@@ -99,6 +99,12 @@ class Namespace {
     Outcome start_job(const pb::StartJob& request, const Occasion& when, pb::MutationResult* result);
     Outcome end_job(const pb::EndJob& request) { return jobs_.end(request.job_id()); }
 
+    // At feature level 0 every change has exactly the effect, internal numbering included, that it has on a node of
+    // that level, so that the replicas of a mixed cluster stay identical (actors/raft/feature_level.h).
+    bool is_at_level_0() const { return level_0_; }
+    void enter_level_0() { level_0_ = true; }
+    void leave_level_0();
+
     // What is released from here on is released by this entry,
     void set_index(uint64_t index) { index_ = index; }
     // and at this time. The first one is when the namespace began, which its root remembers.
@@ -353,6 +359,7 @@ class Namespace {
     uint64_t removed_trees_ = 0;  // The directory that they are in; 0: there are none. Follows from the entries.
     std::optional<TreeCopy> copying_;
     uint64_t no_lease_ends_before_us_ = 0;  // Saves looking at them all; follows from leases_.
+    bool level_0_ = false;                  // Follows from the Raft configuration.
     uint64_t index_ = 0;
     uint64_t clock_us_ = 0;
     uint64_t chunk_commit_window_us_ = 0;

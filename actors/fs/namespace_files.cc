@@ -38,6 +38,8 @@ void Namespace::store(const Content& content, InodeTable::Edit& edit) {
 void Namespace::release(uint64_t inode, const FileExtent& extent) {
     if (InlineTable::holds(extent.chunk)) {
         inline_.release(extent.chunk);
+    } else if (level_0_) {
+        chunks_.release_at_level_0(extent.chunk, holds_.empty() ? 0 : index_);
     } else {
         chunks_.release(extent.chunk, index_, clock_us_);
     }
@@ -66,7 +68,8 @@ void Namespace::account(uint64_t inode, ExtentTable::Changes changes, Content* c
     content->stored_bytes -= changes.cut_off.weight();
     file_bytes_ += content->stored_bytes;
     if (changes.cut_off.empty()) return;
-    const uint64_t id = next_content_++;
+    // At level 0 a content that is removed whole is detached under its own number.
+    const uint64_t id = level_0_ && content->extents == 0 && content->size == 0 ? content->id : next_content_++;
     extents_hash_ += hash_of_detached(id, inode);
     detached_.insert(id, {inode, std::move(changes.cut_off)});
 }
@@ -74,7 +77,9 @@ void Namespace::account(uint64_t inode, ExtentTable::Changes changes, Content* c
 void Namespace::reclaim(size_t extents_max) {
     forget_removed_files(kFilesForgottenPerCommand);
     // A chunk released before the oldest hold was made is not in what that hold is for.
-    if (!chunks_.unused().empty()) {
+    if (level_0_) {
+        chunks_.drop_unused_at_level_0(holds_.empty() ? index_ : holds_.begin().key(), extents_max);
+    } else if (!chunks_.unused().empty()) {
         extents_moved_ +=
             chunks_.collect_unused(holds_.empty() ? index_ : holds_.begin().key(), clock_us_, extents_max, &collected_);
     }
@@ -105,6 +110,7 @@ bool Namespace::discard_detached(size_t* nodes) {
 }
 
 uint64_t Namespace::work_due_us() const {
+    if (level_0_) return 0;  // It has no housekeeping.
     if (!detached_.empty() || removed_trees_ != 0 || locks_.has_ended()) return 1;
     uint64_t first_us = UINT64_MAX;
     const uint64_t leases_us = leases_.empty() ? 0 : std::max<uint64_t>(1, no_lease_ends_before_us_);
@@ -131,6 +137,7 @@ void Namespace::cut(uint64_t inode, uint64_t size, Content* content) {
     if (size == 0 && is_leased(content->id)) return keep(inode, content);
     ExtentTable::Changes changes;
     extents_.cut(content->id, size, &changes);
+    content->size = size;
     account(inode, std::move(changes), content);
 }
 
@@ -150,7 +157,8 @@ void Namespace::add_extent(uint64_t inode, uint64_t base, const pb::Extent& exte
     const ChunkKey key = take_content(extent);
     if (content->extents == 0) content->id = next_content_++;
     ExtentTable::Changes changes;
-    extents_.overwrite(content->id, {base + extent.offset(), extent.length(), key, extent.chunk_offset()}, &changes);
+    extents_.overwrite(content->id, {base + extent.offset(), extent.length(), key, extent.chunk_offset()}, &changes,
+                       level_0_ ? SIZE_MAX : ExtentTable::kRemovedOneByOne);
     account(inode, std::move(changes), content);
 }
 
@@ -219,6 +227,7 @@ Outcome Namespace::check_chunks(const RequestedExtents& extents, const Occasion&
         const ChunkKey key = key_of(extent.chunk().id());
         ChunkFacts facts = facts_of(extent);
         if (const ChunkTable::Chunk* chunk = chunks_.find(key); chunk != nullptr) {
+            if (level_0_ && chunks_.replicas_of(*chunk) != facts.replicas) return {pb::STATUS_EINVAL, kDifferent};
             if (!ChunkTable::same_facts(*chunk, facts)) return {pb::STATUS_EINVAL, kDifferent};
             if (chunks_.is_parity(key))
                 return {pb::STATUS_EINVAL, "the chunk is a parity fragment and holds no file data"};
@@ -316,7 +325,7 @@ Outcome Namespace::commit_extents(const pb::CommitExtents& request, const Occasi
     count_size(id, inode.size);
     result->set_offset(base);
     fill_attributes(id, result->mutable_attributes());
-    if (request.extents_size() > 0) report_crowding(content, base, request, when, result);
+    if (request.extents_size() > 0 && !level_0_) report_crowding(content, base, request, when, result);
     if (!request.has_then()) return {};
     pb::SetAttributes then = request.then();
     if (when.level >= kIdentitiesLevel) then.clear_at();  // A path would fail it, with the bytes written.
@@ -426,7 +435,8 @@ uint64_t Namespace::format_version() const {
     const bool of_level_3 =
         !jobs_.empty() || has_own_copies() || !chunks_.own_copies().empty() || !chunks_.stripes().empty();
     if (of_level_3) return kStateFormatVersionOfLevel3;
-    return plain ? kStateFormatVersion : kStateFormatVersionWithHolds;
+    if (plain) return kStateFormatVersion;
+    return level_0_ ? kStateFormatVersionOfLevel0 : kStateFormatVersionWithHolds;
 }
 
 uint64_t Namespace::hash() const {

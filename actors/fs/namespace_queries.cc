@@ -95,6 +95,14 @@ Outcome Namespace::read_content(const pb::ReadExtents& query, pb::QueryResult* r
 }
 
 Outcome Namespace::read_extents(const pb::ReadExtents& query, pb::QueryResult* result) const {
+    if (query.inline_id() != 0) {
+        const InlineTable::Content* found = inline_.find(InlineTable::key_of(query.inline_id()));
+        if (found == nullptr) return {pb::STATUS_ENOENT, "the inline content was replaced or removed"};
+        const std::string& bytes = *found->bytes;
+        result->set_value(bytes.substr(std::min<uint64_t>(query.offset(), bytes.size()), query.length()));
+        result->mutable_attributes()->set_size(bytes.size());
+        return {};
+    }
     uint64_t content = 0;
     if (Outcome outcome = read_content(query, result, &content); !outcome.ok()) return outcome;
     result->set_content(content);
@@ -157,7 +165,7 @@ void Namespace::fill_extent(const FileExtent& extent, pb::Extent* added) const {
 
 Outcome Namespace::stat_file_system(const pb::StatFileSystem& query, pb::QueryResult* result) const {
     result->set_inode_count(inodes_.size());
-    result->set_inodes_max(kInodesMax);
+    if (!level_0_) result->set_inodes_max(kInodesMax);  // Clients recognize level 0 by its absence.
     result->set_file_bytes(file_bytes_);
     result->set_chunk_count(chunk_count());
     result->set_coded_bytes(chunks_.coded_bytes());

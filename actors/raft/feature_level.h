@@ -4,8 +4,11 @@
 // Such a program stops at the configuration that says so, before any of those entries.
 //
 //   level   what it permits
+//       0   The log of a release without feature levels: its configuration names neither a level nor an incarnation.
+//           Operations up to release_hold, applied exactly as that release does (actors/state/level_0.h). The leader
+//           moves the log to level 1 as soon as every member runs a later release.
 //       1   no-ops, configurations and commands with the operations of Mutation up to publish_file, and housekeeping.
-//           Logs whose configuration names no level are of this one.
+//           Logs whose configuration names an incarnation but no level are of this one.
 //       2   AbandonChunks.
 //       3   Content of files in the log itself (Extent.data), their own number of copies, jobs, stripes.
 //       4   What POSIX knows beyond files in directories: links, other nodes, extended attributes, holes, locks, files
@@ -33,6 +36,11 @@ extern const uint32_t kFeatureLevel;
 // What a number in a message means: programs and logs from before there were levels say nothing.
 constexpr uint32_t feature_level_of(uint32_t said) {
     return said == 0 ? 1 : said;
+}
+
+// Returns true if a pb::RaftConfiguration of the root group is at level 0.
+bool is_level_0(const auto& configuration) {
+    return configuration.feature_level() == 0 && configuration.founding().empty() && !configuration.voters().empty();
 }
 
 }  // namespace sandstore

@@ -18,6 +18,11 @@ bool is_checked(const auto& request) {
 
 }  // namespace
 
+void FileState::configure(const pb::StartStateMachine& settings) {
+    SessionedState::configure(settings);
+    if (settings.reads_level_0()) namespace_.enter_level_0();
+}
+
 void FileState::go_on() {
     const uint64_t moved_before = namespace_.extents_moved();
     namespace_.go_on_copying();
@@ -69,6 +74,8 @@ uint64_t FileState::work_due_us() const {
 // --- What commands do ------------------------------------------------------------------------------------------------
 
 Outcome FileState::check(const pb::Mutation& mutation) const {
+    // Level 0 allows more extents in a commit, and the leader has checked them.
+    if (is_at_level_0() && mutation.commit_extents().extents_size() > kExtentsPerCommandMax) return {};
     return check_mutation(mutation);
 }
 

@@ -21,6 +21,9 @@ namespace sandstore {
 
 class FileState final : public SessionedState {
  public:
+    void configure(const pb::StartStateMachine& settings) override;
+    bool is_at_level_0() const override { return namespace_.is_at_level_0(); }
+    void leave_level_0() override { namespace_.leave_level_0(); }
     bool is_unfinished() const override { return namespace_.is_copying(); }
     void go_on() override;
     uint64_t answer(const pb::Query& query, pb::QueryResult* result) const override;

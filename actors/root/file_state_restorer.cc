@@ -45,6 +45,7 @@ std::string FileStateRestorer::check_whole(uint64_t index) {
 StateRestorer::Problem FileStateRestorer::begin_record(StateRecord kind) {
     if (kind < StateRecord::kHeader || kind > StateRecord::kIdentity) return "Unknown record type";
     const bool is_later = (kind > StateRecord::kTrailer && version_ == kStateFormatVersion) ||
+                          (kind > StateRecord::kUnusedChunk && version_ < kStateFormatVersionWithHolds) ||
                           (kind > StateRecord::kCollectedChunk && version_ < kStateFormatVersionOfLevel3) ||
                           (kind > StateRecord::kStripe && version_ < kStateFormatVersionOfLevel4) ||
                           (kind > StateRecord::kWaitingLock && version_ < kStateFormatVersionOfLevel6) ||
@@ -133,10 +134,11 @@ StateRestorer::Problem FileStateRestorer::read_fields(StateRecord kind, StateDec
 StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
     has_header_ = true;
     version_ = in.number();
-    if (version_ != kStateFormatVersion &&
+    if (version_ != kStateFormatVersion && version_ != kStateFormatVersionOfLevel0 &&
         (version_ < kStateFormatVersionWithHolds || version_ > kStateFormatVersionWithIdentities)) {
         return "It was written by a newer version of Sandstore";
     }
+    if (version_ != kStateFormatVersion) state_.namespace_.level_0_ = version_ == kStateFormatVersionOfLevel0;
     state_.applied_index_ = in.number();
     state_.clock_us_ = in.number();
     const bool same_settings = in.number() == state_.chunk_commit_window_us_ &&
@@ -146,7 +148,7 @@ StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
     state_.namespace_.inodes_.restore_next_id(in.number());
     state_.namespace_.next_content_ = in.number();
     state_.namespace_.chunks_.restore_next_list(in.number());
-    if (version_ != kStateFormatVersion) state_.namespace_.chunks_.restore_commit_floor(in.number());
+    if (version_ >= kStateFormatVersionWithHolds) state_.namespace_.chunks_.restore_commit_floor(in.number());
     if (version_ >= kStateFormatVersionOfLevel4) state_.namespace_.locks_.restore_next_number(in.number());
     if (version_ >= kStateFormatVersionOfLevel6) {
         const uint64_t epoch = in.number();
@@ -451,7 +453,7 @@ StateRestorer::Problem FileStateRestorer::read_unused_chunk(StateDecoder& in) {
     unused.since = in.number();
     unused.key.term = in.number();
     unused.key.number = in.number();
-    const uint64_t released_at_us = in.number();
+    const uint64_t released_at_us = version_ == kStateFormatVersionOfLevel0 ? 0 : in.number();
     if (in.damaged()) return "A record is truncated";
     if (unused.since > state_.applied_index_ || unused <= last_unused_) return "Unused chunks are out of order";
     if (released_at_us > state_.clock_us_) return "An unused chunk was released in the future";

@@ -79,7 +79,7 @@ void FileStateWriter::write_header() {
     out_.number(files.inodes_.next_id());
     out_.number(files.next_content_);
     out_.number(files.chunks_.next_list());
-    if (version_ != kStateFormatVersion) out_.number(files.chunks_.commit_floor_us());
+    if (version_ >= kStateFormatVersionWithHolds) out_.number(files.chunks_.commit_floor_us());
     if (version_ >= kStateFormatVersionOfLevel4) out_.number(files.locks_.next_number());
     if (version_ >= kStateFormatVersionOfLevel6) {
         out_.number(state_.groups_.epoch());
@@ -262,7 +262,9 @@ void FileStateWriter::write_unused_chunk() {
     out_.number(unused_.key().since);
     out_.number(unused_.key().key.term);
     out_.number(unused_.key().key.number);
-    out_.number(state_.namespace_.chunks_.find(unused_.key().key)->released_at_us);
+    if (version_ != kStateFormatVersionOfLevel0) {
+        out_.number(state_.namespace_.chunks_.find(unused_.key().key)->released_at_us);
+    }
     unused_.next();
 }
 

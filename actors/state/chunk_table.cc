@@ -145,6 +145,25 @@ size_t ChunkTable::collect_unused(uint64_t index, uint64_t clock_us, size_t chun
     return taken;
 }
 
+void ChunkTable::release_at_level_0(const ChunkKey& key, uint64_t held_since) {
+    cease_to_use(key, held_since, 0);
+    if (held_since == 0 && find(key)->references == 0) drop(key);
+}
+
+void ChunkTable::drop_unused_at_level_0(uint64_t index, size_t chunks_max) {
+    for (size_t i = 0; i < chunks_max && !unused_.empty() && unused_.begin().key().since <= index; ++i) {
+        drop(ChunkKey(unused_.begin().key().key));
+    }
+}
+
+// Removes an unused chunk.
+void ChunkTable::drop(const ChunkKey& key) {
+    const Chunk chunk = *find(key);
+    unused_.erase(Unused{chunk.unused_since, key});
+    hash_ -= hash_of(key, chunk);
+    erase(key);
+}
+
 bool ChunkTable::abandon(const ChunkKey& key, uint64_t allocated_at_us) {
     if (was_collected(key, allocated_at_us)) return false;
     restore_collected(key, allocated_at_us);
@@ -304,7 +323,8 @@ uint64_t ChunkTable::hash_of(const ChunkKey& key, const Chunk& chunk) const {
     StateHasher hasher(StateHasher::Kind::kChunk);
     hasher.add(key.term).add(key.number).add(chunk.references).add(chunk.length).add(chunk.allocated_at_us);
     hasher.add(chunk.replica_list);
-    if (chunk.unused_since != 0) hasher.add(chunk.unused_since).add(chunk.released_at_us);
+    if (chunk.unused_since != 0) hasher.add(chunk.unused_since);
+    if (chunk.released_at_us != 0) hasher.add(chunk.released_at_us);  // 0: released at feature level 0.
     for (const std::string& node : replicas_of(chunk)) hasher.add(node);
     return hasher.value();
 }

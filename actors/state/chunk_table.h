@@ -94,6 +94,10 @@ class ChunkTable {
     // Collects at most so many of the chunks that nothing has used since `index` or longer and for kReleasedKeptUs, and
     // the rest of a stripe with its first; their ids are added to `collected`. How many there were.
     size_t collect_unused(uint64_t index, uint64_t clock_us, size_t chunks_max, std::vector<ChunkKey>* collected);
+    // Feature level 0 keeps an unused chunk only for a hold, and remembers no release time and no collected chunk.
+    // release_at_level_0() takes the entry's index while there is a hold, and 0 otherwise.
+    void release_at_level_0(const ChunkKey& key, uint64_t held_since);
+    void drop_unused_at_level_0(uint64_t index, size_t chunks_max);
     // A chunk that is not here never will be. False: that was known.
     bool abandon(const ChunkKey& key, uint64_t allocated_at_us);
     // A chunk that was allocated so long ago is refused by its age: nobody need remember that it was collected.
@@ -155,6 +159,7 @@ class ChunkTable {
     uint64_t list_of(std::vector<std::string> replicas);  // Known, or made.
     void leave_list(uint64_t id);
     void forget_surplus();  // Of the collected ones.
+    void drop(const ChunkKey& key);
     void erase(const ChunkKey& key);
 
     Chunks chunks_;

@@ -4,6 +4,7 @@
 
 #include "actors/log/record.h"
 #include "actors/state/known.h"
+#include "actors/state/level_0.h"
 #include "actors/state/state_hasher.h"
 #include "actors/state/state_writer.h"
 #include "runtime/check.h"
@@ -58,8 +59,12 @@ std::string SessionedState::apply(uint64_t index, std::string_view command_bytes
     work_ += command_bytes.size() / kCommandBytesPerWork;
     pb::Command command;
     const bool read = command.ParseFromArray(command_bytes.data(), static_cast<int>(command_bytes.size()));
-    if (Outcome outcome = read ? check_known(command) : Outcome{pb::STATUS_INVALID_ARGUMENT, "it cannot be parsed"};
-        !outcome.ok() && !planted("unknown-command-skipped")) {
+    if (read && is_at_level_0()) {
+        reduce_to_level_0(&command);
+        term = 0;  // Chunk ids were not checked against it.
+    } else if (Outcome outcome =
+                   read ? check_known(command) : Outcome{pb::STATUS_INVALID_ARGUMENT, "it cannot be parsed"};
+               !outcome.ok() && !planted("unknown-command-skipped")) {
         problem_ = str_cat("entry ", index, " of the log contains a command that this version does not support (",
                            outcome.why, "): upgrade this node to the version that the other nodes run");
         return result_of(outcome);
@@ -76,7 +81,7 @@ void SessionedState::set_clock(const pb::Command& command) {
     // Before there is a clock, the first leader's wall clock is it.
     clock_us_ = std::max(clock_us_, command.clock_us() == 0 ? command.time_us() : command.clock_us());
     if (planted("session-expiry-by-local-order")) clock_us_ += commands_of_this_process++ % 2;
-    sessions_.expire(clock_us_, kSessionsExpiredPerCommand);
+    sessions_.expire(clock_us_, is_at_level_0() ? kSessionsExpiredPerCommandAtLevel0 : kSessionsExpiredPerCommand);
     pass_time();
 }
 
@@ -145,6 +150,8 @@ std::string SessionedState::apply_in_session(const pb::Mutation& mutation, const
     bytes = result.SerializeAsString();
     // Sentences differ between versions, and the hash must not: what is remembered says why by its code alone.
     if (!outcome.ok()) result.mutable_status()->clear_message();
+    // Level 0 remembers the message. The errno texts are the same in all releases.
+    if (!outcome.ok() && is_at_level_0()) fill_status(outcome.code, result.mutable_status());
     sessions_.remember(mutation.session_id(), mutation.sequence(), outcome.ok() ? bytes : result.SerializeAsString());
     return bytes;
 }

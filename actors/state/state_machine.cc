@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/raft/feature_level.h"
 #include "actors/state/chunk_table.h"
 #include "actors/state/outcome.h"
 #include "messages/envelope.pb.h"
@@ -89,6 +90,12 @@ void StateMachine::begin_batch(const Message& message) {
     batch_.reset(new Batch{RecordReader(message.payload), apply.record_count(), 0, apply.want_results(), {}, {}});
 }
 
+static bool ends_level_0(const Record& record) {
+    pb::RaftConfiguration configuration;
+    return record.type == RecordType::kConfiguration && configuration.ParseFromString(record.data.to_string()) &&
+           !is_level_0(configuration);
+}
+
 void StateMachine::apply_some(uint64_t* work, Context& context) {
     Record record;
     while (*work < kWorkPerTurn) {
@@ -101,6 +108,7 @@ void StateMachine::apply_some(uint64_t* work, Context& context) {
         const uint64_t before = state_->work();
         if (record.type != RecordType::kCommand) {
             state_->skip(record.index);
+            if (state_->is_at_level_0() && ends_level_0(record)) state_->leave_level_0();
         } else {
             const Payload command = record.data.flat();
             const bool noting = state_->is_watched();

@@ -1,4 +1,5 @@
 // The state machine's part in snapshots: freezing its state, giving it away in pieces, and taking over another one.
+#include "actors/raft/feature_level.h"
 #include "actors/state/outcome.h"
 #include "actors/state/state_machine.h"
 #include "messages/envelope.pb.h"
@@ -130,6 +131,7 @@ void StateMachine::on_request_failed(const Message& message, Context& context) {
 void StateMachine::use_restored(Context& context) {
     std::unique_ptr<ReplicatedState> replaced = std::exchange(state_, restoring_->restorer->take());
     is_discarded_ = false;
+    if (state_->is_at_level_0() && !is_level_0(restoring_->meta.configuration())) state_->leave_level_0();
     changes_.jump(state_->applied_index());
     end_restoring(pb::STATUS_OK, "", context);
     let_go(std::move(replaced), context);

@@ -1,6 +1,8 @@
 // Content that clients put into the log itself, at the file service.
 #include "actors/root/validate.h"
+#include "actors/state/level_0.h"
 #include "file_service_fixture.h"
+#include "runtime/crc32c.h"
 
 namespace sandstore {
 namespace {
@@ -61,6 +63,45 @@ TEST_F(FileServiceTest, what_a_new_log_may_not_hold_yet_is_asked_again) {
         kit_.deliver(message_of(changed), pb::ACTOR_RAFT);
         EXPECT_EQ(refusal(mutation).code(), index == 1 ? pb::STATUS_UNAVAILABLE : pb::STATUS_INVALID_ARGUMENT);
     }
+}
+
+TEST_F(FileServiceInlineTest, is_served_as_a_chunk_to_a_client_of_level_0) {
+    pb::Query query;
+    *query.mutable_read_extents()->mutable_at() = at("/f");
+    const uint64_t read = ask(query);
+    kit_.answer(kit_.take(pb::Envelope::kReadIndex), read_index(1));
+    pb::QueryResult found;
+    *found.add_extents() = inline_extent(0, "hello");
+    found.mutable_extents(0)->mutable_chunk()->mutable_id()->set_number(9);
+    kit_.answer(kit_.take(pb::Envelope::kQuery), message_of(found));
+    const pb::ChunkPlace place = kit_.take_answer(read)->query_result().extents(0).chunk();
+    ASSERT_EQ(place.addresses_size(), 1);
+    EXPECT_EQ(place.addresses(0), "node-1:8080");
+
+    pb::ChunkGet get;
+    *get.mutable_id() = place.id();
+    get.set_offset(1);
+    get.set_length(4);
+    const uint64_t fetch = ask(get);
+    const Message asked = kit_.take(pb::Envelope::kQuery);
+    EXPECT_EQ(asked->query().read_extents().inline_id(), 9u);
+    EXPECT_EQ(asked->query().read_extents().offset(), 1u);
+    found.set_value("ello");
+    kit_.answer(asked, message_of(found));
+    const Message bytes = kit_.take_answer(fetch);
+    EXPECT_EQ(bytes.payload.to_string(), "ello");
+    EXPECT_EQ(bytes->chunk_get_reply().payload_crc32c(), crc32c(bytes.payload));
+    EXPECT_EQ(refusal(asked->query()).code(), pb::STATUS_INVALID_ARGUMENT) << "it would bypass the file's permissions";
+}
+
+TEST_F(FileServiceInlineTest, a_log_of_level_0_takes_no_field_that_its_nodes_would_ignore) {
+    pb::ConfigurationChanged change;
+    change.set_level_0(true);
+    kit_.deliver(message_of(change), pb::ACTOR_RAFT);
+    *mutation_.mutable_commit_extents() = commit("/f", 0, {});
+    mutation_.mutable_commit_extents()->set_create(true);
+    EXPECT_EQ(refusal(mutation_).message(), kNotAtLevel0);
+    EXPECT_EQ(told(mkdir("/d")), 0u);
 }
 
 }  // namespace

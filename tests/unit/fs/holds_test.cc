@@ -415,5 +415,47 @@ TEST_F(ExportsTest, one_backup_after_the_other_is_not_many_at_once) {
     EXPECT_EQ(code_of(ask(last, pieces - 1)), pb::STATUS_OK) << "the last answer may have been lost";
 }
 
+class Level0HoldsTest : public HoldsTest {
+ protected:
+    void SetUp() override {
+        settings_.set_reads_level_0(true);
+        state_.configure(settings_);
+        session_ = apply(open_session()).session_id();
+    }
+
+    pb::StartStateMachine settings_ = test_settings();
+};
+
+TEST_F(Level0HoldsTest, only_a_hold_keeps_a_replaced_chunk_and_the_snapshot_has_version_2) {
+    put("/f", 1);
+    put("/f", 2);
+    EXPECT_EQ(state_.files().chunks().size(), 1u);
+    EXPECT_EQ(state_.format_version(), kStateFormatVersion);
+    const uint64_t id = hold();
+    put("/f", 3);
+    EXPECT_EQ(state_.files().chunks().size(), 2u);
+    EXPECT_EQ(state_.format_version(), kStateFormatVersionOfLevel0);
+    FileStateRestorer restorer(settings_);
+    for (FileStateWriter writer(state_); !writer.done();)
+        ASSERT_TRUE(restorer.read(writer.next_piece())) << restorer.problem();
+    EXPECT_TRUE(restorer.finish(state_.applied_index())) << restorer.problem();
+    EXPECT_EQ(release(id), pb::STATUS_OK);
+    EXPECT_EQ(state_.files().chunks().size(), 1u);
+}
+
+TEST_F(Level0HoldsTest, later_fields_and_operations_are_ignored_until_the_level_ends) {
+    pb::Mutation create;
+    *create.mutable_commit_extents() = commit("/f", 0, {extent(0, 1, 1)});
+    create.mutable_commit_extents()->set_create(true);
+    EXPECT_EQ(apply(create).status().code(), pb::STATUS_ENOENT);
+    pb::Mutation lease;
+    lease.mutable_lease_file()->set_upload(true);
+    EXPECT_EQ(apply(lease).status().code(), pb::STATUS_INVALID_ARGUMENT);
+    EXPECT_EQ(state_.problem(), "");
+    state_.leave_level_0();
+    EXPECT_EQ(apply(create).status().code(), pb::STATUS_OK);
+    EXPECT_EQ(state_.files().began_us(), 1u) << "existing chunks must not seem older than the namespace";
+}
+
 }  // namespace
 }  // namespace sandstore
