@@ -341,11 +341,12 @@ void ChunkService::on_piece(ChunkKey key, const pb::ChunkGetReply& answer, const
     if (crc32c(bytes) != answer.payload_crc32c()) {
         return drop_source(key, "checksum mismatch", context);
     }
-    if (fetch.chunk_length != 0 && fetch.table_crc32c != answer.table_crc32c()) {
+    // A node of feature level 0 reports no checksum of the table.
+    if (fetch.table_crc32c != 0 && answer.table_crc32c() != 0 && fetch.table_crc32c != answer.table_crc32c()) {
         return drop_source(key, "returned different checksums for the chunk", context);
     }
     fetch.chunk_length = length;
-    fetch.table_crc32c = answer.table_crc32c();
+    if (answer.table_crc32c() != 0) fetch.table_crc32c = answer.table_crc32c();
     fetch.all_from_here = fetch.all_from_here && fetch.sources[fetch.source] == kHere;
     fetch.data.append(bytes);
     fetch.source = 0;
@@ -378,7 +379,7 @@ void ChunkService::end_fetched(ChunkKey key, Context& context) {
     head.allocated_at_us = fetch.place.allocated_at_us();
     head.replicas.assign(fetch.place.replicas().begin(), fetch.place.replicas().end());
     head.block_crc32c = block_checksums(fetch.data);
-    if (table_checksum(head.block_crc32c) != fetch.table_crc32c) {
+    if (fetch.table_crc32c != 0 && table_checksum(head.block_crc32c) != fetch.table_crc32c) {
         return end_fetch(key, status_of(pb::STATUS_UNAVAILABLE, "the fetched ranges do not add up to the chunk"),
                          context);
     }

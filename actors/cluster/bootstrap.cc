@@ -561,7 +561,13 @@ void Bootstrap::start_actors(Context& context) {
     *raft->mutable_bootstrap_voters() = identity_->bootstrap_voters();
     *raft->mutable_bootstrap_storages() = identity_->storages();
     *raft->mutable_bootstrap_hosts() = identity_->bootstrap_hosts();
-    raft->set_founding(identity_->founding());
+    // The first entry must equal that of the other initial voters, and with identity format 1 it named no incarnation.
+    const std::string upgraded = upgraded_founding(identity_->cluster_id());
+    if (identity_->founding() != upgraded) raft->set_founding(identity_->founding());
+    if (node_.ask_members()) {  // Otherwise new clusters have no incarnation either.
+        raft->set_upgrade_founding(upgraded);
+        held_[pb::Envelope::kStartStateMachine]->mutable_start_state_machine()->set_reads_level_0(true);
+    }
     raft->set_recover_founding(identity_->recover_founding());
     raft->set_storage(identity_->storage());
     *raft->mutable_starts() = identity_->starts();
@@ -595,8 +601,10 @@ void Bootstrap::start_groups(Context& context) {
     raft.clear_bootstrap_hosts();
     raft.clear_founding();
     raft.clear_recover_founding();
+    raft.clear_upgrade_founding();
     raft.clear_join();
     *start.mutable_state_machine() = held_[pb::Envelope::kStartStateMachine]->start_state_machine();
+    start.mutable_state_machine()->clear_reads_level_0();
     *start.mutable_files() = held_[pb::Envelope::kStartFiles]->start_files();
     context.send(pb::ACTOR_GROUPS, message_of(std::move(start)));
     pb::StartBalancer balancer;

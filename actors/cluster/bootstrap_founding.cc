@@ -12,6 +12,7 @@
 #include "actors/cluster/identity.h"
 #include "actors/cluster/member_record.h"
 #include "actors/log/segment_format.h"
+#include "actors/raft/feature_level.h"
 #include "actors/raft/storage_starts.h"
 #include "messages/envelope.pb.h"
 #include "runtime/members.h"
@@ -116,6 +117,13 @@ void Bootstrap::consider_founder(const pb::ClusterStatus& answer, Context& conte
         return founder_failed("a different node responds at its address", context);
     }
     const pb::NodeStatus& other = answer.nodes(0);
+    // Such a log binds no vote to a storage, so a member that lost its directory would vote as if it had lost nothing.
+    if (is_level_0(other.raft().configuration()) && other.founding().storages().empty()) {
+        return founder_failed(str_cat("its cluster has nodes of a release without feature levels; run `sandstore "
+                                      "cluster remove ",
+                                      node_.node_id(), "` if this node was a member, and start it with --join"),
+                              context);
+    }
     if (other.founding().storage() == 0) return founder_failed("still starting", context);
     if (!other.founding().fresh()) {
         if (consider_running(answer, context)) return;

@@ -13,6 +13,7 @@ namespace sandstore {
 namespace {
 
 constexpr std::string_view kFoundingSource = "founding";
+constexpr int kIdentityFormatWithoutStorage = 1;
 
 std::string storage_text(uint64_t storage) {
     return str_format("%016llx", static_cast<unsigned long long>(storage));
@@ -122,6 +123,17 @@ bool parse_members(const Json::Value& file, pb::Identity* identity) {
     return joined ? file["bootstrap_voters"].isNull() : parse_voters(file, identity) && parse_hosts(file, identity);
 }
 
+// Adds the fields that format 1 lacks. They are derived, not random, so that every reader finds the same ones until the
+// file is rewritten: offline tools, and a node whose disk is too full to rewrite it.
+void add_format_2_fields(Json::Value* file) {
+    const std::string cluster_id = json_string(*file, "cluster_id").value_or("");
+    const std::string node_id = json_string(*file, "node_id").value_or("");
+    if (cluster_id.empty()) return;  // Format 1 always names a cluster; parse_members() refuses the file.
+    const uint64_t high = crc32c(str_cat(cluster_id, "/", node_id));
+    (*file)["storage_id"] = storage_text(high << 32 | crc32c(node_id) | 1);
+    (*file)["founding"] = upgraded_founding(cluster_id);
+}
+
 }  // namespace
 
 // Of all the rest, as json_line() has it. A file from before there were checksums has none.
@@ -161,20 +173,22 @@ std::optional<pb::Identity> parse_identity(std::string_view text, std::string* e
         *error = "the file is too long";
         return std::nullopt;
     }
-    const std::optional<Json::Value> file = parse_json(text, error);
+    std::optional<Json::Value> file = parse_json(text, error);
     if (!file) return std::nullopt;
     if (!file->isObject() || !(*file)["format"].isInt()) {
         *error = "the format number is missing";
         return std::nullopt;
     }
-    if (const int format = (*file)["format"].asInt(); format != kIdentityFormat) {
-        *error = str_cat("unsupported format ", format, "; this version reads format ", kIdentityFormat);
+    const int format = (*file)["format"].asInt();
+    if (format != kIdentityFormat && format != kIdentityFormatWithoutStorage) {
+        *error = str_cat("unsupported format ", format, "; this version reads formats 1 and ", kIdentityFormat);
         return std::nullopt;
     }
     if (file->isMember("checksum") && (*file)["checksum"] != checksum_of(*file)) {
         *error = "checksum mismatch";
         return std::nullopt;
     }
+    if (format == kIdentityFormatWithoutStorage && !file->isMember("storage_id")) add_format_2_fields(&*file);
     pb::Identity identity;
     identity.set_format(kIdentityFormat);
     if (!parse_members(*file, &identity)) {
@@ -185,6 +199,10 @@ std::optional<pb::Identity> parse_identity(std::string_view text, std::string* e
     }
     error->clear();
     return identity;
+}
+
+std::string upgraded_founding(const std::string& cluster_id) {
+    return derived_cluster_id(kFoundingSource, {cluster_id, "format 1"});
 }
 
 std::string founding_in_force(const pb::Identity& identity) {

@@ -5,6 +5,7 @@
 //   {"format":2,"cluster_id":"...","node_id":"node-4","storage_id":"...","joined":true}: it came to one that ran.
 // Storage ids are 16 hexadecimal digits. What `sandstore cluster recover` has changed has "recover_founding", until it
 // is in the log, and "recovered", the foundings before.
+// Format 1 has only cluster_id, node_id, and bootstrap_voters or joined. It is read, and written back as format 2.
 #pragma once
 
 #include <optional>
@@ -37,6 +38,9 @@ std::optional<ChunkMark> parse_chunk_mark(std::string_view text, std::string* er
 
 // A name for "this cluster, begun by these storages": two clusters of the same name and nodes differ in it.
 std::string founding_of(const pb::Identity& identity);
+
+// The incarnation of a cluster that was created with identity format 1. All nodes derive the same one.
+std::string upgraded_founding(const std::string& cluster_id);
 
 // What connections to other nodes go by: the founding that the node is to go on under, where it was told one.
 std::string founding_in_force(const pb::Identity& identity);

@@ -81,7 +81,11 @@ void NoOpReplicator::begin_when_ready(Context& context) {
 }
 
 void NoOpReplicator::write_first_entries(Context& context) {
-    if (recovered_->last_index() == 0) {
+    pb::RaftConfiguration last;
+    const auto& logged = recovered_->configurations();
+    const bool is_at_level_0 =
+        !logged.empty() && last.ParseFromString(logged.rbegin()->configuration()) && is_level_0(last);
+    if (recovered_->last_index() == 0 || (is_at_level_0 && last.voters_size() == 1)) {
         pb::RaftConfiguration configuration;
         configuration.add_voters(start_->node_id());
         configuration.set_feature_level(kFeatureLevel);

@@ -230,6 +230,7 @@ void RaftCore::look_after_the_cluster() {
     check_quorum();
     if (is_leader()) look_after_leadership();
     if (is_leader()) take_back_forgetful();
+    if (is_leader()) leave_level_0();
     if (is_leader()) raise_features_of_new_log();
     if (is_leader()) bind_starts();
 }

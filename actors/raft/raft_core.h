@@ -181,6 +181,7 @@ class RaftCore {
     uint64_t configuration_index() const { return configurations_.latest_index(); }
     const ConfigurationHistory& configurations() const { return configurations_; }
     bool is_configuration_committed() const { return configuration_index() <= commit_index_; }
+    bool is_at_level_0() const;  // See feature_level.h.
     // No change of membership is on its way (any more).
     bool is_change_done() const { return is_configuration_committed() && !configuration().is_joint(); }
     bool is_removed() const;
@@ -322,6 +323,7 @@ class RaftCore {
     RequestOutcome raise_features(const pb::ChangeMembership& request, std::string* problem);
     bool gets_its_features() const;
     void raise_features_of_new_log();
+    void leave_level_0();
 
     // Without work (raft_sleep.cc)
     void stir();

@@ -84,6 +84,7 @@ RaftCore::RequestOutcome RaftCore::raise_features(const pb::ChangeMembership& re
     *problem = who_does_not_know(level, &outcome);
     // Of a table's group only the Balancer asks, and for the first group's level: who is silent has said so there.
     if (options_.may_sleep && outcome == RequestOutcome::kNotNow) problem->clear();
+    if (problem->empty() && is_at_level_0()) *problem = "the cluster is completing an upgrade: try again in a moment";
     if (problem->empty()) *problem = why_not_committable(configuration());
     if (!problem->empty()) return outcome;
     pb::RaftConfiguration raised = configuration().message();
@@ -98,7 +99,7 @@ RaftCore::RequestOutcome RaftCore::raise_features(const pb::ChangeMembership& re
 
 // A leader writes the second configuration of any log with one of its first heartbeats: this one, or bind_starts's.
 bool RaftCore::gets_its_features() const {
-    return configuration_index() == 1 && configuration().feature_level() < options_.feature_level;
+    return configuration_index() == 1 && configuration().feature_level() < options_.feature_level && !is_at_level_0();
 }
 
 // The first voters all begin with the same entry, each by itself: it cannot say more than the oldest of their programs
@@ -111,6 +112,34 @@ void RaftCore::raise_features_of_new_log() {
     std::string problem;
     if (begin_change(request, &problem) != RequestOutcome::kAccepted) return;  // With the next heartbeat.
     effects_.notice.clear();
+}
+
+bool RaftCore::is_at_level_0() const {
+    return !options_.upgrade_founding.empty() && is_level_0(configuration().message());
+}
+
+// Only nodes that support level 1 report a storage. One entry gives the log all that a level 0 log lacks: a level, an
+// incarnation, and the storage that each vote is bound to. No operator is asked, because a node that has started with
+// this release cannot be downgraded to level 0 anyway.
+void RaftCore::leave_level_0() {
+    if (!is_at_level_0() || !why_no_change_now().empty()) return;
+    pb::RaftConfiguration upgraded = configuration().message();
+    upgraded.clear_storages();
+    for (const std::string& node : configuration().members()) {
+        const auto heard = heard_storages_.find(node);
+        const uint64_t storage = is_self(node) ? options_.storage : heard == heard_storages_.end() ? 0 : heard->second;
+        if (storage == 0 || !is_heard(node)) return;
+        if (!configuration().is_voter(node)) continue;
+        pb::RaftStorage* bound = upgraded.add_storages();
+        bound->set_id(node);
+        bound->set_storage(storage);
+    }
+    upgraded.set_feature_level(1);
+    upgraded.set_founding(options_.upgrade_founding);
+    append_configuration(upgraded);
+    effects_.notice = "All members are upgraded; run `sandstore cluster raise-features` to enable newer features";
+    send_appends_to_all();
+    advance_commit();
 }
 
 }  // namespace sandstore

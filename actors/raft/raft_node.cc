@@ -42,6 +42,7 @@ RaftOptions options_of(const pb::StartRaft& start) {
     options.bootstrap_hosts.assign(start.bootstrap_hosts().begin(), start.bootstrap_hosts().end());
     options.founding = start.founding();
     options.recover_founding = start.recover_founding();
+    options.upgrade_founding = start.upgrade_founding();
     options.ask_to_rejoin = start.ask_to_rejoin();
     options.election_timeout_min_us =
         or_default(start.election_timeout_min_ms() * 1000, options.election_timeout_min_us);

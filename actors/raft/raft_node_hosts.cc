@@ -87,6 +87,7 @@ pb::ConfigurationChanged RaftNode::configuration_now() const {
     *now.mutable_configuration() = by_facts ? facts_.configuration() : core_->configuration().message();
     now.set_index(by_facts ? facts_.index() : core_->configuration_index());
     now.set_committed(by_facts || core_->is_configuration_committed());
+    now.set_level_0(!by_facts && core_->is_at_level_0());
     return now;
 }
 

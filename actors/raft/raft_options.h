@@ -24,6 +24,7 @@ struct RaftOptions {
     // Not empty: this node alone goes on, with what its log holds, under this founding. With `join`: another one did,
     // and this is a new replica of that life.
     std::string recover_founding;
+    std::string upgrade_founding;  // Given to a log that leaves feature level 0. Empty: the log is never at that level.
     uint32_t feature_level = kFeatureLevel;
     bool ask_to_rejoin = false;  // Should it have another storage than the log knows.
     bool join = false;           // An empty log stays empty until a leader writes to it.

@@ -61,7 +61,8 @@ void RaftCore::on_heartbeat(std::string_view from, const pb::Heartbeat& heartbea
         // The leader knew that we held everything up to here. A disk may have lost it since, and an older entry be in
         // its place.
         const bool has_it = terms_.matches(heartbeat.leader_commit(), heartbeat.leader_commit_term());
-        if (has_it || planted("heartbeat-commits-unseen")) {
+        const bool names_no_term = is_at_level_0() && heartbeat.leader_commit_term() == 0;  // A level 0 leader.
+        if (has_it || names_no_term || planted("heartbeat-commits-unseen")) {
             set_commit(std::min(heartbeat.leader_commit(), terms_.last_index()));
         }
         note_owed(heartbeat);

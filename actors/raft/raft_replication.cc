@@ -272,8 +272,9 @@ bool RaftCore::on_refusal(const std::string& peer, Progress& progress, const pb:
         if (progress.state() != Progress::State::kSnapshot) progress.probe_from(std::min(hint, refused - 1) + 1);
         return progress.state() != Progress::State::kSnapshot;
     }
-    // To another leadership, or of the place where all logs agree.
-    if (reply.sequence() == 0 || refused == 0) return false;
+    // To another leadership, or of the place where all logs agree. A level 0 peer does not repeat sequence numbers.
+    const bool is_unnumbered = is_at_level_0() && reply.storage() == 0;
+    if ((reply.sequence() == 0 && !is_unnumbered) || refused == 0) return false;
     if (refused <= progress.match()) {
         // Overtaken by what we know now, or a loss.
         if (!progress.is_after_match(reply.sequence()) || planted("lost-tail-not-believed")) return false;

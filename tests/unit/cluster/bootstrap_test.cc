@@ -332,7 +332,7 @@ TEST_F(BootstrapTest, an_identity_of_a_later_format_is_refused) {
     use_peers(kThreePeers);
     start(R"({"format":3,"cluster_id":"blue","node_id":"node-1","bootstrap_voters":["node-1"]})");
     ASSERT_TRUE(kit.stopped());
-    EXPECT_NE(kit.stopped()->find("unsupported format 3; this version reads format 2"), std::string::npos);
+    EXPECT_NE(kit.stopped()->find("unsupported format 3; this version reads formats 1 and 2"), std::string::npos);
 }
 
 TEST_F(BootstrapTest, an_unreadable_identity_is_refused) {

@@ -237,7 +237,7 @@ TEST(IdentityFile, every_cut_of_it_is_refused) {
 TEST(IdentityFile, another_format_is_named) {
     std::string error;
     EXPECT_FALSE(parse_identity(R"({"format":3})", &error));
-    EXPECT_EQ(error, "unsupported format 3; this version reads format 2");
+    EXPECT_EQ(error, "unsupported format 3; this version reads formats 1 and 2");
 }
 
 TEST(IdentityFile, clusters_of_one_name_differ_in_their_founding) {
@@ -264,6 +264,22 @@ TEST(ViewCache, what_is_written_is_read_back_as_a_cached_view) {
     EXPECT_FALSE(parse_view_cache("{}", &error));
     EXPECT_FALSE(
         parse_view_cache(R"({"format":1,"cluster_id":"","bootstrap_members":[],"members":[{"id":"x"}]})", &error));
+}
+
+TEST(Identity, format_1_gets_a_stable_storage_and_the_incarnation_of_its_cluster) {
+    std::string error;
+    const std::string first = R"({"format":1,"cluster_id":"blue","node_id":"node-1","bootstrap_voters":["node-1"]})";
+    const std::optional<pb::Identity> founder = parse_identity(first, &error);
+    const std::optional<pb::Identity> joiner =
+        parse_identity(R"({"format":1,"cluster_id":"blue","node_id":"node-2","joined":true})", &error);
+    ASSERT_TRUE(founder && joiner) << error;
+    EXPECT_TRUE(joiner->joined());
+    EXPECT_TRUE(is_founding(founder->founding()));
+    EXPECT_EQ(founder->founding(), joiner->founding());
+    EXPECT_NE(founder->storage(), joiner->storage());
+    EXPECT_EQ(parse_identity(first, &error)->storage(), founder->storage());
+    EXPECT_EQ(parse_identity(identity_text(*founder), &error)->DebugString(), founder->DebugString());
+    EXPECT_FALSE(parse_identity(R"({"format":1,"node_id":"node-1","joined":true})", &error));
 }
 
 }  // namespace

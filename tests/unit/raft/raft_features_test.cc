@@ -261,5 +261,62 @@ TEST(FeatureProblem, what_is_on_disk_is_looked_at_whole) {
     EXPECT_NE(feature_problem(recovered, &snapshot, 2), "");
 }
 
+// Nodes in `released` behave as those of level 0: they report no storage, and repeat no sequence number.
+class Level0 : public ::testing::Test {
+ protected:
+    Level0() : cluster(3, 31, {}, [this](RaftOptions* options) { adjust(options); }) {
+        cluster.filter = [this](const std::string& from, const std::string&, const Message& message) {
+            if (!released.contains(from) || !message->has_append_reply()) return true;
+            const_cast<Message&>(message)->mutable_append_reply()->clear_sequence();
+            return true;
+        };
+    }
+    void adjust(RaftOptions* options) {
+        const bool is_released = released.contains(options->node_id);
+        options->upgrade_founding = "upgraded";
+        options->storage = is_released ? 0 : static_cast<uint64_t>(options->node_id.back());
+        options->election_priority = is_released ? 0 : kElectionPriorityDefault;
+    }
+    bool await_all(const std::function<bool(const RaftCore&)>& holds) {
+        const auto all_hold = [&] {
+            return std::ranges::all_of(cluster.names(), [&](const auto& name) { return holds(*cluster.core(name)); });
+        };
+        return cluster.run_until(all_hold, 5 * kSecond);
+    }
+
+    std::set<std::string> released = {"n3"};
+    CoreCluster cluster;
+};
+
+TEST_F(Level0, ends_when_the_last_member_is_upgraded_and_binds_every_vote) {
+    cluster.run_for(3 * kSecond);
+    EXPECT_TRUE(cluster.core(cluster.leader())->is_at_level_0());
+    pb::ChangeMembership raise;
+    raise.set_raise_feature_level(2);
+    EXPECT_NE(cluster.change(cluster.leader(), raise), Outcome::kAccepted);
+    released.clear();
+    cluster.crash("n3");
+    cluster.restart("n3");
+    ASSERT_TRUE(await_all([](const RaftCore& core) { return !core.is_at_level_0(); })) << cluster.describe();
+    cluster.run_for(kSecond);
+    const Configuration& upgraded = cluster.core("n3")->configuration();
+    EXPECT_EQ(upgraded.feature_level(), 1u) << "higher levels are for the operator to enable";
+    EXPECT_EQ(upgraded.message().founding(), "upgraded");
+    for (const std::string& name : cluster.names()) EXPECT_EQ(upgraded.storage_of(name), uint64_t(name.back()));
+}
+
+TEST_F(Level0, a_peer_that_repeats_no_sequence_number_catches_up_with_a_new_leader) {
+    cluster.run_for(3 * kSecond);
+    cluster.crash("n3");
+    const std::string first = cluster.leader();
+    ASSERT_TRUE(cluster.propose(first, "missed"));
+    cluster.run_for(kSecond);
+    ASSERT_TRUE(cluster.transfer(first, first == "n1" ? "n2" : "n1"));
+    cluster.run_for(kSecond);
+    cluster.restart("n3");
+    const uint64_t last = cluster.core(cluster.leader())->last_index();
+    EXPECT_TRUE(await_all([last](const RaftCore& core) { return core.commit_index() >= last; })) << cluster.describe();
+}
+
 }  // namespace
 }  // namespace sandstore
