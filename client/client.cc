@@ -85,6 +85,7 @@ Client::Client(ClientOptions options) : options_(std::move(options)), inside_(st
     start.set_retry_max_ms(options_.retry_max_ms);
     start.set_read_any_node(options_.read_any_node);
     start.set_group(options_.group);
+    start.set_detects_level_0(options_.group == 0);
     runtime.dispatcher().send(Address(pb::ACTOR_CLIENT), message_of(std::move(start)));
 }
 

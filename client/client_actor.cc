@@ -97,6 +97,7 @@ void ClientActor::on_start_client(const pb::StartClient& start, Context& context
         std::max(settings_.retry_min_us, milliseconds_or(start.retry_max_ms(), defaults.retry_max_us));
     settings_.read_any_node = start.read_any_node();
     settings_.group = start.group();
+    mutations_.set_detects_level_0(start.detects_level_0());
     settings_.peers.clear();
     for (const pb::Member& member : start.members()) settings_.peers[member.address()] = member.id();
     calls_.start(settings_, {start.servers().begin(), start.servers().end()}, context);

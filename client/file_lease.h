@@ -18,6 +18,7 @@ class FileLease {
     FileLease& operator=(const FileLease&) = delete;
 
     Result<pb::MutationResult> take(pb::LeaseFile request, uint64_t timeout_us);
+    void use_without_lease(uint64_t inode) { inode_ = inode; }  // On a cluster of feature level 0, which has none.
     uint64_t id() const { return id_; }  // 0: none, or there was nothing to lease.
     uint64_t inode() const { return inode_; }
     void keep();  // Prolongs it when that is due.

@@ -7,11 +7,13 @@
 #include <memory>
 #include <optional>
 
+#include "actors/state/level_0.h"
 #include "client/calls.h"
 #include "client/client.h"
 #include "client/file_lease.h"
 #include "client/settings.h"
 #include "client/zeros.h"
+#include "runtime/event_runtime.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 
@@ -83,6 +85,24 @@ std::string directory_of(std::string_view path) {
     return std::string(slash == std::string_view::npos ? "" : path.substr(0, slash + 1));
 }
 
+// An upload to a cluster of feature level 0, which has no unnamed files: `fill` writes a hidden file beside `path`,
+// which is then renamed into place.
+Result<pb::Attributes> write_beside(Client& client, std::string_view path, std::optional<uint32_t> mode,
+                                    const std::function<ClientStatus(uint64_t inode)>& fill) {
+    if (!mode) {
+        const Result<pb::Attributes> before = client.stat(path);
+        mode = before.ok() ? before->mode() : 0644;
+    }
+    const std::string temporary = str_cat(directory_of(path), ".sandstore-upload-", random_seed_of_system());
+    const Result<pb::Attributes> created = client.create_file(temporary, true, *mode);
+    if (!created.ok()) return nothing_changed(created.status());
+    ClientStatus status = fill(created->inode());
+    status = status.ok() ? client.rename(temporary, path) : nothing_changed(status);
+    if (status.ok()) return client.stat(path);
+    (void)client.remove_file(temporary);
+    return status;
+}
+
 }  // namespace
 
 // A multiple of the chunk size, so that chunks are full, and what one ClientWrite may carry.
@@ -126,7 +146,13 @@ Result<pb::Attributes> Client::write_long_file(std::string_view path, Payload fi
     pb::LeaseFile lease;
     lease.set_upload(true);
     lease.mutable_at()->set_path(std::string(path));  // Which says how many copies there shall be.
-    if (const auto taken = upload.take(std::move(lease), 0); !taken.ok()) return nothing_changed(taken.status());
+    if (const auto taken = upload.take(std::move(lease), 0); !taken.ok()) {
+        if (taken.status().message != kNotAtLevel0) return nothing_changed(taken.status());
+        return write_beside(*this, path, mode, [&](uint64_t inode) {
+            upload.use_without_lease(inode);
+            return write_pieces(upload, std::move(first), source, progress, acknowledge);
+        });
+    }
     if (ClientStatus status = write_pieces(upload, std::move(first), source, progress, acknowledge); !status.ok()) {
         const bool is_stale = status.code == pb::STATUS_ESTALE && status.message != kOnThisMachine;
         return is_stale && upload.has_ended() ? given_up() : nothing_changed(status);
@@ -230,7 +256,7 @@ Result<Client::Opened> Client::open_content(std::string_view path, FileLease& le
         case pb::STATUS_DEADLINE_EXCEEDED:
             break;
         default:
-            return taken.status();
+            if (taken.status().message != kNotAtLevel0) return taken.status();
     }
     pb::Query request_without;
     request_without.mutable_read_extents()->mutable_at()->set_path(std::string(path));
@@ -267,7 +293,8 @@ Result<pb::Attributes> Client::read_long_file(std::string_view path, const ByteS
             read.set_length(piece->length);
             asked += piece->length;
             pieces.push_back(piece);
-            if (opened->content != 0) {
+            // A node of feature level 0 names no content.
+            if (opened->content != 0 || opened->attributes.stored_bytes() != 0) {
                 submit(message_of(std::move(read)), [piece](Message reply) { piece->reply = std::move(reply); });
                 continue;
             }

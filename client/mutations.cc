@@ -1,7 +1,9 @@
 #include "client/mutations.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "actors/state/level_0.h"
 #include "client/result.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
@@ -19,7 +21,7 @@ void Mutations::begin(pb::Mutation mutation, CallOwner owner, uint64_t until_us,
     pending.mutation = std::move(mutation);
     pending.owner = owner;
     pending.until_us = until_us;
-    if (session_.is_open() && session_.has_room() && waiting_.empty()) {
+    if (is_ready() && waiting_.empty()) {
         send(id, calls, context);
     } else {
         wait_for_session(id, calls, context);
@@ -43,7 +45,7 @@ bool Mutations::is_taken(const pb::Mutation& mutation, const Context& context) c
 }
 
 void Mutations::send_waiting(Calls& calls, Context& context, std::vector<CallEnd>* ended) {
-    while (!waiting_.empty() && session_.is_open() && session_.has_room()) {
+    while (!waiting_.empty() && is_ready()) {
         const uint64_t id = waiting_.front();
         waiting_.pop_front();
         const auto found = pending_.find(id);
@@ -70,6 +72,18 @@ void Mutations::open_session(Calls& calls, Context& context) {
     calls.begin(std::move(request), context);
 }
 
+// The first field of this answer that level 0 lacks is inodes_max.
+void Mutations::probe_level(Calls& calls, Context& context) {
+    if (std::exchange(probing_, true)) return;
+    pb::Query query;
+    query.mutable_stat_file_system();
+    CallRequest request;
+    request.owner = {CallOwner::Kind::kSession, 0, kProbeTag};
+    request.message = message_of(std::move(query));
+    request.until_us = context.now_us() + kOpenSessionUs;
+    calls.begin(std::move(request), context);
+}
+
 void Mutations::send(uint64_t id, Calls& calls, Context& context) {
     Pending& pending = pending_.at(id);
     pending.sent = true;
@@ -80,6 +94,8 @@ void Mutations::send(uint64_t id, Calls& calls, Context& context) {
     CallRequest request;
     request.owner = {CallOwner::Kind::kMutation, id, 0};
     request.message = message_of(pending.mutation);
+    pending.beyond_level_0 = level_0_ && !fits_level_0(pending.mutation);
+    if (pending.beyond_level_0) request.message->mutable_mutation()->clear_operation();
     request.until_us = pending.until_us;
     calls.begin(std::move(request), context);
 }
@@ -111,6 +127,10 @@ void Mutations::on_call_ended(CallEnd end, Calls& calls, Context& context, std::
     const uint64_t id = end.owner.id;
     Pending& pending = pending_.at(id);
     if (end.status.code() == pb::STATUS_OK) inline_limit_.learn(end.reply->mutation_result().inline_bytes_max());
+    if (pending.beyond_level_0 && end.status.code() == pb::STATUS_INVALID_ARGUMENT) {
+        end.status.set_message(std::string(kNotAtLevel0));
+        probe_level(calls, context);  // The upgrade may be complete by now.
+    }
     const bool expired = end.status.code() == pb::STATUS_SESSION_EXPIRED;
     if (expired && session_.id() == pending.mutation.session_id()) session_ = Session();
     if (expired && !end.outcome_unknown && pending.renewals++ < kSessionRenewalsMax) {
@@ -140,10 +160,27 @@ void Mutations::on_call_ended(CallEnd end, Calls& calls, Context& context, std::
 }
 
 void Mutations::on_session_call_ended(CallEnd end, Calls& calls, Context& context, std::vector<CallEnd>* ended) {
+    if (end.owner.tag == kProbeTag) {
+        probing_ = false;
+        if (end.status.code() == pb::STATUS_DEADLINE_EXCEEDED) {
+            session_ = Session();  // The next session probes again.
+            std::erase_if(waiting_, [this](uint64_t id) { return !pending_.contains(id); });
+            if (!waiting_.empty() && !opening_) open_session(calls, context);
+            return;
+        }
+        // Any other failure is a refusal that only later releases have.
+        level_0_ = end.status.code() == pb::STATUS_OK && end.reply->query_result().inodes_max() == 0;
+        return send_waiting(calls, context, ended);
+    }
     opening_ = false;
     if (end.status.code() == pb::STATUS_OK) {
-        session_ = Session(end.reply->mutation_result().session_id(), end.reply->mutation_result().ticket());
-        inline_limit_.learn(end.reply->mutation_result().inline_bytes_max());
+        const pb::MutationResult& opened = end.reply->mutation_result();
+        session_ = Session(opened.session_id(), opened.ticket());
+        inline_limit_.learn(opened.inline_bytes_max());
+        level_0_ = false;
+        const bool shows_level =
+            opened.feature_level() != 0 || opened.inline_bytes_max() != 0 || !opened.ticket().empty();
+        if (detects_level_0_ && !shows_level && session_.is_open()) probe_level(calls, context);
         if (session_.is_open()) return send_waiting(calls, context, ended);
         end.status = make_status(pb::STATUS_INTERNAL, "the server returned no session id");
     }

@@ -2,6 +2,9 @@
 // and carry a sequence each; a repeated attempt carries the same session and sequence, so that the state machine
 // answers it instead of applying it again. When the session is unknown there, a mutation that cannot have been applied
 // moves to a new session; one that may have been is reported as of unknown outcome.
+//
+// A node of feature level 0 ignores fields that it does not know: it would delete a file that is meant for the trash.
+// On such a cluster these mutations end with INVALID_ARGUMENT and kNotAtLevel0 (actors/state/level_0.h).
 #pragma once
 
 #include <cstdint>
@@ -46,6 +49,7 @@ class Mutations {
 
     explicit Mutations(InlineLimit inline_limit) : inline_limit_(inline_limit) {}
 
+    void set_detects_level_0(bool detects) { detects_level_0_ = detects; }
     void begin(pb::Mutation mutation, CallOwner owner, uint64_t until_us, Calls& calls, Context& context);
     // For ends whose owner is a mutation or the session. Appends what that ends for the operations.
     void on_call_ended(CallEnd end, Calls& calls, Context& context, std::vector<CallEnd>* ended);
@@ -61,6 +65,7 @@ class Mutations {
  private:
     static constexpr unsigned kSessionRenewalsMax = 3;  // Of one mutation.
     static constexpr uint64_t kOpenSessionUs = 10'000'000;
+    static constexpr uint64_t kProbeTag = 1;  // CallOwner::tag of probe_level(); that of open_session() is 0.
 
     struct Pending {
         pb::Mutation mutation;
@@ -68,6 +73,7 @@ class Mutations {
         uint64_t until_us = 0;
         unsigned renewals = 0;
         bool sent = false;
+        bool beyond_level_0 = false;  // It was sent without its operation, for the server to refuse.
         TimerId timer = 0;  // While it waits for a session.
     };
 
@@ -77,11 +83,16 @@ class Mutations {
     void send(uint64_t id, Calls& calls, Context& context);
     void on_session_call_ended(CallEnd end, Calls& calls, Context& context, std::vector<CallEnd>* ended);
     void open_session(Calls& calls, Context& context);
+    void probe_level(Calls& calls, Context& context);
+    bool is_ready() const { return session_.is_open() && session_.has_room() && !probing_; }
     CallEnd finish(uint64_t id, CallEnd end);
 
     InlineLimit inline_limit_;
     Session session_;
     bool opening_ = false;
+    bool detects_level_0_ = false;
+    bool level_0_ = false;  // As last seen.
+    bool probing_ = false;
     uint64_t next_id_ = 1;
     std::unordered_map<uint64_t, Pending> pending_;  // Looked up only, never walked.
     std::deque<uint64_t> waiting_;  // For the session to open or to have room, oldest first; may name ended ones.

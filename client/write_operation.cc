@@ -8,6 +8,7 @@
 // back.
 #include <algorithm>
 
+#include "actors/state/level_0.h"
 #include "client/checksums.h"
 #include "client/operation.h"
 #include "client/result.h"
@@ -45,7 +46,7 @@ class WriteOperation final : public Operation {
     uint64_t bytes_held() const override { return bytes_.size(); }
 
  private:
-    enum class Step : uint8_t { kStat, kAllocate, kAllocateAgain, kPut, kCommit };
+    enum class Step : uint8_t { kStat, kAllocate, kAllocateAgain, kPut, kCommit, kCreate, kSetMode };
     enum class PieceState : uint8_t { kPlaceless, kWaiting, kStoring, kStored };
 
     struct Piece {
@@ -89,6 +90,8 @@ class WriteOperation final : public Operation {
     void add_extents(uint64_t offset, uint64_t begin, uint64_t length, pb::CommitExtents* commit) const;
     void commit(Work& work);
     void on_committed(CallEnd end, Work& work);
+    void create_apart(Work& work);
+    void set_mode_apart(Work& work);
     void finish(pb::ClientWriteReply reply, Work& work);
     void fail(pb::Status status, Work& work);
     pb::Status before_commit(const pb::Status& status) const;
@@ -106,6 +109,7 @@ class WriteOperation final : public Operation {
     pb::ClientWrite write_;
     const Payload bytes_;
     bool in_log_ = false;  // The bytes go with the mutation.
+    bool created_apart_ = false;  // By a mutation of its own, on a cluster of feature level 0.
     std::vector<Piece> pieces_;
     std::vector<pb::AbandonChunks::Chunk> given_back_;  // Places that may hold bytes for nothing.
     unsigned splits_ = 0;
@@ -228,7 +232,14 @@ void WriteOperation::on_call_ended(CallEnd end, Work& work) {
         case Step::kPut:
             return on_stored(index, std::move(end), work);
         case Step::kCommit:
+        case Step::kSetMode:
             return on_committed(std::move(end), work);
+        case Step::kCreate:
+            if (end.status.code() != pb::STATUS_OK) return fail(mutation_status(end), work);
+            created_apart_ = true;
+            // An existing file keeps its mode until its content is replaced.
+            if (end.reply->mutation_result().attributes().mode() == write_.mode()) write_.clear_mode();
+            return commit(work);
     }
 }
 
@@ -431,8 +442,8 @@ void WriteOperation::commit(Work& work) {
     commit.set_offset(write_.append() ? 0 : write_.offset());
     commit.set_append(write_.append());
     commit.set_truncate(write_.truncate());
-    commit.set_create(write_.create());
-    if (write_.has_mode()) commit.set_mode(write_.mode());
+    commit.set_create(write_.create() && !created_apart_);
+    if (write_.has_mode() && !created_apart_) commit.set_mode(write_.mode());
     if (write_.has_then()) *commit.mutable_then() = write_.then();
     if (write_.ranges().empty()) {
         add_extents(0, 0, bytes_.size(), &commit);
@@ -447,7 +458,34 @@ void WriteOperation::commit(Work& work) {
     work.mutations.begin(std::move(mutation), owner(tag(Step::kCommit)), until_us(), work.calls, work.context);
 }
 
+// Feature level 0 has no commit that creates a file or sets its mode: each is a mutation of its own.
+void WriteOperation::create_apart(Work& work) {
+    pb::Mutation mutation;
+    mutation.set_uid(work.settings.uid);
+    mutation.set_gid(work.settings.gid);
+    *mutation.mutable_create_file()->mutable_at() = write_.at();
+    mutation.mutable_create_file()->set_mode(write_.has_mode() ? write_.mode() : 0644);
+    work.mutations.begin(std::move(mutation), owner(tag(Step::kCreate)), until_us(), work.calls, work.context);
+}
+
+void WriteOperation::set_mode_apart(Work& work) {
+    pb::Mutation mutation;
+    *mutation.mutable_set_attributes()->mutable_at() = write_.at();
+    mutation.mutable_set_attributes()->set_mode(write_.mode());
+    write_.clear_mode();
+    pieces_.clear();  // They are in the file, whatever happens now.
+    work.mutations.begin(std::move(mutation), owner(tag(Step::kSetMode)), until_us(), work.calls, work.context);
+}
+
 void WriteOperation::on_committed(CallEnd end, Work& work) {
+    if (end.status.message() == kNotAtLevel0 && write_.create() && !write_.has_then() && !created_apart_) {
+        return create_apart(work);
+    }
+    if (end.status.code() == pb::STATUS_OK && created_apart_ && write_.has_mode()) {
+        if (write_.append()) write_.set_offset(end.reply->mutation_result().offset());
+        write_.set_append(false);
+        return set_mode_apart(work);
+    }
     if (in_log_ && end.status.code() == pb::STATUS_ESTALE) {
         // No place for content in the log. Also when an earlier attempt was not answered: that had none either, or this
         // would have been its result.

@@ -59,6 +59,12 @@ void Dialer::on_connected(Connection& connection) {
 
 void Dialer::on_message(Connection&, Message message) {
     if (!message->has_hello_reply()) return fail(str_cat(address_, " sent an unexpected response to the handshake"));
+    if (lacks_operator_kind(hello_, message->hello_reply())) {
+        hello_.set_kind(pb::Hello::CLIENT);
+        connection_->close();
+        next_address_--;
+        return try_next_address();
+    }
     Result result;
     result.reply = std::move(*message->mutable_hello_reply());
     if (const std::string problem = problem_with(result.reply); !problem.empty()) {

@@ -83,6 +83,11 @@ std::string problem_with(const pb::HelloReply& reply) {
                    "; all nodes and clients of a cluster must use the same protocol version");
 }
 
+bool lacks_operator_kind(const pb::Hello& hello, const pb::HelloReply& reply) {
+    return hello.kind() == pb::Hello::OPERATOR && reply.status().code() == pb::STATUS_INVALID_ARGUMENT &&
+           reply.protocol_version() == kProtocolVersion;
+}
+
 pb::HelloReply answer_hello(const pb::Hello& hello, const LocalNames& names) {
     pb::HelloReply reply;
     const Refusal refused = refusal(hello, names);

@@ -1,4 +1,5 @@
 // Mutations, queries and status through the client's actor: leaders, retries, sessions, deadlines.
+#include "actors/state/level_0.h"
 #include "tests/unit/client/client_kit.h"
 
 namespace sandstore {
@@ -355,6 +356,30 @@ TEST(ClientActor, draining_without_a_session_is_done_at_once) {
     const uint64_t drain = kit->request(message_of(pb::Drain()), kProgram);
     EXPECT_TRUE(kit->take_answer(drain)->has_status_reply());
     kit->expect_nothing();
+}
+
+TEST(ClientActor, a_cluster_of_level_0_gets_no_field_that_it_would_ignore) {
+    auto kit = client_kit();
+    pb::StartClient start = start_client({"a:1"});
+    start.set_detects_level_0(true);
+    kit->deliver(message_of(start), kProgram);
+    pb::Mutation to_trash;
+    *to_trash.mutable_remove_file()->mutable_at() = at("/f");
+    to_trash.mutable_remove_file()->set_keep_us(kSecond);
+    const uint64_t refused = kit->request(message_of(to_trash), kProgram);
+    open_session(*kit, 5);
+    EXPECT_EQ(kit->count(pb::Envelope::kMutation), 0u);
+    kit->answer(kit->take(pb::Envelope::kQuery), query_result());
+    const Message sent = kit->take(pb::Envelope::kMutation);
+    EXPECT_FALSE(sent->mutation().has_remove_file());
+    kit->answer(sent, mutation_result(pb::STATUS_INVALID_ARGUMENT));
+    EXPECT_EQ(kit->take_answer(refused)->mutation_result().status().message(), kNotAtLevel0);
+
+    pb::QueryResult upgraded;
+    upgraded.set_inodes_max(1);
+    kit->answer(kit->take(pb::Envelope::kQuery), message_of(upgraded));
+    kit->request(message_of(to_trash), kProgram);
+    EXPECT_EQ(kit->take(pb::Envelope::kMutation)->mutation().remove_file().keep_us(), kSecond);
 }
 
 }  // namespace
