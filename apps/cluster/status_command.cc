@@ -124,7 +124,9 @@ std::vector<std::string> row_of(const pb::NodeStatus& node, const pb::ClusterSta
     row.push_back(if_known(chunks, format_bytes(node.chunks().chunk_bytes())));
     row.push_back(if_known(chunks, free_of(node.chunks().disk_free_bytes(), node.chunks().disk_total_bytes())));
     row.push_back(if_known(node.up(), format_duration(node.uptime_us())));
-    row.push_back(if_known(!node.version().empty(), node.version()));
+    // Releases may share a version number, so the commit follows it as build metadata.
+    row.push_back(
+        if_known(!node.version().empty(), str_cat(node.version(), node.commit().empty() ? "" : "+", node.commit())));
     if (FLAGS_state_hash) row.push_back(hash_of(node));
     row.push_back(remarks(node));
     return row;

@@ -303,16 +303,18 @@ class Doctor {
                 "cluster", str_cat("no node returned the cluster status: ", error),
                 "the server may require authentication or TLS, may still be starting, or may not be a Sandstore node");
         }
-        std::set<std::string> versions{version_number()};
+        std::set<std::string> versions{version_text()};
         std::string text;
         for (const pb::NodeStatus& node : status->nodes()) {
             if (node.version().empty()) continue;
-            versions.insert(node.version());
-            str_append(&text, text.empty() ? "" : ", ", node.id(), " ", node.version());
+            const std::string build =
+                node.commit().empty() ? node.version() : str_cat(node.version(), " (", node.commit(), ")");
+            versions.insert(build);
+            str_append(&text, text.empty() ? "" : ", ", node.id(), " ", build);
             look_at_clock_of(node);
         }
         if (versions.size() > 1) {
-            findings_.warn("versions", str_cat(text, "; this is ", version_number()),
+            findings_.warn("versions", str_cat(text, "; this is ", version_text()),
                            "expected during an upgrade; finish with the same version on all nodes");
         } else {
             findings_.ok("versions", "all responding nodes run this version");
