@@ -89,10 +89,11 @@ test: setup ## build and run all tests that need no Docker
 	@cmake --build --preset release --parallel $(JOBS) --target programs
 	@JOBS=$(JOBS) scripts/run-tests release --build
 
-test-long: build ## run the long tests (hours): other ways to build, SEEDS=20000 simulations, injected bugs, chaos
+test-long: build ## run the long tests (hours): other builds, upgrades, SEEDS=20000 simulations, injected bugs, chaos
 	@$(call configure,non-unity)
 	@cmake --build --preset non-unity --parallel $(JOBS) --target all header_check
 	@python3 -B tests/library/fetch_content_test.py
+	@JOBS=$(JOBS) python3 -B tests/compat/upgrade_test.py
 	@tests/containers/run image compose
 	@SANDSTORE_TEST_OPERATIONS=100000 SANDSTORE_TEST_ROUNDS=20 \
 	    scripts/run-tests release -R '^cluster_(mount|differential)$$'

@@ -1,0 +1,177 @@
+"""The current program against what the releases left behind: their data (make_fixtures.py), programs that use their
+client library, and their public surface (surface.py). upgrade_test.py runs the releases themselves."""
+import json
+import os
+import pathlib
+import shutil
+import tempfile
+
+import surface
+from compat_kit import FILES_ONLY, HERE, RELEASES, Cli, CompatTest, cluster_of, pattern, s3_of, start, stop
+from harness import BINARY_DIR, SANDSTORE, main, run, wait_until
+from load import Load, Streams
+from make_fixtures import CODED
+
+LATER = RELEASES[1]
+
+
+def unpack(release, name, folder, *options):
+    done = run(["tar", "-x", "--no-same-owner", "-f", f"{HERE}/fixtures/{release}.tar.xz", "-C", folder, *options, name])
+    assert done.returncode == 0, done.stderr.decode()
+    return f"{folder}/{name}"
+
+
+class StoredData(CompatTest):
+    def cluster_from(self, release, name, size=3, **options):
+        cluster = self.own(cluster_of(SANDSTORE, size, **options))
+        unpack(release, name, cluster.folder, "--strip-components=1")
+        return cluster
+
+    def assert_writable(self, cli):
+        cli.put("/docs/new", pattern("new", 70_000))
+        cli("fs", "rm", "/docs/deep/large")
+        self.assertEqual(cli("fs", "cat", "/docs/new"), pattern("new", 70_000))
+
+    def test_cluster_without_feature_levels_opens_and_gains_every_feature(self):
+        cluster = self.cluster_from(FILES_ONLY, "cluster")
+        cli = Cli(SANDSTORE, start(cluster))
+        self.assert_files(cli)
+        # One node replays the whole log, and the others start from snapshots that the release computed.
+        cluster.await_equal_state()
+        self.assertEqual(cli.json("status")["configuration"]["feature_level"], 1)
+        self.raise_features(cluster)
+        cli("kv", "put", "key", "value")
+        wait_until("the chunk files are migrated", lambda: not list(pathlib.Path(cluster.folder).glob("**/*.chunk")))
+        stop(cluster)
+        identities = [json.loads(pathlib.Path(node.data_dir, "identity.json").read_text()) for node in cluster.nodes]
+        self.assertEqual({identity["format"] for identity in identities}, {2})
+        # The votes are bound to their storage now, so an emptied node catches up before it votes again.
+        shutil.rmtree(cluster.nodes[0].data_dir)
+        start(cluster)
+        wait_until("the emptied node votes again", lambda: any("promoted" in node.log() for node in cluster.nodes))
+        self.assert_files(cli)
+        self.assertEqual(cli("kv", "get", "key").strip(), b"value")
+        self.assert_writable(cli)
+        cluster.await_equal_state()
+
+    def test_cluster_without_feature_levels_serves_while_a_node_is_missing(self):
+        cluster = self.cluster_from(FILES_ONLY, "cluster")
+        late = cluster.nodes[1]
+        for node in (cluster.nodes[0], cluster.nodes[2]):
+            node.start()
+        cluster.await_leader()
+        cli = Cli(SANDSTORE, cluster)
+        self.assert_files(cli)
+        # The missing node may still run the release, so the log stays at level 0, and the client adapts.
+        content = pattern("long", 9 << 20)
+        cli.put("/long", content)
+        self.assertEqual(cli("fs", "cat", "/long"), content)
+        self.assert_writable(cli)
+        self.assertIn(b"upgrade and start all nodes", cli.attempt("fs", "ln", "-s", "small", "/docs/link").stderr)
+        self.assertEqual(cli("fs", "ls", "/").split(), [b"docs", b"long"])
+        late.start()
+        wait_until("the log leaves level 0", lambda: any("All members are upgraded" in n.log() for n in cluster.nodes))
+        cluster.await_equal_state()
+
+    def test_cluster_with_tables_and_buckets_opens(self):
+        cluster = self.cluster_from(LATER, "cluster", s3=True)
+        cli, s3 = Cli(SANDSTORE, start(cluster)), s3_of(cluster)
+        for step in ("as it was", "raised"):
+            with self.subTest(step):
+                self.assert_files(cli)
+                self.assert_later_data(cli, s3)
+                self.assertEqual(cli("fs", "cat", "/docs/.snapshots/half/replaced"), pattern("first", 5000))
+                self.assertEqual(cli("fs", "cat", "/coded/file"), CODED)
+                self.assertEqual(len(cli("kv", "list", "--table=split").split()), 2 * 130)
+                self.assertEqual(len(s3.keys("split")), 130)
+                cluster.await_equal_state()
+                self.raise_features(cluster)
+        self.assert_writable(cli)
+        cli("kv", "put", "--table=rows", "third", "3")
+        s3.put("bucket/new", b"new")
+
+    def test_single_node_without_raft_opens(self):
+        for release in RELEASES:
+            with self.subTest(release):
+                cli = Cli(SANDSTORE, start(self.cluster_from(release, "single", 1, replicator="noop")))
+                self.assert_files(cli)
+                self.assert_writable(cli)
+
+    def test_encrypted_node_opens(self):
+        cluster = self.cluster_from(LATER, "encrypted", 1, s3=True, insecure="true")
+        master_key, cluster_key = (unpack(LATER, name, cluster.folder) for name in ("master.key", "cluster.key"))
+        cluster.nodes[0].flags.update({"encryption-key-file": master_key, "cluster-key-file": cluster_key})
+        cli = Cli(SANDSTORE, start(cluster), SANDSTORE_CLUSTER_KEY_FILE=cluster_key)
+        self.assert_files(cli)
+        self.assert_later_data(cli, s3_of(cluster))
+        self.assertIn(b"ada", cli("user", "list"))
+        self.assert_writable(cli)
+
+    def test_backups_verify_and_restore(self):
+        for release, name in ((FILES_ONLY, "backup"), (FILES_ONLY, "backup.tar"), (LATER, "backup"),
+                              (LATER, "backup.tar"), (LATER, "encrypted-backup")):
+            with self.subTest(release=release, backup=name):
+                cluster = self.own(cluster_of(SANDSTORE, 1, s3=True))
+                cli = Cli(SANDSTORE, start(cluster))
+                self.raise_features(cluster)
+                backup = unpack(release, name, cluster.folder)
+                if name.endswith(".tar"):
+                    cli("backup", "restore", "-", input=pathlib.Path(backup).read_bytes())
+                else:
+                    key = [] if name == "backup" else [
+                        f"--encryption-key-file={unpack(release, 'master.key', cluster.folder)}"]
+                    cli("backup", "verify", *key, backup)
+                    cli("backup", "restore", *key, backup)
+                self.assert_files(cli)
+                if release != FILES_ONLY:
+                    self.assert_later_data(cli, s3_of(cluster))
+                stop(cluster)
+
+    def test_traces_print(self):
+        for release in RELEASES:
+            with self.subTest(release), tempfile.TemporaryDirectory() as folder:
+                done = run([SANDSTORE, "trace", "print", unpack(release, "node.trace", folder)])
+                self.assertEqual(done.returncode, 0, done.stderr.decode())
+                self.assertIn(b"/docs/deep/large", done.stdout)
+
+
+class Programs(CompatTest):
+    """The build compiles the releases' programs, unchanged, against the current library (tests/CMakeLists.txt)."""
+
+    def test_programs_of_the_releases_work(self):
+        cluster = start(self.own(cluster_of(SANDSTORE)))
+        self.raise_features(cluster)
+        for release in RELEASES:
+            for load in (Load(cluster, 2, f"/load-{release}"), Streams(cluster, 1, f"/streams-{release}")):
+                with self.subTest(release=release, load=load.MODE):
+                    load.command[0] = os.path.join(BINARY_DIR, "tests", f"{release}_load")
+                    self.addCleanup(load.kill)
+                    load.start().await_acknowledged(6)
+                    load.finish()
+                    self.assertEqual((load.failures(), load.problems()), ([], []))
+        done = run([os.path.join(BINARY_DIR, "tests", f"{LATER}_row_load"), f"--servers={cluster.servers()}",
+                    "--table=rows", "--rows=20", "--bytes=8"])
+        self.assertEqual(done.returncode, 0, done.stderr.decode())
+        self.assertEqual(json.loads(done.stdout)["rows"], 20)
+
+
+class Surface(CompatTest):
+    def test_nothing_that_a_release_offered_is_missing(self):
+        recorded, current = surface.read_record(), surface.new_surface()
+        surface.add_commands(current, SANDSTORE)
+        surface.add_metric_literals(current, surface.current_sources())
+        cli = Cli(SANDSTORE, start(self.own(cluster_of(SANDSTORE, s3=True))))
+        surface.fill(cli, later=True)
+
+        def complete():  # Some metrics and fields appear with the first periodic report.
+            surface.add_running(current, cli)
+            return not surface.missing(recorded, current)
+        try:
+            wait_until("the whole surface has appeared", complete)
+        except AssertionError:
+            self.fail(f"missing since a release: {json.dumps(surface.missing(recorded, current), indent=1)}")
+        self.assertIn("--node-id", recorded["flags of sandstore node"])
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,150 @@
+#!/usr/bin/env python3
+"""The public surface of a program: commands, flags, environment variables, routes, JSON fields and metrics.
+
+A surface maps a section, such as "flags of fs put", to a set of names. `surface.py RELEASE` adds a release's surface to
+surface.txt, and compat_test.py checks that the current program still has all of it.
+"""
+import collections
+import json
+import pathlib
+import re
+import sys
+import textwrap
+import time
+
+from compat_kit import FILES_ONLY, HERE, Cli, cluster_of, git, release_program, s3_of, start, write_first_half
+from harness import SOURCE_DIR, run
+
+RECORD = pathlib.Path(HERE, "surface.txt")
+HEADING = "# What the releases offer to programs. Written by surface.py; names are added here, and never removed.\n"
+SOURCE_FOLDERS = ("actors", "apps", "net", "runtime", "services")
+METRIC_LITERAL = r'"sandstore_[a-z0-9_]*"'
+
+ROUTES = ("/", "/livez", "/readyz", "/healthz", "/health", "/metrics", "/status", "/overview", "/history", "/events",
+          "/openapi.json", "/cluster/health", "/cluster/status", "/cluster/nodes", "/cluster/nodes/node-1",
+          "/cluster/groups", "/cluster/jobs", "/cluster/metrics", "/cluster/metrics/nodes/node-1",
+          "/cluster/metrics/replication", "/cluster/metrics/storage", "/cluster/maintenance/status",
+          "/cluster/rebalance/status", "/cluster/buckets", "/cluster/buckets/bucket")
+JSON_COMMANDS = ("version", "status", "status --state-hash", "cluster members", "cluster groups", "repair status",
+                 "fs ls /docs", "fs stat /docs/small", "fs df", "fs du /docs", "quota show /docs", "kv tables",
+                 "kv get --table=rows first", "kv list --table=rows", "fsck", "backup list {folder}/backup")
+
+
+def new_surface():
+    return collections.defaultdict(set)
+
+
+def add_commands(surface, program, words=()):
+    text = run([program, *words, "--help"], text=True).stdout
+    name = " ".join(("sandstore", *words))
+    # fd27732 lists variables for the flags of this group, but does not read them.
+    ignored = "".join(re.findall(r"\(not read from the environment\)\n(?:  .*\n)*", text))
+    for entry in re.findall(r"^  --.*(?:\n {6}.*)*", text, re.MULTILINE):
+        line, _, details = entry.partition("\n")
+        flag = re.match(r"  (--\S+?),?(?: |$)", line)[1]
+        surface[f"flags of {name}"].update([flag, *re.findall(r", (-\w)\b", line)])
+        if entry not in ignored and (variables := re.search(r"Environment: ([A-Z0-9_, ]+)\.", details)):
+            surface["environment variables"].update(f"{each}={flag}" for each in variables[1].split(", "))
+    if "\nHelp\n" in text:
+        return
+    for command in re.findall(r"^  ([a-z][a-z0-9-]*) ", text.split("\n\n")[2], re.MULTILINE):
+        surface[f"commands of {name}"].add(command)
+        add_commands(surface, program, (*words, command))
+
+
+def add_metric_literals(surface, sources):
+    """Also the metrics that appear only after a rare event."""
+    surface["metrics in the sources"].update(name.strip('"') for name in re.findall(METRIC_LITERAL, sources))
+
+
+def current_sources():
+    return "".join(path.read_text() for folder in SOURCE_FOLDERS for path in pathlib.Path(SOURCE_DIR, folder).rglob("*")
+                   if path.suffix in (".cc", ".h"))
+
+
+def fields_of(value, path=""):
+    if isinstance(value, dict):
+        for name, member in value.items():
+            yield f"{path}.{name}"
+            yield from fields_of(member, f"{path}.{name}")
+    elif isinstance(value, list):
+        for element in value:
+            yield from fields_of(element, f"{path}[]")
+
+
+def add_json(surface, section, text):
+    try:
+        surface[section].update(fields_of(json.loads(text)))
+    except ValueError:
+        pass  # The answer is plain text.
+
+
+def add_response(surface, route, body):
+    surface["routes"].add(route)
+    if route == "/metrics":
+        for name, labels in re.findall(r"^(\w+)(?:\{(.*)\})? \S+$", body.decode(), re.MULTILINE):
+            surface["metrics"].update([name, *(f"{name}:{label}" for label in re.findall(r'(\w+)="[^"]*"', labels))])
+    elif route == "/openapi.json":
+        for path, methods in json.loads(body)["paths"].items():
+            surface["routes in /openapi.json"].update(f"{method}:{path}" for method in methods)
+    else:
+        add_json(surface, f"fields of GET {route}", body)
+
+
+def fill(cli, later):
+    write_first_half(cli, s3_of(cli.cluster) if later else None)
+    cli("fs", "cat", "/docs/deep/large")
+    cli("backup", "create", f"{cli.cluster.folder}/backup")
+
+
+def add_running(surface, cli):
+    """What a cluster shows after fill()."""
+    for node in cli.cluster.nodes:
+        for route in ROUTES:
+            code, body = node.get(route)
+            if code == 200:
+                add_response(surface, route, body)
+    for command in JSON_COMMANDS:
+        done = cli.attempt(*command.format(folder=cli.cluster.folder).split(), "--json")
+        add_json(surface, f"fields of {command} --json", done.stdout)
+
+
+def observe(program, later):
+    surface, cluster = new_surface(), cluster_of(program, s3=later)
+    try:
+        cli = Cli(program, start(cluster))
+        fill(cli, later)
+        time.sleep(3)  # For the periodic reports; a shorter wait would only record less.
+        add_running(surface, cli)
+    finally:
+        cluster.close()
+    return surface
+
+
+def read_record():
+    surface = new_surface()
+    for section, names in re.findall(r"^\[(.*)\]\n((?:  .*\n)*)", RECORD.read_text(), re.MULTILINE):
+        surface[section].update(names.split())
+    return surface
+
+
+def missing(recorded, surface):
+    return {section: sorted(lost) for section, names in recorded.items() if (lost := names - surface[section])}
+
+
+def main(release):
+    program = release_program(release)
+    surface = read_record() if RECORD.exists() else new_surface()
+    add_commands(surface, program)
+    add_metric_literals(surface, git("grep", "-hoE", METRIC_LITERAL, release, "--", *SOURCE_FOLDERS).decode())
+    # Some names appear only by chance, such as the metrics of a refused connection.
+    first, *others = (observe(program, release != FILES_ONLY) for _ in range(3))
+    for section, names in first.items():
+        surface[section].update(names.intersection(*(other[section] for other in others)))
+    wrapper = textwrap.TextWrapper(120, "  ", "  ", break_long_words=False, break_on_hyphens=False)
+    RECORD.write_text(HEADING + "".join(f"[{section}]\n{wrapper.fill(' '.join(sorted(names)))}\n"
+                                        for section, names in sorted(surface.items()) if names))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
