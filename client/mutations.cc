@@ -72,7 +72,7 @@ void Mutations::open_session(Calls& calls, Context& context) {
     calls.begin(std::move(request), context);
 }
 
-// The first field of this answer that level 0 lacks is inodes_max.
+// A node of level 0 answers this query without inodes_max.
 void Mutations::probe_level(Calls& calls, Context& context) {
     if (std::exchange(probing_, true)) return;
     pb::Query query;
@@ -129,6 +129,7 @@ void Mutations::on_call_ended(CallEnd end, Calls& calls, Context& context, std::
     if (end.status.code() == pb::STATUS_OK) inline_limit_.learn(end.reply->mutation_result().inline_bytes_max());
     if (pending.beyond_level_0 && end.status.code() == pb::STATUS_INVALID_ARGUMENT) {
         end.status.set_message(std::string(kNotAtLevel0));
+        if (end.reply->has_mutation_result()) *end.reply->mutable_mutation_result()->mutable_status() = end.status;
         probe_level(calls, context);  // The upgrade may be complete by now.
     }
     const bool expired = end.status.code() == pb::STATUS_SESSION_EXPIRED;

@@ -1,4 +1,5 @@
 // Operations of one call: a mutation, a query, the cluster's status.
+#include "actors/state/level_0.h"
 #include "client/operation.h"
 #include "client/result.h"
 #include "runtime/message_of.h"
@@ -58,6 +59,9 @@ class MutationOperation final : public Operation {
     pb::Mutation mutation_;
 };
 
+// The exact answer of a node of feature level 0 to any later query.
+constexpr std::string_view kUnknownQueryAtLevel0 = "The query has no operation that this version knows";
+
 class QueryOperation final : public Operation {
  public:
     QueryOperation(uint64_t id, ReplyTo asker, uint64_t until_us, pb::Query query)
@@ -72,7 +76,9 @@ class QueryOperation final : public Operation {
     }
 
     void on_call_ended(CallEnd end, Work& work) override {
-        if (end.reply->has_query_result()) {
+        if (end.status.message() == kUnknownQueryAtLevel0) {
+            end.status.set_message(std::string(kNotAtLevel0));
+        } else if (end.reply->has_query_result()) {
             answer(message_of(std::move(*end.reply->mutable_query_result()), std::move(end.reply.payload)), work);
             return;
         }

@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include "actors/state/level_0.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -30,6 +31,7 @@ Result<std::vector<pb::Group>> Table::list(Client& client) {
     pb::Query query;
     query.mutable_list_groups();
     const Result<pb::QueryResult> found = client.query(std::move(query));
+    if (found.status().message == kNotAtLevel0) return std::vector<pb::Group>();  // Such a cluster has no tables.
     if (!found.ok()) return found.status();
     return std::vector<pb::Group>(found->groups().begin(), found->groups().end());
 }
