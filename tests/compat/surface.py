@@ -38,7 +38,7 @@ def add_commands(surface, program, words=()):
     text = run([program, *words, "--help"], text=True).stdout
     name = " ".join(("sandstore", *words))
     # fd27732 lists variables for the flags of this group, but does not read them.
-    ignored = "".join(re.findall(r"\(not read from the environment\)\n(?:  .*\n)*", text))
+    ignored = "".join(re.findall(r"\(only the command line counts\)\n(?:  .*\n)*", text))
     for entry in re.findall(r"^  --.*(?:\n {6}.*)*", text, re.MULTILINE):
         line, _, details = entry.partition("\n")
         flag = re.match(r"  (--\S+?),?(?: |$)", line)[1]
