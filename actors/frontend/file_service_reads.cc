@@ -48,15 +48,13 @@ void FileService::read_stale(Pending pending, Context& context) {
 
 void FileService::on_inline_read(const Message& message, Context& context) {
     const pb::ChunkGet& get = message->chunk_get();
+    if (get.id().term() != 0 || get.id().number() == 0) return context.unexpected(message);
     Pending pending;
     pb::ReadExtents& read = *pending.query.mutable_read_extents();
     read.set_inline_id(get.id().number());
     read.set_offset(get.offset());
     read.set_length(get.length());
     pending.origin = {Kind::kInlineRead, operation_of(pending.query), reply_to(message), context.now_us()};
-    if (get.id().term() != 0 || get.id().number() == 0) {
-        return refuse(pending.origin, pb::STATUS_INVALID_ARGUMENT, "invalid chunk id", context);
-    }
     if (!admit(pending.origin, false, context)) return;
     // Inline content never changes, and this node has just named it: no read index is needed.
     Message question = message_of(pending.query);
