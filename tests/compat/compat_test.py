@@ -16,7 +16,8 @@ LATER = RELEASES[1]
 
 
 def unpack(release, name, folder, *options):
-    done = run(["tar", "-x", "--no-same-owner", "-f", f"{HERE}/fixtures/{release}.tar.xz", "-C", folder, *options, name])
+    archive = f"{HERE}/fixtures/{release}.tar.xz"
+    done = run(["tar", "-x", "--no-same-owner", "-f", archive, "-C", folder, *options, name])
     assert done.returncode == 0, done.stderr.decode()
     return f"{folder}/{name}"
 

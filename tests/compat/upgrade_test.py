@@ -175,8 +175,8 @@ class Upgrade(CompatTest):
         cli("fs", "get", "/docs/small", str(local))
         self.assertEqual(local.read_bytes(), FILES["/docs/small"])
         self.assertEqual(other("fs", "cat", "/tree/moved"), b"content")
-        for command in ("fs ls -lR /", "fs tree /", "fs df", "fs stat /docs/small", "fs rm -r /tree", "status", "cluster members",
-                        "cluster snapshot node-1", "cluster transfer"):
+        for command in ("fs ls -lR /", "fs tree /", "fs df", "fs stat /docs/small", "fs rm -r /tree", "status",
+                        "cluster members", "cluster snapshot node-1", "cluster transfer"):
             cli(*command.split())
         if backup:
             cli("backup", "create", f"{cluster.folder}/backup")
