@@ -27,8 +27,8 @@ pb::HelloReply answer_hello(const pb::Hello& hello, const LocalNames& names);
 // Why the caller cannot go on with this answer. Empty: it can.
 std::string problem_with(const pb::HelloReply& reply);
 
-// Returns true if `reply` comes from a node that refused `hello` only because it has no OPERATOR connections. Such a node
-// accepts the same requests on a CLIENT connection.
+// Returns true if `reply` comes from a node that refused `hello` only because it has no OPERATOR connections. Such a
+// node accepts the same requests on a CLIENT connection.
 bool lacks_operator_kind(const pb::Hello& hello, const pb::HelloReply& reply);
 
 // What speaks against a caller on such a connection, by its certificate: a sentence, or nothing. Peers must prove the

@@ -74,6 +74,16 @@ class StoredData(CompatTest):
         wait_until("the log leaves level 0", lambda: any("All members are upgraded" in n.log() for n in cluster.nodes))
         cluster.await_equal_state()
 
+    def test_last_node_of_a_cluster_without_feature_levels_can_be_recovered(self):
+        cluster = self.cluster_from(FILES_ONLY, "cluster")
+        survivor = cluster.nodes[0]
+        cli = Cli(SANDSTORE, cluster)
+        cli("cluster", "recover", f"--data-dir={survivor.data_dir}", "--force")
+        survivor.start()
+        cluster.await_leader()
+        self.assert_files(cli)
+        cli("fs", "mkdir", "/after")
+
     def test_cluster_with_tables_and_buckets_opens(self):
         cluster = self.cluster_from(LATER, "cluster", s3=True)
         cli, s3 = Cli(SANDSTORE, start(cluster)), s3_of(cluster)
