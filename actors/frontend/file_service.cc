@@ -153,51 +153,6 @@ void FileService::on_role_changed(const pb::RoleChanged& role, Context& context)
     members_changed();
 }
 
-// --- The cluster's clock, and what it brings on ----------------------------------------------------------------------
-
-// As the state machine told it, and the time since. Once there is one it goes by the time that passes on the leader,
-// and no wall clock moves it: one that is far ahead lets nothing expire early, one that is behind holds nothing back.
-uint64_t FileService::cluster_clock_us(const Context& context) const {
-    return cluster_clock_us_ == 0 ? 0 : cluster_clock_us_ + (context.now_us() - clock_heard_at_us_);
-}
-
-void FileService::note_clock(uint64_t clock_us, const Context& context) {
-    if (clock_us <= cluster_clock_us(context)) return;
-    cluster_clock_us_ = clock_us;
-    clock_heard_at_us_ = context.now_us();
-}
-
-// A process that has just begun to lead may not have applied a single command: then the state is asked, after all that
-// was committed, whether the cluster has a clock.
-bool FileService::is_clock_unknown() const {
-    return cluster_clock_us_ == 0 && caught_up_term_ != role_.term() && !planted("wall-clock-becomes-the-cluster-s");
-}
-
-void FileService::wait_for_clock(Message request, Context& context) {
-    waiting_.push_back(std::move(request));
-    if (waiting_.size() > 1) return;
-    clock_asked_term_ = role_.term();
-    Pending pending;
-    pending.origin.kind = Kind::kClock;
-    pending.query.mutable_chunks_of_node()->set_node_id(settings_.node_id());
-    pending.query.mutable_chunks_of_node()->set_limit(1);
-    pb::ReadIndex read;
-    read.set_leader_only(true);
-    ask(pb::ACTOR_RAFT, message_of(read), std::move(pending), context);
-}
-
-void FileService::on_clock(const pb::QueryResult& result, Context& context) {
-    note_clock(result.clock_us(), context);
-    caught_up_term_ = clock_asked_term_;
-    RingQueue<Message> waiting = std::move(waiting_);
-    while (!waiting.empty()) receive(waiting.take_front(), context);
-}
-
-void FileService::refuse_waiting(const pb::Status& status, Context& context) {
-    RingQueue<Message> waiting = std::move(waiting_);
-    while (!waiting.empty()) refuse(origin_of(waiting.take_front(), context), status, context);
-}
-
 FileService::Origin FileService::origin_of(const Message& request, const Context& context) {
     if (request->has_mutation()) {
         return {Kind::kMutation, operation_of(request->mutation()), reply_to(request), context.now_us()};
@@ -205,40 +160,12 @@ FileService::Origin FileService::origin_of(const Message& request, const Context
     return {Kind::kAllocation, kAllocateOperation, reply_to(request), context.now_us()};
 }
 
-void FileService::on_unfinished_work(const pb::UnfinishedWork& work, Context& context) {
-    note_clock(work.clock_us(), context);
-    own_copies_ = work.own_copies();
-    work_due_us_ = work.due_us();
-    plan_housekeeping(context);
-}
-
-void FileService::plan_housekeeping(Context& context) {
-    context.cancel_timer(housekeeping_);
-    housekeeping_ = 0;
-    if (!is_leader() || work_due_us_ == 0 || housekeeping_proposed_) return;
-    const uint64_t clock_us = cluster_clock_us(context);
-    const uint64_t left_us = work_due_us_ - std::min(work_due_us_, clock_us);
-    housekeeping_ = context.arm_timer(std::max(left_us, kHousekeepingEveryUs), 0);
-}
-
-void FileService::on_timer_fired(Context& context) {
-    housekeeping_ = 0;
-    if (!is_leader() || housekeeping_proposed_ || !started_) return;
-    housekeeping_proposed_ = true;
-    pb::Command housekeeping;
-    housekeeping.set_housekeeping(true);
-    pb::Propose propose;
-    propose.set_on_full_disk(true);
-    Pending pending;
-    pending.origin.kind = Kind::kHousekeeping;
-    ask(pb::ACTOR_RAFT, message_of(propose, Payload(command(std::move(housekeeping), context))), std::move(pending),
-        context);
-}
-
 std::string FileService::command(pb::Command command, const Context& context) const {
     command.set_time_us(context.wall_us());
     command.set_clock_us(cluster_clock_us(context));
-    if (feature_level_ >= kPosixLevel) command.set_level(feature_level_);
+    // A new table's log gets its level a moment after its first leader is elected.
+    const uint32_t level = std::max(feature_level_, settings_.feature_level());
+    if (level >= kPosixLevel) command.set_level(level);
     return command.SerializeAsString();
 }
 
@@ -406,6 +333,7 @@ void FileService::on_query(Message message, Context& context) {
     Pending pending;
     pending.origin = origin;
     pending.query = std::move(*message->mutable_query());
+    pending.query.clear_clock_only();
     // Not for clients: rights that were taken from them would still count.
     if (pending.query.stale() && !message->from_node().starts_with('~'))
         return on_stale_query(std::move(pending), context);
@@ -468,10 +396,8 @@ void FileService::on_propose_reply(Message message, Context& context) {
         reply->mutable_mutation_result()->set_feature_level(feature_level_);
     }
     if (takes_content_) reply->mutable_mutation_result()->set_inline_bytes_max(settings_.inline_bytes_max());
-    if (pending.origin.kind == Kind::kHousekeeping) {
-        housekeeping_proposed_ = false;
-        return plan_housekeeping(context);
-    }
+    logged_term_ = role_.term();  // Raft fails all proposals before it announces another term.
+    if (pending.origin.kind == Kind::kHousekeeping) return on_housekeeping_ended(pb::Status(), context);
     const pb::StatusCode code = reply->mutation_result().status().code();
     const bool is_news = pending.origin.earlier_chunks && !planted("earlier-chunks-not-counted");
     if (is_news && code == pb::STATUS_OK) context.send(pb::ACTOR_MOVER, message_of(pb::EarlierChunks()));
@@ -488,7 +414,9 @@ void FileService::on_read_index_reply(const Message& message, Context& context) 
     }
     // What others change is told as soon as there is something. Of rows the state machine knows when that is.
     const uint64_t watched = pending.query.watch_changes().after_index();
-    pending.query.set_minimum_index(std::max(outcome.index(), watched == 0 ? 0 : watched + 1));
+    // An index beyond the log dates from before a forced recovery: the state machine reports that at once.
+    const bool waits = watched != 0 && watched == outcome.index();
+    pending.query.set_minimum_index(outcome.index() + (waits ? 1 : 0));
     if (pending.origin.asker.deadline_us != 0 && pending.origin.asker.deadline_us <= context.now_us()) {
         return refuse(pending.origin, pb::STATUS_DEADLINE_EXCEEDED, "the read timed out", context);
     }
@@ -543,11 +471,10 @@ void FileService::refuse(const Origin& origin, pb::Status status, Context& conte
         case Kind::kInlineRead:
             *reply->mutable_chunk_get_reply()->mutable_status() = std::move(status);
             break;
-        case Kind::kHousekeeping:  // The next timer, or the next leader, tries again.
-            housekeeping_proposed_ = false;
-            return plan_housekeeping(context);
+        case Kind::kHousekeeping:
+            return on_housekeeping_ended(status, context);
         case Kind::kClock:
-            return refuse_waiting(status, context);
+            return on_clock_failed(status, context);
     }
     answer(origin, code, std::move(reply), context);
 }

@@ -130,13 +130,18 @@ class FileService final : public Actor {
     Outcome check_allocated(const pb::Mutation& mutation) const;
     bool names_earlier_chunks(const pb::Mutation& mutation) const;
     void members_changed() { earlier_ = {allocation_term_, next_number_}; }
-    // The cluster's clock as this node reckons it.
+    // The cluster clock: file_service_clock.cc.
     uint64_t cluster_clock_us(const Context& context) const;
     void note_clock(uint64_t clock_us, const Context& context);
     void plan_housekeeping(Context& context);
+    void advance_clock(Context& context);
+    void on_housekeeping_ended(const pb::Status& status, Context& context);
     bool is_clock_unknown() const;
+    void ask_for_clock(Context& context);
     void wait_for_clock(Message request, Context& context);
     void on_clock(const pb::QueryResult& result, Context& context);
+    void on_clock_failed(const pb::Status& status, Context& context);
+    void resume_waiting(Context& context);
     void refuse_waiting(const pb::Status& status, Context& context);
     static Origin origin_of(const Message& request, const Context& context);
 
@@ -160,8 +165,10 @@ class FileService final : public Actor {
     uint64_t cluster_clock_us_ = 0;           // As the state machine told,
     uint64_t clock_heard_at_us_ = 0;          // and when it did.
     std::optional<uint64_t> caught_up_term_;  // The state was asked in this term, after all that was committed.
-    uint64_t clock_asked_term_ = 0;
-    RingQueue<Message> waiting_;  // For the answer: mutations and allocations.
+    // Set while that query is in flight.
+    std::optional<uint64_t> clock_asked_term_;
+    uint64_t logged_term_ = 0;    // The last term in which a command with this node's clock was committed.
+    RingQueue<Message> waiting_;  // For the clock: mutations and allocations.
     uint64_t work_due_us_ = 0;    // By the cluster's clock; 0: nothing is left to be done.
     TimerId housekeeping_ = 0;
     bool housekeeping_proposed_ = false;

@@ -30,9 +30,8 @@ void FileService::on_allocate_chunks(Message message, Context& context) {
     }
     if (!admit(origin, true, context)) return;
     if (!role_known_) return refuse(origin, not_leader(""), context);
-    // A process that has just begun to lead may not have heard yet that some files have their own number of copies.
-    const bool may_miss_numbers = !own_copies_ && feature_level_ >= kContentLevel && caught_up_term_ != role_.term();
-    if (is_clock_unknown() || may_miss_numbers) return wait_for_clock(std::move(message), context);
+    // By then this node has also heard whether some files have their own replication factor.
+    if (is_clock_unknown() || logged_term_ != role_.term()) return wait_for_clock(std::move(message), context);
     if (request.has_coding()) return give_parts(origin, request, context);
     if (!own_copies_) return give_places(origin, request, 0, context);
     // What this node has applied: a number that is being set at this moment may be missed.

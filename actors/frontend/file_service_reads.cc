@@ -99,7 +99,8 @@ void FileService::answer_audit(pb::QueryResult* result, const Pending& pending, 
     note_clock(result->clock_us(), context);
     // An idle cluster's clock stands still: chunks that were never committed would not grow old.
     const uint64_t clock_us = cluster_clock_us(context);
-    if (clock_us > result->clock_us() + kClockLagMaxUs && housekeeping_ == 0) on_timer_fired(context);
+    const bool lags = clock_us > result->clock_us() + kClockLagMaxUs;
+    if (lags && is_leader()) advance_clock(context);
     pb::ChunkAuditReply reply;
     *reply.mutable_status() = std::move(*result->mutable_status());
     reply.set_clock_us(result->clock_us());

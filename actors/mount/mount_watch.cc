@@ -66,6 +66,9 @@ void MountActor::on_changes(const Message& reply, Context& context) {
 void MountActor::hear(const pb::Changes& changes, Context& context) {
     seen_index_ = std::max(seen_index_, changes.index());
     if (changes.lost()) {  // The kernel remembers names and attributes for a while at most.
+        // After a forced recovery the log can be shorter than it was.
+        seen_index_ = changes.index();
+        removed_up_to_ = std::min(removed_up_to_, seen_index_);
         contents_.clear();
         plain_.clear();
         directories_.clear();

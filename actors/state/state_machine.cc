@@ -112,6 +112,7 @@ void StateMachine::apply_some(uint64_t* work, Context& context) {
         } else {
             const Payload command = record.data.flat();
             const bool noting = state_->is_watched();
+            applied_at_us_ = context.now_us();
             changes_.note(noting, state_->applied_index());
             state_->note_changes(noting);
             std::string result = state_->apply(record.index, command.flat_view(), record.term);
@@ -212,11 +213,18 @@ uint64_t StateMachine::answer(const Message& request, const ReplyTo& asker, Cont
         }
         Message reply;
         pb::QueryResult& result = *reply->mutable_query_result();
+        if (request->query().clock_only()) {
+            result.set_clock_us(state_->clock_us());
+            result.set_clock_age_us(context.now_us() - applied_at_us_);
+            context.reply(asker, std::move(reply));
+            return ReplicatedState::kWorkOfCommand;
+        }
         const uint64_t work = state_->answer(request->query(), &result);
         if (request->query().has_watch_changes()) {
             const pb::WatchChanges& watch = request->query().watch_changes();
             if (watch.after_index() > 0)
                 changes_.fill(watch.after_index(), watch.session_id(), result.mutable_changes());
+            if (watch.after_index() > state_->applied_index()) result.mutable_changes()->set_lost(true);
             state_->conceal(request->query(), result.mutable_changes());
         }
         context.reply(asker, std::move(reply));

@@ -132,6 +132,7 @@ void StateMachine::use_restored(Context& context) {
     std::unique_ptr<ReplicatedState> replaced = std::exchange(state_, restoring_->restorer->take());
     is_discarded_ = false;
     if (state_->is_at_level_0() && !is_level_0(restoring_->meta.configuration())) state_->leave_level_0();
+    applied_at_us_ = context.now_us();
     changes_.jump(state_->applied_index());
     end_restoring(pb::STATUS_OK, "", context);
     let_go(std::move(replaced), context);

@@ -231,6 +231,7 @@ void Coder::write(uint64_t number, const pb::AllocateChunksReply& parts, Context
         return end_range(number, parts.status(), context);
     }
     range.parts = parts;
+    range.allocated_us = context.now_us();
     range.changes = changes_;
     pb::StripeWrite write;
     for (const pb::Extent& extent : range.found.extents()) {
@@ -252,7 +253,8 @@ void Coder::code(uint64_t number, Context& context) {
     pb::Command command;
     command.set_time_us(context.wall_us());
     // No wall clock moves the cluster's. The state's may be behind, and what is released is kept for a while from now.
-    command.set_clock_us(std::max(clock_us_, range.parts.places(0).allocated_at_us()));
+    const uint64_t written_for_us = context.now_us() - range.allocated_us;
+    command.set_clock_us(std::max(clock_us_, range.parts.places(0).allocated_at_us() + written_for_us));
     pb::CodeRange& code = *command.mutable_mutation()->mutable_code_range();
     code.set_inode(range.found.inode());
     code.set_offset(range.offset);

@@ -55,6 +55,8 @@ class Coder final : public Actor {
         uint64_t offset = 0;
         uint64_t length = 0;
         pb::AllocateChunksReply parts;
+        // Local time at which `parts` arrived.
+        uint64_t allocated_us = 0;
         uint64_t changes = 0;  // Among the nodes, when the parts got their places.
     };
 

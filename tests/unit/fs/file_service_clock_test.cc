@@ -62,6 +62,53 @@ TEST_F(FileServiceTest, a_wall_clock_that_is_far_ahead_moves_the_cluster_s_clock
     EXPECT_EQ(allocated(1).places(0).allocated_at_us(), command.clock_us());
 }
 
+TEST_F(FileServiceTest, a_new_term_continues_from_the_state_and_not_from_what_this_node_counted) {
+    lead(1, 1'000);
+    kit_.advance(60'000'000);
+    role(pb::RoleChanged::LEADER, 3, "node-1");
+    ask(mkdir("/d"));
+    EXPECT_FALSE(kit_.has(pb::Envelope::kPropose));
+    tell_clock(5'000, 300);
+    pb::Command command;
+    ASSERT_TRUE(command.ParseFromString(kit_.take(pb::Envelope::kPropose).payload.to_string()));
+    EXPECT_EQ(command.clock_us(), 5'300u);
+}
+
+TEST_F(FileServiceTest, a_new_leader_reads_the_clock_before_it_ends_a_lifetime) {
+    constexpr uint64_t kLifetimeUs = 20'000'000;
+    kit_.advance(3 * kLifetimeUs);  // As a follower of an idle group.
+    unfinished(1'000, kLifetimeUs);
+    role(pb::RoleChanged::LEADER, 3, "node-1");
+    kit_.advance(FileService::kHousekeepingEveryUs);
+    tell_clock(1'000);
+    kit_.advance(kLifetimeUs - 1);
+    kit_.expect_nothing();
+    kit_.advance(1);
+    EXPECT_TRUE(housekeeping_in(kit_.take(pb::Envelope::kPropose)));
+}
+
+TEST_F(FileServiceTest, chunks_are_allocated_only_by_a_clock_that_is_in_the_log) {
+    role(pb::RoleChanged::LEADER, 3, "node-1");
+    const uint64_t asked = ask(allocate(1));
+    tell_clock(5'000);
+    const Message propose = kit_.take(pb::Envelope::kPropose);
+    EXPECT_TRUE(housekeeping_in(propose));
+    kit_.expect_nothing();
+    kit_.answer(propose, proposal_answer(pb::STATUS_OK));
+    EXPECT_EQ(kit_.take_answer(asked)->allocate_chunks_reply().places(0).allocated_at_us(), 5'000u);
+}
+
+TEST_F(FileServiceTest, a_watch_from_beyond_the_log_does_not_wait) {
+    lead(1);
+    for (const auto& [watched, needed] : {std::pair<uint64_t, uint64_t>(39, 40), {40, 41}, {900, 40}}) {
+        pb::Query query;
+        query.mutable_watch_changes()->set_after_index(watched);
+        ask(query);
+        kit_.answer(kit_.take(pb::Envelope::kReadIndex), read_index(40));
+        EXPECT_EQ(kit_.take(pb::Envelope::kQuery)->query().minimum_index(), needed);
+    }
+}
+
 // Of a process that has just begun, on a machine whose wall clock shows anything.
 class ClockAtStart : public testing::Test {
  protected:
@@ -125,9 +172,9 @@ TEST_F(ClockAtStart, the_state_is_asked_for_the_cluster_s_clock_before_anything_
 TEST_F(ClockAtStart, a_cluster_without_a_clock_is_asked_once_a_term) {
     make_directory("/a");
     tell_clock(0);
-    EXPECT_EQ(clock_proposed(), 0u) << "the wall clock's time is the beginning";
+    EXPECT_EQ(clock_proposed(), kit_.wall_us()) << "the wall clock's time is the beginning";
     make_directory("/b");
-    EXPECT_EQ(clock_proposed(), 0u);
+    EXPECT_EQ(clock_proposed(), kit_.wall_us());
     lead(9);  // Others led meanwhile.
     make_directory("/c");
     EXPECT_FALSE(kit_.has(pb::Envelope::kPropose));

@@ -56,7 +56,23 @@ class FileServiceTest : public testing::Test {
         changed.set_leader_id(leader);
         kit_.deliver(message_of(changed), pb::ACTOR_RAFT);
     }
-    void lead(uint64_t term) { role(pb::RoleChanged::LEADER, term, "node-1"); }
+    // Becomes the leader, reads the cluster clock and commits a first command of the term.
+    void lead(uint64_t term, uint64_t clock_us = 1) {
+        role(pb::RoleChanged::LEADER, term, "node-1");
+        pb::Mutation open;
+        open.mutable_open_session();
+        const uint64_t asked = ask(open);
+        if (kit_.has(pb::Envelope::kReadIndex)) tell_clock(clock_us);
+        kit_.answer(kit_.take(pb::Envelope::kPropose), proposal_answer(pb::STATUS_OK));
+        kit_.take_answer(asked);
+    }
+    void tell_clock(uint64_t clock_us, uint64_t age_us = 0) {
+        kit_.answer(kit_.take(pb::Envelope::kReadIndex), read_index(1));
+        pb::QueryResult result;
+        result.set_clock_us(clock_us);
+        result.set_clock_age_us(age_us);
+        kit_.answer(kit_.take(pb::Envelope::kQuery), message_of(result));
+    }
 
     static pb::Mutation mkdir(std::string_view path) {
         pb::Mutation mutation;

@@ -64,13 +64,14 @@ TEST_F(FileServicePlacesTest, the_state_machine_is_asked_only_when_somebody_has_
 
 TEST_F(FileServicePlacesTest, a_new_leader_hears_of_such_numbers_before_it_gives_places) {
     raise_level(3);
-    lead(1);
+    role(pb::RoleChanged::LEADER, 1, "node-1");
     const uint64_t request = ask(allocate_for("/a/f"));
     const Message read = kit_.take(pb::Envelope::kReadIndex);
     kit_.expect_nothing();
     own_copies(true);  // It was behind.
     kit_.answer(read, message_of(pb::ReadIndexReply()));
     kit_.answer(kit_.take(pb::Envelope::kQuery), message_of(pb::QueryResult()));
+    kit_.answer(kit_.take(pb::Envelope::kPropose), proposal_answer(pb::STATUS_OK));
     say_copies(1);
     EXPECT_EQ(kit_.take_answer(request)->allocate_chunks_reply().places(0).copies(), 1u);
 }

@@ -256,10 +256,10 @@ TEST_F(FileServiceTest, a_leader_unknown_to_discovery_is_named_without_an_addres
 
 TEST_F(FileServiceTest, before_the_first_election_raft_is_asked) {
     const uint64_t id = ask(mkdir("/d"));
-    pb::ProposeReply reply;
+    pb::ReadIndexReply reply;
     reply.mutable_status()->set_code(pb::STATUS_NOT_LEADER);
     reply.mutable_status()->set_leader_id("node-3");
-    kit_.answer(kit_.take(pb::Envelope::kPropose), message_of(reply));
+    kit_.answer(kit_.take(pb::Envelope::kReadIndex), message_of(reply));
     const pb::Status status = status_in(kit_.take_answer(id));
     EXPECT_EQ(status.leader_id(), "node-3");
     EXPECT_EQ(status.leader_address(), "node-3:8080");
