@@ -80,6 +80,8 @@ void GroupHost::receive(Message message, Context& context) {
             on_role_changed(message, context);
             see_to_splits(context);
             return see_to_merges(context);
+        case pb::Envelope::kConfigurationChanged:
+            return note_level(message);
         case pb::Envelope::kGroupsAlive:
             return on_groups_alive(message, context);
         case pb::Envelope::kGroupShape:
@@ -399,8 +401,8 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     context.send({pb::ACTOR_STATE_MACHINE, id}, message_of(pb::StartStateMachine(settings_->state_machine())));
     pb::StartFiles files = settings_->files();
     files.set_kind(group.kind());
-    // Its own log gets a level only when all founders are heard, and one of them may be down.
-    files.set_feature_level(is_object_table(group.name()) ? kObjectsLevel : kTreesLevel);
+    // Its own log follows the cluster's level with a delay (group_host_levels.cc).
+    files.set_feature_level(std::max(cluster_level_, is_object_table(group.name()) ? kObjectsLevel : kTreesLevel));
     context.send({pb::ACTOR_FILES, id}, message_of(std::move(files)));
     if (view_) context.send({pb::ACTOR_FILES, id}, message_of(pb::ClusterView(*view_)));
     context.info("Group started", {{"group", id}, {"table", group.name()}});
@@ -416,6 +418,8 @@ void GroupHost::end(uint32_t id, Context& context) {
     }
     report_health_soon(kHealthSoonUs, context);
     led_.erase(id);
+    levels_.erase(id);
+    raises_.erase(id);
     shapes_.erase(id);
     figures_.erase(id);
     if (settings_->raft().reports_usage()) {

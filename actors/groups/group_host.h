@@ -5,12 +5,13 @@
 //       Balancer of its leader), ClusterView, GroupsAlive (from the GroupHosts of other nodes), RoleChanged and
 //       ReplicaState (from RaftNodes), GroupShape and GroupFigures (from their StateMachines), HandRows (from the GroupHosts of other
 //       nodes, and as an answer of StateMachines), RowsTaken, ReadIndexReply, QueryResult, StatusReply, DiskReply,
-//       ProposeReply, MutationResult, RequestFailed, TimerFired
+//       ProposeReply, MutationResult, RequestFailed, TimerFired, ConfigurationChanged (from all RaftNodes)
 // Out   HostGroup to PORT_GROUPS; DiskRequest to both disk ports; ReadIndex and Query to the first group
 //       OpenGroupLog, StartSnapshots, StartRaft, StartStateMachine, StartFiles and ClusterView to a group's actors
 //       PeerUp, PeerDown and TransferLeadership to its RaftNode; StartLog and CloseGroupLog to GroupLogs
 //       Propose (DivideRows) to it, where it leads; SplitWanted, GroupFigures and RowsMoved to the Balancer that works
 //       Mutation (CloseRows, TakeRows) to a group's FileService, HandRows to its StateMachine and to other GroupHosts
+//       ChangeMembership to the RaftNode of a group that it leads, to raise the feature level
 //       GroupsAlive to other GroupHosts; GroupsHere to the StatusService
 //
 // Persists which groups have files here, before they have any: `groups/7-123` is there as long as the node may hold
@@ -133,6 +134,15 @@ class GroupHost final : public Actor {
     void report_health_soon(uint64_t delay_us, Context& context);
     void report_health(Context& context);
 
+    // For feature levels: group_host_levels.cc.
+    struct Raise {
+        uint64_t due_us = 0;
+        uint64_t pause_us = 0;
+    };
+    void note_level(const Message& message);
+    void check_level(uint32_t group);
+    void raise_levels(Context& context);
+
     // For splits: group_host_split.cc.
     void note_family(const pb::Group& group);
     void on_group_shape(const Message& message, Context& context);
@@ -207,6 +217,10 @@ class GroupHost final : public Actor {
     RequestId assignments_request_ = 0;
     pb::ReplicasHere replicas_;     // As last reported.
     bool awaits_operator_ = false;  // With --rejoin=ask, nothing is rebuilt on a new disk before `cluster rejoin`.
+
+    uint32_t cluster_level_ = 1;           // The root group's committed feature level.
+    std::map<uint32_t, uint32_t> levels_;  // Of the logs of running groups.
+    std::map<uint32_t, Raise> raises_;     // Groups that are led here and are below the cluster's level.
 
     GroupPulse pulse_;
     TimerId beat_ = 0;

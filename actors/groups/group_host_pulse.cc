@@ -24,6 +24,7 @@ void GroupHost::beat(Context& context) {
     for (const std::string& node : pulse_.newly_silent(context.now_us(), timeout_us)) {
         tell_peer(node, false, context);
     }
+    raise_levels(context);
     spread_leaders(context);
     see_to_splits(context);
     see_to_merges(context);
@@ -79,6 +80,7 @@ void GroupHost::on_role_changed(const Message& message, Context& context) {
     } else {
         led_.erase(group);
     }
+    check_level(group);
 }
 
 void GroupHost::spread_leaders(Context& context) {

@@ -19,6 +19,9 @@
 //       7   Identities, and mutations that name their caller, whose rights decide.
 //       8   Buckets: tables whose rows are objects.
 //       9   Lifecycle deletes an object only while it has the tags that made it due.
+//      10   A delete with If-Match is refused when there is no such object.
+//
+// Table groups follow the root group's level (actors/groups/group_host_levels.cc).
 //
 // A new kind of record, a new operation, or a field that changes what an operation does: a line here, the constant one
 // higher, and no such entry proposed before the log's configuration is of that level.

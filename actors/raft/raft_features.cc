@@ -82,7 +82,7 @@ RaftCore::RequestOutcome RaftCore::raise_features(const pb::ChangeMembership& re
     }
     RequestOutcome outcome = RequestOutcome::kNotNow;
     *problem = who_does_not_know(level, &outcome);
-    // Of a table's group only the Balancer asks, and for the first group's level: who is silent has said so there.
+    // Of a table's group only the root group's level is asked for: a silent member has confirmed it there.
     if (options_.may_sleep && outcome == RequestOutcome::kNotNow) problem->clear();
     if (problem->empty() && is_at_level_0()) *problem = "the cluster is completing an upgrade: try again in a moment";
     if (problem->empty()) *problem = why_not_committable(configuration());
@@ -99,6 +99,7 @@ RaftCore::RequestOutcome RaftCore::raise_features(const pb::ChangeMembership& re
 
 // A leader writes the second configuration of any log with one of its first heartbeats: this one, or bind_starts's.
 bool RaftCore::gets_its_features() const {
+    if (options_.may_sleep) return false;  // A table group gets the root group's level from its GroupHost.
     return configuration_index() == 1 && configuration().feature_level() < options_.feature_level && !is_at_level_0();
 }
 

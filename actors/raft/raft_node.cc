@@ -456,6 +456,7 @@ void RaftNode::announce_configuration(Context& context) {
     for (const pb::ActorKind listener : listeners(context)) {
         context.send(neighbour(listener, context), message_of(pb::ConfigurationChanged(changed)));
     }
+    context.send(pb::ACTOR_GROUPS, message_of(pb::ConfigurationChanged(changed)));
     // Who belongs to the cluster, its first group says.
     if (context.self().instance == 0) {
         // A host's log holds nothing, and may be lost.

@@ -1,6 +1,7 @@
 """One node after the other is stopped and started again, with the same or another version of the program, while clients
 write, read and stream: none of them may see an operation fail, and nothing that was acknowledged may be missing."""
 import os
+import re
 
 import harness
 from harness import BINARY_DIR, SANDSTORE, ClusterTest, lines_with, run, wait_until
@@ -102,12 +103,21 @@ class Rolling(ClusterTest):
         self.assertIn(b"nodes support different feature levels", cluster.sandstore("status").stdout)
         refused = raise_features()
         self.assertEqual(refused.returncode, 1)
-        self.assertIn(b"node-2 supports level 9, node-3 supports level 9. Upgrade them first", refused.stderr)
+        self.assertIn(b"node-2 supports level 10, node-3 supports level 10. Upgrade them first", refused.stderr)
         for node in cluster.nodes[1:]:
             self.replace(cluster, node, SANDSTORE_NEXT)
         self.assertIn(b"run `sandstore cluster raise-features`", cluster.sandstore("cluster", "members").stdout)
-        self.assertEqual(cluster.status()["configuration"]["feature_level"], 9)
+        self.assertEqual(cluster.status()["configuration"]["feature_level"], 10)
+        self.assertEqual(cluster.sandstore("kv", "put", "a", "1").returncode, 0)
+
+        def table_levels():
+            logs = "\n".join(node.log() for node in cluster.nodes)
+            return re.findall(r"Feature level raised to (\d+)", logs)
+
+        wait_until("the new table has the cluster's level", lambda: "10" in table_levels())
+        self.assertNotIn("99", table_levels())
         raised = raise_features("--json")
+        wait_until("the table follows the root group", lambda: table_levels().count("99") >= 2)
         self.assertEqual(raised.returncode, 0, raised.stderr.decode())
         self.assertEqual(cluster.status()["configuration"]["feature_level"], 99)
         self.assertNotIn(b"feature level", cluster.sandstore("status").stdout)
@@ -115,7 +125,7 @@ class Rolling(ClusterTest):
         self.assertEqual(older.terminate()[0], 0)
         older.binary = SANDSTORE
         older.start()
-        self.assertRefused(older, "log is at feature level 99, but this version supports only level 9: upgrade")
+        self.assertRefused(older, "log is at feature level 99, but this version supports only level 10: upgrade")
         older.binary = SANDSTORE_NEXT
         older.start()
         cluster.await_caught_up()

@@ -402,5 +402,39 @@ TEST_F(GroupChangesTest, idle_groups_send_a_bounded_number_of_figures_and_each_i
     EXPECT_FALSE(kit_.has(Body::kGroupsHere));
 }
 
+TEST_F(GroupHostTest, groups_that_are_led_here_are_raised_to_the_committed_level_of_the_root_group) {
+    const auto configure = [this](uint32_t id, uint32_t level, bool committed) {
+        pb::ConfigurationChanged changed;
+        changed.mutable_configuration()->set_feature_level(level);
+        changed.set_committed(committed);
+        kit_.deliver(message_of(std::move(changed)), {pb::ACTOR_RAFT, id});
+    };
+    const auto raises_within = [this](uint64_t time_us) {
+        kit_.drop_effects();
+        kit_.advance(time_us);
+        int raises = 0;
+        while (const auto change = kit_.try_take(pb::Envelope::kChangeMembership)) {
+            EXPECT_EQ((*change)->change_membership().raise_feature_level(), 10u);
+            ++raises;
+        }
+        return raises;
+    };
+    tell(40, {group(7, 30, {"node-1"})});
+    disk({"7-30"});
+    confirm({group(7, 30, {"node-1"})});
+    pb::RoleChanged role;
+    role.set_role(pb::RoleChanged::LEADER);
+    kit_.deliver(message_of(role), {pb::ACTOR_RAFT, 7});
+    configure(7, 9, true);
+    configure(0, 9, true);
+    configure(0, 10, false);
+    EXPECT_EQ(raises_within(1'000'000), 0);
+    configure(0, 10, true);
+    EXPECT_GT(raises_within(1'000'000), 1) << "it is repeated until it succeeds";
+    EXPECT_LT(raises_within(60'000'000), 10) << "with backoff";
+    configure(7, 10, false);
+    EXPECT_EQ(raises_within(120'000'000), 0);
+}
+
 }  // namespace
 }  // namespace sandstore
