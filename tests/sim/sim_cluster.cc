@@ -553,6 +553,7 @@ void SimCluster::watch(Dispatcher& dispatcher, const std::string& id) {
     const bool is_node = disks_.contains(id);
     dispatcher.set_observer([this, id, is_node](const Message& message) {
         if (on_deliver) on_deliver(id, message);
+        if (is_node) clock_conduct_.on_deliver(id, message, runtime_.now_us(), runtime_.wall_us(id));
         // What is judged here are the files and the first group's log; tables are by what clients see of them.
         const pb::ActorKind to = message->to_actor();
         const bool is_of_tables = to == pb::ACTOR_GROUPS || to == pb::ACTOR_GROUP_LOGS || message->to_instance() != 0;

@@ -13,6 +13,7 @@
 #include "messages/chunk.pb.h"
 #include "runtime/sim/sim_runtime.h"
 #include "runtime/trace/trace_writer.h"
+#include "tests/sim/clock_conduct.h"
 #include "tests/sim/conduct.h"
 #include "tests/sim/disk_conduct.h"
 #include "tests/sim/invariants.h"
@@ -170,6 +171,7 @@ class SimCluster {
     std::map<std::string, std::string> stops_;
     Invariants invariants_;
     Conduct conduct_;
+    ClockConduct clock_conduct_;
     DiskConduct disk_conduct_;
     Promises promises_;
     SnapshotConduct snapshot_conduct_;
