@@ -7,6 +7,8 @@
 namespace sandstore {
 namespace {
 
+constexpr uint32_t kDeleteIfMatchLevel = 10;  // actors/raft/feature_level.h
+
 using Request = pb::ChangeObject;
 using Found = KeyRows::Found;
 
@@ -81,6 +83,10 @@ class Step {
         const std::optional<Found> found = key_.find(wanted.version());
         const bool exists = found && !found->object.marker();
         if (exists && !matches(found->object)) return pb::REFUSAL_PRECONDITION;
+        if (!exists && request_.has_if_match() && when_.level >= kDeleteIfMatchLevel) {
+            if (found) return pb::REFUSAL_PRECONDITION;  // A delete marker has no ETag.
+            return wanted.version() == kCurrentVersion ? pb::REFUSAL_NO_SUCH_KEY : pb::REFUSAL_NO_SUCH_VERSION;
+        }
         if (wanted.if_sequence() != 0 && !(found && is_still_due(wanted, *found))) return pb::REFUSAL_PRECONDITION;
         // A gateway may have yet to hear that the bucket keeps versions.
         const bool keeps =

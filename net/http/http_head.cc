@@ -113,6 +113,9 @@ bool HttpHeadParser::read_header() {
     const std::string name = lower(line.substr(0, colon));
     const std::string_view value = trimmed(line.substr(colon + 1));
     if (!is_text(value, true)) return false;
+    if (name == "if-match" || name == "if-none-match" || name == "if-modified-since" || name == "if-unmodified-since") {
+        head_.is_conditional = true;
+    }
     if (name == "transfer-encoding") {
         if (head_.chunked || lower(value) != "chunked") return false;
         head_.chunked = true;

@@ -92,6 +92,7 @@ pb::ChangeObject put_step(const Call& call, pb::ObjectVersion object) {
 
 bool is_wanted(const Request& request, std::string_view prefix, const pb::ObjectVersion& object) {
     const auto header = [&](std::string_view name) { return request.header(str_cat(prefix, name)); };
+    const auto has = [&](std::string_view name) { return request.headers.contains(str_cat(prefix, name)); };
     const auto names_it = [&object](std::string_view etags, bool also_weakly) {
         return std::ranges::any_of(list_in(etags, ","), [&](std::string_view etag) {
             if (also_weakly && etag.starts_with("W/")) etag.remove_prefix(2);
@@ -99,11 +100,10 @@ bool is_wanted(const Request& request, std::string_view prefix, const pb::Object
         });
     };
     const uint64_t modified_us = whole_seconds(object.modified_us());
-    const bool holds = header("match").empty()
-                           ? modified_us <= parse_http_time(header("unmodified-since")).value_or(UINT64_MAX)
-                           : names_it(header("match"), false);
+    const bool holds = !has("match") ? modified_us <= parse_http_time(header("unmodified-since")).value_or(UINT64_MAX)
+                                     : names_it(header("match"), false);
     if (!holds) demand(pb::REFUSAL_PRECONDITION);
-    if (!header("none-match").empty()) return !names_it(header("none-match"), true);
+    if (has("none-match")) return !names_it(header("none-match"), true);
     return modified_us > parse_http_time(header("modified-since")).value_or(0);
 }
 

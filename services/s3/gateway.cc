@@ -1,6 +1,8 @@
 #include "services/s3/gateway.h"
 
+#include "services/s3/content.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
@@ -56,6 +58,7 @@ Task<> Gateway::dispatch(Call& call) {
     }
     const Operation& operation = operation_of(request);
     call.operation = operation.name;
+    check_conditions(request, operation.name);
     const bool needs_bucket = !request.bucket.empty() && operation.run != create_bucket;
     const bool only_reads =
         request.method == "GET" || request.method == "HEAD" || operation.run == preflight || operation.run == batch;
@@ -67,6 +70,8 @@ Task<> Gateway::dispatch(Call& call) {
     } else if (operation.check == Operation::kBefore) {
         call.demand_right(operation.action);
     }
+    // Tags and other attributes can change while the ETag stays, so these reads never answer "not modified".
+    if (operation.check == Operation::kOnVersion && operation.run != get_object) is_wanted(request, "if-", call.object);
     co_await operation.run(call);
 }
 

@@ -33,8 +33,8 @@ std::optional<Range> range_of(Call& call) {
     const pb::ObjectVersion& object = call.object;
     if (!request.query.contains("partNumber")) {
         const std::string_view known = request.header("if-range");
-        const bool is_same =
-            known.empty() || unquoted(known) == etag_of(object) || known == http_date(object.modified_us());
+        const bool is_same = !request.headers.contains("if-range") || unquoted(known) == etag_of(object) ||
+                             known == http_date(object.modified_us());
         return is_same ? range_in(request.header("range"), object.size()) : std::nullopt;
     }
     if (request.headers.contains("range"))

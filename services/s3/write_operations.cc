@@ -1,6 +1,7 @@
 // What makes and removes versions. Content is durable before the one entry that makes it visible.
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/form.h"
 
 namespace sandstore::s3 {
@@ -57,11 +58,12 @@ Task<> answer_form(Call& call, const std::string& etag) {
     return call.answer_document(xml.finish(), "application/xml", kCreated);
 }
 
-Task<pb::ObjectChanged> remove_version(Call& call, std::string key, uint64_t version, std::string_view if_match) {
+Task<pb::ObjectChanged> remove_version(Call& call, std::string key, uint64_t version,
+                                       std::optional<std::string> if_match) {
     pb::ChangeObject step;
     step.mutable_remove()->set_version(version);
     step.set_bypass_governance(call.bypasses_governance(key));
-    if (!if_match.empty()) step.set_if_match(std::string(unquoted(if_match)));
+    if (if_match) step.set_if_match(std::string(unquoted(*if_match)));
     if (!call.has_right(version == kCurrentVersion ? "s3:DeleteObject" : "s3:DeleteObjectVersion", call.bucket.get(),
                         key))
         call.deny();
@@ -80,7 +82,8 @@ Task<std::string> remove_one_of_many(Call& call, const Element& named, bool is_q
         const uint64_t version = id.empty() ? kCurrentVersion : version_argument(id);
         call.request.query.erase("versionId");  // Policies are to see this one's.
         if (!id.empty()) call.request.query["versionId"] = id;
-        const std::string_view if_match = named["ETag"].text;
+        std::optional<std::string> if_match;
+        if (named["ETag"]) if_match = named["ETag"].text;
         const pb::ObjectChanged changed = co_await remove_version(call, key, version, if_match);
         call.audit_key(key, nullptr);
         if (is_quiet) co_return "";
@@ -170,6 +173,7 @@ Task<> post_object(Call& call) {
     }
     call.bucket = co_await call.store.buckets().renew(call.bucket);
     take_fields(std::move(form.fields()), &call.request);
+    check_conditions(call.request, "PutObject");
     call.demand_right("s3:PutObject");
     pb::ChangeObject step = put_step(call, describe_new(call));
     Intake intake(call, call.request.headers, pb::CHECKSUM_NONE);
@@ -188,12 +192,9 @@ Task<> post_object(Call& call) {
 }
 
 Task<> delete_object(Call& call) {
-    if (call.request.headers.contains("x-amz-if-match-size") ||
-        call.request.headers.contains("x-amz-if-match-last-modified-time")) {
-        fail(kNotImplemented, "If-Match is the only supported condition for a delete.");
-    }
-    const pb::ObjectChanged changed =
-        co_await remove_version(call, call.request.key, call.version(), call.request.header("if-match"));
+    std::optional<std::string> if_match;
+    if (call.request.headers.contains("if-match")) if_match = call.request.header("if-match");
+    const pb::ObjectChanged changed = co_await remove_version(call, call.request.key, call.version(), if_match);
     if (changed.marker()) call.add_header("x-amz-delete-marker", "true");
     call.add_version(changed.version());
     co_await call.answer(kNoContent);

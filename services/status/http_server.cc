@@ -160,6 +160,11 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
         if (std::ranges::count(kMethods, session.head().first) == 0) {
             return send(session, error_answer(kUnknownMethod, "unsupported HTTP method"));
         }
+        if (session.head().is_conditional && session.head().first != "GET" && session.head().first != "HEAD") {
+            return send(session, error_answer(kBadRequest,
+                                              "conditional headers such as If-Match are not supported on changes; "
+                                              "nothing was changed"));
+        }
         const std::string_view path = path_of(session);
         const bool is_probe = path == "/livez" || path == "/readyz" || path == "/healthz" || path == "/health";
         if (is_probe || (path == "/metrics" && options_.open_metrics)) return serve(session);

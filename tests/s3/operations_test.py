@@ -188,6 +188,31 @@ class Objects(OnOneCluster):
             self.expect("412 PreconditionFailed", self.s3.ask(method, self.key, if_match=etag))
         wait_until("what was refused is reclaimed", lambda: not blobs_of(self.nodes, self.bucket))
 
+    def test_a_condition_is_evaluated_or_refused(self):
+        etag = self.s3.put(self.key, b"a").headers["etag"]
+        for method in ("GET", "PUT", "DELETE"):
+            self.expect("412 PreconditionFailed", self.s3.ask(method, self.key, if_match=""))
+        self.expect("412 PreconditionFailed", self.s3.ask("GET", self.key, {"tagging": ""}, if_match='"x"'))
+        self.expect("200", self.s3.ask("GET", self.key, range="bytes=0-0", if_range=""))
+        for method, path, query, headers in (
+                ("PUT", self.key, None, dict(if_unmodified_since=PAST)),
+                ("PUT", self.key, None, dict(x_amz_copy_source_if_match='"x"')),
+                ("DELETE", self.key, None, dict(if_none_match=etag)),
+                ("DELETE", self.key, None, dict(if_unmodified_since=PAST)),
+                ("DELETE", self.key, None, dict(x_amz_if_match_size="7")),
+                ("DELETE", self.key, {"tagging": ""}, dict(if_match='"x"')),
+                ("POST", self.key, {"uploads": ""}, dict(if_none_match="*")),
+                ("POST", self.bucket, {"batch": ""}, dict(if_match='"x"')),
+                ("DELETE", self.bucket, None, dict(if_match='"x"'))):
+            self.expect("501 NotImplemented", self.s3.ask(method, path, query, **headers))
+        copy = f"{self.bucket}/copy"
+        self.expect("412", self.s3.ask("PUT", copy, x_amz_copy_source=self.key, x_amz_copy_source_if_match=""))
+        self.expect("400", self.s3.ask("PUT", copy, x_amz_copy_source=self.key,
+                                       x_amz_copy_source_if_unmodified_since="yesterday"))
+        self.expect("404 NoSuchKey", self.s3.ask("DELETE", copy, if_match="*"))
+        self.expect("404 NoSuchKey", self.s3.batch(self.bucket, {"delete": "key"}, {"delete": "copy", "if-match": etag}))
+        self.assertEqual(self.s3.get(self.key).body, b"a")
+
     def test_five_checksums_and_md5_are_compared_and_given_back(self):
         data = b"123456789"
         self.assertEqual(self.s3.put(self.key, data).headers["x-amz-checksum-crc64nvme"], "rosUhgp5mIg=")
