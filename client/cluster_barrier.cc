@@ -26,7 +26,8 @@ ClusterBarrier::ClusterBarrier(Client& client, std::string name, uint32_t partie
 ClientStatus ClusterBarrier::wait(uint64_t wait_us, const std::function<bool()>& stop) {
     const SystemClock clock;
     const uint64_t until_us = clock.monotonic_us() + wait_us;
-    if (const Result<pb::Attributes> file = client_.create_file(name_); !file.ok()) return file.status();
+    const Result<pb::Attributes> joined = client_.create_file(name_);
+    if (!joined.ok()) return joined.status();
     // Its place among all that have come says in which round it is.
     const Result<pb::ClientWriteReply> come = client_.append(name_, Payload::copy_of("."));
     if (!come.ok()) return come.status();
@@ -34,6 +35,9 @@ ClientStatus ClusterBarrier::wait(uint64_t wait_us, const std::function<bool()>&
     while (true) {
         const Result<pb::Attributes> file = client_.stat(name_);
         if (!file.ok() && !is_transient(file.code())) return file.status();
+        if (file.ok() && file->inode() != joined->inode()) {
+            return ClientStatus(pb::STATUS_ESTALE, "the barrier's file was replaced while waiting");
+        }
         if (file.ok() && file->size() >= round_end) return {};
         if (clock.monotonic_us() >= until_us || (stop && stop())) return ClientStatus(pb::STATUS_EAGAIN);
         client_.run_until([] { return false; }, kBarrierPauseUs);

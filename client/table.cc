@@ -40,7 +40,9 @@ Result<std::vector<pb::Group>> Table::list(Client& client) {
 
 namespace {
 
-constexpr uint64_t kTurnUs = 100'000;
+// Entry 1 of a log is its configuration. A table without changes reports this version and not 0, which a watch would
+// take for "from now on".
+constexpr uint64_t kVersionBeforeAll = 1;
 constexpr uint64_t kMoveMinUs = 1'000;   // Rows that are on their way to another group are asked for again after this,
 constexpr uint64_t kMoveMaxUs = 50'000;  // then after twice as long, up to this.
 
@@ -66,12 +68,14 @@ bool goes_on(const pb::KeyRange& range, const std::string& from) {
 
 }  // namespace
 
-ClientStatus Table::learn() {
-    groups_.clear();
+ClientStatus Table::learn(uint64_t timeout_us) {
     pb::Query query;
     query.mutable_list_groups()->set_table(name_);
-    const Result<pb::QueryResult> found = client_.query(std::move(query));
-    if (found.code() == pb::STATUS_ENOENT) return ClientStatus(found.code(), "the table does not exist");
+    const Result<pb::QueryResult> found = client_.query(std::move(query), timeout_us);
+    if (found.code() == pb::STATUS_ENOENT) {
+        groups_.clear();
+        return ClientStatus(found.code(), "the table does not exist");
+    }
     if (!found.ok()) return found.status();
     groups_.assign(found->groups().begin(), found->groups().end());
     std::erase_if(groups_, [](const pb::Group& group) { return group.gone_at_us() != 0; });
@@ -169,7 +173,7 @@ Result<pb::RowsRead> Table::read(const pb::KeyRange& range, uint32_t limit, bool
         const Result<pb::RowsRead> part = ask<pb::RowsRead>(rest.from(), call);
         if (!part.ok()) return part.status();
         all.mutable_rows()->MergeFrom(part->rows());
-        all.set_version(part->version());
+        all.set_version(std::max(part->version(), kVersionBeforeAll));
         const bool ends = !goes_on(range, end);
         all.set_more(part->more() || (!ends && all.rows_size() >= wanted));
         if (all.more() || ends) return all;
@@ -269,74 +273,6 @@ Result<uint64_t> Table::lease(uint64_t lease_id, uint64_t lifetime_us) {
         told.insert(next->id());
         lease.set_adopt(lease_id == 0);
     }
-}
-
-// --- Watching --------------------------------------------------------------------------------------------------------
-
-ClientStatus TableWatch::begin() {
-    pb::KeyRange rest = range_;
-    do {
-        const Result<pb::KeyRange> here = table_.first_part(rest);
-        if (!here.ok()) return here.status();
-        uint64_t version = after_version_;
-        if (version == 0) {
-            const Result<pb::RowsRead> now = table_.read(*here, 1, true);
-            if (!now.ok()) return now.status();
-            version = now->version();
-        }
-        places_.push_back({*here, version});
-        rest.set_from(here->to());
-    } while (goes_on(range_, rest.from()));
-    if (after_version_ == 0 || places_.size() == 1) return {};
-    places_.clear();
-    return ClientStatus(pb::STATUS_EINVAL,
-                        "the keys span several ranges of the table, and versions are comparable only within one range");
-}
-
-// Each part remembers what there was before the split.
-ClientStatus TableWatch::part(size_t place) {
-    const Place whole = places_[place];
-    std::vector<Place> parts;
-    pb::KeyRange rest = whole.range;
-    do {
-        const Result<pb::KeyRange> here = table_.first_part(rest);
-        if (!here.ok()) return here.status();  // The next call tries again.
-        parts.push_back({*here, whole.version});
-        rest.set_from(here->to());
-    } while (goes_on(whole.range, rest.from()));
-    places_.erase(places_.begin() + static_cast<ptrdiff_t>(place));
-    places_.insert(places_.end(), parts.begin(), parts.end());
-    return {};
-}
-
-Result<pb::RowChanges> TableWatch::next(uint64_t wait_us) {
-    if (places_.empty()) {
-        if (const ClientStatus status = begin(); !status.ok()) return status;
-    }
-    // One after the other: each group has a client of its own.
-    const uint64_t each_us = places_.size() == 1 ? wait_us : std::min(wait_us, kTurnUs);
-    for (uint64_t waited_us = 0; waited_us < wait_us; waited_us += each_us) {
-        turn_ = (turn_ + 1) % places_.size();
-        Place& place = places_[turn_];
-        ClientStatus why;
-        const pb::Group* group = table_.group_of(place.range.from(), &why);
-        if (group == nullptr) return why;
-        pb::Query query;
-        *query.mutable_watch_rows()->mutable_range() = place.range;
-        query.mutable_watch_rows()->set_after_version(place.version);
-        const Result<pb::QueryResult> result = table_.client_of(*group).query(std::move(query), each_us);
-        if (result.code() == pb::STATUS_DEADLINE_EXCEEDED) continue;
-        if (result.code() == pb::STATUS_ESTALE) {
-            if (const ClientStatus status = part(turn_); !status.ok()) return status;
-            wait_for(kMoveMaxUs);
-            break;
-        }
-        if (!result.ok()) return result.status();
-        place.version = result->row_changes().version();
-        if (result->row_changes().changes().empty() && !result->row_changes().lost()) continue;
-        return result->row_changes();
-    }
-    return pb::RowChanges();
 }
 
 }  // namespace sandstore

@@ -51,7 +51,7 @@ class Table {
  private:
     friend class TableWatch;
 
-    ClientStatus learn();  // Which groups have keys by now.
+    ClientStatus learn(uint64_t timeout_us = 0);  // Which groups have keys by now. 0: the client's timeout.
     // The group that has the key; null: *why says why nobody is known to.
     const pb::Group* group_of(std::string_view key, ClientStatus* why);
     Client& client_of(const pb::Group& group);
@@ -73,24 +73,38 @@ class TableWatch {
     TableWatch(Table& table, pb::KeyRange range, uint64_t after_version = 0)
         : table_(table), range_(std::move(range)), after_version_(after_version) {}
 
-    // Waits for the next ones, for so long at most; without any there are none. `lost`: there were more than the group
-    // remembers, or it was merged with another one: read the rows anew, and go on. EINVAL: a version, but several
-    // groups.
+    // Waits up to `wait_us` for the next changes; an empty result is not an error. The first call can take the client's
+    // timeout, and any call a few seconds more while servers do not respond.
+    //
+    // If `lost` is set, changes were missed: the range's history was too short, ranges were merged, or the table was
+    // recreated, restored or recovered. Read the rows again, then continue. Fails with ENOENT if the table does not
+    // exist, with UNAVAILABLE if a range has not responded for the client's timeout, and with EINVAL if `after_version`
+    // is set and the keys span several ranges. After an error the next call resumes the watch.
     Result<pb::RowChanges> next(uint64_t wait_us);
 
  private:
-    struct Place {  // In one group.
+    struct Place {  // The watched keys of one group.
         pb::KeyRange range;
-        uint64_t version = 0;
+        pb::Group group;
+        uint64_t version = 0;      // Changes up to this one were returned.
+        uint64_t heard_at_us = 0;  // The group's last response, by the monotonic clock; 0 after a failure.
+        uint64_t failing_us = 0;   // Time spent on failed requests since then.
     };
 
     ClientStatus begin();
-    ClientStatus part(size_t place);  // The rows have moved.
+    std::vector<Place> places_of(const pb::KeyRange& range) const;
+    ClientStatus follow_ranges();
+    Result<uint64_t> newest_version(const Place& place, uint64_t timeout_us);
+    Result<pb::RowChanges> poll(Place* place, uint64_t wait_us);
+    Result<pb::RowChanges> note_failure(Place* place, const ClientStatus& status);
+    void add_failing_time(uint64_t failed_us);
 
     Table& table_;
     const pb::KeyRange range_;
-    const uint64_t after_version_;
-    std::vector<Place> places_;
+    uint64_t after_version_;
+    std::vector<Place> places_;  // Empty: the watch has to begin, or to begin again.
+    bool is_lost_ = false;       // The caller has yet to be told.
+    uint64_t followed_at_us_ = 0;
     size_t turn_ = 0;
 };
 

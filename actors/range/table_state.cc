@@ -74,7 +74,7 @@ uint64_t TableState::answer(const pb::Query& query, pb::QueryResult* result) con
 
 bool TableState::has_news(const pb::Query& query) const {
     const pb::WatchRows& watch = query.watch_rows();
-    const bool waits = watch.after_version() != 0 && watch.after_version() >= rows_.version_at(applied_index_);
+    const bool waits = watch.after_version() != 0 && watch.after_version() == rows_.version_at(applied_index_);
     return !waits || !rows_.has(watch.range());
 }
 

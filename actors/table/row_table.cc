@@ -328,7 +328,8 @@ void RowTable::forget_oldest() {
 Outcome RowTable::watch(const pb::WatchRows& query, uint64_t applied_version, pb::RowChanges* answer) const {
     if (!has(query.range())) return {pb::STATUS_ESTALE, kMoved};
     answer->set_version(applied_version);
-    if (query.after_version() < known_after_) {
+    // A version that the range has not reached belongs to another history: a dropped table, or a lost majority.
+    if (query.after_version() < known_after_ || query.after_version() > applied_version) {
         answer->set_lost(true);
         return {};
     }

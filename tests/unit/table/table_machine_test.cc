@@ -70,6 +70,11 @@ TEST_F(TableMachineTest, who_watches_is_answered_by_the_next_change) {
     EXPECT_EQ(kit_.take_answer(watching)->query_result().row_changes().changes_size(), 1);
 }
 
+TEST_F(TableMachineTest, a_watch_from_a_version_of_another_history_is_lost_at_once) {
+    put("a");
+    EXPECT_TRUE(kit_.take_answer(watch(index_ + 1))->query_result().row_changes().lost());
+}
+
 TEST_F(TableMachineTest, who_watches_hears_at_once_that_the_rows_are_moving) {
     put("a");
     const uint64_t watching = watch(index_);
