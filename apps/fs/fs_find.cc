@@ -43,6 +43,14 @@ uint64_t now_us() {
 
 // Empty, or what is wrong with the flags.
 std::string read_wanted(Wanted* wanted) {
+    // An unset shell variable must not widen the search: its results are often deleted.
+    for (const auto& [flag, text] : {std::pair("name", FLAGS_find_name),
+                                     {"type", FLAGS_find_type},
+                                     {"size", FLAGS_find_size},
+                                     {"newer", FLAGS_find_newer},
+                                     {"older", FLAGS_find_older}}) {
+        if (text.empty() && flag_source(flag) != "default") return str_cat("--", flag, " must not be empty");
+    }
     if (std::string_view text = FLAGS_find_size; !text.empty()) {
         wanted->size_order = text.front() == '+' ? 1 : text.front() == '-' ? -1 : 0;
         if (wanted->size_order != 0) text.remove_prefix(1);

@@ -190,6 +190,7 @@ int lock_command(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     const std::optional<uint64_t> wait_us = FLAGS_lock_wait.empty() ? kForEverUs : parse_duration_us(FLAGS_lock_wait);
     if (!wait_us) return usage_error(spec, str_cat("bad --wait \"", FLAGS_lock_wait, "\": expected 0, 30s or 5m"));
+    if (FLAGS_lock_meet > 0 && FLAGS_lock_slots > 1) return usage_error(spec, "--slots cannot be combined with --meet");
     const std::string& name = parsed.positionals.front();
     const std::vector<std::string> words(parsed.positionals.begin() + 1, parsed.positionals.end());
     Signals signals;

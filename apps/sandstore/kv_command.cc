@@ -17,9 +17,11 @@
 
 DEFINE_string(kv_table, "default", "name of the key-value table");
 DEFINE_string(kv_if, "",
-              "compare-and-swap: apply the change only if the current value equals this; empty: no condition");
+              "compare-and-swap: apply the change only if the current value equals this, even if this is empty");
 DEFINE_bool(kv_if_absent, false, "write only if the key does not exist");
-DEFINE_uint64(kv_if_version, 0, "compare-and-swap: apply the change only if the row has this version; 0: no condition");
+DEFINE_uint64(kv_if_version, 0,
+              "compare-and-swap: apply the change only if the row has this version; 0: only if the key does not exist");
+DEFINE_bool(kv_with_version, false, "print the row's version and a space before the value");
 DEFINE_uint64(kv_lease, 0, "ID of a lease whose expiry deletes the row; 0: no lease");
 DEFINE_bool(kv_prefix, false, "treat KEY as a prefix");
 DEFINE_bool(kv_keys_only, false, "print keys without their values");
@@ -46,10 +48,15 @@ pb::KeyRange range_of(const std::vector<std::string>& keys) {
     return range;
 }
 
+// An empty value and version 0 are conditions too, so the flag's value cannot tell whether it was given.
+bool is_flag_given(std::string_view flag) {
+    return flag_source(flag) != "default";
+}
+
 void add_conditions(const std::string& key, pb::ChangeRows* changes) {
     if (FLAGS_kv_if_absent) changes->add_conditions()->set_version(0);
-    if (FLAGS_kv_if_version != 0) changes->add_conditions()->set_version(FLAGS_kv_if_version);
-    if (!FLAGS_kv_if.empty()) changes->add_conditions()->set_value(FLAGS_kv_if);
+    if (is_flag_given("if_version")) changes->add_conditions()->set_version(FLAGS_kv_if_version);
+    if (is_flag_given("if")) changes->add_conditions()->set_value(FLAGS_kv_if);
     for (pb::ChangeRows::Condition& condition : *changes->mutable_conditions()) condition.set_key(key);
 }
 
@@ -68,7 +75,7 @@ std::string condition_failure(const pb::RowsChanged& result) {
         return str_cat("expected no key (--if-absent), but it exists at version ", version);
     }
     const std::string actual = result.has_found() ? str_cat("found version ", version) : "found no such key";
-    if (FLAGS_kv_if_version != 0 && FLAGS_kv_if_version != version) {
+    if (is_flag_given("if_version") && FLAGS_kv_if_version != version) {
         return str_cat("expected version ", FLAGS_kv_if_version, ", ", actual);
     }
     return str_cat("expected the value given by --if, ", actual, result.has_found() ? " with a different value" : "");
@@ -93,6 +100,18 @@ Result<pb::RowsChanged> change(Table& table, const pb::ChangeRows& changes) {
 CommandSpec kv_spec(FsSpec spec) {
     spec.flags.push_back("table=kv_table");
     return command_spec(spec);
+}
+
+// Like run_fs(), for commands whose arguments range_of() reads.
+int run_on_range(int argc, char** argv, const CommandSpec& spec, const FsWork& work) {
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    if (FLAGS_kv_prefix && parsed.positionals.size() > 1)
+        return usage_error(spec, "--prefix cannot be combined with END");
+    Client client(fs_client_options());
+    FsErrors errors;
+    work(client, parsed.positionals, errors);
+    return errors.exit_status();
 }
 
 int kv_put(int argc, char** argv) {
@@ -120,7 +139,8 @@ int kv_put(int argc, char** argv) {
 int kv_get(int argc, char** argv) {
     const CommandSpec spec = kv_spec({.name = "kv get",
                                       .summary = "Print the value of a key.",
-                                      .usage = "sandstore kv get [--table=NAME] KEY",
+                                      .usage = "sandstore kv get [--table=NAME] [--with-version] KEY",
+                                      .flags = {"with_version=kv_with_version"},
                                       .positionals_min = 1,
                                       .positionals_max = 1,
                                       .positionals_name = "KEY"});
@@ -129,6 +149,7 @@ int kv_get(int argc, char** argv) {
         const Result<std::optional<pb::TableRow>> row = table.get(words[0]);
         if (!row.ok()) return report_failure(FLAGS_kv_table, words[0], row.status(), errors);
         if (!row->has_value()) return errors.say(words[0], str_cat("no such key in table ", FLAGS_kv_table));
+        if (FLAGS_kv_with_version) std::printf("%" PRIu64 " ", (*row)->version());
         std::printf("%s\n", shown((*row)->value()).c_str());
     });
 }
@@ -143,22 +164,25 @@ int kv_delete(int argc, char** argv) {
                  .positionals_max = 2,
                  .positionals_name = "KEY [END]",
                  .notes = "With END, deletes the keys from KEY up to but excluding END. A large range is deleted in "
-                          "batches of 1000 rows.\n"});
-    return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+                          "batches of 1000 rows.\n"
+                          "A condition applies to KEY and is checked with the first batch. If it is not met, nothing "
+                          "is deleted and the exit\n"
+                          "status is 1.\n"});
+    return run_on_range(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         Table table(client, FLAGS_kv_table);
         const pb::KeyRange range = range_of(words);
         pb::KeyRange rest = range;
-        while (true) {
+        for (bool is_first = true;; is_first = false) {
             const Result<pb::KeyRange> here = table.first_part(rest);
             const Result<pb::RowsRead> found = here.ok() ? table.read(*here, 1000, true) : here.status();
             if (!found.ok()) return report_failure(FLAGS_kv_table, words[0], found.status(), errors);
             pb::ChangeRows changes;
-            add_conditions(words[0], &changes);
+            if (is_first) add_conditions(words[0], &changes);  // That batch deletes KEY itself.
             pb::KeyRange* removed = changes.add_changes()->mutable_remove();
             *removed = *here;
             if (found->more()) removed->set_to(found->rows().rbegin()->key() + '\0');
             rest.set_from(removed->to());
-            if (!found->rows().empty()) {
+            if (!found->rows().empty() || !changes.conditions().empty()) {
                 const Result<pb::RowsChanged> done = table.change(changes);
                 report(words[0], done, errors);
                 if (!done.ok() || done->refused()) return;
@@ -175,7 +199,7 @@ int kv_list(int argc, char** argv) {
                                       .flags = {"prefix=kv_prefix", "keys_only=kv_keys_only"},
                                       .positionals_max = 2,
                                       .positionals_name = "[KEY [END]]"});
-    return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+    return run_on_range(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         Table table(client, FLAGS_kv_table);
         pb::KeyRange range = range_of(words);
         while (true) {
@@ -196,8 +220,11 @@ int kv_watch(int argc, char** argv) {
                  .flags = {"prefix=kv_prefix", "since=kv_since"},
                  .positionals_max = 2,
                  .positionals_name = "[KEY [END]]",
-                 .notes = "Each line has the version, PUT or DELETE, the key and the value.\n"});
-    return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+                 .notes = "Each line has the version, PUT or DELETE, the key and the value.\n"
+                          "The watch ends with exit status 1 if it has missed changes, if the table is dropped, or if "
+                          "a range does not\n"
+                          "respond for --timeout.\n"});
+    return run_on_range(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         Table table(client, FLAGS_kv_table);
         TableWatch watch(table, range_of(words), FLAGS_kv_since);
         while (true) {
@@ -206,7 +233,8 @@ int kv_watch(int argc, char** argv) {
             if (changes->lost()) {
                 return errors.say(
                     FLAGS_kv_table,
-                    "the requested changes are no longer in the watch history; list the rows and start a new watch");
+                    "the requested changes are no longer in the watch history: they are too old, or the table was "
+                    "recreated, restored, recovered or merged; list the rows and start a new watch");
             }
             for (const pb::RowChanges::Change& change : changes->changes()) {
                 std::printf("%" PRIu64 " %s %s%s%s\n", change.row().version(), change.removed() ? "DELETE" : "PUT",
@@ -233,7 +261,8 @@ int kv_lease(int argc, char** argv) {
         const std::optional<uint64_t> lifetime_us = parse_duration_us(FLAGS_kv_ttl);
         if (!lifetime_us) return errors.say("--ttl", "expected a duration such as 60s");
         const uint64_t id = words.empty() ? 0 : std::strtoull(words[0].c_str(), nullptr, 10);
-        if (!words.empty() && id == 0) return errors.say(words[0], "expected a numeric lease ID");
+        if (!words.empty() && (id == 0 || words[0].find_first_not_of("0123456789") != std::string::npos))
+            return errors.say(words[0], "expected a numeric lease ID");
         Result<uint64_t> lease = table.lease(id, *lifetime_us);
         if (lease.code() == pb::STATUS_ENOENT && id == 0 && table.make().ok()) lease = table.lease(id, *lifetime_us);
         if (!lease.ok()) return errors.say(words.empty() ? FLAGS_kv_table : words[0], table_error_text(lease.status()));

@@ -1,7 +1,9 @@
 """Tables of keys and values: groups of their own, beside the files, on the same nodes."""
 import glob
+import http.client
 import json
 import os
+import signal
 import subprocess
 
 import harness
@@ -81,6 +83,60 @@ class Tables(ClusterTest):
         wait_until("the watcher hears of a row", put_until_told)
         wait_until("the row is gone", lambda: "DELETE here/a" in told())
         self.assertEqual(self.kv(cluster, "list"), "")
+
+    def test_no_condition_is_dropped(self):
+        cluster = self.tables(size=1)
+        self.kv(cluster, "put", "owner", "ada")
+        self.kv(cluster, "put", "jobs/1", "x")
+        for condition in ("--if=", "--if-version=0"):
+            self.kv(cluster, "put", condition, "owner", "bob", code=1)
+            self.kv(cluster, "del", condition, "owner", code=1)
+        for condition in ("--if=", "--if=x", "--if-version=3"):
+            self.assertIn("no such key", self.kv(cluster, "del", condition, "missing", code=1))
+            self.kv(cluster, "del", condition, "--prefix", "jobs/", code=1)
+        self.kv(cluster, "del", "--prefix", "jobs/", "jobs/0", code=2)
+        self.assertEqual(self.kv(cluster, "list").split(), ["jobs/1", "x", "owner", "ada"])
+        version, value = self.kv(cluster, "get", "--with-version", "owner").split()
+        self.kv(cluster, "put", f"--if-version={version}", "--if=bob", "owner", "eve", code=1)
+        self.kv(cluster, "put", f"--if-version={version}", f"--if={value}", "owner", "bob")
+        self.kv(cluster, "put", "--if-version=0", "new", "1")
+        for flag in ("--name=", "--type=", "--size=", "--newer=", "--older="):
+            self.assertEqual(cluster.sandstore("fs", "find", flag).returncode, 2, flag)
+        self.assertEqual(cluster.sandstore("lock", "--slots=2", "--meet=1", "/lock", "--", "true").returncode, 2)
+        node = cluster.nodes[0]
+        for header in ("If-Match", "If-None-Match", "If-Unmodified-Since"):
+            connection = http.client.HTTPConnection("127.0.0.1", node.http_port, timeout=30)
+            self.addCleanup(connection.close)
+            connection.request("POST", "/cluster/nodes/nobody/drain", "{}", {header: ""})
+            self.assertIn(b"conditional headers", connection.getresponse().read())
+
+    def watcher(self, cluster, table, *flags):
+        """Returns a `kv watch` that has delivered a change."""
+        self.kv(cluster, "put", f"--table={table}", "key", "first")
+        watcher = self.begin_sandstore(cluster, "kv", "watch", f"--table={table}", "--since=1", *flags)
+        self.assertIn(b"PUT key first", watcher.stdout.readline())
+        return watcher
+
+    def assertEnds(self, watcher, reason):
+        self.assertIn(reason, watcher.communicate(timeout=60)[1].decode())
+        self.assertEqual(watcher.returncode, 1)
+
+    def test_a_watch_delivers_or_says_why_it_cannot(self):
+        cluster = self.tables(size=1)
+        dropped, recreated, kept = (self.watcher(cluster, table) for table in ("dropped", "recreated", "kept"))
+        recreated.send_signal(signal.SIGSTOP)  # It must not see the moment without a table.
+        self.kv(cluster, "drop", "dropped", "recreated")
+        self.kv(cluster, "put", "--table=recreated", "key", "second")
+        recreated.send_signal(signal.SIGCONT)
+        self.assertEnds(dropped, "the table does not exist")
+        self.assertEnds(recreated, "recreated")
+        self.assertIn("watch history", self.kv(cluster, "watch", "--table=kept", "--since=999999", code=1))
+        impatient = self.watcher(cluster, "other", "--timeout=3s")
+        cluster.nodes[0].kill()
+        self.assertEnds(impatient, "cannot watch group")
+        cluster.nodes[0].start()
+        self.kv(cluster, "put", "--table=kept", "key", "second")
+        self.assertIn(b"PUT key second", kept.stdout.readline())
 
     def replicas(self, cluster):
         return self.kv(cluster, "tables").split()[-1].split(",")
