@@ -90,8 +90,10 @@ RaftCore::RequestOutcome RaftCore::raise_features(const pb::ChangeMembership& re
     pb::RaftConfiguration raised = configuration().message();
     raised.set_feature_level(level);
     append_configuration(raised);
-    effects_.notice =
-        str_cat("Feature level raised to ", level, "; versions that do not support it can no longer join");
+    if (!options_.may_sleep) {  // One warning for the cluster, and none for each table.
+        effects_.notice =
+            str_cat("Feature level raised to ", level, "; versions that do not support it can no longer join");
+    }
     send_appends_to_all();
     advance_commit();
     return RequestOutcome::kAccepted;

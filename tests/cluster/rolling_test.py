@@ -112,7 +112,7 @@ class Rolling(ClusterTest):
 
         def table_levels():
             logs = "\n".join(node.log() for node in cluster.nodes)
-            return re.findall(r"Feature level raised to (\d+)", logs)
+            return re.findall(r"raise_feature_level: (\d+)", logs)
 
         wait_until("the new table has the cluster's level", lambda: "10" in table_levels())
         self.assertNotIn("99", table_levels())

@@ -206,11 +206,14 @@ class Objects(OnOneCluster):
                 ("DELETE", self.bucket, None, dict(if_match='"x"'))):
             self.expect("501 NotImplemented", self.s3.ask(method, path, query, **headers))
         copy = f"{self.bucket}/copy"
-        self.expect("412", self.s3.ask("PUT", copy, x_amz_copy_source=self.key, x_amz_copy_source_if_match=""))
-        self.expect("400", self.s3.ask("PUT", copy, x_amz_copy_source=self.key,
-                                       x_amz_copy_source_if_unmodified_since="yesterday"))
+        self.expect("412 PreconditionFailed",
+                    self.s3.ask("PUT", copy, x_amz_copy_source=self.key, x_amz_copy_source_if_match=""))
+        self.expect("400 InvalidArgument",
+                    self.s3.ask("PUT", copy, x_amz_copy_source=self.key,
+                                x_amz_copy_source_if_unmodified_since="yesterday"))
         self.expect("404 NoSuchKey", self.s3.ask("DELETE", copy, if_match="*"))
-        self.expect("404 NoSuchKey", self.s3.batch(self.bucket, {"delete": "key"}, {"delete": "copy", "if-match": etag}))
+        self.expect("404 NoSuchKey",
+                    self.s3.batch(self.bucket, {"delete": "key"}, {"delete": "copy", "if-match": etag}))
         self.assertEqual(self.s3.get(self.key).body, b"a")
 
     def test_five_checksums_and_md5_are_compared_and_given_back(self):
