@@ -34,6 +34,12 @@ inline constexpr const char* kBucketsTable = "s3.buckets";  // Its rows are the 
 constexpr bool is_object_table(std::string_view name) {
     return name.starts_with(kObjectTables);
 }
+// Whether it holds the objects of one bucket: "s3.NAME.ID", where ID is 16 hexadecimal digits.
+constexpr bool is_bucket_table(std::string_view name) {
+    constexpr size_t kIdDigits = 16;
+    const size_t dot = name.rfind('.');
+    return is_object_table(name) && dot > kObjectTables.size() && name.size() - dot - 1 == kIdDigits;
+}
 
 std::string bucket_table(std::string_view name, std::string_view id);
 // Blobs are files of the first group.

@@ -1,4 +1,5 @@
-// sandstore fsck: whether every chunk that files need is there, with all its copies, and nothing else.
+// sandstore fsck: whether every chunk that files need is there, with all its copies, and nothing else; and
+// whether S3 objects and their content match.
 #include <gflags/gflags.h>
 #include <json/json.h>
 
@@ -10,6 +11,7 @@
 #include "apps/common/commands.h"
 #include "apps/fsck/chunk_check.h"
 #include "apps/fsck/file_search.h"
+#include "apps/fsck/object_check.h"
 #include "apps/fsck/running_cluster.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
@@ -33,15 +35,17 @@ const FlagRule kSettleRule("settle", duration_between(0, 3'600'000'000));
 const CommandSpec& spec() {
     static const CommandSpec kSpec = {
         .name = "fsck",
-        .summary = "Check the namespace against the chunks on all nodes, while the cluster is online.",
+        .summary =
+            "Check the namespace against the chunks on all nodes, and S3 objects against their content, while the "
+            "cluster is online.",
         .usage = "sandstore fsck [flags]",
         .groups = {with_security({"Cluster", {"servers", "timeout"}}),
                    {"Check", {"repair", "settle"}},
                    {"Output", {"json"}}},
         .notes =
-            "Exit status: 0 no problems, 1 problems found, 2 usage error, 3 some nodes could not be checked and the "
-            "others\n"
-            "have no problems.",
+            "Exit status: 0 no problems, 1 problems found, 2 usage error, 3 some nodes or buckets could not be "
+            "checked\n"
+            "and the others have no problems.",
     };
     return kSpec;
 }
@@ -50,6 +54,10 @@ struct Outcome {
     ChunkReport report;
     std::vector<FileSearch::Hit> files;
     bool more_files = false;
+    ObjectReport objects;
+
+    bool any() const { return report.any() || objects.any(); }
+    bool complete() const { return report.complete() && objects.unchecked.empty(); }
 };
 
 std::string counted(uint64_t count, std::string_view what) {
@@ -115,6 +123,67 @@ std::string summary(const ChunkReport& report) {
                    " under-replicated, ", report.count(ChunkFault::kExtra), " unreferenced");
 }
 
+ObjectReport look_at_objects(const Outcome& outcome) {
+    ObjectCheckOptions options;
+    std::set<ChunkKey> missing;
+    for (const ChunkFinding& finding : outcome.report.findings) {
+        if (finding.fault == ChunkFault::kMissing) missing.insert(finding.chunk);
+    }
+    for (const FileSearch::Hit& hit : outcome.files) {
+        if (missing.contains(hit.chunk)) options.damaged_files.insert(hit.path);
+    }
+    return check_objects(*objects_of_cluster(client_options_from_flags()), options);
+}
+
+void print_objects(const ObjectReport& report) {
+    uint64_t total = 0;
+    for (const auto& [fault, count] : report.counts) total += count;
+    const size_t shown = std::min(report.findings.size(), kShownMax);
+    for (size_t i = 0; i < shown; ++i) std::puts(sentence_of(report.findings[i]).c_str());
+    if (total > shown) std::printf("and %s\n", counted(total - shown, "more finding").c_str());
+    for (const std::string& advice : advice_for(report)) std::puts(advice.c_str());
+    if (report.buckets > 0 || report.any()) {
+        const std::string verdict = report.any() ? counted(total, "problem") : "no problems";
+        std::printf("%s in %s, %s found%s\n", counted(report.objects, "object").c_str(),
+                    counted(report.buckets, "bucket").c_str(), verdict.c_str(),
+                    report.unchecked.empty() ? "" : " in what was checked");
+    }
+    for (const auto& [table, why] : report.unchecked) {
+        std::fprintf(stderr, "sandstore fsck: table %s was not checked: %s\n", one_line(table).c_str(),
+                     one_line(why).c_str());
+    }
+    if (report.is_denied) {
+        std::fputs("sandstore fsck: S3 objects were not checked: permission denied; run it as an administrator\n",
+                   stderr);
+    }
+}
+
+Json::Value json_of_objects(const ObjectReport& report) {
+    Json::Value json(Json::objectValue);
+    json["checked"] = !report.is_denied;
+    json["buckets"] = Json::UInt64{report.buckets};
+    json["objects"] = Json::UInt64{report.objects};
+    for (const ObjectFault fault :
+         {ObjectFault::kNoContent, ObjectFault::kDamagedContent, ObjectFault::kNoObject, ObjectFault::kBrokenBucket}) {
+        json[std::string(name_of(fault))] = Json::UInt64{report.counts.contains(fault) ? report.counts.at(fault) : 0};
+    }
+    json["findings"] = Json::Value(Json::arrayValue);
+    for (const ObjectFinding& finding : report.findings) {
+        Json::Value line(Json::objectValue);
+        line["fault"] = std::string(name_of(finding.fault));
+        line["bucket"] = finding.bucket;
+        line["key"] = finding.key;
+        line["version"] = finding.version;
+        line["upload"] = finding.upload;
+        line["path"] = finding.path;
+        line["detail"] = finding.detail;
+        json["findings"].append(std::move(line));
+    }
+    json["unchecked"] = Json::Value(Json::objectValue);
+    for (const auto& [table, why] : report.unchecked) json["unchecked"][table] = why;
+    return json;
+}
+
 void print(const Outcome& outcome) {
     const ChunkReport& report = outcome.report;
     uint64_t total = 0;
@@ -131,6 +200,7 @@ void print(const Outcome& outcome) {
     if (left > 0) std::printf("and %s\n", counted(left, "more file").c_str());
     if (outcome.more_files) std::puts("and possibly more files: the search was incomplete");
     std::printf("%s\n", summary(report).c_str());
+    print_objects(outcome.objects);
     for (const auto& [node, why] : report.silent) {
         std::fprintf(stderr, "sandstore fsck: %s was not checked: %s\n", node.c_str(), one_line(why).c_str());
     }
@@ -142,8 +212,9 @@ void print_json(const Outcome& outcome) {
     const auto number = [](uint64_t value) { return Json::Value(static_cast<Json::UInt64>(value)); };
     Json::Value json(Json::objectValue);
     json["chunks"] = number(report.chunks);
-    json["in_order"] = !report.any() && report.complete();
-    json["complete"] = report.complete();
+    json["in_order"] = !outcome.any() && outcome.complete();
+    json["complete"] = outcome.complete();
+    json["s3"] = json_of_objects(outcome.objects);
     json["problem"] = report.problem;
     for (size_t i = 0; i < kChunkFaults; ++i) {
         json[std::string(name_of(static_cast<ChunkFault>(i)))] = number(report.counts[i]);
@@ -200,13 +271,14 @@ int fsck_command(int argc, char** argv) {
         repair(cluster, outcome.report);
         outcome = look(cluster);
     }
+    if (outcome.report.problem.empty()) outcome.objects = look_at_objects(outcome);
     if (FLAGS_json) {
         print_json(outcome);
     } else {
         print(outcome);
     }
-    if (outcome.report.any()) return 1;
-    return outcome.report.complete() ? 0 : kIncomplete;
+    if (outcome.any()) return 1;
+    return outcome.complete() ? 0 : kIncomplete;
 }
 
 }  // namespace sandstore

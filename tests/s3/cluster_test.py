@@ -79,6 +79,26 @@ class Clusters(S3Test):
         side_by_side(count, clients)
         self.assertEqual(clients[0].get("counted/n").body, b"45")
 
+    def test_fsck_compares_objects_and_content_in_both_directions(self):
+        cluster, (s3,) = self.start(size=1)
+        s3.put("checked")
+        s3.versioning("checked")
+        for _ in range(2):
+            s3.put("checked/key", os.urandom(10_000))
+        s3.begin_upload("checked/unfinished", [os.urandom(10_000)])
+        self.assertEqual(cluster.sandstore("fsck", "--settle=0s").returncode, 0)
+        blobs = blobs_of(cluster, "checked")
+        for blob in blobs:
+            cluster.fs("mv", blob, blob + "0")
+        done = cluster.sandstore("fsck", "--settle=0s", "--json")
+        self.assertEqual(done.returncode, 1)
+        found = json.loads(done.stdout)["s3"]["findings"]
+        self.assertEqual(sorted(one["key"] for one in found if one["fault"] == "without_content"),
+                         ["key", "key", "unfinished"])
+        self.assertEqual({one["path"] for one in found if one["fault"] == "unreferenced_content"},
+                         {blob + "0" for blob in blobs})
+        self.assertIn(b"upload them again", cluster.sandstore("fsck", "--settle=0s").stdout)
+
     def test_listings_and_versions_are_whole_across_splits(self):
         cluster, (s3, other, _) = self.start(**{"range-rows": 40})
         s3.put("split")

@@ -6,8 +6,13 @@
 #include <functional>
 #include <map>
 
+#include "actors/objects/object_keys.h"
 #include "apps/fsck/file_search.h"
+#include "apps/fsck/object_check.h"
+#include "messages/buckets.pb.h"
+#include "runtime/hex.h"
 #include "runtime/message_of.h"
+#include "runtime/text.h"
 
 namespace sandstore {
 namespace {
@@ -272,6 +277,186 @@ TEST(FileSearch, says_when_a_file_could_not_be_looked_at) {
     FileSearch another(cluster);
     EXPECT_TRUE(another.find({{1, 1}}).empty());
     EXPECT_FALSE(another.gave_up()) << "it was removed meanwhile";
+}
+
+// --- Objects and their content
+
+// One bucket, in pages of three. Before each read, the next of `steps_` runs, as by a concurrent client.
+class ObjectCheckTest : public testing::Test, public ObjectSource {
+ protected:
+    ObjectCheckTest() {
+        pb::Bucket bucket;
+        bucket.set_name("b");
+        bucket.set_id("0123456789abcdef");
+        tables_[kBucketsTable]["b"] = bucket.SerializeAsString();
+        tables_[table_];
+    }
+
+    Result<std::set<std::string>> tables() override {
+        std::set<std::string> names;
+        for (const auto& [name, rows] : tables_) names.insert(name);
+        return names;
+    }
+    Result<pb::RowsRead> read_rows(const std::string& table, const pb::KeyRange& range) override {
+        step();
+        if (failure_ != pb::STATUS_OK) return ClientStatus(failure_);
+        if (!tables_.contains(table)) return ClientStatus(pb::STATUS_ENOENT);
+        pb::RowsRead page;
+        for (const auto& [key, value] : tables_[table]) {
+            if (key < range.from() || (!range.to().empty() && key >= range.to())) continue;
+            page.set_more(page.rows_size() == 3);
+            if (page.more()) break;
+            page.add_rows()->set_key(key);
+            page.mutable_rows()->rbegin()->set_value(value);
+        }
+        return page;
+    }
+    Result<pb::QueryResult> list(const std::string& directory, const std::string& after) override {
+        step();
+        pb::QueryResult page;
+        if (!has_directory_) return ClientStatus(pb::STATUS_ENOENT);
+        if (directory == kBlobsDirectory) {
+            page.add_entries()->set_name(table_.substr(kObjectTables.size()));
+            return page;
+        }
+        for (auto file = files_.upper_bound(after); file != files_.end() && !page.more(); ++file) {
+            pb::DirectoryEntry& entry = *page.add_entries();
+            entry.set_name(file->first);
+            entry.mutable_attributes()->set_size(file->second);
+            page.set_more(page.entries_size() == 3);
+        }
+        return page;
+    }
+    Result<pb::Attributes> stat(const std::string& path) override {
+        step();
+        pb::Attributes attributes;
+        if (path == blob_directory(table_) && has_directory_) return attributes;
+        const auto file = files_.find(path.substr(path.rfind('/') + 1));
+        if (file == files_.end()) return ClientStatus(pb::STATUS_ENOENT);
+        attributes.set_size(file->second);
+        return attributes;
+    }
+    void step() {
+        if (idle_reads_ > 0) {
+            --idle_reads_;
+        } else if (next_step_ < steps_.size()) {
+            steps_[next_step_++]();
+        }
+    }
+
+    // Writes the file, and a row of this kind that names it.
+    void add(const std::string& key, RowKind kind, const std::string& blob) {
+        pb::ObjectVersion object;
+        object.set_named(kind == RowKind::kVersion);
+        object.set_sequence(5);
+        object.add_parts()->set_blob(blob);
+        object.mutable_parts(0)->set_size(100);
+        files_[to_hex(blob)] = 100;
+        std::map<std::string, std::string>& rows = tables_[table_];
+        if (kind == RowKind::kCurrent) rows[key] = object.SerializeAsString();
+        if (kind == RowKind::kVersion) rows[row_of(key, kind, uint64_t{5})] = object.SerializeAsString();
+        if (kind == RowKind::kPart) rows[part_row(key, 6, 1)] = object.parts(0).SerializeAsString();
+        if (kind == RowKind::kLoose) rows[row_of(key, kind, blob)] = "";
+    }
+
+    std::string check(const ObjectCheckOptions& options = {}) {
+        report_ = check_objects(*this, options);
+        std::string text;
+        for (const ObjectFinding& one : report_.findings) {
+            str_append(&text, name_of(one.fault), " ", one.key, one.version.empty() ? "" : "@", one.version,
+                       one.upload.empty() ? "" : " upload", "; ");
+        }
+        return text;
+    }
+
+    const std::string table_ = bucket_table("b", "0123456789abcdef");
+    std::map<std::string, std::map<std::string, std::string>> tables_;
+    std::map<std::string, uint64_t> files_;
+    bool has_directory_ = true;
+    pb::StatusCode failure_ = pb::STATUS_OK;
+    std::vector<std::function<void()>> steps_;
+    size_t next_step_ = 0;
+    int idle_reads_ = 0;
+    ObjectReport report_;
+};
+
+TEST_F(ObjectCheckTest, objects_versions_and_parts_need_their_content_and_content_needs_a_row) {
+    add("k", RowKind::kCurrent, "1");
+    add("k", RowKind::kVersion, "2");
+    add("k", RowKind::kPart, "3");
+    add("k", RowKind::kLoose, "4");
+    add("l", RowKind::kCurrent, "5");
+    EXPECT_EQ(check(), "");
+    EXPECT_EQ(report_.objects, 4u);
+    EXPECT_EQ(check({.damaged_files = {blob_path(table_, "5")}}), "damaged_content l@null; ");
+    files_ = {{to_hex("1"), 99}, {to_hex("5"), 100}, {to_hex("6"), 1}, {to_hex("7"), 1}};
+    const std::string expected =
+        "without_content k@null; without_content k upload; without_content k@0000000000000005; "
+        "unreferenced_content ; unreferenced_content ; ";
+    EXPECT_EQ(check(), expected);
+    EXPECT_EQ(check({.blobs_in_memory_max = 1}), expected);
+    EXPECT_EQ(report_.objects, 4u);
+    EXPECT_EQ(advice_for(report_).size(), 2u);
+}
+
+TEST_F(ObjectCheckTest, an_overwrite_at_any_moment_is_no_finding) {
+    for (const char* key : {"a", "b", "z"}) add(key, RowKind::kCurrent, key);
+    add("k", RowKind::kCurrent, "old");
+    const auto rows_before = tables_;
+    const auto files_before = files_;
+    using Steps = std::vector<std::function<void()>>;
+    const auto reserve = [&] { add("k", RowKind::kLoose, "new"); };
+    const auto commit = [&] {
+        tables_[table_].erase(row_of("k", RowKind::kLoose, "new"));
+        add("k", RowKind::kCurrent, "new");
+        add("k", RowKind::kLoose, "old");
+    };
+    const auto sweep = [&] { files_.erase(to_hex("old")); };
+    const auto forget = [&] { tables_[table_].erase(row_of("k", RowKind::kLoose, "old")); };
+    const Steps each = {reserve, commit, sweep, forget};
+    const auto all = [&each] {
+        for (const auto& one : each) one();
+    };
+    for (const Steps& steps : {each, Steps{all}, Steps{reserve, all}}) {
+        for (int moment = 0; moment < 15; ++moment) {
+            tables_ = rows_before;
+            files_ = files_before;
+            steps_ = steps;
+            next_step_ = 0;
+            idle_reads_ = moment;
+            EXPECT_EQ(check(), "") << moment;
+        }
+    }
+}
+
+TEST_F(ObjectCheckTest, a_bucket_needs_its_row_its_table_and_its_directory) {
+    has_directory_ = false;
+    EXPECT_EQ(check(), "broken_bucket ; ");
+    has_directory_ = true;
+    add("k", RowKind::kCurrent, "1");
+    const auto whole = tables_;
+    tables_.erase(table_);
+    EXPECT_EQ(check(), "broken_bucket ; unreferenced_content ; ");
+    pb::Bucket deleted;
+    ASSERT_TRUE(deleted.ParseFromString(tables_[kBucketsTable]["b"]));
+    deleted.set_deleted(true);
+    tables_[kBucketsTable]["b"] = deleted.SerializeAsString();
+    EXPECT_EQ(check(), "") << "a deletion in progress";
+    (tables_ = whole)[kBucketsTable].clear();
+    EXPECT_EQ(check(), "broken_bucket ; ");
+    tables_[table_].clear();
+    files_.clear();
+    EXPECT_EQ(check(), "") << "a creation in progress";
+}
+
+TEST_F(ObjectCheckTest, what_cannot_be_read_is_reported_as_unchecked) {
+    add("k", RowKind::kCurrent, "1");
+    failure_ = pb::STATUS_UNAVAILABLE;
+    EXPECT_EQ(check(), "");
+    EXPECT_EQ(report_.unchecked.size(), 1u);
+    failure_ = pb::STATUS_EACCES;
+    EXPECT_EQ(check(), "");
+    EXPECT_TRUE(report_.is_denied);
 }
 
 }  // namespace
