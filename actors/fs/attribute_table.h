@@ -45,6 +45,8 @@ class AttributeTable {
     bool discard(size_t* nodes) { return values_.discard(nodes); }
 
  private:
+    friend class FileStateWriter;  // Recomputes the hash.
+
     static uint64_t hash_of(uint64_t inode, std::string_view name, std::string_view value);
 
     Values values_;

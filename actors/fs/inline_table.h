@@ -42,6 +42,8 @@ class InlineTable {
     bool discard(size_t* nodes) { return contents_.discard(nodes); }
 
  private:
+    friend class FileStateWriter;  // Recomputes the hash.
+
     static uint64_t hash_of(uint64_t id, std::string_view bytes);
 
     Contents contents_;

@@ -5,10 +5,8 @@
 
 namespace sandstore {
 
-namespace {
-
 // Counts follow from the entries and the extents, which have hashes of their own.
-uint64_t hash_of(uint64_t id, const Inode& inode) {
+uint64_t InodeTable::hash_of(uint64_t id, const Inode& inode) {
     StateHasher hasher(StateHasher::Kind::kInode);
     hasher.add(id).add(uint64_t{inode.links} << 32 | uint64_t{inode.mode} << 1 | (inode.is_directory() ? 1 : 0));
     hasher.add(uint64_t{inode.uid} << 32 | inode.gid).add(inode.size);
@@ -21,15 +19,13 @@ uint64_t hash_of(uint64_t id, const Inode& inode) {
     return hasher.value();
 }
 
-uint64_t hash_of_entry(uint64_t directory, std::string_view name, uint64_t inode) {
+uint64_t InodeTable::hash_of_entry(uint64_t directory, std::string_view name, uint64_t inode) {
     return StateHasher(StateHasher::Kind::kEntry).add(directory).add(name).add(inode).value();
 }
 
-uint64_t hash_of_wish(uint64_t id, uint32_t copies) {
+uint64_t InodeTable::hash_of_wish(uint64_t id, uint32_t copies) {
     return StateHasher(StateHasher::Kind::kOwnCopies).add(id).add(copies).value();
 }
-
-}  // namespace
 
 pb::FileType file_type_of(InodeKind kind) {
     switch (kind) {

@@ -191,6 +191,11 @@ class InodeTable {
     bool discard(size_t* nodes) { return inodes_.discard(nodes) && entries_.discard(nodes) && wishes_.discard(nodes); }
 
  private:
+    friend class FileStateWriter;  // Recomputes the hash.
+
+    static uint64_t hash_of(uint64_t id, const Inode& inode);
+    static uint64_t hash_of_entry(uint64_t directory, std::string_view name, uint64_t inode);
+    static uint64_t hash_of_wish(uint64_t id, uint32_t copies);
     uint32_t wish_of(uint64_t id) const;
 
     Inodes inodes_;

@@ -89,6 +89,8 @@ class LockTable {
     }
 
  private:
+    friend class FileStateWriter;  // Recomputes the hash.
+
     static uint64_t hash_of(const Key& key, const Lock& lock);
     static uint64_t hash_of(uint64_t id, const Waiting& waiting);
     void add(const Key& key, const Lock& lock);

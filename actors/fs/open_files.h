@@ -78,6 +78,8 @@ class OpenFiles {
     }
 
  private:
+    friend class FileStateWriter;  // Recomputes the hash.
+
     static uint64_t hash_of(uint64_t session, const Client& client);
     static uint64_t hash_of(uint64_t inode, uint64_t index);
     static uint64_t hash_of(const Use& use);

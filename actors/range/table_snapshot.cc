@@ -35,6 +35,9 @@ bool TableStateWriter::step() {
     }
     out_.kind(TableRecord::kTrailer);
     out_.number(state_.hash());
+    const RowTable& rows = state_.rows_;
+    is_corrupt_ = rehashed_ + rows.hash_of_range() + rows.hash_of_merging() != rows.hash() ||
+                  sessions_.rehashed() != state_.sessions_.hash();
     return false;
 }
 
@@ -83,6 +86,7 @@ void TableStateWriter::write_lease() {
     out_.kind(TableRecord::kLease);
     out_.number(lease_.key());
     out_.number(lease_.value().ends_us);
+    rehashed_ += RowTable::hash_of(lease_.key(), lease_.value());
     lease_.next();
 }
 
@@ -98,6 +102,7 @@ void TableStateWriter::write_row() {
     out_.number(row.version);
     out_.number(row.created);
     out_.number(row.lease);
+    rehashed_ += RowTable::hash_of(row_.key(), row);
     row_.next();
 }
 
@@ -115,6 +120,7 @@ void TableStateWriter::write_change() {
     out_.number(change.created);
     out_.number(change.lease);
     out_.number(change.removed ? 1 : 0);
+    rehashed_ += RowTable::hash_of(change_.key(), change);
     change_.next();
 }
 

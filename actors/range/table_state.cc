@@ -61,8 +61,14 @@ uint64_t TableState::answer(const pb::Query& query, pb::QueryResult* result) con
         outcome = read_objects(query.read_objects(), rows_, result->mutable_objects(), &work);
     } else if (query.has_read_rows()) {
         outcome = rows_.read(query.read_rows(), result);
+        if (query.read_rows().rehash()) work += RowTable::kRehashRowsMax;
     } else if (query.has_digest_rows()) {
         outcome = rows_.digest(query.digest_rows(), result->mutable_digest());
+        pb::HeldRange& held = *result->mutable_digest()->mutable_held();
+        held.mutable_range()->set_from(rows_.from());
+        held.mutable_range()->set_to(rows_.to());
+        held.set_closed_into(rows_.merging().closed_into);
+        held.set_dividing_into(given_ == nullptr ? 0 : given_to_);
     } else if (query.has_watch_rows()) {
         outcome = rows_.watch(query.watch_rows(), rows_.version_at(applied_index_), result->mutable_row_changes());
     } else {

@@ -136,6 +136,7 @@ void FileStateWriter::write_chunk() {
     out_.number(chunk_.value().length);
     out_.number(chunk_.value().allocated_at_us);
     out_.number(chunk_.value().replica_list);
+    rehashed_ += state_.namespace_.chunks_.hash_of(chunk_.key(), chunk_.value());
     chunk_.next();
 }
 
@@ -149,6 +150,7 @@ void FileStateWriter::write_stripe() {
     out_.number(stripe_.key().number);
     out_.number(stripe_.value().data);
     out_.number(stripe_.value().parts);
+    rehashed_ += ChunkTable::hash_of_stripe(stripe_.key(), stripe_.value());
     stripe_.next();
 }
 
@@ -160,6 +162,7 @@ void FileStateWriter::write_inline_bytes() {
     out_.kind(StateRecord::kInlineBytes);
     out_.number(inline_.key());
     out_.text(*inline_.value().bytes);
+    rehashed_ += InlineTable::hash_of(inline_.key(), *inline_.value().bytes);
     inline_.next();
 }
 
@@ -192,6 +195,8 @@ void FileStateWriter::write_inode() {
     extents_left_ = inode.extents;
     extent_end_ = 0;
     if (inode.extents > 0) extent_ = state_.namespace_.extents_.runs().lower_bound(ExtentTable::Key{inode.content, 0});
+    extent_inode_ = inode_.key();
+    rehashed_ += InodeTable::hash_of(inode_.key(), inode);
     inode_.next();
 }
 
@@ -206,6 +211,7 @@ bool FileStateWriter::write_extent() {
     out_.number(extent.chunk.number);
     out_.number(extent.chunk_offset);
     extent_end_ = extent.end();
+    rehashed_ += Namespace::hash_of(extent_inode_, extent);
     extent_.next();
     return true;
 }
@@ -219,6 +225,7 @@ void FileStateWriter::write_entry() {
     out_.number(entry_.key().directory);
     out_.text(entry_.key().name);
     out_.number(entry_.value());
+    rehashed_ += InodeTable::hash_of_entry(entry_.key().directory, entry_.key().name, entry_.value());
     entry_.next();
 }
 
@@ -235,6 +242,8 @@ void FileStateWriter::write_detached() {
     extents_left_ = detached_.value().runs.size();
     extent_end_ = 0;
     extent_ = detached_.value().runs.begin();
+    extent_inode_ = detached_.value().inode;
+    rehashed_ += Namespace::hash_of_detached(detached_.key(), detached_.value().inode);
     detached_.next();
 }
 
@@ -296,6 +305,8 @@ void FileStateWriter::write_kept() {
     extents_left_ = kept_.value().extents;
     extent_end_ = 0;
     extent_ = state_.namespace_.extents_.runs().lower_bound(ExtentTable::Key{kept_.key(), 0});
+    extent_inode_ = kept_.value().inode;
+    rehashed_ += Namespace::hash_of_kept(kept_.key(), kept_.value());
     kept_.next();
 }
 
@@ -308,6 +319,7 @@ void FileStateWriter::write_collected_chunk() {
     out_.number(collected_.key().allocated_at_us);
     out_.number(collected_.key().key.term);
     out_.number(collected_.key().key.number);
+    rehashed_ += ChunkTable::hash_of(collected_.key());
     collected_.next();
 }
 
@@ -331,6 +343,7 @@ void FileStateWriter::write_wish() {
     out_.kind(StateRecord::kInodeCopies);
     out_.number(wish_.key());
     out_.number(wish_.value());
+    rehashed_ += InodeTable::hash_of_wish(wish_.key(), wish_.value());
     wish_.next();
 }
 
@@ -343,6 +356,7 @@ void FileStateWriter::write_chunk_copies() {
     out_.number(chunk_copies_.key().term);
     out_.number(chunk_copies_.key().number);
     out_.number(chunk_copies_.value());
+    rehashed_ += ChunkTable::hash_of_copies(chunk_copies_.key(), chunk_copies_.value());
     chunk_copies_.next();
 }
 
@@ -357,6 +371,7 @@ void FileStateWriter::write_attribute() {
     out_.number(attribute_.key().directory);
     out_.text(attribute_.key().name);
     out_.text(attribute_.value());
+    rehashed_ += AttributeTable::hash_of(attribute_.key().directory, attribute_.key().name, attribute_.value());
     attribute_.next();
 }
 
@@ -369,6 +384,7 @@ void FileStateWriter::write_client() {
     out_.number(client_.key());
     out_.number(client_.value().seen_index);
     out_.number(client_.value().ends_us);
+    rehashed_ += OpenFiles::hash_of(client_.key(), client_.value());
     client_.next();
 }
 
@@ -380,6 +396,7 @@ void FileStateWriter::write_removed_file() {
     out_.kind(StateRecord::kRemovedFile);
     out_.number(removed_.key());
     out_.number(removed_.value().index);
+    rehashed_ += OpenFiles::hash_of(removed_.key(), removed_.value().index);
     removed_.next();
 }
 
@@ -391,6 +408,7 @@ void FileStateWriter::write_file_use() {
     out_.kind(StateRecord::kFileUse);
     out_.number(use_.key().session);
     out_.number(use_.key().inode);
+    rehashed_ += OpenFiles::hash_of(use_.key());
     use_.next();
 }
 
@@ -412,6 +430,7 @@ void FileStateWriter::write_lock() {
     out_.number(lock_.key().inode);
     out_.number(lock_.key().number);
     write_lock_fields(lock_.value());
+    rehashed_ += LockTable::hash_of(lock_.key(), lock_.value());
     lock_.next();
 }
 
@@ -424,6 +443,7 @@ void FileStateWriter::write_waiting_lock() {
     out_.number(waiting_.key());
     out_.number(waiting_.value().inode);
     write_lock_fields(waiting_.value().lock);
+    rehashed_ += LockTable::hash_of(waiting_.key(), waiting_.value());
     waiting_.next();
 }
 
@@ -460,6 +480,7 @@ void FileStateWriter::write_group() {
         out_.number(static_cast<uint64_t>(replica.phase));
         out_.number(replica.since);
     }
+    rehashed_ += GroupTable::hash_of(group_.key(), group);
     group_.next();
 }
 
@@ -471,12 +492,18 @@ void FileStateWriter::write_identity() {
     out_.kind(StateRecord::kIdentity);
     out_.text(identity_.key());
     out_.text(identity_.value());
+    rehashed_ += IdentityTable::hash_of(identity_.key(), identity_.value());
     identity_.next();
 }
 
 void FileStateWriter::write_trailer() {
     out_.kind(StateRecord::kTrailer);
     out_.number(state_.hash());
+    // Holds, leases and jobs have no running hash to compare with.
+    const Namespace& files = state_.namespace_;
+    const uint64_t running = files.inodes_.hash() + files.chunks_.hash() + files.extents_hash_ + files.inline_.hash() +
+                             files.posix_hash() + state_.groups_.sum_ + state_.identities_.hash_;
+    is_corrupt_ = rehashed_ != running || sessions_.rehashed() != state_.sessions_.hash();
     stage_ = Stage::kDone;
 }
 

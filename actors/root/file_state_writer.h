@@ -93,6 +93,7 @@ class FileStateWriter final : public StateWriter {
     ExtentTable::Runs::Cursor extent_;
     uint64_t extents_left_ = 0;
     uint64_t extent_end_ = 0;
+    uint64_t extent_inode_ = 0;  // Whose extents are being written.
     SessionWriter sessions_;
     CowMap<uint64_t, uint64_t>::Cursor hold_;
     ChunkTable::UnusedChunks::Cursor unused_;

@@ -8,10 +8,6 @@ namespace sandstore {
 
 namespace {
 
-uint64_t hash_of(std::string_view path, std::string_view json) {
-    return StateHasher(StateHasher::Kind::kIdentity).add(path).add(json).value();
-}
-
 bool is_path(std::string_view path) {
     return !path.empty() && path.size() <= IdentityTable::kPathBytesMax &&
            std::ranges::all_of(path, [](char c) { return c > ' ' && c <= '~'; });
@@ -56,6 +52,10 @@ void IdentityTable::fill(uint64_t known_version, pb::Identities* identities) con
         record.set_path(at.key());
         record.set_json(at.value());
     }
+}
+
+uint64_t IdentityTable::hash_of(std::string_view path, std::string_view json) {
+    return StateHasher(StateHasher::Kind::kIdentity).add(path).add(json).value();
 }
 
 uint64_t IdentityTable::walk_hash() const {

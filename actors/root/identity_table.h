@@ -38,6 +38,10 @@ class IdentityTable {
     bool discard(size_t* nodes) { return records_.discard(nodes); }
 
  private:
+    friend class FileStateWriter;  // Recomputes the hash.
+
+    static uint64_t hash_of(std::string_view path, std::string_view json);
+
     void set(const std::string& path, const std::string& json);
 
     Records records_;

@@ -140,6 +140,8 @@ class ChunkTable {
     }
 
  private:
+    friend class FileStateWriter;  // Recomputes the hash.
+
     struct NodeBucket {
         std::string node;
         ChunkKey bucket;

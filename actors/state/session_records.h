@@ -26,6 +26,7 @@ class SessionWriter {
             out->kind(result);
             out->number(result_.key().sequence);
             out->text(result_.value());
+            rehashed_ += Sessions::hash_of_result(result_.key(), result_.value());
             result_.next();
             return true;
         }
@@ -36,11 +37,15 @@ class SessionWriter {
         out->number(session_.value().forgotten_below);
         out->number(session_.value().results);
         results_left_ = session_.value().results;
+        rehashed_ += Sessions::hash_of(session_.key(), session_.value());
         session_.next();
         return true;
     }
 
+    uint64_t rehashed() const { return rehashed_; }  // At the end it equals Sessions::hash(), unless memory is corrupt.
+
  private:
+    uint64_t rehashed_ = 0;
     Sessions::Table::Cursor session_;
     Sessions::Results::Cursor result_;
     uint64_t results_left_ = 0;  // Of the session written last.

@@ -76,6 +76,8 @@ class Sessions {
     }
 
  private:
+    friend class SessionWriter;  // Recomputes the hash.
+
     struct Activity {
         uint64_t last_active_us = 0;
         uint64_t session = 0;

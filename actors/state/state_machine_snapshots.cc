@@ -6,6 +6,7 @@
 #include "runtime/check.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
+#include "runtime/text.h"
 
 namespace sandstore {
 
@@ -63,6 +64,13 @@ StateMachine::Frozen* StateMachine::frozen_for(const Message& message) {
 bool StateMachine::give_piece(Frozen* frozen, uint64_t piece, Context& context) {
     if (piece == frozen->next_piece && frozen->writer != nullptr) {
         frozen->last_given = Payload(frozen->writer->next_piece());
+        // A snapshot with this state could not be restored, and would replace one that can.
+        if (frozen->writer->is_corrupt()) {
+            context.fail_stop(str_cat("the state of Raft group ", context.self().instance,
+                                      " no longer matches its hash: memory is corrupt. Test this machine's memory; a "
+                                      "restart rebuilds the state from disk"));
+            return false;
+        }
         ++frozen->next_piece;
         if (frozen->writer->done()) {
             let_go(frozen->writer->take(), context);

@@ -21,12 +21,17 @@ class StateWriter {
 
     bool done() const { return done_; }
     std::string next_piece();  // Never empty; checked that it is not done.
+    // Once done: the records that were written do not add up to the state's running hash. The memory that holds the
+    // state is corrupt, and the last piece must not be used.
+    bool is_corrupt() const { return is_corrupt_; }
 
     // The frozen state, to be let go in portions (ReplicatedState::discard). The writer is of no more use.
     virtual std::unique_ptr<ReplicatedState> take() = 0;
 
  protected:
     StateEncoder out_;
+    uint64_t rehashed_ = 0;  // The sum of the hashes of the records so far, computed from what was written.
+    bool is_corrupt_ = false;
 
  private:
     // Writes at most one record, and goes on to the next one or to the next kind. False: that was the last one.

@@ -368,6 +368,10 @@ Outcome RowTable::read(const pb::ReadRows& query, pb::QueryResult* result) const
     const size_t limit = query.limit() == 0 ? kRowsPerAnswerDefault : query.limit();
     pb::RowsRead* read = result->mutable_rows();
     read->set_version(version_);
+    if (query.rehash()) {
+        rehash(query.range(), read);
+        return {};
+    }
     size_t bytes = 0;
     for (auto at = rows_.lower_bound(query.range().from()); at.valid(); at.next()) {
         if (!is_within(query.range(), at.key())) return {};
@@ -391,6 +395,26 @@ uint64_t RowTable::memory_bytes() const {
 
 uint64_t RowTable::snapshot_bytes() const {
     return row_bytes() + changes_.weight() + (rows_.size() + changes_.size() + leases_.size()) * kRecordOverheadBytes;
+}
+
+// The hash is checked before the key is used, because the damage may be in the key.
+void RowTable::rehash(const pb::KeyRange& range, pb::RowsRead* page) const {
+    size_t bytes = 0;
+    size_t rows = 0;
+    for (auto at = rows_.lower_bound(range.from()); at.valid(); at.next(), ++rows) {
+        const std::string_view key = at.key();
+        const RowView row = at.value().unpack();
+        const bool is_full = rows >= kRehashRowsMax || bytes > kAnswerBytesMax;
+        if (hash_of(key, row) != at.value().hash()) {
+            page->add_damaged(key.data(), key.size());
+            if (is_full) return;  // There is no trustworthy key to continue at.
+        } else if (!is_within(range, key)) {
+            return;
+        } else if (is_full) {
+            return page->set_rehash_next(key.data(), key.size());
+        }
+        bytes += key.size() + row.value.size();
+    }
 }
 
 Outcome RowTable::digest(const pb::KeyRange& range, pb::RowsDigest* answer) const {

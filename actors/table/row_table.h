@@ -39,6 +39,7 @@ class RowTable {
     static constexpr size_t kAnswerBytesMax = size_t{1} << 20;  // Of keys and values; at least one row is given.
     static constexpr size_t kRowsPerAnswerMax = 10'000;
     static constexpr size_t kRowsPerAnswerDefault = 1000;
+    static constexpr size_t kRehashRowsMax = 5000;  // Of one page, which also ends at kAnswerBytesMax.
     static constexpr std::string_view kMoved =
         "the keys have moved to another group; look up the table's ranges in the root group again";
 
@@ -156,6 +157,8 @@ class RowTable {
     }
 
  private:
+    friend class TableStateWriter;  // Recomputes the hash.
+
     struct End {
         uint64_t at_us = 0;
         uint64_t lease = 0;
@@ -168,6 +171,7 @@ class RowTable {
         size_t payload_bytes() const { return key.size(); }
     };
 
+    void rehash(const pb::KeyRange& range, pb::RowsRead* page) const;
     static Outcome check(const pb::ChangeRows& request);
     Outcome check_place(const pb::ChangeRows& request) const;
     bool is_open() const;

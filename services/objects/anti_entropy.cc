@@ -10,6 +10,7 @@ namespace {
 constexpr uint64_t kEveryUs = 3'600'000'000;
 constexpr uint64_t kAgainUs = 60'000'000;
 constexpr int kPiecesMax = 512;  // Of two replicas in one comparison.
+constexpr size_t kDamagedKeysMax = 100;  // Of one replica; then the rest of its rows is not rehashed.
 
 // Linearizable, and answered by that node's own replica.
 Task<pb::QueryResult> ask_replica(Router& router, std::string node, uint32_t group, Message question) {
@@ -19,6 +20,25 @@ Task<pb::QueryResult> ask_replica(Router& router, std::string node, uint32_t gro
         fail(kUnavailable, str_cat("The replica on ", node, " cannot be compared: ", status_of(reply).message()));
     }
     co_return std::move(*reply->mutable_query_result());
+}
+
+// Nodes of earlier releases ignore `rehash`: they return one key, no damage and no next page.
+Task<std::set<std::string>> damaged_keys(Router& router, std::string node, uint32_t group, pb::KeyRange keys,
+                                         uint64_t pages_max) {
+    std::set<std::string> damaged;
+    for (uint64_t pages = 0; pages < pages_max && damaged.size() < kDamagedKeysMax; ++pages) {
+        Message question;
+        pb::ReadRows& read = *question->mutable_query()->mutable_read_rows();
+        *read.mutable_range() = keys;
+        read.set_rehash(true);
+        read.set_keys_only(true);
+        read.set_limit(1);
+        const pb::QueryResult result = co_await ask_replica(router, node, group, std::move(question));
+        damaged.insert(result.rows().damaged().begin(), result.rows().damaged().end());
+        if (result.rows().rehash_next().empty()) break;
+        keys.set_from(result.rows().rehash_next());
+    }
+    co_return damaged;
 }
 
 class Pair {
@@ -96,20 +116,77 @@ Task<pb::RowsRead> next_rows(Router& router, std::string node, uint32_t group, p
     co_return std::move(*result.mutable_rows());
 }
 
-Task<> put_aside(Router& router, uint32_t group, const pb::TableRow& row, bool is_first) {
-    Message table;
-    table->mutable_mutation()->mutable_make_table()->set_name(outvoted_table(group));
-    if (is_first) co_await router.ask_root(std::move(table), pb::STATUS_EEXIST);
-    Message request;
-    pb::TableRow& put = *request->mutable_mutation()->mutable_change_rows()->add_changes()->mutable_put();
-    put.set_key(row.key());
-    put.set_value(row.value());
-    co_await router.ask_table(outvoted_table(group), row.key(), std::move(request));
-}
+// The rows that a table of outvoted rows has, or is to get.
+class OutvotedRows {
+ public:
+    explicit OutvotedRows(uint32_t group) : table_(outvoted_table(group)) {}
+
+    void add(const pb::TableRow& row) {
+        count(row);
+        new_rows_.push_back(row);
+    }
+    size_t added() const { return new_rows_.size(); }
+
+    // Writes nothing if a bound would be exceeded.
+    Task<> store(Router& router) {
+        const std::vector<pb::Group> groups = co_await router.groups("");
+        std::set<std::string> tables;
+        for (const pb::Group& group : groups) {
+            if (group.name().starts_with(str_cat(kObjectTables, "outvoted-")) && !is_bucket_table(group.name())) {
+                tables.insert(group.name());
+            }
+            if (group.name() == table_ && group.gone_at_us() == 0) co_await count_stored(router, group.range());
+        }
+        tables.insert(table_);
+        if (tables.size() > kOutvotedTablesMax) {
+            fail(kUnavailable, str_cat("There are already ", kOutvotedTablesMax,
+                                       " tables s3.outvoted-*; inspect and drop them, so that the diverged replica "
+                                       "can be rebuilt"));
+        }
+        Message make;
+        make->mutable_mutation()->mutable_make_table()->set_name(table_);
+        co_await router.ask_root(std::move(make), pb::STATUS_EEXIST);
+        for (const pb::TableRow& row : new_rows_) {
+            Message request;
+            pb::TableRow& put = *request->mutable_mutation()->mutable_change_rows()->add_changes()->mutable_put();
+            put.set_key(row.key());
+            put.set_value(row.value());
+            co_await router.ask_table(table_, row.key(), std::move(request));
+        }
+    }
+
+ private:
+    void count(const pb::TableRow& row) {
+        if (!keys_.insert(row.key()).second) return;
+        bytes_ += row.key().size() + row.value().size();
+        if (keys_.size() <= kOutvotedRowsMax && bytes_ <= kOutvotedBytesMax) return;
+        fail(kUnavailable, str_cat("The rows that only the diverged replica has do not fit in table ", table_,
+                                   " (limit ", kOutvotedRowsMax, " rows and ", kOutvotedBytesMax >> 20,
+                                   " MiB); drop that table if it exists, or replace the node that you distrust"));
+    }
+
+    Task<> count_stored(Router& router, pb::KeyRange rest) {
+        for (bool has_more = true; has_more;) {
+            Message question;
+            *question->mutable_query()->mutable_read_rows()->mutable_range() = rest;
+            const Message reply = co_await router.ask_table(table_, rest.from(), std::move(question));
+            const pb::RowsRead& page = reply->query_result().rows();
+            for (const pb::TableRow& row : page.rows()) count(row);
+            has_more = page.more();
+            if (has_more) rest.set_from(page.rows().rbegin()->key() + '\0');
+        }
+    }
+
+    const std::string table_;
+    std::vector<pb::TableRow> new_rows_;
+    std::set<std::string> keys_;
+    size_t bytes_ = 0;
+};
 
 // Each row of `node` that `other` has not, nor a later version of it; also those that are removed meanwhile. How many.
-Task<uint64_t> put_own_rows_aside(Router& router, const pb::Group& group, std::string node, std::string other) {
-    uint64_t count = 0;
+Task<uint64_t> put_own_rows_aside(Router& router, const pb::Group& group, std::string node, std::string other,
+                                  const std::set<std::string>& damaged) {
+    OutvotedRows aside(group.id());
     pb::KeyRange rest = group.range();
     for (bool has_more = true; has_more;) {
         pb::KeyRange page = rest;
@@ -117,7 +194,9 @@ Task<uint64_t> put_own_rows_aside(Router& router, const pb::Group& group, std::s
         has_more = own.more();
         page.set_to(rest.from());
         std::map<std::string_view, const pb::TableRow*> alone;
-        for (const pb::TableRow& row : own.rows()) alone[row.key()] = &row;
+        for (const pb::TableRow& row : own.rows()) {
+            if (!damaged.contains(row.key())) alone[row.key()] = &row;
+        }
         for (bool goes_on = !alone.empty(); goes_on;) {
             const pb::RowsRead others = co_await next_rows(router, other, group.id(), &page);
             goes_on = others.more();
@@ -127,17 +206,15 @@ Task<uint64_t> put_own_rows_aside(Router& router, const pb::Group& group, std::s
                 if (row.version() > ours->second->version() || row.value() == ours->second->value()) alone.erase(ours);
             }
         }
-        for (const auto& entry : alone) {
-            const bool is_first = count++ == 0;
-            co_await put_aside(router, group.id(), *entry.second, is_first);
-        }
+        for (const auto& entry : alone) aside.add(*entry.second);
     }
-    co_return count;
+    if (aside.added() > 0) co_await aside.store(router);
+    co_return aside.added();
 }
 
-Task<> give_up(Router& router, pb::Group group, std::string node) {
+Task<> give_up(Router& router, pb::Group group, std::string node, std::set<std::string> damaged) {
     const std::string other = group.replicas(group.replicas(0).node() == node ? 1 : 0).node();
-    const uint64_t aside = co_await put_own_rows_aside(router, group, node, other);
+    const uint64_t aside = co_await put_own_rows_aside(router, group, node, other, damaged);
     Message request;
     pb::ChangeGroup& change = *request->mutable_mutation()->mutable_change_group();
     change.set_id(group.id());
@@ -165,34 +242,47 @@ std::string outvoted_table(uint32_t group) {
 }
 
 // In a ring: of three, the one that is wrong is named twice.
-Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found) {
+Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found, uint64_t rehash_pages) {
     std::vector<std::string> nodes;
     for (const pb::GroupReplica& replica : group.replicas()) {
         if (replica.phase() != pb::GroupReplica::COMES) nodes.push_back(replica.node());
     }
-    if (nodes.size() > 2) nodes.push_back(nodes.front());
+    std::map<std::string, std::set<std::string>> damaged;
+    for (const std::string& node : nodes) {
+        std::set<std::string> rows = co_await damaged_keys(router, node, group.id(), keys, rehash_pages);
+        if (!rows.empty()) found->damaged[node] = damaged[node] = std::move(rows);
+    }
+    // A single replica can differ only from itself.
+    if (nodes.size() > 2 || (nodes.size() == 1 && !damaged.empty())) nodes.push_back(nodes.front());
     for (size_t i = 1; i < nodes.size(); ++i) {
+        const auto broken = damaged.find(damaged.contains(nodes[i]) ? nodes[i] : nodes[i - 1]);
+        if (broken != damaged.end()) {
+            found->differences.push_back({group.name(), group.id(), *broken->second.begin(), nodes[i - 1], nodes[i]});
+            continue;
+        }
         Pair pair(router, group, nodes[i - 1], nodes[i]);
         co_await pair.compare(keys, found);
     }
     ++found->groups;
 }
 
-Task<> compare_and_mend(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found) {
+Task<> compare_and_mend(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found, uint64_t rehash_pages) {
     Comparison own;
-    co_await compare_replicas(router, group, keys, &own);
+    co_await compare_replicas(router, group, keys, &own, rehash_pages);
+    found->damaged.insert(own.damaged.begin(), own.damaged.end());
     found->groups += own.groups;
     found->rows += own.rows;
     found->undecided += own.undecided;
     found->differences.insert(found->differences.end(), own.differences.begin(), own.differences.end());
     if (outvoted(group, own).empty()) co_return;
-    if (keys.from() != group.range().from() || keys.to() != group.range().to()) {  // The others may differ elsewhere.
+    const bool is_all = keys.from() == group.range().from() && keys.to() == group.range().to();
+    if (!is_all || rehash_pages != kRehashAllPages) {  // The others may differ elsewhere.
         own = {};
         co_await compare_replicas(router, group, group.range(), &own);
     }
     const std::string node = outvoted(group, own);
     if (node.empty()) co_return;
-    co_await give_up(router, group, node);
+    co_await give_up(router, group, node, own.damaged[node]);
     ++found->given_up;
 }
 
@@ -202,11 +292,21 @@ Task<> AntiEntropy::compare(bool all_groups) {
     const std::vector<pb::Group> groups = co_await router_.groups("");
     for (const pb::Group& group : groups) {
         if (group.gone_at_us() != 0 || !(all_groups || group.replicas(0).node() == dispatcher.node_id())) continue;
+        const size_t differences = found.differences.size();
         try {
             co_await compare_and_mend(router_, group, group.range(), &found);
-        } catch (const Error&) {
+        } catch (const Error& error) {
             ++found.undecided;
+            if (found.differences.size() == differences) continue;
+            dispatcher.logger().write(LogLevel::kError, router_.wall_us(), "tables",
+                                      "A diverged replica is not rebuilt",
+                                      {{"table", group.name()}, {"group", group.id()}, {"why", error.what()}});
         }
+    }
+    for (const auto& [node, rows] : found.damaged) {
+        dispatcher.logger().write(LogLevel::kError, router_.wall_us(), "tables",
+                                  "Rows are corrupt in a node's memory; test its memory, and restart it to reload them",
+                                  {{"on", node}});
     }
     for (const Difference& one : found.differences) {
         dispatcher.logger().write(

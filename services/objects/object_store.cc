@@ -191,7 +191,7 @@ Task<> ObjectStore::demand_same_rows(std::string table, pb::KeyRange rows) {
         if (group.gone_at_us() != 0 || rows.from() < group.range().from() || (!end.empty() && end <= rows.from()))
             continue;
         if (rows.to().empty() || (!end.empty() && end < rows.to())) rows.set_to(end);
-        co_await compare_and_mend(router_, group, rows, &found);
+        co_await compare_and_mend(router_, group, rows, &found, 1);  // A read returns one page, too.
     }
     for (const Difference& one : found.differences) {
         fail(kUnavailable,

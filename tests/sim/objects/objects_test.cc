@@ -80,6 +80,8 @@ class ObjectsRun {
     std::string run_with_a_row_left_on(const std::string& node) {
         return run_story([&](ObjectStore& store) { return lose_a_row_twice(store, node); });
     }
+    std::string run_with_a_flipped_bit() { return run_story(std::bind_front(&ObjectsRun::flip_a_bit, this)); }
+    std::string run_beyond_outvoted_bounds() { return run_story(std::bind_front(&ObjectsRun::outvote_much, this)); }
     std::string run_with_an_unreadable_bucket() { return run_story(std::bind_front(&ObjectsRun::spoil_bucket, this)); }
     std::string run_with_a_busy_bucket() { return run_story(std::bind_front(&ObjectsRun::keep_finding, this)); }
 
@@ -384,6 +386,52 @@ class ObjectsRun {
         expect(rows.size() == 1 && rows[0].key() == row_of("kept") && rows[0].value() == value, "it is gone for good");
     }
 
+    Task<> flip_a_bit(ObjectStore& store) {
+        co_await store.change(bucket_, "kept", put_of(7));
+        co_await sleep(kSecond);
+        const std::vector<pb::Group> groups = co_await store.router().groups(bucket_->table());
+        const auto value_on = [&](const char* node) {
+            return rows_on(node, groups[0].id()).rows().find(row_of("kept"))->unpack().value;
+        };
+        const_cast<char&>(value_on("node-2").back()) ^= 1;
+        Comparison found;
+        co_await compare_and_mend(store.router(), groups[0], groups[0].range(), &found);
+        expect(found.given_up == 1 && found.damaged.contains("node-2"), "the flipped bit was not found");
+        co_await sleep(15 * kSecond);
+        expect(value_on("node-2") == value_on("node-1"), "the replica was not rebuilt");
+    }
+
+    Task<> expect_no_rebuild(ObjectStore& store, pb::Group group, std::string reason) {
+        Comparison found;
+        std::string refusal;
+        try {
+            co_await compare_and_mend(store.router(), group, group.range(), &found);
+        } catch (const Error& error) {
+            refusal = error.what();
+        }
+        expect(refusal.find(reason) != std::string::npos && found.differences.size() == 2, "not refused: " + refusal);
+        const std::vector<pb::Group> all = co_await store.router().groups("");
+        expect(std::ranges::count(all, outvoted_table(group.id()), &pb::Group::name) == 0, "its table was created");
+    }
+
+    Task<> outvote_much(ObjectStore& store) {
+        co_await store.change(bucket_, "common", put_of(6));
+        co_await sleep(kSecond);
+        const std::vector<pb::Group> groups = co_await store.router().groups(bucket_->table());
+        RowTable& rows = rows_on("node-2", groups[0].id());
+        const uint64_t index = rows.version();
+        for (size_t i = 0; i <= kOutvotedRowsMax; ++i) rows.put_unwatched(str_cat("own-", i), "", index);
+        co_await expect_no_rebuild(store, groups[0], "limit 10000 rows");
+        for (size_t i = 1; i <= kOutvotedRowsMax; ++i) rows.remove_unwatched(str_cat("own-", i), index);
+        for (uint32_t i = 0; i < kOutvotedTablesMax; ++i) {
+            Message make;
+            make->mutable_mutation()->mutable_make_table()->set_name(outvoted_table(1000 + i));
+            co_await store.router().ask_root(std::move(make));
+        }
+        co_await expect_no_rebuild(store, groups[0], "already 16 tables");
+        rows.remove_unwatched("own-0", index);
+    }
+
     Task<> spoil_bucket(ObjectStore& store) {
         Bucket absent;
         absent.settings.set_name("later");
@@ -481,6 +529,14 @@ TEST(SimObjects, a_replica_that_differs_is_made_anew_whether_it_leads_or_not) {
 
 TEST(SimObjects, rows_that_only_the_outvoted_replica_has_are_put_aside) {
     for (const char* node : {"node-1", "node-2", "node-3"}) EXPECT_EQ(ObjectsRun(1).run_with_a_row_left_on(node), "");
+}
+
+TEST(SimObjects, a_replica_with_a_flipped_bit_is_rebuilt) {
+    EXPECT_EQ(ObjectsRun(1).run_with_a_flipped_bit(), "");
+}
+
+TEST(SimObjects, a_replica_whose_own_rows_exceed_the_bounds_is_kept) {
+    EXPECT_EQ(ObjectsRun(1).run_beyond_outvoted_bounds(), "");
 }
 
 TEST(SimObjects, a_bucket_that_cannot_be_read_is_listed_and_not_used) {

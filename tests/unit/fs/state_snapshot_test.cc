@@ -12,6 +12,7 @@ std::vector<std::string> pieces_of(const FileState& state) {
     FileStateWriter writer(state);
     std::vector<std::string> pieces;
     while (!writer.done()) pieces.push_back(writer.next_piece());
+    EXPECT_FALSE(writer.is_corrupt());
     return pieces;
 }
 
@@ -91,6 +92,26 @@ TEST(StateSnapshot, what_happens_after_the_freeze_is_not_in_the_pieces) {
         ASSERT_EQ(restored.hash(), hash);
         ASSERT_EQ(writer.state().walk_hash(), hash);
     }
+}
+
+TEST(StateSnapshot, a_bit_that_flipped_in_memory_is_noticed_while_writing) {
+    Scene scene(1);
+    scene.run(500);
+    const auto is_noticed = [&scene](const auto& field) {
+        unsigned char& byte = *const_cast<unsigned char*>(reinterpret_cast<const unsigned char*>(&field));
+        byte ^= 1;
+        FileStateWriter writer(scene.state);
+        while (!writer.done()) writer.next_piece();
+        byte ^= 1;
+        return writer.is_corrupt();
+    };
+    const Namespace& files = scene.state.files();
+    ASSERT_FALSE(files.chunks().chunks().empty());
+    EXPECT_TRUE(is_noticed(files.inodes().inodes().begin().value().mode));
+    EXPECT_TRUE(is_noticed(files.inodes().entries().begin().value()));
+    EXPECT_TRUE(is_noticed(files.chunks().chunks().begin().value().length));
+    EXPECT_TRUE(is_noticed(scene.state.sessions().table().begin().value().last_active_us));
+    EXPECT_FALSE(pieces_of(scene.state).empty());
 }
 
 TEST(StateSnapshot, an_empty_state_can_be_restored_too) {

@@ -23,11 +23,15 @@ class Replicas : public ::testing::Test, public Port {
     }
 
     void handle(Message question) override {
-        before_each(++questions);
         Message reply;
-        EXPECT_TRUE(rows[question->to_node()]
-                        .digest(question->query().digest_rows(), reply->mutable_query_result()->mutable_digest())
-                        .ok());
+        const RowTable& table = rows[question->to_node()];
+        pb::QueryResult* result = reply->mutable_query_result();
+        if (question->query().has_read_rows()) {
+            EXPECT_TRUE(table.read(question->query().read_rows(), result).ok());
+        } else {
+            before_each(++questions);
+            EXPECT_TRUE(table.digest(question->query().digest_rows(), result->mutable_digest()).ok());
+        }
         reply->set_from_node(question->to_node());
         reply->set_from_actor(pb::ACTOR_FILES);
         reply->set_to_actor(pb::ACTOR_EXTERNAL);
@@ -94,6 +98,19 @@ TEST(Sweeper, a_gateway_reaches_every_idle_bucket_with_a_bounded_number_per_turn
         }
         EXPECT_EQ(swept.size(), count);
     }
+}
+
+TEST_F(Replicas, a_bit_that_flipped_in_memory_is_found_on_any_page) {
+    for (const size_t place : {size_t{0}, RowTable::kRehashRowsMax, size_t{9999}}) {
+        const std::string key(rows["a"].rows().nth(place).key().view());
+        (rows["b"] = rows["a"]).put_unwatched(key, "value", 1);  // Its own copy of the bytes.
+        EXPECT_EQ(compare(), "");
+        const_cast<char&>(rows["b"].rows().find(key)->unpack().value.front()) ^= 1;
+        EXPECT_EQ(compare(), str_cat("ab ", key, "; bc ", key, "; "));
+    }
+    rows.erase("a");
+    rows.erase("c");
+    EXPECT_EQ(compare(), "bb key-9999; ");
 }
 
 }  // namespace

@@ -57,7 +57,9 @@ class TableMachineTest : public testing::Test {
         return kit_.request(message_of(std::move(query)), {pb::ACTOR_FILES, kGroup});
     }
 
-    StepKit kit_{make_table_state_machine(), {pb::ACTOR_STATE_MACHINE, kGroup}};
+    std::unique_ptr<StateMachine> owned_ = make_table_state_machine();
+    const StateMachine* machine_ = owned_.get();
+    StepKit kit_{std::move(owned_), {pb::ACTOR_STATE_MACHINE, kGroup}};
     uint64_t index_ = 0;
     uint64_t sequence_ = 0;
 };
@@ -105,6 +107,25 @@ TEST_F(TableMachineTest, figures_are_told_while_there_is_something_to_tell) {
     kit_.advance(RangeLoad::kPeriodUs);
     EXPECT_EQ(kit_.take(Body::kGroupFigures)->group_figures().groups(0).changes(), 0u);
     EXPECT_EQ(kit_.timers(), 0u);  // A group that is idle costs nothing.
+}
+
+TEST_F(TableMachineTest, a_row_that_changed_in_memory_stops_the_node_instead_of_entering_a_snapshot) {
+    put("intact");
+    const auto write_snapshot = [this] {
+        kit_.request(message_of(pb::TakeSnapshot()), {pb::ACTOR_RAFT, kGroup});
+        pb::ReadState read;
+        read.set_index(index_);
+        kit_.request(message_of(read), {pb::ACTOR_SNAPSHOTS, kGroup});
+    };
+    write_snapshot();
+    EXPECT_TRUE(kit_.take(Body::kStatePiece)->state_piece().last());
+    ASSERT_FALSE(kit_.stopped());
+    const auto& state = dynamic_cast<const TableState&>(machine_->state());
+    const_cast<char&>(state.rows().rows().begin().key().view().back()) ^= 1;
+    write_snapshot();
+    EXPECT_NE(kit_.stopped().value_or("").find("memory is corrupt"), std::string::npos);
+    const std::optional<Message> piece = kit_.try_take(Body::kStatePiece);
+    EXPECT_TRUE(!piece || !(*piece)->state_piece().last());
 }
 
 }  // namespace
