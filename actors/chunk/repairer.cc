@@ -66,6 +66,7 @@ void Repairer::on_start_repairer(const pb::StartRepairer& start, Context& contex
 }
 
 void Repairer::on_role_changed(const pb::RoleChanged& role, Context& context) {
+    term_ = role.term();
     if (role.leader_id() == leader_id_) return;
     leader_id_ = role.leader_id();
     if (round_ && round_->leader_id != leader_id_) end_round("the leader changed", context);

@@ -116,6 +116,7 @@ class Repairer final : public Actor {
         std::vector<Candidate> judging;    // Asked about.
         std::vector<ChunkKey> aged;        // Never committed, and older than the grace,
         uint64_t foreign = 0;              // so many of them from before the namespace.
+        uint64_t before_recovery = 0;      // Of `aged`: written before `cluster recover`.
         std::deque<ChunkKey> doomed;
         std::deque<pb::ChunkPlace> missing;
         uint64_t local = 0;         // Chunks that were listed here.
@@ -179,6 +180,7 @@ class Repairer final : public Actor {
     uint64_t interval_us_ = 0;
     uint64_t orphan_grace_us_ = 0;
     std::string leader_id_;
+    uint64_t term_ = 0;  // Of the root group.
     TimerId timer_ = 0;
     uint64_t timer_due_us_ = 0;
     uint64_t round_number_ = 0;

@@ -4,6 +4,7 @@
 #include "actors/chunk/chunk_checks.h"
 #include "actors/chunk/chunk_service.h"
 #include "actors/chunk/repairer.h"
+#include "actors/log/record.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "runtime/planted.h"
@@ -96,6 +97,8 @@ void Repairer::take_verdicts(const pb::ChunkAuditReply& reply, Context& context)
         if (verdict != pb::CHUNK_UNKNOWN || !aged) continue;
         round.aged.push_back(candidate.key);
         if (allocated_at_us + kHistorySlackUs < reply.began_us()) round.foreign++;
+        // Its file may be in the lost part of the root log, and the disk that has that part may still turn up.
+        if (candidate.key.term / kTermsOfALife < term_ / kTermsOfALife) round.before_recovery++;
     }
     judge_candidates(context);
 }
@@ -107,12 +110,14 @@ void Repairer::end_judging(Context& context) {
     const size_t aged = round.aged.size();
     const uint64_t local = std::max(round.local, round.total);
     const bool many = aged > kBrakeChunks && aged * 100 > local * kBrakePercent;
-    const bool stop = (many || round.foreign > 0) && !allowed_ && !planted("deletes-without-brake");
+    const bool stop =
+        (many || round.foreign + round.before_recovery > 0) && !allowed_ && !planted("deletes-without-brake");
     std::string why;
     if (stop) {
         why =
             str_cat("the namespace has no record of ", aged, " of the ", local, " chunks on ", node_id_,
                     round.foreign > 0 ? str_cat(", and ", round.foreign, " of them are older than the namespace") : "",
+                    round.before_recovery > 0 ? str_cat(", and ", round.before_recovery, " predate a recovery") : "",
                     ", so none of them will be deleted. Check that this is the right cluster and data directory. To "
                     "delete them, run: sandstore cluster allow-deletions ",
                     node_id_);

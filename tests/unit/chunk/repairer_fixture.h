@@ -27,8 +27,10 @@ class RepairerTest : public testing::Test {
         kit.deliver(message_of(start));
     }
 
+    uint64_t term = 0;
     void lead(const std::string& leader) {
         pb::RoleChanged role;
+        role.set_term(term);
         role.set_leader_id(leader);
         kit.deliver(message_of(role), {pb::ACTOR_RAFT});
     }

@@ -261,6 +261,14 @@ TEST_F(RepairerTest, one_chunk_from_before_the_namespace_is_enough_to_stop) {
               std::string::npos);
 }
 
+TEST_F(RepairerTest, an_unknown_chunk_from_before_a_forced_recovery_waits_for_the_operator) {
+    term = 3 * kTermsOfALife;
+    round_with_nothing_but({{{1, 1}}});
+    judged();
+    EXPECT_FALSE(kit.has(Body::kChunkDelete));
+    EXPECT_NE(kit.take(Body::kRepairState)->repair_state().problem().find("predate a recovery"), std::string::npos);
+}
+
 TEST_F(RepairerTest, what_was_collected_or_is_elsewhere_is_deleted_whatever_the_share) {
     round_with_nothing_but(many(Repairer::kBrakeChunks + 1));
     judged(pb::CHUNK_ELSEWHERE);
