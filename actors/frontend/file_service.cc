@@ -7,6 +7,7 @@
 #include "actors/frontend/file_operations.h"
 #include "actors/fs/limits.h"
 #include "actors/raft/feature_level.h"
+#include "actors/root/group_table.h"
 #include "actors/root/validate.h"
 #include "actors/state/known.h"
 #include "actors/state/level_0.h"
@@ -259,9 +260,8 @@ void FileService::on_mutation(Message message, Context& context) {
     }
     if (is_clock_unknown()) return wait_for_clock(std::move(message), context);
     if (mutation.has_make_table()) choose_replicas(mutation.mutable_make_table());
-    if (mutation.has_recover_group() && mutation.recover_group().node().empty()) {
-        return ask_who_goes_on(std::move(message), context);
-    }
+    if (mutation.has_make_table()) mutation.mutable_make_table()->set_id_min(GroupTable::id_min(configuration_));
+    if (is_for_balancer(mutation)) return ask_who_goes_on(std::move(message), context);
     // Addresses change; the log keeps node ids only.
     if (mutation.has_commit_extents()) {
         for (pb::Extent& extent : *mutation.mutable_commit_extents()->mutable_extents()) {

@@ -124,6 +124,7 @@ class FileService final : public Actor {
     Outcome check(const pb::Mutation& mutation) const;
     Outcome check(const pb::Query& query) const;
     void choose_replicas(pb::MakeTable* table) const;
+    static bool is_for_balancer(const pb::Mutation& mutation);
     void ask_who_goes_on(Message message, Context& context);
     void on_survivor_chosen(const Message& answer, Context& context);
     Outcome check_level(const pb::Mutation& mutation) const;

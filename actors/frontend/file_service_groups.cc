@@ -49,6 +49,12 @@ void FileService::choose_replicas(pb::MakeTable* table) const {
     }
 }
 
+bool FileService::is_for_balancer(const pb::Mutation& mutation) {
+    const pb::RecoverGroup& request = mutation.recover_group();
+    if (request.step_case() != pb::RecoverGroup::STEP_NOT_SET) return !request.has_adopt();
+    return mutation.has_recover_group() && request.node().empty();
+}
+
 // Which replica of a group without a majority has the most, the Balancer finds out.
 void FileService::ask_who_goes_on(Message message, Context& context) {
     pb::Mutation question;
@@ -66,6 +72,10 @@ void FileService::on_survivor_chosen(const Message& answer, Context& context) {
     const pb::MutationResult& chosen = answer->mutation_result();
     const pb::Status& status = answer->has_request_failed() ? answer->request_failed().status() : chosen.status();
     if (status.code() != pb::STATUS_OK) return refuse(origin_of(request, context), status_for_client(status), context);
+    if (request->mutation().recover_group().step_case() != pb::RecoverGroup::STEP_NOT_SET) {  // Only a report.
+        return this->answer(origin_of(request, context), pb::STATUS_OK, message_of(pb::MutationResult(chosen)),
+                            context);
+    }
     request->mutable_mutation()->mutable_recover_group()->set_node(chosen.groups(0).replicas(0).node());
     on_mutation(std::move(request), context);
 }

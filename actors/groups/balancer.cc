@@ -6,6 +6,7 @@
 #include "actors/frontend/admission.h"
 #include "actors/groups/groups_report.h"
 #include "actors/objects/object_keys.h"
+#include "actors/root/group_table.h"
 #include "messages/fs.pb.h"
 #include "runtime/check.h"
 #include "runtime/members.h"
@@ -257,6 +258,7 @@ void Balancer::split(const pb::Group& group, const pb::RaftStatus& status, Conte
     split.set_id(group.id());
     split.set_epoch(group.epoch());
     split.set_at(at);
+    split.set_id_min(GroupTable::id_min(members_));
     split.set_feature_level(now.feature_level());
     for (const std::string& voter : now.voters()) {
         const auto storage = std::ranges::find(now.storages(), voter, &pb::RaftStorage::id);

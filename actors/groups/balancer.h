@@ -74,6 +74,7 @@ class Balancer final : public Actor {
     void on_propose_reply(const pb::ProposeReply& reply, Context& context);
     void on_mutation(const Message& message, Context& context);  // balancer_recover.cc
     void on_recovery_answer(const Message& message, Context& context);
+    void end_recovery(const pb::HeldRange* held, Context& context);
     static void refuse(const ReplyTo& asker, pb::StatusCode code, std::string_view why, Context& context);
     void on_recorded(const pb::Status& status, Context& context);
 
@@ -145,6 +146,7 @@ class Balancer final : public Actor {
 
     struct Recovery {
         ReplyTo asker;
+        pb::RecoverGroup request;
         pb::Group group;
         std::map<RequestId, std::string> asked;  // Nodes that have yet to answer.
         std::map<std::string, pb::RaftStatus> answers;

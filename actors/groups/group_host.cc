@@ -78,6 +78,7 @@ void GroupHost::receive(Message message, Context& context) {
             return on_cluster_view(message->cluster_view(), context);
         case pb::Envelope::kRoleChanged:
             on_role_changed(message, context);
+            maintain_marks(context);
             see_to_splits(context);
             return see_to_merges(context);
         case pb::Envelope::kConfigurationChanged:
@@ -99,6 +100,7 @@ void GroupHost::receive(Message message, Context& context) {
         default:
             break;
     }
+    if (on_set_aside_message(message, is_answer, context)) return;
     if (divisions_.erase(message->reply_to()) > 0 || on_merge_answer(message, context)) return;
     if (message->has_hand_rows()) return on_hand_rows(message, context);
     if (!is_answer) return context.unexpected(message);
@@ -142,6 +144,7 @@ const pb::GroupReplica* GroupHost::own_replica(const pb::Group& group) const {
 
 void GroupHost::go_on(Context& context) {
     if (!settings_) return;
+    maintain_marks(context);
     const bool is_busy = request_ != 0 || retry_ != 0;
     if (!has_looked_) {
         if (is_busy) return;
@@ -159,6 +162,7 @@ void GroupHost::go_on(Context& context) {
         const auto wanted = wanted_.find(id);
         if (wanted == wanted_.end()) continue;
         const pb::Group& group = wanted->second;
+        if (is_set_aside(id)) continue;
         const auto mark = marks_.find(id);
         if (mark == marks_.end() && comes == nullptr) comes = &group;
         const bool has_all = mark != marks_.end() && mark->second != 0 && !is_of_before(group) && can_start(group);
@@ -257,7 +261,7 @@ void GroupHost::on_confirmed(const pb::QueryResult& result, Context& context) {
 
 void GroupHost::mark(const pb::Group& group, Context& context) {
     DiskCall mark;
-    mark.replace(str_cat(kMarks, "/", group.id(), "-", own_replica(group)->since()), Payload(std::string("1")));
+    mark.replace(str_cat(kMarks, "/", group.id(), "-", own_replica(group)->since()), record_for_mark(group));
     marking_since_ = own_replica(group)->since();
     ask_disk(Step::kMark, group.id(), std::move(mark), context);
 }
@@ -282,7 +286,7 @@ void GroupHost::ask_disk(Step step, uint32_t group, DiskCall call, Context& cont
 
 // What was begun is begun again from what is known then.
 void GroupHost::try_again_later(std::string_view why, Context& context) {
-    if (step_ == Step::kConfirm) {
+    if (step_ == Step::kConfirm || step_ == Step::kLineage) {
         context.debug("Table groups are waiting for the root group's leader", {{"reason", why}});
     } else {
         context.warn("Cannot access a group's files; retrying", {{"group", group_}, {"error", why}});
@@ -342,6 +346,10 @@ void GroupHost::on_disk_reply(const pb::DiskReply& reply, Context& context) {
             marks_[group_] = 0;
             return remove(group_, context);
         case Step::kConfirm:
+        case Step::kReadMarks:
+        case Step::kLineage:
+        case Step::kResume:
+        case Step::kUpdateMarks:
         case Step::kClose:
         case Step::kTidy:
             break;
@@ -352,6 +360,7 @@ void GroupHost::on_disk_reply(const pb::DiskReply& reply, Context& context) {
 void GroupHost::remember_marks(const pb::DiskReply& reply) {
     has_looked_ = true;
     for (const pb::DiskFile& file : reply.files()) {
+        note_mark(file);
         if (const auto mark = parse_mark(file.name())) {
             marks_[mark->first] = std::max(marks_[mark->first], mark->second);
             unsettled_.insert(mark->first);
@@ -386,7 +395,7 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     // Who comes later gets its log from a leader; only those on whom the group began may begin it. One that begins with
     // rows of another group has a log from the start: without one it waits for a leader, too.
     const bool was_there = marks_.at(id) == group.created() && own_replica(group)->since() == group.created();
-    if ((was_there && group.parent() == 0) || planted("group-begun-twice")) {
+    if ((was_there && group.parent() == 0 && may_found(group)) || planted("group-begun-twice")) {
         for (const pb::RaftStorage& founder : group.founders()) raft.add_bootstrap_voters(founder.id());
         std::ranges::sort(*raft.mutable_bootstrap_voters());
         *raft.mutable_bootstrap_storages() = group.founders();

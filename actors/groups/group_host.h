@@ -39,7 +39,9 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "actors/groups/group_marks.h"
 #include "actors/groups/group_pulse.h"
 #include "actors/groups/replica_watch.h"
 #include "messages/envelope.pb.h"
@@ -72,12 +74,16 @@ class GroupHost final : public Actor {
     enum TimerTag : uint32_t { kRetryTimer = 1, kBeatTimer = 2, kOldWordTimer = 3, kHealthTimer = 20 };
     // What is asked for, one thing after the other.
     enum class Step {
-        kLook,     // Which marks there are.
-        kConfirm,  // That what is known of the groups is no older than now.
-        kMark,     // A group comes.
-        kForget,   // One goes: that it began here,
-        kClose,    // its log,
-        kList,     // its snapshots, until there is none,
+        kLook,         // Which marks there are.
+        kConfirm,      // That what is known of the groups is no older than now.
+        kReadMarks,    // These four: group_host_set_aside.cc.
+        kLineage,      // Where the root log of each earlier incarnation ends.
+        kResume,       // Replicas are no longer set aside.
+        kUpdateMarks,  // Newer records are written into marker files.
+        kMark,         // A group comes.
+        kForget,       // One goes: that it began here,
+        kClose,        // its log,
+        kList,         // its snapshots, until there is none,
         kRemove,
         kUnmark,  // and its mark.
         kTidy,    // The empty directories of a group that an earlier release removed.
@@ -119,6 +125,40 @@ class GroupHost final : public Actor {
     bool may_go_on(Context& context);
     bool is_survivor(const pb::Group& group) const;
     void fill_life(const pb::Group& group, pb::StartRaft* raft) const;
+
+    // For replicas from before `cluster recover`: group_host_set_aside.cc.
+    struct SetAside {
+        struct Replica {
+            GroupMark mark;
+            pb::Group record;
+            uint64_t known_index = 0;  // The end of the surviving root log, in the replica's incarnation.
+        };
+        bool was_recovered = false;                 // `cluster recover` has run on this data directory.
+        std::optional<pb::RaftConfiguration> root;  // Fetched once if so.
+        std::map<uint32_t, Replica> replicas;       // Neither started nor deleted.
+        std::set<uint32_t> unread;                  // Of `replicas`: the record has yet to be read.
+        std::map<uint32_t, uint64_t> released;      // Of `replicas`: about to get an ordinary marker with this entry.
+        std::vector<GroupMark> in_flight;           // Of the disk request in progress.
+        bool has_current_records = false;           // The root leader has confirmed the records since the start.
+        std::map<uint32_t, uint64_t> recorded_epochs;  // A lower bound for the record in each ordinary marker.
+        std::set<uint32_t> outdated;                   // Markers that may need a newer record.
+    };
+    void note_mark(const pb::DiskFile& file);
+    void note_record(const pb::Group& group);
+    Payload record_for_mark(const pb::Group& group);
+    bool is_set_aside(uint32_t group) const;
+    bool may_found(const pb::Group& group) const;
+    void maintain_marks(Context& context);  // Starts the next step, if there is one and no other is in progress.
+    void read_inherited_marks(Context& context);
+    void on_inherited_marks(const Message& reply);
+    void judge_inherited(const pb::RaftConfiguration& root, Context& context);
+    void resume_released(Context& context);
+    void on_resumed();
+    void update_marks(Context& context);
+    bool on_set_aside_message(const Message& message, bool is_answer, Context& context);  // False: it is another one.
+    void on_set_aside_request(const Message& message, Context& context);
+    uint64_t since_after_release(const pb::Group& record) const;
+    SetAside set_aside_;
 
     // For sleeping groups, and for even shares.
     void beat(Context& context);

@@ -78,6 +78,7 @@ void GroupHost::note_group(const pb::Group& group, Context& context) {
     if (is_wanted) {
         wanted_.emplace(group.id(), group);
         unsettled_.insert(group.id());
+        note_record(group);
     }
     note_family(group);
     end_former_life(group, context);

@@ -21,7 +21,17 @@ bool is_majority(const Nodes& voters, const std::map<std::string, pb::RaftStatus
     return 2 * std::ranges::count_if(voters, counts) > voters.size();
 }
 
+bool is_of_present_life(const pb::Group& group, const pb::RaftConfiguration& members) {
+    const bool is_of_before = group.recovered_at() != 0 && members.founding() != founding_of_recovered(group);
+    return !members.voters().empty() && !is_of_before;
+}
+
 }  // namespace
+
+// A founder with a new disk writes the group's first entry again, and nothing else.
+bool holds_data_of(const pb::Group& group, const pb::RaftStatus& status) {
+    return is_of_present_life(group, status.configuration()) && !(status.forgot() && status.last_index() <= 1);
+}
 
 std::string founding_of_recovered(const pb::Group& group) {
     return str_cat("group-", group.id(), "-recovered-", group.recovered_at());
@@ -32,9 +42,7 @@ std::string choose_survivor(const pb::Group& group, const std::map<std::string, 
     std::map<std::string, pb::RaftStatus> found;  // Those that have something of the group's present life.
     const pb::RaftStatus* newest = nullptr;
     for (const auto& [node, status] : answers) {
-        const pb::RaftConfiguration& members = status.configuration();
-        const bool is_of_before = group.recovered_at() != 0 && members.founding() != founding_of_recovered(group);
-        if (members.voters().empty() || is_of_before) continue;
+        if (!is_of_present_life(group, status.configuration())) continue;
         const pb::RaftStatus& known = found[node] = status;
         if (newest == nullptr || known.configuration_index() > newest->configuration_index()) newest = &known;
     }
@@ -57,7 +65,8 @@ std::string choose_survivor(const pb::Group& group, const std::map<std::string, 
         const bool votes = std::ranges::count(members.voters(), each.first) +  //
                                std::ranges::count(members.old_voters(), each.first) >
                            0;
-        return std::tuple(votes, each.second.commit_index(), each.second.last_index());
+        return std::tuple(holds_data_of(group, each.second), votes, each.second.commit_index(),
+                          each.second.last_index());
     };
     return std::ranges::max_element(found, {}, rank)->first;
 }

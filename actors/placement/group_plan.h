@@ -40,6 +40,9 @@ bool is_shedding(const pb::Group& group, const GroupNodes& nodes);
 // Under which founding a group goes on that was recovered (Group.recovered_at).
 std::string founding_of_recovered(const pb::Group& group);
 
+// Whether the replica with this status has data of the group's present life. A replica on an emptied disk has none.
+bool holds_data_of(const pb::Group& group, const pb::RaftStatus& status);
+
 // Of a group without a majority: the replica that goes on alone, from what those that answer say. Empty: `why` not.
 std::string choose_survivor(const pb::Group& group, const std::map<std::string, pb::RaftStatus>& answers,
                             pb::Status* why);

@@ -223,6 +223,7 @@ void carry_over(const pb::RaftConfiguration& now, pb::RaftConfiguration* planned
     planned->set_founding(now.founding());
     planned->set_feature_level(now.feature_level());
     *planned->mutable_recovered() = now.recovered();
+    *planned->mutable_recovered_indexes() = now.recovered_indexes();
 }
 
 }  // namespace

@@ -94,6 +94,9 @@ void RaftCore::go_on_alone() {
     *alone.mutable_recovered() = before.recovered();
     if (!before.founding().empty()) alone.add_recovered(before.founding());
     const uint64_t held = terms_.last_index();
+    const bool is_root = entry_in(options_.recover_founding) == 0;
+    *alone.mutable_recovered_indexes() = before.recovered_indexes();
+    if (is_root && !before.founding().empty()) alone.add_recovered_indexes(held);
     set_term(first_term(options_.recover_founding, term_), "");
     append_configuration(alone);
     uncommitted_.clear();

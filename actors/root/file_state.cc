@@ -170,6 +170,9 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kRemoveTable:
             return groups_.remove_table(mutation.remove_table(), when.index);
         case pb::Mutation::kRecoverGroup:
+            if (mutation.recover_group().has_adopt()) {
+                return groups_.adopt(mutation.recover_group().adopt(), when.index, when.clock_us, result);
+            }
             return groups_.recover(mutation.recover_group(), when.index, result);
         case pb::Mutation::kOpenSession:
         case pb::Mutation::kCloseSession:

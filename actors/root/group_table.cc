@@ -1,10 +1,12 @@
 #include "actors/root/group_table.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
 #include "actors/state/state_hasher.h"
+#include "runtime/names.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -43,6 +45,7 @@ Outcome GroupTable::make_table(const pb::MakeTable& request, uint64_t index, pb:
         group.founders.push_back({founder.id(), founder.storage()});
         group.replicas.push_back({founder.id(), pb::GroupReplica::STAYS, index});
     }
+    next_id_ = std::max(next_id_, request.id_min());
     const uint32_t id = next_id_++;
     fill(id, group, result->add_groups());
     restore_group(id, std::move(group));
@@ -157,6 +160,7 @@ Outcome GroupTable::split(const pb::SplitGroup& request, uint64_t index, pb::Mut
         upper.founders.push_back({founder.id(), founder.storage()});
     }
     for (Replica& replica : upper.replicas) replica.since = index;
+    next_id_ = std::max(next_id_, request.id_min());
     const uint32_t id = next_id_++;
     fill(id, upper, result->add_groups());
     fill(request.id(), lower, result->add_groups());
@@ -179,6 +183,110 @@ Outcome GroupTable::recover(const pb::RecoverGroup& request, uint64_t index, pb:
     group.epoch = group.recovered_at = epoch_ = index;
     fill(request.id(), group, result->add_groups());
     replace(request.id(), std::move(group));
+    return {};
+}
+
+// --- Adopting groups from the lost part of a root log -----------------------------------------------------------------
+
+namespace {
+
+constexpr uint32_t kIncarnationsMax = 400;  // So that ids fit in 32 bits.
+
+uint64_t newest_epoch(const std::map<uint32_t, GroupTable::Group>& groups) {
+    uint64_t epoch = 0;
+    for (const auto& [id, group] : groups) epoch = std::max(epoch, group.epoch);
+    return epoch;
+}
+
+// Accepts only what a snapshot can restore (file_state_restorer.cc).
+bool is_adoptable(const pb::Group& group, uint64_t index) {
+    const auto is_node = [](const std::string& node) { return !node.empty() && node.size() <= kNodeIdBytesMax; };
+    return group.parent() < group.id() && group.id() < (kIncarnationsMax + 1) * GroupTable::kIdsPerIncarnation &&
+           (!group.begins() || group.parent() != 0) && group.recovered_at() < index &&
+           std::max(group.range().from().size(), group.range().to().size()) <= GroupTable::kKeyBytesMax &&
+           !group.founders().empty() && group.founders_size() <= GroupTable::kReplicasMax &&
+           std::ranges::all_of(group.founders(), is_node, &pb::RaftStorage::id) &&
+           std::ranges::all_of(group.replicas(), is_node, &pb::GroupReplica::node) &&
+           problem_with(group.replicas()).empty();
+}
+
+GroupTable::Group adopted(const pb::Group& record, const std::string& table, uint64_t index, uint64_t clock_us) {
+    GroupTable::Group group;
+    group.name = table;
+    group.from = record.range().from();
+    group.to = record.gone_at_us() == 0 ? record.range().to() : group.from;
+    for (const pb::RaftStorage& founder : record.founders())
+        group.founders.push_back({founder.id(), founder.storage()});
+    for (const pb::GroupReplica& replica : record.replicas()) {
+        group.replicas.push_back({replica.node(), replica.phase(), replica.since() == 0 ? index : replica.since()});
+    }
+    group.created = record.created();
+    group.epoch = index;
+    group.parent = record.parent();
+    group.begins = record.begins() && record.gone_at_us() == 0;
+    group.feature_level = record.feature_level();
+    group.recovered_at = record.recovered_at();
+    group.joins = record.gone_at_us() == 0 ? record.joins() : 0;
+    group.gone_at_us = record.gone_at_us() == 0 ? 0 : clock_us + GroupTable::kAnswersUs;
+    return group;
+}
+
+// Every key is in exactly one group, and a group merges only into the one before it.
+bool cover_all_keys(const std::map<uint32_t, GroupTable::Group>& groups) {
+    std::map<std::string_view, uint32_t> by_first_key;
+    for (const auto& [id, group] : groups) {
+        if (group.gone_at_us == 0 && !by_first_key.emplace(group.from, id).second) return false;
+    }
+    std::string_view end;
+    uint32_t before = 0;
+    for (const auto& [from, id] : by_first_key) {
+        const GroupTable::Group& group = groups.at(id);
+        if (from != end || (group.joins != 0 && group.joins != before)) return false;
+        end = group.to;
+        before = id;
+    }
+    return before != 0 && end.empty();
+}
+
+}  // namespace
+
+uint32_t GroupTable::id_min(const pb::RaftConfiguration& root) {
+    if (root.feature_level() < kAdoptionLevel) return 0;
+    return std::min(static_cast<uint32_t>(root.recovered_size()), kIncarnationsMax) * kIdsPerIncarnation;
+}
+
+Outcome GroupTable::adopt(const pb::AdoptRanges& request, uint64_t index, uint64_t clock_us,
+                          pb::MutationResult* result) {
+    if (!is_name(request.table()) || request.groups().empty()) {
+        return {pb::STATUS_INVALID_ARGUMENT, "an adoption needs a valid table name and at least one group"};
+    }
+    std::map<uint32_t, Group> table;
+    for (auto at = groups_.begin(); at.valid(); at.next()) {
+        if (at.value().name == request.table()) table.emplace(at.key(), at.value());
+    }
+    if (newest_epoch(table) != request.epoch()) {
+        return {pb::STATUS_ESTALE, "the table was modified concurrently; try again"};
+    }
+    const size_t of_other_tables = groups_.size() - table.size();
+    for (const pb::Group& record : request.groups()) {
+        if (!is_adoptable(record, index)) return {pb::STATUS_INVALID_ARGUMENT, "the record of a group is invalid"};
+        if (groups_.find(record.id()) != nullptr && !table.contains(record.id())) {
+            return {pb::STATUS_EEXIST, "another table uses the id of the group"};
+        }
+        table[record.id()] = adopted(record, request.table(), index, clock_us);
+    }
+    if (!cover_all_keys(table)) return {pb::STATUS_INVALID_ARGUMENT, "the ranges must cover every key exactly once"};
+    if (of_other_tables + table.size() > kGroupsMax) {
+        return {pb::STATUS_ENOSPC, "too many Raft groups (limit 10000); remove unused tables or buckets"};
+    }
+    epoch_ = index;
+    for (auto& [id, group] : table) {
+        if (group.epoch != index) continue;
+        next_id_ = std::max(next_id_, id + 1);
+        if (result->groups().empty()) fill(id, group, result->add_groups());  // Sessions keep results: one is enough.
+        if (groups_.find(id) != nullptr) erase(id);
+        restore_group(id, std::move(group));
+    }
     return {};
 }
 

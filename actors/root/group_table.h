@@ -26,6 +26,12 @@ class GroupTable {
     // So long a group that was merged tells what became of changes that were asked of it: longer than any client asks.
     static constexpr uint64_t kAnswersUs = 600'000'000;
     static constexpr uint32_t kMergeLevel = 6;  // Of logs with what merges groups (actors/raft/feature_level.h).
+    static constexpr uint32_t kAdoptionLevel = 10;  // Of logs with AdoptRanges and id_min.
+    // After each `cluster recover`, group ids continue at the next multiple of this.
+    static constexpr uint32_t kIdsPerIncarnation = 10'000'000;
+
+    // The lowest id for a new group of a cluster with this root configuration. 0: any.
+    static uint32_t id_min(const pb::RaftConfiguration& root);
 
     struct Founder {
         std::string node;
@@ -61,6 +67,8 @@ class GroupTable {
     Outcome change(const pb::ChangeGroup& request, uint64_t index, pb::MutationResult* result);
     Outcome split(const pb::SplitGroup& request, uint64_t index, pb::MutationResult* result);
     Outcome recover(const pb::RecoverGroup& request, uint64_t index, pb::MutationResult* result);
+    // Changes nothing unless the table's ranges then cover every key exactly once.
+    Outcome adopt(const pb::AdoptRanges& request, uint64_t index, uint64_t clock_us, pb::MutationResult* result);
     Outcome merge(const pb::MergeGroup& request, uint64_t index, uint64_t clock_us, pb::MutationResult* result);
     // Groups without keys go when their time is over.
     void remove_gone(uint64_t index, uint64_t clock_us);
@@ -93,6 +101,8 @@ class GroupTable {
     }
 
  private:
+    friend class FileStateWriter;  // Recomputes the hash.
+
     struct Gone {
         uint64_t at_us = 0;
         uint32_t id = 0;

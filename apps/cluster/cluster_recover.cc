@@ -94,15 +94,16 @@ void print_plan(const pb::Identity& identity, std::string_view directory) {
 }
 
 void print_next_steps(const pb::Identity& identity) {
-    const std::string text =
-        str_cat("\n", identity.node_id(), " becomes the only voter at its next start. Next steps:\n",
-                "1. Start it. It elects itself leader; check with `sandstore status`.\n",
-                "2. To keep the file data of each other surviving node, stop that node, run\n",
-                "     sandstore cluster recover --force --founding=", identity.recover_founding(), " --data-dir=DIR\n",
-                "   and start it. Start new nodes with --join.\n",
-                "3. Run sandstore cluster add NODE HOST:PORT for each of them.\n",
-                "4. Run sandstore cluster recover-tables if the cluster has tables.\n",
-                "Former members that skip step 2 are rejected; empty their data directories before restarting them.\n");
+    const std::string text = str_cat(
+        "\n", identity.node_id(), " becomes the only voter at its next start. Next steps:\n",
+        "1. Start it. It elects itself leader; check with `sandstore status`.\n",
+        "2. To keep the file data of each other surviving node, stop that node, run\n",
+        "     sandstore cluster recover --force --founding=", identity.recover_founding(), " --data-dir=DIR\n",
+        "   and start it. Start new nodes with --join.\n",
+        "3. Run sandstore cluster add NODE HOST:PORT for each of them.\n",
+        "4. Before admitting clients, run sandstore cluster recover-tables. Ranges of tables and buckets that\n",
+        "   changed after the end of this log stay offline until then.\n",
+        "Former members that skip step 2 are rejected; empty their data directories before restarting them.\n");
     std::fputs(text.c_str(), stdout);
 }
 
@@ -139,6 +140,8 @@ std::string recover(OfflineDirectory& directory) {
         print_plan(identity, FLAGS_data_dir);
         return "";
     }
+    if (std::string problem = directory.set_replicas_aside(log.configuration.founding()); !problem.empty())
+        return problem;
     identity.set_recover_founding(recovered_founding(identity, random_seed_of_system()));
     if (std::string problem = directory.write_identity(identity); !problem.empty()) return problem;
     std::fputs(str_cat("\n", kWhatItCosts).c_str(), stdout);
@@ -158,6 +161,7 @@ std::string follow(OfflineDirectory& directory) {
             before.node_id().c_str(), before.node_id().c_str());
         return "";
     }
+    if (std::string problem = directory.set_replicas_aside(before.founding()); !problem.empty()) return problem;
     std::string aside;
     for (const std::string_view part : {kLogDirectory, kSnapshotDirectory}) {
         std::string name;

@@ -1,21 +1,32 @@
 // sandstore cluster recover-tables: the last resort for tables, as cluster recover is for the first group. The cluster
 // runs, and has a leader.
+//
+// It adopts the replicas that nodes set aside after `cluster recover`, asks the replicas of every range whether they
+// have a majority, recovers those that have none, and checks that each table's ranges hold all keys. One step may
+// depend on another, so with --force it repeats them until nothing is left to do or to wait for.
 #include <gflags/gflags.h>
 #include <json/json.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "actors/objects/object_keys.h"
+#include "actors/root/group_table.h"
 #include "apps/backup/namespace_export.h"
 #include "apps/cluster/cluster_tools.h"
+#include "apps/cluster/range_adoption.h"
 #include "apps/common/client_flags.h"
 #include "apps/operator/cluster_operator.h"
 #include "client/table.h"
 #include "runtime/flags.h"
+#include "runtime/members.h"
 #include "runtime/message_of.h"
+#include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "services/status/status_json.h"
 
@@ -25,108 +36,415 @@ namespace sandstore {
 
 namespace {
 
+constexpr uint64_t kRecoveryPauseUs = 200'000;
+constexpr uint32_t kBlobDirectoryMode = 0700;
+
 const CommandSpec& recover_tables_spec() {
     static const CommandSpec kSpec = {
         .name = "cluster recover-tables",
         .summary =
             "Recover tables, or key ranges of tables, that have permanently lost a majority of their replicas. Each "
             "continues from its most up-to-date surviving replica and gets new replicas. Acknowledged writes may be "
-            "lost.",
+            "lost. After `cluster recover`, also adopt the ranges that the nodes have set aside.",
         .usage = "sandstore cluster recover-tables [--force] [flags] [TABLE...]",
         .groups = {cluster_flags(), {"Options", {"force=force_tables", "json"}}},
         .positionals_max = 10'000,
         .positionals_name = "TABLE",
         .notes =
-            "Without --force nothing is changed. Tables named on the command line are checked even if their nodes "
-            "respond,\n"
-            "because a node may have lost its disk. Tables that have a majority are left alone.\n"
-            "Exit status: 0 success or nothing to do, 1 failure, 2 usage error.",
+            "Without --force nothing is changed. Without TABLE all tables and buckets are checked. Ranges that have a\n"
+            "majority are left alone.\n"
+            "Exit status: 0 success or nothing to do, 1 failure or, with --force, lost keys, 2 usage error.",
     };
     return kSpec;
 }
 
-struct Lost {
-    pb::Group group;
+// One line of the output.
+struct RangeOutcome {
+    std::string table;
     std::string silent;  // Nodes, for people.
     std::string left;
     std::string survivor;  // Once it goes on.
     std::string problem;
-    bool is_fine = false;  // It has a majority after all.
+    std::string adoption;  // What was, or would be, changed in the root group's records.
+    bool is_dead = false;  // It had no majority.
+};
+using RangeOutcomes = std::map<uint32_t, RangeOutcome>;
+
+std::string joined_names(const auto& names) {
+    std::string text;
+    for (const std::string& name : names) str_append(&text, text.empty() ? "" : ", ", name);
+    return text;
+}
+
+std::string words_for(const pb::Status& status) {
+    return status.message().empty() ? pb::StatusCode_Name(status.code()) : status.message();
+}
+
+std::string words_for(const pb::KeyRange& keys) {
+    if (keys.from().empty() && keys.to().empty()) return "its keys";
+    return str_cat("the keys from ", keys.from().empty() ? "the start" : str_cat('"', one_line(keys.from()), '"'),
+                   " to ", keys.to().empty() ? "the end" : str_cat('"', one_line(keys.to()), '"'));
+}
+
+// Moves of replicas do not count.
+bool have_same_ranges(const std::vector<pb::Group>& one, const std::vector<pb::Group>& other) {
+    return std::ranges::equal(one, other, [](const pb::Group& a, const pb::Group& b) {
+        return a.id() == b.id() && a.range().to() == b.range().to() && a.joins() == b.joins() &&
+               a.begins() == b.begins() && a.gone_at_us() == b.gone_at_us();
+    });
+}
+
+class TableRecovery {
+ public:
+    TableRecovery(const pb::ClusterStatus& status, std::set<std::string> named)
+        : client_(client_options_from_flags()),
+          root_(best_informed(status)->raft().configuration()),
+          named_(std::move(named)) {
+        const std::set<std::string> members = members_of(root_);
+        for (const pb::NodeStatus& node : status.nodes()) {
+            if (node.up() && members.contains(node.id())) up_.insert(node.id());
+        }
+    }
+
+    // Returns why it could not be carried out, or "".
+    std::string run() {
+        std::string problem = list_tables();
+        if (problem.empty() && !root_.recovered().empty()) problem = list_orphans();
+        if (!problem.empty()) return problem;
+        for (const std::string& name : named_) {
+            const auto is_of_table = [&name](const OrphanReplica& one) { return one.replica.group().name() == name; };
+            if (!tables_.contains(name) && std::ranges::none_of(orphans_, is_of_table)) {
+                return str_cat("no such table: ", name);
+            }
+        }
+        std::set<std::string> open = named_;
+        if (!orphans_.empty()) problem = adopt_orphans(&open);
+        if (!problem.empty()) return problem;
+        for (const auto& [name, groups] : tables_) {
+            if (named_.empty()) open.insert(name);
+        }
+        std::erase_if(open, [this](const std::string& name) { return offline_.contains(name); });
+        for (renew_deadline(); !open.empty(); client_.run_until([] { return false; }, kRecoveryPauseUs)) {
+            if (problem = check_tables(&open); !problem.empty()) return problem;
+            if (!FLAGS_force_tables || open.empty() || is_late()) break;
+        }
+        return "";
+    }
+
+    const RangeOutcomes& outcomes() const { return outcomes_; }
+
+ private:
+    void renew_deadline() {
+        deadline_ = std::chrono::steady_clock::now() + std::chrono::microseconds(client_.options().timeout_us);
+    }
+    bool is_late() const { return std::chrono::steady_clock::now() >= deadline_; }
+
+    pb::MutationResult ask(const pb::RecoverGroup& request) {
+        pb::Mutation mutation;
+        *mutation.mutable_recover_group() = request;
+        const Message reply = ask_cluster(client_, message_of(std::move(mutation)));
+        pb::MutationResult result = reply->mutation_result();
+        if (!reply->has_mutation_result()) *result.mutable_status() = reply->request_failed().status();
+        return result;
+    }
+
+    pb::MutationResult ask_until_free(const pb::RecoverGroup& request) {
+        for (uint64_t waited_us = 0;; waited_us += kRecoveryPauseUs) {
+            pb::MutationResult result = ask(request);
+            if (result.status().code() != pb::STATUS_EBUSY || waited_us >= client_.options().timeout_us) return result;
+            client_.run_until([] { return false; }, kRecoveryPauseUs);
+        }
+    }
+
+    std::string list_tables() {
+        Result<std::vector<pb::Group>> groups = Table::list(client_);
+        if (!groups.ok()) return groups.status().text();
+        groups_ = std::move(groups).take();
+        tables_.clear();
+        for (const pb::Group& group : groups_) tables_[group.name()].push_back(group);
+        return "";
+    }
+
+    RangeOutcome& outcome_of(uint32_t group, const std::string& table) {
+        outcomes_[group].table = table;
+        return outcomes_[group];
+    }
+
+    // --- Replicas that are set aside
+
+    std::string list_orphans() {
+        orphans_.clear();
+        for (const std::string& node : up_) {
+            pb::RecoverGroup request;
+            request.mutable_set_aside()->set_node(node);
+            for (bool has_more = true; has_more;) {
+                const pb::MutationResult result = ask_until_free(request);
+                if (result.status().code() == pb::STATUS_INVALID_ARGUMENT) return "";  // Earlier releases have none.
+                if (result.status().code() != pb::STATUS_OK) {
+                    return str_cat("cannot list the replicas that ", node,
+                                   " has set aside: ", words_for(result.status()));
+                }
+                for (const pb::SetAsideReplica& replica : result.recovery().set_aside()) {
+                    orphans_.push_back({node, replica});
+                    request.mutable_set_aside()->set_after(replica.group().id());
+                }
+                has_more = result.recovery().more();
+            }
+        }
+        return "";
+    }
+
+    // The Balancer may change a table between the plan and its adoption, so each attempt plans again.
+    std::string adopt_orphans(std::set<std::string>* open) {
+        renew_deadline();
+        for (bool is_stale = true; is_stale;) {
+            is_stale = false;
+            RangeReports reports;
+            for (const pb::Group& group : groups_) {
+                if (std::string problem = inspect(group, &reports); !problem.empty()) return problem;
+            }
+            if (std::string problem = list_tables(); !problem.empty()) return problem;
+            const AdoptionPlan plan = plan_adoption(groups_, reports, orphans_, GroupTable::id_min(root_));
+            for (const auto& [group, why] : plan.refused) outcomes_[group].problem = str_cat("kept set aside: ", why);
+            for (const TableAdoption& adoption : plan.tables) {
+                if (!named_.empty() && !named_.contains(adoption.table)) continue;
+                open->insert(adoption.request.table());
+                is_stale = (adopt(adoption) == pb::STATUS_ESTALE && !is_late()) || is_stale;
+            }
+            if (std::string problem = list_tables(); !problem.empty()) return problem;
+        }
+        return "";
+    }
+
+    pb::StatusCode adopt(const TableAdoption& adoption) {
+        const std::string& name = adoption.request.table();
+        std::map<uint32_t, std::vector<std::string>> nodes;
+        for (const OrphanReplica& orphan : adoption.release) nodes[orphan.replica.group().id()].push_back(orphan.node);
+        const pb::Status status = FLAGS_force_tables ? carry_out(adoption) : pb::Status();
+        const bool is_adopted = FLAGS_force_tables && status.code() == pb::STATUS_OK;
+        for (const auto& [group, holders] : nodes) {
+            RangeOutcome& outcome = outcome_of(group, name);
+            outcome.left = joined_names(holders);
+            outcome.problem = status.code() == pb::STATUS_OK ? "" : str_cat("kept set aside: ", words_for(status));
+            outcome.adoption =
+                str_cat(is_adopted ? "adopted" : "would adopt", " the replicas set aside on ", outcome.left,
+                        name == adoption.table ? "" : str_cat(" (the name ", adoption.table, " is taken)"));
+        }
+        offline_.insert(name);
+        if (is_adopted) {
+            offline_.erase(name);
+            std::erase_if(orphans_, [&](const OrphanReplica& one) { return nodes.contains(one.replica.group().id()); });
+        }
+        return status.code();
+    }
+
+    pb::Status carry_out(const TableAdoption& adoption) {
+        uint64_t index = adoption.request.epoch();
+        if (!adoption.request.groups().empty()) {
+            pb::RecoverGroup request;
+            *request.mutable_adopt() = adoption.request;
+            const pb::MutationResult result = ask(request);
+            if (result.status().code() != pb::STATUS_OK) return result.status();
+            index = result.groups(0).epoch();
+        }
+        if (pb::Status status = make_blob_directory(adoption.request.table()); status.code() != pb::STATUS_OK) {
+            return status;
+        }
+        std::map<std::string, pb::RecoverGroup> releases;
+        for (const OrphanReplica& orphan : adoption.release) {
+            pb::SetAsideRequest& release = *releases[orphan.node].mutable_set_aside();
+            release.set_node(orphan.node);
+            release.set_after(UINT32_MAX);
+            release.add_release(orphan.replica.group().id());
+            release.set_release_index(index);
+        }
+        for (const auto& [node, request] : releases) {
+            const pb::Status status = ask_until_free(request).status();
+            if (status.code() != pb::STATUS_OK)
+                return make_status(status.code(), str_cat(node, ": ", words_for(status)));
+        }
+        return {};
+    }
+
+    // A bucket that was created in the lost part of the log has lost its directory, and could take no large object.
+    pb::Status make_blob_directory(const std::string& table) {
+        if (!is_bucket_table(table)) return {};
+        for (const std::string& path : {std::string(kBlobsDirectory), blob_directory(table)}) {
+            Result<pb::Attributes> made = client_.make_directory(path, false, kBlobDirectoryMode);
+            if (made.ok() && made->uid() != 0) {
+                pb::SetAttributes owner;
+                owner.mutable_at()->set_path(path);
+                owner.set_uid(0);
+                owner.set_gid(0);
+                made = client_.set_attributes(std::move(owner));
+            }
+            if (made.ok() || made.code() == pb::STATUS_EEXIST) continue;
+            return make_status(made.code(), str_cat("cannot create ", path, ": ", made.text()));
+        }
+        return {};
+    }
+
+    // --- Ranges without a majority
+
+    // Adds nothing for a group that no longer exists.
+    std::string inspect(const pb::Group& group, RangeReports* reports) {
+        pb::RecoverGroup request;
+        request.set_id(group.id());
+        request.set_inspect(true);
+        const pb::MutationResult result = ask_until_free(request);
+        const pb::StatusCode code = result.status().code();
+        if (code == pb::STATUS_OK) (*reports)[group.id()] = result.recovery();
+        if (code == pb::STATUS_INVALID_ARGUMENT) {
+            can_inspect_ = false;
+            (*reports)[group.id()] = guess_from_nodes(group);
+        }
+        if (reports->contains(group.id()) || code == pb::STATUS_ENOENT) return "";
+        return str_cat("cannot inspect group ", group.id(), ": ", words_for(result.status()));
+    }
+
+    // For a leader of an earlier release. It checks a named table itself when asked to recover it.
+    pb::RecoveryReport guess_from_nodes(const pb::Group& group) const {
+        pb::RecoveryReport report;
+        int balance = 0;
+        for (const pb::GroupReplica& replica : group.replicas()) {
+            const bool is_up = up_.contains(replica.node());
+            is_up ? report.add_holders(replica.node()) : report.add_silent(replica.node());
+            if (replica.phase() != pb::GroupReplica::COMES) balance += is_up ? 1 : -1;
+        }
+        report.set_has_majority(balance > 0 && named_.empty());
+        return report;
+    }
+
+    // Leaves in `open` the tables that need another look.
+    std::string check_tables(std::set<std::string>* open) {
+        const std::map<std::string, std::vector<pb::Group>> inspected = tables_;
+        RangeReports reports;
+        std::erase_if(*open, [this](const std::string& name) { return !tables_.contains(name); });
+        for (const pb::Group& group : groups_) {
+            if (!open->contains(group.name())) continue;
+            if (std::string problem = inspect(group, &reports); !problem.empty()) return problem;
+        }
+        if (std::string problem = list_tables(); !problem.empty()) return problem;
+        std::erase_if(*open, [&](const std::string& name) {
+            if (!tables_.contains(name)) return true;
+            // A split or merge between the two lists would look like a gap.
+            return check_table(tables_.at(name), reports, have_same_ranges(inspected.at(name), tables_.at(name)));
+        });
+        return list_tables();
+    }
+
+    // Returns whether the table needs no further look.
+    bool check_table(const std::vector<pb::Group>& groups, const RangeReports& reports, bool is_steady) {
+        bool is_done = true;
+        for (const pb::Group& group : groups) {
+            const auto known = outcomes_.find(group.id());
+            if (known != outcomes_.end() && !known->second.table.empty()) known->second.problem.clear();
+            if (group.gone_at_us() != 0 || !reports.contains(group.id())) continue;
+            if (!named_.empty()) outcome_of(group.id(), group.name());
+            is_done = check_range(group, reports.at(group.id())) && is_done;
+        }
+        if (!is_steady) return false;
+        const RangeCoverage coverage = check_coverage(groups, reports);
+        const std::string& name = groups.front().name();
+        if (!coverage.repair.groups().empty()) return repair(coverage, name);
+        for (const RangeCoverage::Gap& gap : coverage.gaps) {
+            if (!is_done && FLAGS_force_tables) break;  // A range that is still recovering may hold these keys.
+            RangeOutcome& outcome = outcome_of(gap.group, name);
+            str_append(&outcome.problem, outcome.problem.empty() ? "" : "; ", "no surviving replica holds ",
+                       words_for(gap.keys),
+                       outcome.silent.empty() ? "" : str_cat(" (", outcome.silent, " not responding)"),
+                       ". Bring back a node that had them, or restore the table from a backup");
+        }
+        return is_done;
+    }
+
+    bool check_range(const pb::Group& group, const pb::RecoveryReport& report) {
+        if (report.has_held() || (report.has_majority() && !can_inspect_)) return true;
+        const bool is_recovered = outcomes_.contains(group.id()) && !outcomes_.at(group.id()).survivor.empty();
+        if (report.has_majority() || is_recovered) {
+            if (!FLAGS_force_tables) return true;
+            const bool is_over = is_late();
+            if (is_over) outcome_of(group.id(), group.name()).problem = "timeout while waiting for its leader";
+            return is_over;
+        }
+        // A split or an adoption that is in progress has no majority for a moment.
+        if (FLAGS_force_tables && !report.starting().empty() && !is_late()) return false;
+        RangeOutcome& outcome = outcome_of(group.id(), group.name());
+        outcome.is_dead = true;
+        outcome.silent = joined_names(report.silent());
+        outcome.left = joined_names(report.holders());
+        if (!FLAGS_force_tables || is_lost(report)) return true;
+        pb::RecoverGroup request;
+        request.set_id(group.id());
+        request.set_epoch(group.epoch());
+        const pb::MutationResult result = ask(request);
+        const pb::StatusCode code = result.status().code();
+        if (code == pb::STATUS_OK) {
+            outcome.survivor = result.groups(0).replicas(0).node();
+            renew_deadline();
+        } else if (code == pb::STATUS_EEXIST) {
+            outcome.is_dead = false;
+        } else {
+            outcome.problem = words_for(result.status());
+            return code != pb::STATUS_EBUSY && code != pb::STATUS_ESTALE;
+        }
+        return !can_inspect_;
+    }
+
+    bool repair(const RangeCoverage& coverage, const std::string& table) {
+        RangeOutcome& outcome = outcome_of(coverage.repaired_group, table);
+        outcome.is_dead = outcome.is_dead && !outcome.left.empty();
+        outcome.adoption =
+            str_cat(FLAGS_force_tables ? "corrected" : "would correct", " its record: ", coverage.reason);
+        if (!FLAGS_force_tables) return true;
+        pb::RecoverGroup request;
+        *request.mutable_adopt() = coverage.repair;
+        const pb::Status status = ask(request).status();
+        if (status.code() != pb::STATUS_OK) outcome.problem = str_cat(coverage.reason, ": ", words_for(status));
+        return status.code() != pb::STATUS_OK && status.code() != pb::STATUS_ESTALE;
+    }
+
+    Client client_;
+    const pb::RaftConfiguration root_;
+    const std::set<std::string> named_;
+    std::set<std::string> up_;  // Members.
+    std::vector<pb::Group> groups_;
+    std::map<std::string, std::vector<pb::Group>> tables_;
+    std::vector<OrphanReplica> orphans_;
+    std::set<std::string> offline_;  // Tables with replicas that are still set aside.
+    bool can_inspect_ = true;
+    std::chrono::steady_clock::time_point deadline_;
+    RangeOutcomes outcomes_;
 };
 
-void add_name(std::string* names, const std::string& name) {
-    str_append(names, names->empty() ? "" : ", ", name);
+std::string sentence_for(uint32_t group, const RangeOutcome& outcome) {
+    std::string text =
+        str_cat(outcome.table.empty() ? "" : str_cat("table ", outcome.table, ", "), "group ", group, ": ");
+    if (!outcome.problem.empty()) return str_cat(text, "not recovered: ", outcome.problem);
+    str_append(&text, outcome.adoption);
+    if (!outcome.is_dead) {
+        return outcome.adoption.empty() ? text + "a majority of its nodes respond; no recovery is needed" : text;
+    }
+    if (!outcome.adoption.empty()) text += "; ";
+    if (!outcome.survivor.empty()) {
+        return str_cat(text, "recovered from the replica on ", outcome.survivor, "; new replicas will be added");
+    }
+    if (outcome.left.empty()) return str_cat(text, "no majority, and its nodes have not started it yet");
+    return str_cat(text, outcome.silent.empty() ? "all nodes respond" : str_cat(outcome.silent, " not responding"),
+                   ", and too few have its data; would recover from the replica on ", outcome.left);
 }
 
-std::vector<Lost> find_lost(const std::vector<pb::Group>& groups, const pb::ClusterStatus& status,
-                            const std::set<std::string>& named) {
-    std::set<std::string> up;
-    for (const pb::NodeStatus& node : status.nodes()) {
-        if (node.up()) up.insert(node.id());
-    }
-    std::vector<Lost> found;
-    for (const pb::Group& group : groups) {
-        Lost lost;
-        lost.group = group;
-        int silent = 0;
-        int voters = 0;  // Who is only on the way to it helps nobody.
-        for (const pb::GroupReplica& replica : group.replicas()) {
-            const bool answers = up.contains(replica.node());
-            add_name(answers ? &lost.left : &lost.silent, replica.node());
-            if (replica.phase() == pb::GroupReplica::COMES) continue;
-            ++voters;
-            silent += answers ? 0 : 1;
-        }
-        const bool is_meant = named.empty() ? 2 * silent >= voters : named.contains(group.name());
-        if (is_meant) found.push_back(std::move(lost));
-    }
-    return found;
-}
-
-// A node that has just started is waited for: it may have the most.
-void recover(Client& client, Lost* lost) {
-    constexpr uint64_t kAgainUs = 500'000;
-    pb::Mutation mutation;
-    mutation.mutable_recover_group()->set_id(lost->group.id());
-    mutation.mutable_recover_group()->set_epoch(lost->group.epoch());
-    Message reply;
-    pb::Status status;
-    for (uint64_t waited_us = 0; waited_us < client.options().timeout_us; waited_us += kAgainUs) {
-        reply = ask_cluster(client, message_of(mutation));
-        status = reply->has_mutation_result() ? reply->mutation_result().status() : reply->request_failed().status();
-        if (status.code() != pb::STATUS_EBUSY) break;
-        client.run_until([] { return false; }, kAgainUs);
-    }
-    lost->is_fine = status.code() == pb::STATUS_EEXIST;
-    if (lost->is_fine) return;
-    if (status.code() != pb::STATUS_OK) {
-        lost->problem = status.message().empty() ? pb::StatusCode_Name(status.code()) : status.message();
-    } else {
-        lost->survivor = reply->mutation_result().groups(0).replicas(0).node();
-    }
-}
-
-std::string sentence_for(const Lost& lost) {
-    const std::string name = str_cat("table ", lost.group.name(), ", group ", lost.group.id(), ": ");
-    if (lost.is_fine) return str_cat(name, "a majority of its nodes respond; no recovery is needed");
-    if (!lost.problem.empty()) return str_cat(name, "not recovered: ", lost.problem);
-    if (!lost.survivor.empty())
-        return str_cat(name, "recovered from the replica on ", lost.survivor, "; new replicas will be added");
-    if (lost.left.empty()) return str_cat(name, "lost: none of its nodes (", lost.silent, ") respond");
-    return str_cat(name, lost.silent.empty() ? "all nodes respond" : str_cat(lost.silent, " not responding"),
-                   "; would recover from the replica on ", lost.left);
-}
-
-void print_json(const std::vector<Lost>& found) {
+void print_json(const RangeOutcomes& outcomes) {
     Json::Value json(Json::arrayValue);
-    for (const Lost& lost : found) {
+    for (const auto& [group, outcome] : outcomes) {
         Json::Value line(Json::objectValue);
-        line["group"] = lost.group.id();
-        line["table"] = lost.group.name();
-        line["silent"] = lost.silent;
-        line["left"] = lost.left;
-        line["goes_on_with"] = lost.survivor;
-        line["problem"] = lost.problem;
+        line["group"] = group;
+        line["table"] = outcome.table;
+        line["silent"] = outcome.silent;
+        line["left"] = outcome.left;
+        line["goes_on_with"] = outcome.survivor;
+        line["adoption"] = outcome.adoption;
+        line["problem"] = outcome.problem;
         json.append(std::move(line));
     }
     Json::StreamWriterBuilder builder;
@@ -150,25 +468,25 @@ int cluster_recover_tables(int argc, char** argv) {
     };
     ClusterOperator cluster(servers_from_flags(), client_options_from_flags().timeout_us, [](const std::string&) {});
     if (const std::string problem = cluster.look_with_leader(); !problem.empty()) return fail(problem);
-    Client client(client_options_from_flags());
-    const Result<std::vector<pb::Group>> groups = Table::list(client);
-    if (!groups.ok()) return fail(groups.status().text());
-    const std::set<std::string> named(parsed.positionals.begin(), parsed.positionals.end());
-    for (const std::string& name : named) {
-        if (std::ranges::count(*groups, name, &pb::Group::name) == 0) return fail(str_cat("no such table: ", name));
-    }
-    std::vector<Lost> found = find_lost(*groups, cluster.status(), named);
-    if (FLAGS_force_tables) {
-        for (Lost& lost : found) recover(client, &lost);
-    }
+    TableRecovery recovery(cluster.status(), {parsed.positionals.begin(), parsed.positionals.end()});
+    const std::string problem = recovery.run();
+    const RangeOutcomes& outcomes = recovery.outcomes();
+    if (!problem.empty() && outcomes.empty()) return fail(problem);
     if (FLAGS_json) {
-        print_json(found);
+        print_json(outcomes);
     } else {
-        for (const Lost& lost : found) std::puts(sentence_for(lost).c_str());
-        if (found.empty()) std::puts("all tables have a majority of their nodes");
-        if (!found.empty() && !FLAGS_force_tables) std::puts(std::string(kTableRecoveryWarning).c_str());
+        for (const auto& [group, outcome] : outcomes) std::puts(sentence_for(group, outcome).c_str());
+        if (outcomes.empty()) std::puts("all tables have a majority of their nodes");
+        if (!outcomes.empty() && !FLAGS_force_tables) std::puts(std::string(kTableRecoveryWarning).c_str());
+        const auto is_bucket = [](const auto& entry) { return is_object_table(entry.second.table); };
+        if (FLAGS_force_tables && std::ranges::any_of(outcomes, is_bucket)) {
+            std::puts("Run `sandstore fsck` to find objects whose content is lost.");
+        }
     }
-    return std::ranges::all_of(found, [](const Lost& lost) { return lost.problem.empty(); }) ? 0 : 1;
+    if (!problem.empty()) return fail(problem);
+    // A dry run that finds something has done its job.
+    const auto is_solved = [](const auto& entry) { return entry.second.problem.empty(); };
+    return !FLAGS_force_tables || std::ranges::all_of(outcomes, is_solved) ? 0 : 1;
 }
 
 }  // namespace sandstore

@@ -5,6 +5,7 @@
 #include <stdexcept>
 
 #include "actors/cluster/identity.h"
+#include "actors/groups/group_marks.h"
 #include "actors/log/recovery.h"
 #include "actors/log/snapshot_recovery.h"
 #include "actors/raft/feature_check.h"
@@ -153,6 +154,24 @@ std::string OfflineDirectory::set_aside(std::string_view directory, std::string*
     if (reply.error() != 0) return describe_failure(call.request, reply);
     *name = std::move(free);
     return "";
+}
+
+std::string OfflineDirectory::set_replicas_aside(const std::string& founding) {
+    DiskCall look;
+    look.make_directory(kGroupMarksDirectory);
+    look.list(kGroupMarksDirectory);
+    Payload nothing;
+    const pb::DiskReply listed = files_->execute(look.request, Payload(), &nothing);
+    if (listed.error() != 0) return describe_failure(look.request, listed);
+    DiskCall call;
+    call.replace(str_cat(kGroupMarksDirectory, "/", kRecoveredMark), Payload(std::string("1")));
+    for (const pb::DiskFile& file : listed.files()) {
+        const std::optional<GroupMark> mark = GroupMark::parse(file.name());
+        if (!mark || mark->founding || mark->since == 0) continue;
+        call.rename(mark->path(), GroupMark{mark->group, mark->since, founding}.path());
+    }
+    const pb::DiskReply reply = files_->execute(call.request, call.payload, &nothing);
+    return reply.error() == 0 ? "" : describe_failure(call.request, reply);
 }
 
 }  // namespace sandstore

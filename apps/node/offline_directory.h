@@ -32,6 +32,9 @@ class OfflineDirectory {
     [[nodiscard]] std::string write_identity(const pb::Identity& identity);
     // Renames a directory in it, which need not be there; *name is what it is called then, empty when there was none.
     [[nodiscard]] std::string set_aside(std::string_view directory, std::string* name);
+    // Renames the markers of all table replicas, so that the node neither starts nor deletes a replica before it has
+    // compared it with the recovered root log (actors/groups/group_marks.h). `founding` is the incarnation that ends.
+    [[nodiscard]] std::string set_replicas_aside(const std::string& founding);
 
  private:
     std::string path_;

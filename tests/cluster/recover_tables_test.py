@@ -2,6 +2,7 @@
 import json
 import os
 import re
+import shutil
 
 import harness
 from harness import SANDSTORE, ClusterTest, run, wait_until
@@ -103,6 +104,57 @@ class RecoverTables(ClusterTest):
         self.assertEqual(done.returncode, 0, done.stderr.decode())
         self.assertEqual(self.kv(cluster, "get", "colour"), "green\n")
         self.assertEqual(self.recover(cluster), {})
+
+    def test_ranges_and_tables_from_after_the_end_of_the_log_are_adopted(self):
+        cluster = self.cluster(**{"range-rows": 8, "repair-delay": "5m"}).start()
+        cluster.await_leader()
+        cluster.await_feature_level(6)
+        keys = [f"key-{i:02}" for i in range(10)]
+        self.kv(cluster, "put", "--table=split", keys[0], "x")
+        cluster.await_caught_up()
+        _, newer, older = cluster.nodes
+        older.kill()
+        for key in keys[1:]:
+            self.kv(cluster, "put", "--table=split", key, "x")
+        wait_until("the table is split", lambda: cluster.sandstore("cluster", "groups").stdout.count(b"split") == 2)
+        self.kv(cluster, "put", "--table=split", keys[-1], "x")
+        for table in ("created", "taken"):
+            self.kv(cluster, "put", f"--table={table}", "colour", "green")
+        for node in cluster.nodes:
+            node.kill()
+
+        founding = re.search(r"--founding=(\S+)", self.offline(older, "--force")).group(1)
+        self.offline(newer, "--force", f"--founding={founding}")
+        older.start()
+        newer.start()
+        done = cluster.sandstore("cluster", "add", newer.node_id, newer.address, f"--servers={older.address}")
+        self.assertEqual(done.returncode, 0, done.stderr.decode())
+        self.kv(cluster, "put", "--table=taken", "colour", "red")  # Must not get the id of a surviving range.
+        self.assertIn("would adopt", self.recover(cluster)["created"]["adoption"])
+        self.assertNotIn("created", self.groups(cluster))
+
+        self.recover(cluster, "--force")
+        self.assertEqual(self.kv(cluster, "list", "--table=split", "--keys-only").split(), keys)
+        for table, colour in (("created", "green"), ("taken", "red"), ("taken.recovered", "green")):
+            self.assertEqual(self.kv(cluster, "get", f"--table={table}", "colour"), f"{colour}\n")
+        self.assertEqual(self.recover(cluster, "--force"), {})
+
+    def test_a_table_is_found_dead_although_its_nodes_are_up(self):
+        cluster = self.cluster(size=5).start()
+        cluster.await_leader()
+        cluster.await_feature_level(6)
+        self.kv(cluster, "put", "colour", "green")
+        survivor, *emptied = [cluster.node(name) for name in sorted(self.groups(cluster)["default"])]
+        emptied[0].kill()
+        self.kv(cluster, "put", "colour", "green")  # Now the survivor is sure to have it.
+        emptied[1].kill()
+        cluster.await_leader()
+        for node in emptied:
+            shutil.rmtree(node.data_dir)
+            node.start()
+        wait_until("all nodes respond", lambda: self.recover(cluster).get("default", {}).get("silent") == "")
+        self.assertEqual(self.recover(cluster, "--force")["default"]["goes_on_with"], survivor.node_id)
+        self.assertEqual(self.kv(cluster, "get", "colour"), "green\n")
 
 
 if __name__ == "__main__":

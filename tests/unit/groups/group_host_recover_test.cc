@@ -1,5 +1,6 @@
 // GroupHost: groups that lost their majority, and were recovered on one node.
 #include "group_host_fixture.h"
+#include "runtime/text.h"
 
 namespace sandstore {
 namespace {
@@ -102,6 +103,77 @@ TEST_F(GroupRecoverTest, what_is_left_of_another_group_with_the_same_number_goes
     expect_removal();
     EXPECT_EQ(disk(), "write groups/3-30");
     EXPECT_EQ(kit_.take(Body::kStartRaft)->start_raft().founding(), "group-3-30");
+}
+
+TEST_F(GroupRecoverTest, a_marker_holds_the_latest_record_of_its_group) {
+    run_before();
+    pb::Group changed = group(3, 20, {"node-1", "node-2", "node-3"});
+    changed.set_epoch(30);
+    changed.mutable_range()->set_to("k");
+    tell(30, {changed});
+    const Message write = kit_.take(Body::kDiskRequest);
+    EXPECT_EQ(write->disk_request().operations(0).replace().file(), "groups/3-20");
+    EXPECT_EQ(write.payload.to_string(), changed.SerializeAsString());
+}
+
+// `cluster recover` continued from a root log that ends at entry 40.
+class SetAsideTest : public GroupRecoverTest {
+ protected:
+    void start_with(const pb::Group& record) {
+        disk({str_cat(record.id(), "-", record.replicas(0).since(), "@old"), "recovered"});
+        const std::string bytes = record.SerializeAsString();
+        pb::DiskReply read;
+        read.add_read_lengths(bytes.size());
+        kit_.answer(kit_.take(Body::kDiskRequest), message_of(std::move(read), Payload(std::string(bytes))));
+        pb::RoleChanged role;
+        role.set_leader_id("node-2");
+        kit_.deliver(message_of(std::move(role)), {pb::ACTOR_RAFT});
+        pb::RaftStatus status;
+        status.set_role(pb::RoleChanged::LEADER);
+        status.mutable_configuration()->set_founding("new");
+        status.mutable_configuration()->add_recovered("old");
+        status.mutable_configuration()->add_recovered_indexes(40);
+        kit_.answer(kit_.take_to(Body::kRaftStatusRequest, "node-2"), message_of(std::move(status)));
+    }
+    pb::MutationResult release(const std::vector<uint32_t>& groups, uint64_t index) {
+        pb::Mutation mutation;
+        pb::SetAsideRequest& request = *mutation.mutable_recover_group()->mutable_set_aside();
+        request.mutable_release()->Add(groups.begin(), groups.end());
+        request.set_release_index(index);
+        return kit_.take_answer(kit_.request(message_of(std::move(mutation)), {pb::ACTOR_BALANCER}))->mutation_result();
+    }
+};
+
+TEST_F(SetAsideTest, a_replica_that_the_log_does_not_know_is_kept_until_it_is_adopted) {
+    start_with(group(4, 50, {"node-1"}));
+    tell(20, {group(3, 20, {"node-2"})});
+    kit_.expect_nothing();
+    EXPECT_EQ(release({}, 0).recovery().set_aside(0).group().created(), 50u);
+    EXPECT_EQ(release({4}, 45).status().code(), pb::STATUS_EBUSY) << "it would be deleted";
+    pb::Group adopted = group(4, 50, {"node-1"}, 45);
+    tell(45, {adopted});
+    kit_.expect_nothing();
+    EXPECT_EQ(release({4}, 45).recovery().set_aside_size(), 0);
+    EXPECT_EQ(disk(), "remove groups/4-50@old");
+    confirm({adopted});
+    EXPECT_TRUE(kit_.take(Body::kStartRaft)->start_raft().join());
+    EXPECT_FALSE(kit_.has(Body::kCloseGroupLog));
+}
+
+TEST_F(SetAsideTest, a_replica_does_not_run_under_an_older_record) {
+    pb::Group split = group(3, 20, {"node-1"});
+    split.set_epoch(50);
+    start_with(split);
+    tell(20, {group(3, 20, {"node-1"})});
+    kit_.advance(2 * GroupHost::kOldWordUs);
+    kit_.expect_nothing();
+}
+
+TEST_F(SetAsideTest, a_replica_that_the_log_knows_resumes_and_never_founds_its_group_again) {
+    start_with(group(3, 20, {"node-1"}));
+    EXPECT_EQ(disk(), "remove groups/3-20@old");
+    tell_and_confirm(20, {group(3, 20, {"node-1"})});
+    EXPECT_EQ(kit_.take(Body::kStartRaft)->start_raft().bootstrap_voters_size(), 0);
 }
 
 }  // namespace

@@ -50,6 +50,13 @@ TEST(GroupSurvivor, is_none_where_a_majority_answers_or_nobody_has_anything) {
     EXPECT_EQ(choose(forgetful), "a");
 }
 
+// A replica that has just restarted does not know yet what is committed.
+TEST(GroupSurvivor, is_not_a_founder_on_an_empty_disk) {
+    Answers answers = {{"a", status_of(1, 1, {"a", "b", "c"})}, {"b", status_of(0, 7, {"a", "b", "c"})}};
+    answers["a"].set_forgot(true);
+    EXPECT_EQ(choose(answers), "b");
+}
+
 TEST(GroupSurvivor, is_none_of_a_life_that_is_over) {
     pb::Group group;
     group.set_id(7);

@@ -56,6 +56,8 @@ TEST_F(Recover, the_survivor_votes_alone_and_keeps_all_that_its_log_holds) {
     EXPECT_EQ(alone.storage_of(survivor), std::hash<std::string>()(survivor));
     EXPECT_EQ(alone.message().founding(), "founding-2");
     EXPECT_EQ(alone.message().recovered(0), "founding-1");
+    ASSERT_EQ(alone.message().recovered_indexes_size(), 1);
+    EXPECT_EQ(alone.message().recovered_indexes(0), held);
     EXPECT_TRUE(cluster.propose(survivor, "written alone"));
     EXPECT_TRUE(all_committed(survivor));
 }

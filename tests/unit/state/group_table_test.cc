@@ -132,5 +132,54 @@ TEST_F(GroupTableTest, ranges_of_a_table_that_was_recovered_are_not_merged) {
     EXPECT_EQ(merge(3, 2), pb::STATUS_INVALID_ARGUMENT);
 }
 
+TEST_F(GroupTableTest, ids_continue_far_behind_those_of_the_lost_log_from_level_10_on) {
+    pb::RaftConfiguration root;
+    root.set_feature_level(GroupTable::kAdoptionLevel);
+    EXPECT_EQ(GroupTable::id_min(root), 0u);
+    root.add_recovered("founding-1");
+    pb::MakeTable make;
+    make.add_replicas()->set_id("n1");
+    make.set_id_min(GroupTable::id_min(root));
+    pb::MutationResult result;
+    for (const char* name : {"u", "v"}) {
+        make.set_name(name);
+        ASSERT_TRUE(table_.make_table(make, ++index_, &result).ok());
+    }
+    EXPECT_EQ(result.groups(0).id(), GroupTable::kIdsPerIncarnation);
+    EXPECT_EQ(result.groups(1).id(), GroupTable::kIdsPerIncarnation + 1);
+    root.set_feature_level(GroupTable::kAdoptionLevel - 1);
+    EXPECT_EQ(GroupTable::id_min(root), 0u);
+}
+
+TEST_F(GroupTableTest, an_adoption_that_is_stale_invalid_or_leaves_keys_uncovered_changes_nothing) {
+    pb::AdoptRanges good;
+    good.set_table("t");
+    good.set_epoch(group(2).epoch());
+    *good.add_groups() = group(2);
+    *good.add_groups() = group(2);
+    good.mutable_groups(0)->mutable_range()->set_to("s");
+    good.mutable_groups(1)->mutable_range()->set_from("s");
+    good.mutable_groups(1)->set_id(9);
+    std::vector<pb::AdoptRanges> bad(8, good);
+    bad[0].set_epoch(1);
+    bad[1].mutable_groups(0)->mutable_range()->set_to("r");
+    bad[2].mutable_groups(1)->mutable_range()->set_to("x");
+    bad[3].mutable_groups(1)->clear_founders();
+    bad[4].mutable_groups(1)->set_parent(9);
+    bad[5].mutable_groups(1)->set_joins(1);
+    bad[6].mutable_groups(1)->set_recovered_at(1000);
+    bad[7].set_table("another");
+    bad[7].set_epoch(0);
+    const uint64_t before = table_.hash();
+    pb::MutationResult result;
+    for (const pb::AdoptRanges& request : bad) {
+        EXPECT_FALSE(table_.adopt(request, ++index_, kNow, &result).ok()) << request.ShortDebugString();
+        EXPECT_EQ(table_.hash(), before);
+    }
+    EXPECT_TRUE(table_.adopt(good, ++index_, kNow, &result).ok());
+    EXPECT_EQ(group(9).range().from(), "s");
+    EXPECT_EQ(table_.next_id(), 10u);
+}
+
 }  // namespace
 }  // namespace sandstore
