@@ -19,7 +19,9 @@
 //       7   Identities, and mutations that name their caller, whose rights decide.
 //       8   Buckets: tables whose rows are objects.
 //       9   Lifecycle deletes an object only while it has the tags that made it due.
-//      10   A delete with If-Match is refused when there is no such object.
+//      10   A delete with If-Match is refused when there is no such object. Commands carry the leader's memory
+//           limits. Ranges from a lost root log are adopted. RemoveTree keeps empty directories in the trash. Hosts get
+//           changes to groups instead of whole lists. Tickets and new secrets use the normalized cluster key.
 //
 // Table groups follow the root group's level (actors/groups/group_host_levels.cc).
 //
