@@ -200,7 +200,7 @@ bool GroupHost::is_settled(uint32_t group) const {
 void GroupHost::tidy(Context& context) {
     while (!leftovers_.empty()) {
         const uint32_t group = leftovers_.extract(leftovers_.begin()).value();
-        if (marks_.contains(group)) continue;
+        if (marks_.contains(group) || set_aside_.replicas.contains(group)) continue;
         DiskCall removal;
         remove_directories_of(group, &removal);
         return ask_disk(Step::kTidy, group, std::move(removal), context);

@@ -125,6 +125,7 @@ void GroupHost::judge_inherited(const pb::RaftConfiguration& root, Context& cont
             set_aside_.released[id] = replica.mark.since;
             continue;
         }
+        watch_.set_aside(id);
         context.warn(
             "Replica set aside because the recovered root log does not know it; run `sandstore cluster recover-tables`",
             {{"group", id}, {"table", replica.record.name()}});

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/groups/replica_watch.h"
 #include "actors/groups/table_label.h"
 #include "runtime/replica_condition.h"
 #include "runtime/text.h"
@@ -95,7 +96,7 @@ class GroupsJudge {
         if (!line.has_replicas()) {
             // An earlier release does not report on its replicas.
             if (replica.phase() == pb::GroupReplica::COMES) judged.trouble = condition_text(pb::REPLICA_NO_VOTE);
-        } else if (line.replicas().known_index() < replica.since()) {
+        } else if (line.replicas().known_index() < assigned_at(group, replica)) {
             judged.trouble = condition_text(pb::REPLICA_STARTING);
             judged.is_transient = line.replicas().settled() && replica.since() == group.created();
         } else if (unsound != node->second.unsound.end()) {

@@ -20,6 +20,7 @@ void ReplicaWatch::forget(uint32_t group) {
 }
 
 void ReplicaWatch::on_state(uint32_t group, const pb::ReplicaState& state, uint64_t now_us) {
+    set_aside_.erase(group);
     if (state.disk_full()) {
         disk_full_.insert(group);
     } else {
@@ -43,7 +44,7 @@ const pb::GroupReplica* ReplicaWatch::own_replica(const pb::Group& group) const 
 void ReplicaWatch::on_assignments(const google::protobuf::RepeatedPtrField<pb::Group>& groups) {
     uint64_t index = 0;
     for (const pb::Group& group : groups) {
-        if (const pb::GroupReplica* own = own_replica(group)) index = std::max(index, own->since());
+        if (const pb::GroupReplica* own = own_replica(group)) index = std::max(index, assigned_at(group, *own));
     }
     assigned_index_ = index;
 }
@@ -51,9 +52,9 @@ void ReplicaWatch::on_assignments(const google::protobuf::RepeatedPtrField<pb::G
 // Replicas that are created or moved while the node runs do not take it out of a load balancer.
 bool ReplicaWatch::delays_readiness(const pb::Group& group, const Unsound& replica, uint64_t now_us) const {
     const pb::GroupReplica& own = *own_replica(group);
-    if (own.phase() != pb::GroupReplica::STAYS) return false;
+    if (own.phase() != pb::GroupReplica::STAYS || set_aside_.contains(group.id())) return false;
     if (replica.condition == pb::REPLICA_LOST) return true;
-    if (settled_ || own.since() > assigned_index_.value_or(UINT64_MAX)) return false;
+    if (settled_ || assigned_at(group, own) > assigned_index_.value_or(UINT64_MAX)) return false;
     return replica.condition != pb::REPLICA_LEADERLESS || now_us - replica.since_us < kLeaderPatienceUs;
 }
 

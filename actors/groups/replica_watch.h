@@ -2,6 +2,7 @@
 // A plain object of the GroupHost. Its size and cost grow only with the number of replicas in trouble.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -14,6 +15,11 @@
 #include "messages/groups.pb.h"
 
 namespace sandstore {
+
+// The root log's entry from which a node knows of the replica. An adopted group keeps entries of a lost, longer log.
+inline uint64_t assigned_at(const pb::Group& group, const pb::GroupReplica& replica) {
+    return std::min(replica.since(), group.epoch());
+}
 
 class ReplicaWatch {
  public:
@@ -32,6 +38,8 @@ class ReplicaWatch {
     void expect(uint32_t group, uint64_t now_us);
     // The replica is no longer assigned to the node.
     void forget(uint32_t group);
+    // The replica is intact, but waits for `cluster recover-tables`. That does not keep the node from serving others.
+    void set_aside(uint32_t group) { set_aside_.insert(group); }
     void on_state(uint32_t group, const pb::ReplicaState& state, uint64_t now_us);
 
     // Takes the root leader's list of all groups, read once after the start. Until then the node cannot know whether
@@ -62,6 +70,7 @@ class ReplicaWatch {
     std::string node_;
     std::map<uint32_t, Unsound> unsound_;
     std::set<uint32_t> disk_full_;
+    std::set<uint32_t> set_aside_;
     std::optional<uint64_t> assigned_index_;  // The last entry that gave this node a replica before it started.
     bool settled_ = false;
     uint32_t woken_last_ = 0;

@@ -39,6 +39,7 @@ class GroupsReportTest : public testing::Test {
         replica->set_node(node);
         replica->set_phase(phase);
         replica->set_since(index_);
+        groups_[id].set_epoch(index_);
         watches_[node].expect(id, now_us_);
     }
     ReplicaWatch::Groups groups_on(const std::string& node) const {
@@ -151,6 +152,16 @@ TEST_F(GroupsReportTest, a_node_that_is_down_counts_for_the_repair_delay_but_nev
     EXPECT_EQ(report().under_replicated().examples(0).why(), "2 of 3 replicas are in sync: a is down");
     members_["b"].is_up = false;
     EXPECT_EQ(report().unavailable().examples(0).why(), "a is down, b is down");
+}
+
+TEST_F(GroupsReportTest, an_adopted_range_counts_although_its_entries_are_from_a_longer_log) {
+    for (pb::GroupReplica& replica : *groups_[kGroup].mutable_replicas()) replica.set_since(index_ + 500);
+    restart("a");
+    watches_["a"].set_aside(kGroup);
+    EXPECT_EQ(not_ready("a"), "");
+    EXPECT_EQ(report().under_replicated().count(), 1U);
+    tell("a", pb::REPLICA_SOUND);
+    EXPECT_EQ(report().under_replicated().count(), 0U);
 }
 
 TEST_F(GroupsReportTest, a_successor_counts_once_it_votes) {
