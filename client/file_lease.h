@@ -19,7 +19,7 @@ class FileLease {
 
     Result<pb::MutationResult> take(pb::LeaseFile request, uint64_t timeout_us);
     void use_without_lease(uint64_t inode) { inode_ = inode; }  // On a cluster of feature level 0, which has none.
-    uint64_t id() const { return id_; }  // 0: none, or there was nothing to lease.
+    uint64_t id() const { return id_; }                         // 0: none, or there was nothing to lease.
     uint64_t inode() const { return inode_; }
     void keep();  // Prolongs it when that is due.
     // Keeps it while the client's loop runs, until `done` gives true or a request must have ended. False: the latter.

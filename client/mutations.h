@@ -74,7 +74,7 @@ class Mutations {
         unsigned renewals = 0;
         bool sent = false;
         bool beyond_level_0 = false;  // It was sent without its operation, for the server to refuse.
-        TimerId timer = 0;  // While it waits for a session.
+        TimerId timer = 0;            // While it waits for a session.
     };
 
     void wait_for_session(uint64_t id, Calls& calls, Context& context);

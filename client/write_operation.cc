@@ -108,7 +108,7 @@ class WriteOperation final : public Operation {
 
     pb::ClientWrite write_;
     const Payload bytes_;
-    bool in_log_ = false;  // The bytes go with the mutation.
+    bool in_log_ = false;         // The bytes go with the mutation.
     bool created_apart_ = false;  // By a mutation of its own, on a cluster of feature level 0.
     std::vector<Piece> pieces_;
     std::vector<pb::AbandonChunks::Chunk> given_back_;  // Places that may hold bytes for nothing.

@@ -267,7 +267,7 @@ class GroupHost final : public Actor {
     uint64_t spread_at_us_ = 0;
     google::protobuf::RepeatedPtrField<pb::GroupsHere::Voters> voters_;  // Of the groups that are wanted.
     bool is_here_stale_ = false;  // running_, led_ or voters_ may differ from told_.
-    std::string told_;                                                   // To the StatusService.
+    std::string told_;            // To the StatusService.
 
     RequestId request_ = 0;  // Under way.
     Step step_ = Step::kLook;

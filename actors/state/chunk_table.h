@@ -170,7 +170,7 @@ class ChunkTable {
     OwnCopies own_copies_;
     Stripes stripes_;
     CowMap<NodeBucket, uint64_t> digests_;  // Derived from the chunks: in neither the hash nor a snapshot.
-    uint64_t coded_bytes_ = 0;  // Both follow from the stripes.
+    uint64_t coded_bytes_ = 0;              // Both follow from the stripes.
     uint64_t parity_bytes_ = 0;
     uint64_t commit_floor_us_ = 0;
     ReplicaLists replica_lists_;

@@ -25,7 +25,7 @@ class TableRestore {
     TableRestore(Client& client, const std::string& name, std::string mark)
         : table_(client, name), mark_(std::move(mark)) {}
 
-    Result<State> state();  // Writes nothing.
+    Result<State> state();                                                 // Writes nothing.
     const std::string& foreign_backup() const { return foreign_backup_; }  // Its ID, after kForeign.
     // Creates and marks the table. Fails with EEXIST if it is in use. Sets `is_new` if the table did not exist.
     ClientStatus begin(bool* is_new);

@@ -22,7 +22,7 @@ struct HttpHead {
     std::string host;
     std::string authorization;
     std::string cookie;
-    std::string csrf_token;   // X-CSRF-Token
+    std::string csrf_token;  // X-CSRF-Token
     // If-Match, If-None-Match, If-Modified-Since or If-Unmodified-Since is present, even if empty.
     bool is_conditional = false;
     bool has_origin = false;  // A browser has sent it.

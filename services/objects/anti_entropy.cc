@@ -9,7 +9,7 @@ namespace {
 
 constexpr uint64_t kEveryUs = 3'600'000'000;
 constexpr uint64_t kAgainUs = 60'000'000;
-constexpr int kPiecesMax = 512;  // Of two replicas in one comparison.
+constexpr int kPiecesMax = 512;          // Of two replicas in one comparison.
 constexpr size_t kDamagedKeysMax = 100;  // Of one replica; then the rest of its rows is not rehashed.
 
 // Linearizable, and answered by that node's own replica.

@@ -36,8 +36,8 @@ struct Comparison {
     uint64_t undecided = 0;               // Pieces that kept changing or have moved, and replicas that did not answer.
     std::vector<Difference> differences;  // One for each two replicas that have any.
     std::map<std::string, std::set<std::string>> damaged;  // By node: some keys of rows that are corrupt in memory.
-    uint64_t given_up = 0;                // Replicas.
-    uint64_t ended_us = 0;                // By the wall clock.
+    uint64_t given_up = 0;                                 // Replicas.
+    uint64_t ended_us = 0;                                 // By the wall clock.
 };
 
 // Adds to `found`. `keys` are within the group's range. Throws when a replica does not answer. Each replica
