@@ -56,6 +56,13 @@ class LintTest(unittest.TestCase):
         self.exempt("runtime/new.h")
         self.lint(0)
 
+    def test_files_of_one_run_may_share_local_names_and_keep_their_line_numbers(self):
+        for name in ("apps/first.cc", "runtime/second.cc"):
+            self.write(name, "#include <cstddef>\nstatic const size_t kLocal = 1;\n")
+        self.lint(0)
+        self.write("runtime/second.cc", "#include <cstddef>\n" + NULL_AS_ZERO)
+        self.assertRegex(self.lint(1), r"runtime/second\.cc:3:.*modernize-use-nullptr")
+
     def test_fault_in_new_file_fails(self):
         for name, content, finding in FAULTS:
             with self.subTest(name):
