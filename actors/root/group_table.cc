@@ -186,7 +186,7 @@ Outcome GroupTable::recover(const pb::RecoverGroup& request, uint64_t index, pb:
     return {};
 }
 
-// --- Adopting groups from the lost part of a root log -----------------------------------------------------------------
+// --- Adopting groups from the lost part of a root log ----------------------------------------------------------------
 
 namespace {
 

@@ -37,6 +37,7 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kRecoveryPauseUs = 200'000;
+constexpr uint64_t kDryRunWaitUs = 10'000'000;  // For nodes that are starting their replicas.
 constexpr uint32_t kBlobDirectoryMode = 0700;
 
 const CommandSpec& recover_tables_spec() {
@@ -125,8 +126,10 @@ class TableRecovery {
         }
         std::erase_if(open, [this](const std::string& name) { return offline_.contains(name); });
         for (renew_deadline(); !open.empty(); client_.run_until([] { return false; }, kRecoveryPauseUs)) {
+            const bool was_late = is_late();  // Then this round reports what it would otherwise wait for.
             if (problem = check_tables(&open); !problem.empty()) return problem;
-            if (!FLAGS_force_tables || open.empty() || is_late()) break;
+            if (open.empty()) break;
+            if (was_late && is_late()) return str_cat("timeout: not finished with ", joined_names(open), "; try again");
         }
         return "";
     }
@@ -135,7 +138,9 @@ class TableRecovery {
 
  private:
     void renew_deadline() {
-        deadline_ = std::chrono::steady_clock::now() + std::chrono::microseconds(client_.options().timeout_us);
+        const uint64_t wait_us =
+            std::min(client_.options().timeout_us, FLAGS_force_tables ? UINT64_MAX : kDryRunWaitUs);
+        deadline_ = std::chrono::steady_clock::now() + std::chrono::microseconds(wait_us);
     }
     bool is_late() const { return std::chrono::steady_clock::now() >= deadline_; }
 
@@ -348,7 +353,7 @@ class TableRecovery {
         const std::string& name = groups.front().name();
         if (!coverage.repair.groups().empty()) return repair(coverage, name);
         for (const RangeCoverage::Gap& gap : coverage.gaps) {
-            if (!is_done && FLAGS_force_tables) break;  // A range that is still recovering may hold these keys.
+            if (!is_done) break;  // A range that is still recovering may hold these keys.
             RangeOutcome& outcome = outcome_of(gap.group, name);
             str_append(&outcome.problem, outcome.problem.empty() ? "" : "; ", "no surviving replica holds ",
                        words_for(gap.keys),
@@ -368,7 +373,7 @@ class TableRecovery {
             return is_over;
         }
         // A split or an adoption that is in progress has no majority for a moment.
-        if (FLAGS_force_tables && !report.starting().empty() && !is_late()) return false;
+        if (!report.starting().empty() && !is_late()) return false;
         RangeOutcome& outcome = outcome_of(group.id(), group.name());
         outcome.is_dead = true;
         outcome.silent = joined_names(report.silent());

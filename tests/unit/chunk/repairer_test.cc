@@ -1,4 +1,5 @@
 #include "actors/chunk/repairer.h"
+#include "actors/log/record.h"
 
 #include <gtest/gtest.h>
 
