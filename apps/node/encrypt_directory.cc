@@ -25,6 +25,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::string_view kGroupsDirectory = "groups";
+constexpr std::string_view kTableSnapshotsPrefix = "group-";
 constexpr std::string_view kTemporaryName = ".tmp-encrypted";  // As all that nobody lists.
 constexpr uint64_t kPieceBytes = 1 << 20;
 constexpr uint64_t kSayEveryUs = 10'000'000;
@@ -114,8 +115,8 @@ std::vector<fs::path> files_of_node(const fs::path& directory) {
     for (const auto& entry : fs::directory_iterator(directory)) {
         const std::string name = entry.path().filename();
         if (entry.is_regular_file() && name.ends_with(".json") && name != kDiskKeysName) files.push_back(entry.path());
-        const bool is_ours =
-            name == kLogDirectory || name == kSnapshotDirectory || name == kChunkDirectory || name == kGroupsDirectory;
+        const bool is_ours = name == kLogDirectory || name == kSnapshotDirectory || name == kChunkDirectory ||
+                             name == kGroupsDirectory || name.starts_with(kTableSnapshotsPrefix);
         if (!is_ours || !entry.is_directory()) continue;
         for (const auto& inner : fs::recursive_directory_iterator(entry.path())) {
             const bool is_left_over = inner.path().filename().string().starts_with(".tmp-");

@@ -1,4 +1,5 @@
 """Encryption at rest, with real nodes: nothing readable on their disks, kill -9, lost and changed keys."""
+import glob
 import os
 import pathlib
 import signal
@@ -189,6 +190,22 @@ class Encryption(ClusterTest):
         cluster.put("/later", SECRET * 20)
         self.assertEqual(self.files_with(cluster, SECRET), [])
         self.assertEqual(self.files_with(cluster, b"a-name-that-tells"), [])
+
+    def test_table_snapshots_are_encrypted_when_it_is_turned_on(self):
+        cluster = self.cluster(size=1, **{"range-rows": "2"}).start()
+        node = cluster.nodes[0]
+        wait_until("it is ready", node.ready)
+        value = SECRET.decode()
+        for number in range(4):
+            self.assertEqual(cluster.sandstore("kv", "put", f"key-{number}", value).returncode, 0)
+        wait_until("the split has written a snapshot", lambda: glob.glob(f"{node.data_dir}/group-*/snapshots/*"))
+        self.assertEqual(node.terminate()[0], 0)
+        node.flags["encryption-key-file"] = self.write_key(cluster, "first", "0123456789abcdef0123456789abcdef")
+        node.start()
+        wait_until("it is ready", node.ready)
+        self.assertEqual(cluster.sandstore("kv", "get", "key-0").stdout.strip().decode(), value)
+        self.assertEqual(node.terminate()[0], 0)
+        self.assertEqual(self.files_with(cluster, SECRET), [])
 
 
 if __name__ == "__main__":
