@@ -115,6 +115,7 @@ std::string ClusterOperator::look_with_leader() {
             const pb::NodeStatus* line = best_informed(status_);
             if (line != nullptr && !status_.leader_id().empty() && line->id() == status_.leader_id()) return "";
             problem = "no leader; check with `sandstore status` that a majority of the voters are up";
+            calls_.use_next_server();  // This one may be partitioned, or not a member yet.
         }
         last_problem_ = problem;
         if (time_is_over()) return problem;

@@ -38,6 +38,7 @@ class NodeCalls {
     };
     std::vector<Message> ask_all(std::vector<Question> questions, uint64_t timeout_us);
     const std::string& server() const { return servers_[current_]; }
+    void use_next_server() { current_ = (current_ + 1) % servers_.size(); }
     // More nodes that may be asked, as found in a status.
     void learn(const pb::ClusterStatus& status);
 

@@ -104,6 +104,13 @@ class Scaling(ClusterTest):
         self.assertEqual(self.configuration(cluster)[0], voters, "who belongs is in the log, not in --peers")
         cluster.put("/after", b"restarted")
 
+    def test_a_server_that_knows_no_leader_is_not_the_only_one_asked(self):
+        cluster = self.cluster(size=1).start()
+        wait_until("it is ready", cluster.nodes[0].ready)
+        leaderless = self.cluster(size=2).nodes[0].start()
+        wait_until("it responds", leaderless.status)
+        self.change(cluster, "raise-features", f"--servers={leaderless.address},{cluster.servers()}", "--timeout=20s")
+
     def test_a_node_is_replaced_in_one_change(self):
         cluster = self.cluster().start()
         old = cluster.await_leader()
