@@ -5,6 +5,7 @@ import re
 
 from s3_kit import S3, S3Test, blobs_of, start_with_s3, wait_until, xml
 
+# isort: split
 import harness
 
 LIFECYCLE = xml(LifecycleConfiguration={"Rule": {"ID": "Enabled", "Status": "Enabled", "Filter": {"Prefix": "tmp/"},

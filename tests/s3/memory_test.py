@@ -8,6 +8,7 @@ import unittest
 
 from s3_kit import MIB, S3, S3Test, b64, blobs_of, start_with_s3, wait_until
 
+# isort: split
 import harness
 
 VALUE = "v" * 100_000
