@@ -38,7 +38,8 @@ ClientStatus TableExport::run(const Sink& sink, const Rewind& rewind, const std:
         if (!groups.ok()) return groups.status();
         const auto group = std::ranges::find_if(*groups, [this](const pb::Group& each) {
             const pb::KeyRange& range = each.range();
-            return each.name() == table_ && from_ >= range.from() && (range.to().empty() || from_ < range.to());
+            return each.name() == table_ && each.gone_at_us() == 0 && from_ >= range.from() &&
+                   (range.to().empty() || from_ < range.to());
         });
         if (group == groups->end()) return ClientStatus(pb::STATUS_ENOENT, "the table no longer exists");
         has_header_ = has_all_ = false;

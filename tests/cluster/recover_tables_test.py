@@ -111,6 +111,7 @@ class RecoverTables(ClusterTest):
         cluster.await_feature_level(6)
         keys = [f"key-{i:02}" for i in range(10)]
         self.kv(cluster, "put", "--table=split", keys[0], "x")
+        self.kv(cluster, "put", "--table=recreated", "colour", "red")
         cluster.await_caught_up()
         _, newer, older = cluster.nodes
         older.kill()
@@ -118,7 +119,8 @@ class RecoverTables(ClusterTest):
             self.kv(cluster, "put", "--table=split", key, "x")
         wait_until("the table is split", lambda: cluster.sandstore("cluster", "groups").stdout.count(b"split") == 2)
         self.kv(cluster, "put", "--table=split", keys[-1], "x")
-        for table in ("created", "taken"):
+        self.kv(cluster, "drop", "recreated")
+        for table in ("created", "taken", "recreated"):
             self.kv(cluster, "put", f"--table={table}", "colour", "green")
         for node in cluster.nodes:
             node.kill()
@@ -135,9 +137,13 @@ class RecoverTables(ClusterTest):
 
         self.recover(cluster, "--force")
         self.assertEqual(self.kv(cluster, "list", "--table=split", "--keys-only").split(), keys)
-        for table, colour in (("created", "green"), ("taken", "red"), ("taken.recovered", "green")):
+        for table, colour in (("created", "green"), ("taken", "red"), ("taken.recovered", "green"),
+                              ("recreated", "green")):
             self.assertEqual(self.kv(cluster, "get", f"--table={table}", "colour"), f"{colour}\n")
         self.assertEqual(self.recover(cluster, "--force"), {})
+        wait_until("every range has both nodes", lambda: older.get("/health")[0] == 200 and newer.ready())
+        backup = cluster.sandstore("backup", "create", f"{cluster.folder}/backup")
+        self.assertEqual(backup.returncode, 0, backup.stderr.decode())
 
     def test_a_table_is_found_dead_although_its_nodes_are_up(self):
         cluster = self.cluster(size=5).start()
