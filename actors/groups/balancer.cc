@@ -100,6 +100,7 @@ void Balancer::on_role_changed(const pb::RoleChanged& role, Context& context) {
     request_ = 0;
     step_ = Step::kIdle;
     put_off_us_.clear();
+    leaderless_.clear();
     splits_.clear();
     merges_.forget();
     moved_.clear();
@@ -176,7 +177,11 @@ void Balancer::go_on(Context& context) {
     size_t moving = 0;
     for (const uint32_t id : moving_) {
         const pb::Group& group = groups_.at(id);
-        ++moving;
+        // A move that cannot proceed does not take the place of one that can.
+        const bool has_successors = std::ranges::all_of(group.replicas(), [this](const pb::GroupReplica& replica) {
+            return replica.phase() != pb::GroupReplica::COMES || up_.contains(replica.node());
+        });
+        if (has_successors && !leaderless_.contains(id)) ++moving;
         const auto until_us = put_off_us_.find(id);
         if (until_us != put_off_us_.end() && until_us->second > context.now_us()) continue;
         group_ = id;
@@ -195,11 +200,11 @@ void Balancer::go_on(Context& context) {
         return ask_for_leader(group->second, "", context);
     }
     if (begin_merge(context)) return;
-    go_on_soon(moving > 0 ? kRetryUs : kRestUs, context);
+    go_on_soon(moving_.empty() ? kRestUs : kRetryUs, context);
     // Who has just begun to lead has yet to hear from most of the others.
     if (moving >= kMovesAtOnce || context.now_us() - leads_since_us_ < kClusterSettlesUs) return;
-    std::optional<GroupMove> move = plan_move(context);
-    if (!move || put_off_us_[move->change.id()] > context.now_us()) return;
+    std::optional<GroupMove> move = context.now_us() < plan_after_us_ ? std::nullopt : plan_move(context);
+    if (!move) return;
     why_ = std::move(move->why);
     change(std::move(move->change), context);
 }
@@ -211,7 +216,10 @@ void Balancer::ask_for_leader(const pb::Group& group, const std::string& node, C
         const bool is_new = !asked_.contains(replica.node()) && up_.contains(replica.node());
         if (next.empty() && is_new) next = replica.node();
     }
-    if (next.empty()) return put_off("the group's leader is unknown", context);
+    if (next.empty()) {
+        if (moving_.contains(group.id())) leaderless_.insert(group.id());
+        return put_off("the group's leader is unknown", context);
+    }
     asked_.insert(next);
     asked_last_ = next;
     ask(Step::kLeader, raft_of(next, group.id()), message_of(pb::RaftStatusRequest()), context);
@@ -221,6 +229,7 @@ void Balancer::on_raft_status(const pb::RaftStatus& status, Context& context) {
     const auto group = groups_.find(group_);
     if (group == groups_.end()) return go_on_soon(0, context);
     if (status.role() != pb::RoleChanged::LEADER) return ask_for_leader(group->second, status.leader_id(), context);
+    leaderless_.erase(group_);
     if (splits_now_) return split(group->second, status, context);
     if (merge_) return merge(group->second, status, context);
     bring_to(group->second, status, context);
@@ -360,7 +369,9 @@ void Balancer::on_recorded(const pb::Status& status, Context& context) {
 void Balancer::put_off(std::string_view why, Context& context) {
     why_.clear();
     context.debug("Group move postponed", {{"group", group_}, {"reason", why}});
-    put_off_us_[group_] = context.now_us() + kRetryUs;
+    const size_t others = leaderless_.contains(group_) ? leaderless_.size() - 1 : 0;
+    put_off_us_[group_] = context.now_us() + kRetryUs + others * kRetryPerLeaderlessUs;
+    if (step_ == Step::kRecord) plan_after_us_ = context.now_us() + kRetryUs;
     go_on_soon(0, context);
 }
 

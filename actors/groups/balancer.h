@@ -43,6 +43,7 @@ class Balancer final : public Actor {
     static constexpr uint64_t kSoonUs = 100'000;
     static constexpr uint64_t kRestUs = 2'000'000;  // While nothing is on its way; somebody may be away for too long.
     static constexpr uint64_t kRetryUs = 500'000;   // Of a group that could not go on.
+    static constexpr uint64_t kRetryPerLeaderlessUs = 20'000;  // Added, so that many of them leave time for the others.
     static constexpr uint64_t kAskTimeoutUs = 3'000'000;
     static constexpr size_t kMovesAtOnce = 4;                 // More are begun when these are done.
     static constexpr uint64_t kTellEveryUs = 5'000'000;       // Hosts, though nothing has changed.
@@ -133,6 +134,8 @@ class Balancer final : public Actor {
     std::string why_;                          // Its move was begun; empty: it goes on.
     std::set<std::string> asked_;              // Who does not lead it,
     std::string asked_last_;                   // or who does.
+    std::set<uint32_t> leaderless_;            // Moving groups whose leader was not found at the last attempt.
+    uint64_t plan_after_us_ = 0;               // After the root group has refused a change.
     std::map<uint32_t, uint64_t> put_off_us_;  // Groups that cannot go on before.
     std::map<uint32_t, std::string> splits_;   // That are wanted, and where.
     bool splits_now_ = false;                  // This is what the group is being seen to for,

@@ -36,6 +36,7 @@ void Balancer::note_group(const pb::Group& group, Context& context) {
     const uint32_t id = group.id();
     const bool is_new = groups_.insert_or_assign(id, group).second;
     moving_.erase(id);
+    leaderless_.erase(id);
     if (is_moving(group)) moving_.insert(id);
     ranges_.erase(id);
     if (!group.range().from().empty() || !group.range().to().empty()) ranges_.emplace(id, group);
@@ -49,6 +50,7 @@ void Balancer::forget_group(uint32_t id) {
     moving_.erase(id);
     ranges_.erase(id);
     put_off_us_.erase(id);
+    leaderless_.erase(id);
     merges_.forget(id);
 }
 
@@ -60,7 +62,12 @@ std::optional<GroupMove> Balancer::plan_move(Context& context) {
     std::vector<pb::Group> groups;
     groups.reserve(groups_.size());
     for (auto& [id, group] : groups_) groups.push_back(std::move(group));
-    std::optional<GroupMove> move = plan_group_move(groups, nodes);
+    std::erase_if(put_off_us_, [&](const auto& entry) { return entry.second <= context.now_us(); });
+    std::set<uint32_t> blocked = leaderless_;
+    for (const auto& [id, until_us] : put_off_us_) {
+        if (!moving_.contains(id)) blocked.insert(id);  // A move that is put off may need another successor.
+    }
+    std::optional<GroupMove> move = plan_group_move(groups, nodes, blocked);
     auto lent = groups.begin();
     for (auto& [id, group] : groups_) group = std::move(*lent++);
     planned_nodes_ = std::move(nodes);

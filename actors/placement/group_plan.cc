@@ -243,6 +243,20 @@ std::optional<std::pair<Location, Location>> better_exchange(const Locations& vo
     return found;
 }
 
+// Among the voters both before and after a move. A node that is no member any more may still be running.
+bool is_majority_down(const pb::Group& group, const GroupNodes& nodes) {
+    const auto lacks_majority = [&](pb::GroupReplica::Phase without) {
+        int balance = 0;
+        for (const pb::GroupReplica& replica : group.replicas()) {
+            if (replica.phase() == without) continue;
+            const auto node = nodes.find(replica.node());
+            balance += node != nodes.end() && node->second.is_member && !node->second.is_up ? -1 : 1;
+        }
+        return balance <= 0;
+    };
+    return lacks_majority(Phase::COMES) && (!is_moving(group) || lacks_majority(Phase::GOES));
+}
+
 // Once the replicas have come and gone.
 void settle(google::protobuf::RepeatedPtrField<pb::GroupReplica>* replicas) {
     const auto goes = [](const pb::GroupReplica& replica) { return replica.phase() == Phase::GOES; };
@@ -309,15 +323,19 @@ std::string voters_exposure(const std::vector<std::string>& voters, const GroupN
     return str_cat(fact, "; keep three voters that share no zone or rack, or add voters elsewhere");
 }
 
-std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, const GroupNodes& nodes) {
+std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, const GroupNodes& nodes,
+                                         const std::set<uint32_t>& blocked) {
     const Layout layout = layout_of(groups, nodes);
     std::set<uint32_t> splitting;  // Or merging. Both stay where they are.
+    std::set<uint32_t> immovable = blocked;
     for (const pb::Group& group : groups) {
         if (group.begins()) splitting.insert({group.id(), group.parent()});
+        if (is_majority_down(group, nodes)) immovable.insert(group.id());
         if (group.joins() != 0) splitting.insert({group.id(), group.joins()});
     }
     size_t unsettled = 0;
     for (const pb::Group& group : groups) {
+        if (immovable.contains(group.id())) continue;
         unsettled += is_moving(group) || group.joins() != 0 ? 1 : 0;
         if (splitting.contains(group.id()) || is_shedding(group, nodes)) continue;
         if (std::optional<GroupMove> move = mend(group, nodes, layout)) return move;
@@ -325,10 +343,11 @@ std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, c
     if (unsettled < kSpreadMovesMax && (layout.rule.by_zone || layout.rule.by_rack)) {
         for (const pb::Group& group : groups) {
             if (splitting.contains(group.id()) || is_moving(group) || group.gone_at_us() != 0) continue;
+            if (immovable.contains(group.id())) continue;
             if (std::optional<GroupMove> move = spread_out(group, nodes, layout)) return move;
         }
     }
-    return unsettled == 0 ? even_out(groups, nodes, layout) : std::nullopt;
+    return unsettled == 0 && immovable.empty() ? even_out(groups, nodes, layout) : std::nullopt;
 }
 
 std::vector<GroupMove> plan_group_moves(std::vector<pb::Group> groups, const GroupNodes& nodes, size_t moves_max) {

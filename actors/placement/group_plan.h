@@ -63,7 +63,9 @@ struct GroupMove {
     pb::ChangeGroup change;
     std::string why;
 };
-std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, const GroupNodes& nodes);
+// Groups in `blocked`, and those whose majority is down, cannot move. They are left alone and delay no others.
+std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, const GroupNodes& nodes,
+                                         const std::set<uint32_t>& blocked = {});
 
 // One after the other, each planned as if those before it were done, as what is on its way already. At most so many.
 std::vector<GroupMove> plan_group_moves(std::vector<pb::Group> groups, const GroupNodes& nodes, size_t moves_max);

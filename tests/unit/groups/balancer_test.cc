@@ -98,6 +98,28 @@ class BalancerTest : public testing::Test {
     pb::Group group_;
 };
 
+TEST_F(BalancerTest, moves_of_groups_without_a_leader_do_not_stop_the_repair_of_others) {
+    pb::GroupsChanged changed;
+    changed.set_index(30);
+    for (uint32_t id = 1; id <= Balancer::kMovesAtOnce + 1; ++id) {
+        pb::Group& dead = *changed.add_groups();
+        dead.set_id(id);
+        for (const char* node : {"n1", "removed-1", "removed-2", "n4"}) dead.add_replicas()->set_node(node);
+        dead.mutable_replicas(1)->set_phase(pb::GroupReplica::GOES);
+        dead.mutable_replicas(3)->set_phase(pb::GroupReplica::COMES);
+    }
+    group_.mutable_replicas()->RemoveLast();
+    *changed.add_groups() = group_;
+    kit_.deliver(message_of(std::move(changed)), {pb::ACTOR_STATE_MACHINE});
+    for (int step = 0; step < 1000 && !kit_.has(Body::kPropose); ++step) {
+        kit_.advance(10'000);
+        while (const auto asked = kit_.try_take(Body::kRaftStatusRequest)) {
+            kit_.answer(*asked, message_of(pb::RaftStatus()));
+        }
+    }
+    EXPECT_TRUE(proposed().starts_with("n1 n2 "));
+}
+
 TEST_F(BalancerTest, a_replica_moves_step_by_step) {
     leaves("n3");
     kit_.advance(Balancer::kClusterSettlesUs + Balancer::kRestUs);
