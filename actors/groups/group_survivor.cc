@@ -16,7 +16,10 @@ using Nodes = google::protobuf::RepeatedPtrField<std::string>;
 bool is_majority(const Nodes& voters, const std::map<std::string, pb::RaftStatus>& answers) {
     const auto counts = [&](const std::string& voter) {
         const auto answer = answers.find(voter);
-        return answer != answers.end() && !answer->second.forgot();
+        if (answer == answers.end() || answer->second.forgot()) return false;
+        // An older copy of a directory may predate its own promotion, and then cannot tell that its vote is void.
+        const pb::RaftConfiguration& own = answer->second.configuration();
+        return std::ranges::count(own.voters(), voter) + std::ranges::count(own.old_voters(), voter) > 0;
     };
     return 2 * std::ranges::count_if(voters, counts) > voters.size();
 }

@@ -39,6 +39,12 @@ TEST(GroupSurvivor, is_one_that_votes_though_a_learner_has_heard_more) {
     EXPECT_EQ(choose({{"a", status_of(7, 7, {"a", "b", "c"})}, {"d", status_of(8, 8, {"a", "b", "c"})}}), "a");
 }
 
+TEST(GroupSurvivor, is_chosen_although_an_old_copy_of_a_promoted_learner_answers) {
+    Answers answers = {{"a", status_of(19, 19, {"a", "b", "c"})}, {"c", status_of(14, 14, {"a", "b", "d"})}};
+    answers["a"].set_configuration_index(17);
+    EXPECT_EQ(choose(answers), "a");
+}
+
 TEST(GroupSurvivor, is_none_where_a_majority_answers_or_nobody_has_anything) {
     EXPECT_NE(
         choose({{"a", status_of(7, 7, {"a", "b", "c"})}, {"b", status_of(7, 7, {"a", "b", "c"})}}).find("majority"),
