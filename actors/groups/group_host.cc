@@ -1,6 +1,7 @@
 #include "actors/groups/group_host.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <charconv>
 #include <utility>
 
@@ -183,7 +184,8 @@ void GroupHost::go_on(Context& context) {
     if (needs_all_) return confirm(context);
     if (known_index_ == 0 || (comes == nullptr && goes == unsettled_.end() && !waits)) return tidy(context);
     if (!is_confirmed_ && !planted("group-removed-on-old-word")) return confirm(context);
-    if (comes != nullptr) return mark(*comes, context);
+    // On a full disk, removals make the room for new replicas.
+    if (comes != nullptr && !(has_no_space_ && goes != unsettled_.end())) return mark(*comes, context);
     if (goes != unsettled_.end()) remove(*goes, context);
 }
 
@@ -315,6 +317,7 @@ void GroupHost::on_disk_reply(const pb::DiskReply& reply, Context& context) {
         removal.remove(mark_of(group_));
         return ask_disk(Step::kUnmark, group_, std::move(removal), context);
     }
+    if (step_ == Step::kMark) note_space(reply.error() == ENOSPC || reply.error() == EDQUOT, context);
     if (reply.error() != 0) return try_again_later(describe_failure(call_.request, reply), context);
     switch (step_) {
         case Step::kLook:

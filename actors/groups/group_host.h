@@ -171,6 +171,7 @@ class GroupHost final : public Actor {
     bool on_health_message(const Message& message, Context& context);  // False: it is none.
     void on_replica_state(const Message& message, Context& context);
     void on_assignments(const Message& answer, Context& context);
+    void note_space(bool is_full, Context& context);  // Of the marker for `group_`.
     void report_health_soon(uint64_t delay_us, Context& context);
     void report_health(Context& context);
 
@@ -254,6 +255,8 @@ class GroupHost final : public Actor {
 
     ReplicaWatch watch_;
     TimerId health_timer_ = 0;
+    uint64_t health_due_us_ = 0;
+    bool has_no_space_ = false;  // For the last marker of a new replica.
     RequestId assignments_request_ = 0;
     pb::ReplicasHere replicas_;     // As last reported.
     bool awaits_operator_ = false;  // With --rejoin=ask, nothing is rebuilt on a new disk before `cluster rejoin`.

@@ -143,8 +143,21 @@ void GroupHost::on_assignments(const Message& answer, Context& context) {
     report_health(context);
 }
 
+void GroupHost::note_space(bool is_full, Context& context) {
+    has_no_space_ = is_full;
+    if (!is_full || !wanted_.contains(group_)) return;
+    pb::ReplicaState state;
+    state.set_condition(pb::REPLICA_STARTING);
+    state.set_disk_full(true);
+    watch_.on_state(group_, state, context.now_us());
+    report_health_soon(kHealthSoonUs, context);
+}
+
 void GroupHost::report_health_soon(uint64_t delay_us, Context& context) {
-    if (health_timer_ == 0) health_timer_ = context.arm_timer(delay_us, kHealthTimer);
+    if (health_timer_ != 0 && health_due_us_ <= context.now_us() + delay_us) return;
+    context.cancel_timer(health_timer_);
+    health_timer_ = context.arm_timer(delay_us, kHealthTimer);
+    health_due_us_ = context.now_us() + delay_us;
 }
 
 void GroupHost::report_health(Context& context) {

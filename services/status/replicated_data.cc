@@ -118,6 +118,12 @@ std::string last_copies(const LedCluster& cluster, const pb::NodeStatus& node) {
     return "";
 }
 
+// Less than a chunk of the default size fits above the reserve.
+bool is_chunk_store_full(const pb::ChunkStats& stats) {
+    constexpr uint64_t kChunkBytes = uint64_t{8} << 20;
+    return stats.disk_total_bytes() > 0 && stats.disk_free_bytes() < stats.disk_reserve_bytes() + kChunkBytes;
+}
+
 // A new chunk is on a majority of its copies when it is acknowledged: so many nodes must be there that store some.
 std::string no_room_for_copies(const LedCluster& cluster, std::string_view leaving) {
     const pb::NodeStatus& leader = cluster.leader;
@@ -127,14 +133,20 @@ std::string no_room_for_copies(const LedCluster& cluster, std::string_view leavi
     const uint32_t most = std::max(leader.copies(), leader.copies_report().most_copies());
     const size_t copies = std::min<size_t>(most, nodes.size());
     const size_t needed = copies / 2 + 1;
+    std::string full;
     const auto able = [&](const std::string& id) {
         const pb::NodeStatus* node = id == leaving ? nullptr : cluster.find(id);
+        // Full disks must not forbid the restart that adds a disk.
+        if (node != nullptr && leaving.empty() && is_chunk_store_full(node->chunks())) {
+            str_append(&full, full.empty() ? "; no free space on " : ", ", id);
+            return false;
+        }
         return node != nullptr && node->up() && node->chunks().problem().empty();
     };
     const auto count = static_cast<size_t>(std::ranges::count_if(nodes, able));
     if (copies == 0 || count >= needed || planted("quorum-not-needed")) return "";
     return str_cat(leaving.empty() ? "only " : str_cat("without ", leaving, ", only "), count, " of ", nodes.size(),
-                   " nodes could store new file data, and ", needed, needed == 1 ? " is needed" : " are needed");
+                   " nodes could store new file data, and ", needed, needed == 1 ? " is needed" : " are needed", full);
 }
 
 // Without a report, in a cluster that is partly on an earlier release: judged only by which nodes are up.
@@ -254,6 +266,7 @@ class RangeData final : public ReplicatedData {
         const pb::GroupsReport& report = cluster.status.groups();
         const std::string dead = finding_text(report.unavailable(), "has no majority");
         if (dead.empty()) return finding_text(report.refusing_writes(), "refuses writes");
+        if (has_full_log(cluster)) return dead + ". Free some disk space";
         return dead + ". Start the missing nodes, or run `sandstore cluster recover-tables` if their data is lost";
     }
 
@@ -289,6 +302,12 @@ class RangeData final : public ReplicatedData {
     }
 
  private:
+    static bool has_full_log(const LedCluster& cluster) {
+        return std::ranges::any_of(cluster.status.nodes(), [](const pb::NodeStatus& node) {
+            return !node.groups().replicas().disk_full().empty();
+        });
+    }
+
     static std::string unready_member(const LedCluster& cluster, std::string_view besides) {
         for (const pb::NodeStatus& node : cluster.status.nodes()) {
             const std::string& why = node.groups().replicas().not_ready();

@@ -65,6 +65,7 @@ class FullDisk(ClusterTest):
         contents, refusal = self.fill(cluster)
         self.assertIn("No space left", refusal)
         self.assertGreater(len(contents), 3)
+        wait_until("health says so", lambda: b"no free space on node-" in cluster.nodes[0].get("/health")[1])
         for i, content in enumerate(contents):
             self.assertEqual(cluster.cat(f"/f{i}"), content)
         cluster.fs("mkdir", "/directory")

@@ -361,6 +361,19 @@ TEST_F(GroupChangesTest, a_removed_group_leaves_no_directory) {
     kit_.expect_nothing();
 }
 
+TEST_F(GroupChangesTest, a_replica_that_finds_no_space_is_reported_and_lets_removals_pass) {
+    run_groups(2);
+    tell_changes(20, 30, {group(3, 30, {"node-1"})}, {2});
+    confirm_epoch(30);
+    pb::DiskReply full;
+    full.set_error(ENOSPC);
+    kit_.answer(kit_.take(Body::kDiskRequest), message_of(full));
+    kit_.drop_effects();
+    kit_.advance(GroupHost::kRetryUs);
+    EXPECT_EQ(kit_.take(Body::kGroupsHere)->groups_here().replicas().disk_full_size(), 1);
+    EXPECT_EQ(disk(), "remove groups/2-20");
+}
+
 TEST_F(GroupChangesTest, a_foreign_file_keeps_its_directory_and_stops_nothing) {
     run_groups(3);
     remove_up_to_its_directories(2);
