@@ -158,7 +158,9 @@ class GroupsJudge {
         if (is_needed_in(pb::GroupReplica::COMES) || is_needed_in(pb::GroupReplica::GOES)) {
             note(node.mutable_needed(), group, [&] {
                 const std::string why = troubles();
-                return why.empty() ? str_cat("it has only ", replicas_.size(), " replicas") : why;
+                if (!why.empty()) return std::string(why);
+                return is_moving(group) ? std::string("its replicas are still being changed")
+                                        : str_cat("it has only ", replicas_.size(), " replicas");
             });
         }
         if (!serves) note(node.mutable_stuck(), group, [this] { return troubles(); });

@@ -1,6 +1,7 @@
 // ClusterOperator: the chunks of a node are moved to others, before it goes or for as long as somebody wants.
 #include <algorithm>
 #include <optional>
+#include <set>
 
 #include "apps/operator/cluster_operator.h"
 #include "apps/terminal/progress_bar.h"
@@ -34,6 +35,30 @@ pb::CopiesReport::Node count_of(const pb::CopiesReport& report, const std::strin
 
 std::string chunks(uint64_t count) {
     return str_cat(count, count == 1 ? " chunk" : " chunks");
+}
+
+// "zone c" or "rack r" if the node's departure leaves two zones or racks of three; otherwise empty.
+std::string domain_lost_with(const pb::ClusterStatus& status, const pb::RaftConfiguration& members,
+                             const std::string& node) {
+    const std::set<std::string> all = members_of(members);
+    for (const bool by_zone : {true, false}) {
+        std::set<std::string> others;
+        std::string own;
+        for (const pb::NodeStatus& line : status.nodes()) {
+            const std::string& label = by_zone ? line.zone() : line.rack();
+            if (label.empty() || !all.contains(line.id()) || is_leaving(members, line.id())) continue;
+            const std::string name = by_zone
+                                         ? "zone " + label
+                                         : str_cat("rack ", label, line.zone().empty() ? "" : " in zone ", line.zone());
+            if (line.id() == node) {
+                own = name;
+            } else {
+                others.insert(name);
+            }
+        }
+        if (!own.empty() && others.size() == 2 && !others.contains(own)) return own;
+    }
+    return "";
 }
 
 // Of removing the node now.
@@ -72,6 +97,10 @@ std::string ClusterOperator::move_chunks_off(const std::string& node, bool force
 
 std::string ClusterOperator::begin_leaving(const std::string& node) {
     if (is_leaving(leader().configuration(), node)) return "";
+    if (const std::string domain = domain_lost_with(status_, leader().configuration(), node); !domain.empty()) {
+        note(str_cat("warning: ", node, " is the last node of ", domain,
+                     "; with only two left, data will not survive the loss of either"));
+    }
     std::string problem =
         change({{Change::LEAVE, node, ""}}, [&](const pb::RaftConfiguration& now) { return is_leaving(now, node); });
     if (problem.empty()) note(str_cat(node, " receives no new chunks; its chunks are being moved to other nodes"));

@@ -46,11 +46,18 @@ std::string under_replication(const LedCluster& cluster) {
 }
 
 std::string out_of_memory(const LedCluster& cluster) {
+    std::string first;
+    std::string others;
     for (const pb::NodeStatus& node : cluster.status.nodes()) {
         const std::string why = memory_problem(node);
-        if (!why.empty() && members_of(cluster.members()).contains(node.id())) return str_cat(node.id(), ": ", why);
+        if (why.empty() || !members_of(cluster.members()).contains(node.id())) continue;
+        if (first.empty()) {
+            first = str_cat(node.id(), ": ", why);
+        } else {
+            str_append(&others, others.empty() ? "; likewise " : ", ", node.id());
+        }
     }
-    return "";
+    return first + others;
 }
 
 }  // namespace

@@ -76,9 +76,9 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
 
 std::string memory_problem(const pb::NodeStatus& node) {
     if (!node.memory().full()) return "";
-    constexpr uint64_t kMibBytes = 1 << 20;
-    return str_cat("replicated state is at the memory limit (", node.memory().used_bytes() / kMibBytes, " of ",
-                   node.memory().limit_bytes() / kMibBytes,
+    const auto mebibytes = [](uint64_t bytes) { return str_format("%.1f", static_cast<double>(bytes) / (1 << 20)); };
+    return str_cat("replicated state is at the memory limit (", mebibytes(node.memory().used_bytes()), " of ",
+                   mebibytes(node.memory().limit_bytes()),
                    " MiB), so writes that add data are refused; delete data or raise the limit");
 }
 

@@ -111,6 +111,12 @@ class Scaling(ClusterTest):
         wait_until("it responds", leaderless.status)
         self.change(cluster, "raise-features", f"--servers={leaderless.address},{cluster.servers()}", "--timeout=20s")
 
+    def test_draining_the_last_node_of_a_third_zone_warns(self):
+        cluster = self.cluster(size=4, zones="node-1=a,node-2=b,node-3=c,node-4=a").start()
+        cluster.await_leader()
+        self.assertNotIn(b"last node", cluster.sandstore("cluster", "drain", "node-4").stderr)
+        self.assertIn(b"node-3 is the last node of zone c", cluster.sandstore("cluster", "drain", "node-3").stderr)
+
     def test_a_node_is_replaced_in_one_change(self):
         cluster = self.cluster().start()
         old = cluster.await_leader()
