@@ -153,6 +153,7 @@ std::string ClusterOperator::change(const pb::ChangeMembership& request, const I
             last_problem_ = status.message();
             if (!is_passing(status.code())) return status.message();
             note(str_cat("waiting: ", status.message()));
+            if (status.code() != pb::STATUS_EBUSY) calls_.use_next_server();  // This one may be unable to forward it.
         }
         calls_.pause(kPauseUs);
     }
@@ -414,6 +415,7 @@ std::string ClusterOperator::transfer(const std::string& node) {
         last_problem_ = status.message();
         if (!is_passing(status.code())) return status.message();
         note(str_cat("waiting: ", status.message()));
+        if (status.code() != pb::STATUS_EBUSY) calls_.use_next_server();  // This one may be unable to forward it.
         calls_.pause(kPauseUs);
     }
 }
