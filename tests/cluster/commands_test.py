@@ -201,7 +201,7 @@ class Values(ClusterTest):
                    env=clean_environment(**environment))
 
     def test_an_odd_value_is_shown_in_one_line_with_the_variable_that_holds_it(self):
-        for value in ("node-1\r", "node-1\n", "\x1b[2J", "node\u009b31m"):
+        for value in ("node\r1", "node\n1", "\x1b[2J", "node\u009b31m"):
             done = self.node(NODE_ID=value)
             self.assertEqual(done.returncode, 2)
             text = done.stderr.decode()

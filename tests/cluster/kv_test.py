@@ -147,7 +147,7 @@ class Tables(ClusterTest):
         lost, needed, _ = map(cluster.node, self.replicas(cluster))
         spare = next(node for node in cluster.nodes if node.node_id not in self.replicas(cluster))
         lost.kill()
-        wait_until("the table is the reason", lambda: b"tables or buckets" in needed.get("/health?maintenance")[1])
+        wait_until("the table is the reason", lambda: b"table default" in needed.get("/health?maintenance")[1])
         wait_until("a node without it may go", lambda: spare.get("/health?maintenance")[0] == 200)
         lost.start()
         wait_until("it may be stopped again", lambda: needed.get("/health?maintenance")[0] == 200)
