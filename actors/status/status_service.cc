@@ -1,5 +1,6 @@
 #include "actors/status/status_service.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "messages/envelope.pb.h"
@@ -200,7 +201,8 @@ void StatusService::on_timer_fired(Message message, Context& context) {
     if (last_raft_.role() != pb::RoleChanged::LEADER) {
         if (std::exchange(seconds_led_, 0) > 0) set_range_gauges({}, context);
     } else if (++seconds_led_ % kRangeGaugesEverySeconds == 0) {
-        gather(std::nullopt, {}, context);
+        const auto is_own = [](const auto& gathering) { return !gathering.second.requester; };
+        if (std::ranges::none_of(gatherings_, is_own)) gather(std::nullopt, {}, context);
     }
     context.arm_timer(kMetricsIntervalUs, kTagMetrics);
 }
