@@ -3,9 +3,10 @@
 //
 // In    StartGroups (once), GroupsChanged (from the first group's StateMachine; on a node without its log from the
 //       Balancer of its leader), ClusterView, GroupsAlive (from the GroupHosts of other nodes), RoleChanged and
-//       ReplicaState (from RaftNodes), GroupShape and GroupFigures (from their StateMachines), HandRows (from the GroupHosts of other
-//       nodes, and as an answer of StateMachines), RowsTaken, ReadIndexReply, QueryResult, StatusReply, DiskReply,
-//       ProposeReply, MutationResult, RequestFailed, TimerFired, ConfigurationChanged (from all RaftNodes)
+//       ReplicaState (from RaftNodes), GroupShape and GroupFigures (from their StateMachines), HandRows (from the
+//       GroupHosts of other nodes, and as an answer of StateMachines), RowsTaken, ReadIndexReply, QueryResult,
+//       StatusReply, DiskReply, ProposeReply, MutationResult, RequestFailed, TimerFired, ConfigurationChanged (from all
+//       RaftNodes)
 // Out   HostGroup to PORT_GROUPS; DiskRequest to both disk ports; ReadIndex and Query to the first group
 //       OpenGroupLog, StartSnapshots, StartRaft, StartStateMachine, StartFiles and ClusterView to a group's actors
 //       PeerUp, PeerDown and TransferLeadership to its RaftNode; StartLog and CloseGroupLog to GroupLogs

@@ -166,7 +166,7 @@ pb::RaftPeerStatus::State state_of(const Progress& progress) {
 
 }  // namespace
 
-// The root group's status is polled instead. Its condition concerns the GroupHost only while a rejoin needs an operator.
+// The root group's status is polled instead. The GroupHost needs its condition only with --rejoin=ask.
 void RaftNode::announce_condition(Context& context) {
     if (context.self().instance == 0 && !core_->options().ask_to_rejoin) return;
     const std::string& self = core_->options().node_id;

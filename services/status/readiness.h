@@ -1,7 +1,7 @@
 // Whether a node is of use: the one rule behind /readyz, /health, /health?maintenance, the status page, `sandstore
 // status`, `cluster members` and `top`. A node is ready when its leader has its acknowledgements up to now, its table
-// replicas are in sync, and its log and its chunk store take writes. Judged from what the node says of itself (its line of the status), to which its
-// leader adds with each heartbeat what it has heard of the node.
+// replicas are in sync, and its log and its chunk store take writes. Judged from what the node says of itself (its
+// line of the status), to which its leader adds with each heartbeat what it has heard of the node.
 #pragma once
 
 #include <cstdint>

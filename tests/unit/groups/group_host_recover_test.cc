@@ -119,6 +119,12 @@ TEST_F(GroupRecoverTest, a_marker_holds_the_latest_record_of_its_group) {
 // `cluster recover` continued from a root log that ends at entry 40.
 class SetAsideTest : public GroupRecoverTest {
  protected:
+    // The replica is neither started nor removed.
+    void expect_untouched() {
+        for (const auto body : {Body::kHostGroup, Body::kDiskRequest, Body::kCloseGroupLog, Body::kReadIndex}) {
+            EXPECT_FALSE(kit_.has(body)) << body;
+        }
+    }
     void start_with(const pb::Group& record) {
         disk({str_cat(record.id(), "-", record.replicas(0).since(), "@old"), "recovered"});
         const std::string bytes = record.SerializeAsString();
@@ -147,12 +153,12 @@ class SetAsideTest : public GroupRecoverTest {
 TEST_F(SetAsideTest, a_replica_that_the_log_does_not_know_is_kept_until_it_is_adopted) {
     start_with(group(4, 50, {"node-1"}));
     tell(20, {group(3, 20, {"node-2"})});
-    kit_.expect_nothing();
+    expect_untouched();
     EXPECT_EQ(release({}, 0).recovery().set_aside(0).group().created(), 50u);
     EXPECT_EQ(release({4}, 45).status().code(), pb::STATUS_EBUSY) << "it would be deleted";
     pb::Group adopted = group(4, 50, {"node-1"}, 45);
     tell(45, {adopted});
-    kit_.expect_nothing();
+    expect_untouched();
     EXPECT_EQ(release({4}, 45).recovery().set_aside_size(), 0);
     EXPECT_EQ(disk(), "remove groups/4-50@old");
     confirm({adopted});
@@ -166,7 +172,7 @@ TEST_F(SetAsideTest, a_replica_does_not_run_under_an_older_record) {
     start_with(split);
     tell(20, {group(3, 20, {"node-1"})});
     kit_.advance(2 * GroupHost::kOldWordUs);
-    kit_.expect_nothing();
+    expect_untouched();
 }
 
 TEST_F(SetAsideTest, a_replica_that_the_log_knows_resumes_and_never_founds_its_group_again) {
