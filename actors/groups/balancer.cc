@@ -66,6 +66,8 @@ void Balancer::receive(Message message, Context& context) {
     switch (message->body_case()) {
         case pb::Envelope::kRaftStatus:
             return on_raft_status(message->raft_status(), context);
+        case pb::Envelope::kClusterStatus:
+            return on_target_status(message->cluster_status(), context);
         case pb::Envelope::kMembershipChanged:
             return on_membership_changed(message->membership_changed(), context);
         case pb::Envelope::kProposeReply:
@@ -126,6 +128,8 @@ GroupNodes Balancer::known_nodes(Context& context) {
         GroupNode& node = nodes[name];
         node.is_member = true;
         node.is_up = up_.contains(name);
+        const auto full = full_until_us_.find(name);
+        node.is_full = full != full_until_us_.end() && full->second > context.now_us();
         NodeLabels::Labels labels = labels_.of(name);
         node.zone = std::move(labels.zone);
         node.rack = std::move(labels.rack);
@@ -205,8 +209,7 @@ void Balancer::go_on(Context& context) {
     if (moving >= kMovesAtOnce || context.now_us() - leads_since_us_ < kClusterSettlesUs) return;
     std::optional<GroupMove> move = context.now_us() < plan_after_us_ ? std::nullopt : plan_move(context);
     if (!move) return;
-    why_ = std::move(move->why);
-    change(std::move(move->change), context);
+    begin_move(std::move(*move), context);
 }
 
 // The next one that may know. Empty: of those that host the group any that was not asked yet.
@@ -371,7 +374,7 @@ void Balancer::put_off(std::string_view why, Context& context) {
     context.debug("Group move postponed", {{"group", group_}, {"reason", why}});
     const size_t others = leaderless_.contains(group_) ? leaderless_.size() - 1 : 0;
     put_off_us_[group_] = context.now_us() + kRetryUs + others * kRetryPerLeaderlessUs;
-    if (step_ == Step::kRecord) plan_after_us_ = context.now_us() + kRetryUs;
+    if (step_ == Step::kRecord || step_ == Step::kRoom) plan_after_us_ = context.now_us() + kRetryUs;
     go_on_soon(0, context);
 }
 

@@ -7,6 +7,7 @@
 //       Mutation (RecoverGroup), a request of the FileService: which replica goes on?
 //       ChunkStats (from the Mover): the zone and rack that a node reports
 //       GroupsCensus, a request of a StatusService: how healthy are the groups? (groups_report.h)
+//       ClusterStatus, to its own request: has a node room for a replica?
 // Out   Propose (ChangeGroup, SplitGroup) to the first group's RaftNode, Mutation (MergeGroup) to its FileService
 //       RaftStatusRequest and ChangeMembership to the RaftNodes of other groups, on any node
 //       GroupsChanged to the GroupHosts of members without the first group's log: what concerns them, or
@@ -44,6 +45,7 @@ class Balancer final : public Actor {
     static constexpr uint64_t kRestUs = 2'000'000;  // While nothing is on its way; somebody may be away for too long.
     static constexpr uint64_t kRetryUs = 500'000;   // Of a group that could not go on.
     static constexpr uint64_t kRetryPerLeaderlessUs = 20'000;  // Added, so that many of them leave time for the others.
+    static constexpr uint64_t kFullForUs = 30'000'000;         // A node without room is asked again after this.
     static constexpr uint64_t kAskTimeoutUs = 3'000'000;
     static constexpr size_t kMovesAtOnce = 4;                 // More are begun when these are done.
     static constexpr uint64_t kTellEveryUs = 5'000'000;       // Hosts, though nothing has changed.
@@ -62,6 +64,7 @@ class Balancer final : public Actor {
         kIdle,
         kLeader,      // Who leads the group?
         kMembership,  // Its leader changes who votes.
+        kRoom,        // Has the node that is to get a replica room for it?
         kRecord,      // The first group takes it down.
     };
 
@@ -89,6 +92,8 @@ class Balancer final : public Actor {
     void record_merge(const GroupMerge& merge, bool done, Context& context);
 
     void on_census(const Message& message, Context& context);
+    void begin_move(GroupMove move, Context& context);  // balancer_room.cc
+    void on_target_status(const pb::ClusterStatus& status, Context& context);
 
     // What the root group says: balancer_changes.cc. Every change passes through note_group() or forget_group().
     void on_groups_changed(const pb::GroupsChanged& changed, Context& context);
@@ -130,16 +135,18 @@ class Balancer final : public Actor {
     uint64_t timer_due_us_ = 0;
     Step step_ = Step::kIdle;
     RequestId request_ = 0;
-    uint32_t group_ = 0;                       // Which is being seen to.
-    std::string why_;                          // Its move was begun; empty: it goes on.
-    std::set<std::string> asked_;              // Who does not lead it,
-    std::string asked_last_;                   // or who does.
-    std::set<uint32_t> leaderless_;            // Moving groups whose leader was not found at the last attempt.
-    uint64_t plan_after_us_ = 0;               // After the root group has refused a change.
-    std::map<uint32_t, uint64_t> put_off_us_;  // Groups that cannot go on before.
-    std::map<uint32_t, std::string> splits_;   // That are wanted, and where.
-    bool splits_now_ = false;                  // This is what the group is being seen to for,
-    std::optional<GroupMerge> merge_;          // or this.
+    uint32_t group_ = 0;                             // Which is being seen to.
+    std::string why_;                                // Its move was begun; empty: it goes on.
+    std::set<std::string> asked_;                    // Who does not lead it,
+    std::string asked_last_;                         // or who does.
+    pb::ChangeGroup planned_;                        // While its new node is asked for room.
+    std::map<std::string, uint64_t> full_until_us_;  // Nodes that get no new replicas.
+    std::set<uint32_t> leaderless_;                  // Moving groups whose leader was not found at the last attempt.
+    uint64_t plan_after_us_ = 0;                     // After the root group has refused a change.
+    std::map<uint32_t, uint64_t> put_off_us_;        // Groups that cannot go on before.
+    std::map<uint32_t, std::string> splits_;         // That are wanted, and where.
+    bool splits_now_ = false;                        // This is what the group is being seen to for,
+    std::optional<GroupMerge> merge_;                // or this.
     MergePlan merges_;
     std::set<uint32_t> moved_;  // Groups whose rows are all where they belong.
     bool maintenance_ = false;

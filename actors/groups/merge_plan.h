@@ -30,6 +30,12 @@ class MergePlan {
     void note(const pb::GroupFigures& figures);
     void forget();
     void forget(uint32_t group) { figures_.erase(group); }
+    // A generous estimate of the memory that a replica takes, with its watch history. 0: unknown.
+    uint64_t replica_bytes(uint32_t group) const {
+        constexpr uint64_t kRowOverheadBytes = 100;
+        const auto found = figures_.find(group);
+        return found == figures_.end() ? 0 : 2 * (found->second.bytes() + found->second.rows() * kRowOverheadBytes);
+    }
     // Those that were small for so long. Nothing: there are none, or one of them is on its way somewhere.
     std::optional<GroupMerge> next(const std::map<uint32_t, pb::Group>& groups, uint64_t now_us, uint64_t small_for_us);
 

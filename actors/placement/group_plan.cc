@@ -75,7 +75,8 @@ Layout layout_of(const std::vector<pb::Group>& groups, const GroupNodes& nodes) 
     Layout layout{loads_of(groups, nodes), FailureDomains(staying_members(nodes)).rule_for_voters(kGroupReplicas), {}};
     std::vector<Layout::Target> homes;
     for (const auto& [id, node] : nodes) {
-        if (node.is_home() && node.is_up) homes.push_back({{id, node.zone, node.rack}, layout.loads.at(id)});
+        if (node.is_home() && node.is_up && !node.is_full)
+            homes.push_back({{id, node.zone, node.rack}, layout.loads.at(id)});
     }
     std::ranges::stable_sort(homes, {}, &Layout::Target::load);
     std::map<std::pair<std::string_view, std::string_view>, size_t> seen;
@@ -110,6 +111,7 @@ std::string best_home(const pb::Group& group, const GroupNodes& nodes, const Lay
         const auto own = std::ranges::find(group.replicas(), node, &pb::GroupReplica::node);
         const bool has_one = own != group.replicas().end();
         if ((has_one && own->phase() != Phase::GOES) || !nodes.at(node).is_up) continue;
+        if (!has_one && nodes.at(node).is_full) continue;
         // One that is on its way out has everything still.
         const std::tuple rank(layout.rule.crowding(location_of_node(nodes, node), staying), has_one ? 0 : load + 1);
         if (!best.empty() && rank >= best_rank) continue;

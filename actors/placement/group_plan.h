@@ -20,6 +20,7 @@ struct GroupNode {
     bool is_up = false;
     std::string zone;       // Empty: not known.
     std::string rack = {};  // Local to the zone. Empty: not known.
+    bool is_full = false;   // It had no memory or disk space for another replica a moment ago.
     bool is_home() const { return is_member && !is_leaving && !is_away; }
     bool operator==(const GroupNode&) const = default;
 };

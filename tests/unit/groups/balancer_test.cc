@@ -98,6 +98,30 @@ class BalancerTest : public testing::Test {
     pb::Group group_;
 };
 
+TEST_F(BalancerTest, a_replica_moves_only_to_a_node_with_room) {
+    pb::ConfigurationChanged members;
+    for (const char* node : {"n1", "n2", "n3", "n4"}) members.mutable_configuration()->add_voters(node);
+    members.mutable_configuration()->add_leaving("n3");
+    members.mutable_configuration()->set_feature_level(10);
+    kit_.deliver(message_of(members), {pb::ACTOR_RAFT});
+    const auto answer = [this](uint64_t used_bytes, uint64_t free_bytes) {
+        for (int second = 0; second < 60 && !kit_.has(Body::kClusterStatusRequest); ++second) kit_.advance(1'000'000);
+        EXPECT_FALSE(kit_.has(Body::kPropose));
+        pb::ClusterStatus status;
+        pb::NodeStatus& node = *status.add_nodes();
+        node.set_id("n4");
+        node.mutable_memory()->set_limit_bytes(1000);
+        node.mutable_memory()->set_used_bytes(used_bytes);
+        node.mutable_chunks()->set_disk_reserve_bytes(1);
+        node.mutable_chunks()->set_disk_free_bytes(free_bytes);
+        kit_.answer(kit_.take(Body::kClusterStatusRequest), message_of(std::move(status)));
+    };
+    answer(900, 1 << 30);
+    answer(100, 0);
+    answer(100, 1 << 30);
+    EXPECT_EQ(proposed(), "n1 n2 n3- n4+");
+}
+
 TEST_F(BalancerTest, moves_of_groups_without_a_leader_do_not_stop_the_repair_of_others) {
     pb::GroupsChanged changed;
     changed.set_index(30);
