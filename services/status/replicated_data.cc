@@ -118,6 +118,11 @@ std::string last_copies(const LedCluster& cluster, const pb::NodeStatus& node) {
     return "";
 }
 
+// A program from before feature levels has no Mover.
+bool counts_no_chunks(const pb::NodeStatus& leader) {
+    return !leader.version().empty() && leader.raft().feature_level() == 0;
+}
+
 // Less than a chunk of the default size fits above the reserve.
 bool is_chunk_store_full(const pb::ChunkStats& stats) {
     constexpr uint64_t kChunkBytes = uint64_t{8} << 20;
@@ -227,7 +232,7 @@ class ChunkData final : public ReplicatedData {
 
     std::string under_replicated(const LedCluster& cluster) const override {
         const pb::CopiesReport& report = cluster.leader.copies_report();
-        if (report.rounds() == 0) return kChunksUncounted;
+        if (report.rounds() == 0) return counts_no_chunks(cluster.leader) ? "" : kChunksUncounted;
         if (report.fewer() == 0) return report.outdated() ? kChunksUncounted : "";
         std::string text = str_cat(report.fewer(), " of ", report.chunks(), " chunks have fewer than ", report.copies(),
                                    report.copies() == 1 ? " replica" : " replicas");
@@ -256,7 +261,11 @@ class ChunkData final : public ReplicatedData {
                        report.problem());
     }
 
-    std::string exposed(const LedCluster& cluster) const override { return cluster.leader.copies_report().exposure(); }
+    std::string exposed(const LedCluster& cluster) const override {
+        if (counts_no_chunks(cluster.leader))
+            return "chunk replicas are not counted while the leader runs release f1eee8d";
+        return cluster.leader.copies_report().exposure();
+    }
 };
 
 // The Raft groups of tables and buckets, as the leader's Balancer has judged them for this status.

@@ -233,6 +233,16 @@ TEST(Maintenance, health_waits_for_a_node_that_may_have_lost_its_disk) {
     }
 }
 
+TEST(Maintenance, a_leader_that_cannot_count_chunks_is_a_warning) {
+    pb::ClusterStatus status = cluster_of(3);
+    status.mutable_nodes(0)->clear_copies_report();
+    status.mutable_nodes(0)->set_version("0.1.0");
+    EXPECT_TRUE(cluster_health(status).yes);
+    EXPECT_EQ(warnings(status).size(), 1u);
+    status.mutable_nodes(0)->mutable_raft()->set_feature_level(9);
+    EXPECT_FALSE(cluster_health(status).yes);
+}
+
 TEST(Maintenance, a_member_at_its_memory_limit_is_named) {
     pb::ClusterStatus status = cluster_of(3);
     status.mutable_nodes(1)->mutable_memory()->set_full(true);
