@@ -97,7 +97,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is at its memory limit"
           description: "Writes that add data are refused. Reads and deletes continue."
-          runbook: docs/troubleshooting.md#memory-limit
+          runbook: docs/troubleshooting.md#the-memory-limit
       - alert: SandstoreTwoLeaders
         expr: sandstore:leaders:count > 1
         for: 1m
