@@ -25,7 +25,10 @@ class StatusHistoryTest : public testing::Test {
     // A second passes: Raft is asked, and the sampler tells its figures.
     void second(pb::RaftStatus raft, pb::NodeFigures figures = {}) {
         kit.advance(1'000'000);
-        kit.answer(kit.take(pb::Envelope::kRaftStatusRequest), message_of(std::move(raft)));
+        // Now and then a leader asks twice, for the gauges of ranges.
+        do {
+            kit.answer(kit.take(pb::Envelope::kRaftStatusRequest), message_of(pb::RaftStatus(raft)));
+        } while (kit.has(pb::Envelope::kRaftStatusRequest));
         figures.set_interval_us(1'000'000);
         kit.deliver(message_of(std::move(figures)));
     }

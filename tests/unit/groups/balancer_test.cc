@@ -330,13 +330,13 @@ TEST_F(LargeBalancerTest, a_new_group_that_lacks_a_replica_gets_it_at_once) {
     group_.mutable_replicas()->RemoveLast();
     add(group_);
     kit_.advance(Balancer::kSoonUs);
-    EXPECT_TRUE(kit_.has(Body::kPropose));
+    EXPECT_TRUE(kit_.has(Body::kClusterStatusRequest)) << "the new node is asked for room";
 }
 
 TEST_F(LargeBalancerTest, a_new_node_gets_replicas_at_once) {
     configure(Balancer::kGroupChangesLevel, true);
     kit_.advance(Balancer::kSoonUs);
-    EXPECT_TRUE(kit_.has(Body::kPropose));
+    EXPECT_TRUE(kit_.has(Body::kClusterStatusRequest)) << "the new node is asked for room";
 }
 
 TEST_F(LargeBalancerTest, hosts_get_differences_only_when_all_members_understand_them) {
