@@ -130,7 +130,11 @@ class GroupsJudge {
     }
 
     void count_replicas(const pb::Group& group) {
-        const auto present = std::ranges::count_if(replicas_, &JudgedReplica::nearly_counts);
+        // A successor that replays the log can pass an old configuration in which its node voted. So it counts only
+        // once the root group has recorded the end of the move.
+        const auto present = std::ranges::count_if(replicas_, [](const JudgedReplica& each) {
+            return each.nearly_counts() && each.replica->phase() != pb::GroupReplica::COMES;
+        });
         const auto awaited = std::ranges::count_if(replicas_, [](const JudgedReplica& each) {
             return each.is_awaited && each.replica->phase() == pb::GroupReplica::STAYS;
         });

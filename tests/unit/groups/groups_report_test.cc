@@ -164,7 +164,7 @@ TEST_F(GroupsReportTest, an_adopted_range_counts_although_its_entries_are_from_a
     EXPECT_EQ(report().under_replicated().count(), 0U);
 }
 
-TEST_F(GroupsReportTest, a_successor_counts_once_it_votes) {
+TEST_F(GroupsReportTest, a_successor_counts_once_its_vote_is_recorded) {
     members_["a"].is_up = false;
     members_["a"].is_leaving = true;
     groups_[kGroup].mutable_replicas(0)->set_phase(pb::GroupReplica::GOES);
@@ -174,8 +174,11 @@ TEST_F(GroupsReportTest, a_successor_counts_once_it_votes) {
     EXPECT_EQ(report().under_replicated().count(), 1U);
     EXPECT_EQ(not_ready("d"), "");
     tell("d", pb::REPLICA_SOUND);
+    EXPECT_EQ(report().under_replicated().count(), 1U);
+    EXPECT_EQ(report().nodes(0).replicas(), 1U);
+    groups_[kGroup].mutable_replicas(3)->set_phase(pb::GroupReplica::STAYS);
+    groups_[kGroup].mutable_replicas()->DeleteSubrange(0, 1);
     EXPECT_EQ(report().under_replicated().count(), 0U);
-    EXPECT_EQ(report().nodes(0).replicas(), 1U) << "until the move is recorded";
 }
 
 TEST_F(GroupsReportTest, a_range_refuses_writes_when_a_majority_of_its_disks_is_full) {
