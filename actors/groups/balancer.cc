@@ -290,9 +290,11 @@ void Balancer::bring_to(const pb::Group& group, const pb::RaftStatus& status, Co
     if (!now.old_voters().empty() || status.configuration_index() > status.commit_index()) {
         return put_off("another change to the group is in progress", context);
     }
-    // It has begun on a majority when an entry of its own is committed, behind the snapshot that it was given.
-    const bool is_as_given =
-        status.commit_index() == status.snapshot_index() && status.configuration_index() == status.snapshot_index();
+    // It has begun on a majority when an entry of its own is committed, behind the snapshot that it was given. A
+    // later snapshot can also end with a configuration, but then the leader has committed its whole log.
+    const bool is_as_given = status.commit_index() == status.snapshot_index() &&
+                             status.configuration_index() == status.snapshot_index() &&
+                             status.last_index() != status.commit_index();
     if (group.begins() && is_as_given) return put_off("the group is starting", context);
     const std::set<std::string> voters(now.voters().begin(), now.voters().end());
     const std::set<std::string> learners(now.learners().begin(), now.learners().end());

@@ -122,6 +122,22 @@ TEST_F(BalancerTest, a_replica_moves_only_to_a_node_with_room) {
     EXPECT_EQ(proposed(), "n1 n2 n3- n4+");
 }
 
+TEST_F(BalancerTest, a_split_ends_although_the_new_group_took_a_snapshot_at_a_configuration) {
+    group_.set_begins(true);
+    group_.set_epoch(21);
+    tell();
+    kit_.advance(Balancer::kSoonUs);
+    pb::RaftStatus status;
+    status.set_role(pb::RoleChanged::LEADER);
+    for (const char* node : {"n1", "n2", "n3"}) status.mutable_configuration()->add_voters(node);
+    status.set_snapshot_index(46);
+    status.set_configuration_index(46);
+    status.set_commit_index(46);
+    status.set_last_index(46);
+    kit_.answer(kit_.take(Body::kRaftStatusRequest), message_of(std::move(status)));
+    EXPECT_TRUE(kit_.has(Body::kPropose));
+}
+
 TEST_F(BalancerTest, moves_of_groups_without_a_leader_do_not_stop_the_repair_of_others) {
     pb::GroupsChanged changed;
     changed.set_index(30);
