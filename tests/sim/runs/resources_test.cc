@@ -153,6 +153,7 @@ TEST_P(FullDiskOfRows, deleting_half_of_the_rows_lets_writes_resume) {
     const uint32_t idle = limited.make_table("idle");
     ASSERT_EQ(limited.put(idle, 0, 1).code(), pb::STATUS_OK);
     std::vector<uint32_t> groups;
+    groups.reserve(GetParam());
     for (int i = 0; i < GetParam(); ++i) groups.push_back(limited.make_table(str_cat("table-", i)));
     for (const std::string& id : cluster.ids()) {
         cluster.disk(id).set_capacity(cluster.disk(id).used_bytes() + (uint64_t{3} << 20));

@@ -1,6 +1,6 @@
 // The Mover keeps chunks and stripes spread over zones and racks, and reports those that are not.
-#include "mover_fixture.h"
 #include "runtime/random.h"
+#include "tests/unit/placement/mover_fixture.h"
 
 namespace sandstore {
 namespace {
