@@ -10,7 +10,7 @@
 //       ClusterStatus, to its own request: has a node room for a replica?
 // Out   Propose (ChangeGroup, SplitGroup) to the first group's RaftNode, Mutation (MergeGroup) to its FileService
 //       RaftStatusRequest and ChangeMembership to the RaftNodes of other groups, on any node
-//       GroupsChanged to the GroupHosts of members without the first group's log: what concerns them, or
+//       GroupsChanged to the GroupHosts of members without the root group's log: what concerns them, or
 //       the differences (balancer_changes.cc)
 // Disk  nothing
 //

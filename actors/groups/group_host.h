@@ -7,7 +7,7 @@
 //       GroupHosts of other nodes, and as an answer of StateMachines), RowsTaken, ReadIndexReply, QueryResult,
 //       StatusReply, DiskReply, ProposeReply, MutationResult, RequestFailed, TimerFired, ConfigurationChanged (from all
 //       RaftNodes)
-// Out   HostGroup to PORT_GROUPS; DiskRequest to both disk ports; ReadIndex and Query to the first group
+// Out   HostGroup to PORT_GROUPS; DiskRequest to both disk ports; ReadIndex and Query to the root group
 //       OpenGroupLog, StartSnapshots, StartRaft, StartStateMachine, StartFiles and ClusterView to a group's actors
 //       PeerUp, PeerDown and TransferLeadership to its RaftNode; StartLog and CloseGroupLog to GroupLogs
 //       Propose (DivideRows) to it, where it leads; SplitWanted, GroupFigures and RowsMoved to the Balancer that works

@@ -41,7 +41,7 @@ class ReplicatedState {
     // An entry of the log that is not a command. Its index as above.
     virtual void skip(uint64_t index) = 0;
 
-    // Whether commands are applied by the rules of feature level 0. The caller ends that, for good, after an entry or a
+    // Whether commands are applied by the rules of feature level 0. That ends irreversibly after an entry or a
     // snapshot whose configuration is of a higher level.
     virtual bool is_at_level_0() const { return false; }
     virtual void leave_level_0() {}

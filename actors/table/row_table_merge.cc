@@ -49,7 +49,7 @@ void RowTable::fill_piece(std::string_view after, size_t rows_max, pb::TakeRows*
         bytes += row.key().view().size() + fields.value.size();
         const bool is_full = bytes > kPieceBytesMax || static_cast<size_t>(piece->rows_size()) >= rows_max;
         if (is_full && !piece->rows().empty()) break;
-        // All replicas of the other range would take a corrupt row for good.
+        // All replicas of the other range would keep a corrupt row permanently.
         SANDSTORE_CHECK(hash_of(row.key(), fields) == row.value().hash(),
                         "a row no longer matches its hash: memory is corrupt. A restart rebuilds the state from disk");
         fill(row.key(), fields, false, piece->add_rows());

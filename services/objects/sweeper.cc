@@ -17,7 +17,7 @@ class Sweep {
  public:
     Sweep(ObjectStore& store, BucketPointer bucket) : store_(store), bucket_(std::move(bucket)) {}
 
-    // The first group's level says what all members know; that of a range's own log follows it with a delay.
+    // All members support the root group's level; a range's own log reaches it with a delay.
     Task<> learn_level() {
         const pb::ClusterStatus own = co_await store_.router().status(true);
         names_tags_ = std::ranges::any_of(own.nodes(), [](const pb::NodeStatus& node) {
