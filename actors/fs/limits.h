@@ -22,7 +22,8 @@ inline constexpr uint32_t kQuotaLevel = 5;
 inline constexpr uint32_t kRecoveryLevel = 6;  // Groups of tables go on without a majority.
 inline constexpr uint32_t kTreesLevel = 5;     // Directories as a whole: copied, kept as snapshots, removed.
 inline constexpr uint32_t kIdentitiesLevel = 7;
-inline constexpr int kCallerListMax = 64;  // Of its groups, and of its exports.
+inline constexpr uint32_t kFencingLevel = 11;  // Clients that have lost their locks are refused.
+inline constexpr int kCallerListMax = 64;      // Of its groups, and of its exports.
 
 inline constexpr uint64_t kFileBytesMax = uint64_t{1} << 53;
 inline constexpr uint64_t kInodesMax = 100'000'000;
@@ -63,6 +64,7 @@ inline constexpr size_t kReplacedExtentsMax = 4096;
 
 // Of one answer, whatever was asked for: then QueryResult.more is set. They keep the turn short.
 inline constexpr size_t kDirectoryEntriesPerAnswerMax = 2500;
+inline constexpr size_t kEntriesScannedForPathMax = 100'000;
 inline constexpr size_t kExtentsPerAnswerMax = 4096;
 inline constexpr size_t kInlineBytesPerAnswerMax = size_t{2} << 20;
 inline constexpr uint32_t kAuditChunksDefault = 1000;

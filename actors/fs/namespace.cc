@@ -400,6 +400,7 @@ Outcome Namespace::rename(const pb::Rename& request, const Occasion& when, pb::M
         if (edit->is_directory()) edit->parent = to.parent;
     }
     if (to.inode != from.inode) drop_if_empty(from.parent);
+    if (when.level >= kFencingLevel) tell_directory(to.parent, when, result);
     fill_attributes(from.inode, result->mutable_attributes());
     return {};
 }

@@ -69,6 +69,7 @@ class Namespace {
     // Files that are open though they are removed, and locks (namespace_open_files.cc).
     Outcome keep_files(const pb::KeepFiles& request, const Occasion& when);
     Outcome lock_file(const pb::LockFile& request, const Occasion& when, pb::MutationResult* result);
+    Outcome check_registered(uint64_t session) const;  // ENOLCK if the session's registration and locks have ended.
     void end_client(uint64_t session);
     void expire_clients(uint64_t clock_us);
     void forget_removed_files(size_t files_max);  // Those that nobody can have open any more.
@@ -334,6 +335,7 @@ class Namespace {
     static uint64_t hash_of_kept(uint64_t content, const Kept& kept);
     Outcome read_content(const pb::ReadExtents& query, pb::QueryResult* result, uint64_t* content) const;
     void fill_attributes(uint64_t id, pb::Attributes* attributes) const;
+    std::string path_of(uint64_t directory) const;  // Empty if it cannot be found within one turn.
     void tell_directory(uint64_t id, const Occasion& when, pb::MutationResult* result) const;
     uint32_t copies_of_first_chunk(const Inode& file) const;
     FileCoding coding_at(uint64_t directory) const;

@@ -11,6 +11,7 @@ Outcome Namespace::keep_files(const pb::KeepFiles& request, const Occasion& when
         end_client(when.session);
         return {};
     }
+    if (Outcome outcome = check_registered(when.session); request.renew() && !outcome.ok()) return outcome;
     const auto gone = [this](uint64_t inode) { return !open_files_.is_removed(inode); };
     if (std::ranges::any_of(request.opened(), gone)) {
         return {pb::STATUS_ENOENT,
@@ -25,6 +26,11 @@ Outcome Namespace::keep_files(const pb::KeepFiles& request, const Occasion& when
     // It cannot have seen what comes after this entry.
     open_files_.note_seen(when.session, std::min(request.seen_index(), when.index));
     return {};
+}
+
+Outcome Namespace::check_registered(uint64_t session) const {
+    if (open_files_.is_client(session)) return {};
+    return {pb::STATUS_ENOLCK, "this client has lost its file locks because it did not renew its lease in time"};
 }
 
 void Namespace::end_client(uint64_t session) {

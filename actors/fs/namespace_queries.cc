@@ -43,7 +43,25 @@ Outcome Namespace::stat(const pb::Stat& query, pb::QueryResult* result) const {
     uint64_t inode = 0;
     if (Outcome outcome = locate_existing(query.at(), &inode); !outcome.ok()) return outcome;
     fill_attributes(inode, result->mutable_attributes());
+    if (!query.with_path() || !inodes_.at(inode).is_directory()) return {};
+    if (is_removed(inode)) return pb::STATUS_ENOENT;
+    result->set_value(path_of(inode));
     return {};
+}
+
+// A directory knows its parent but not its name, so each parent's entries are searched.
+std::string Namespace::path_of(uint64_t directory) const {
+    std::string path;
+    size_t scanned = 0;
+    for (uint64_t at = directory; at != kRootInode; at = inodes_.at(at).parent) {
+        const size_t before = path.size();
+        inodes_.for_each_entry(inodes_.at(at).parent, "", [&](const std::string& name, uint64_t child) {
+            if (child == at) path.insert(0, "/" + name);
+            return child != at && ++scanned < kEntriesScannedForPathMax;
+        });
+        if (path.size() == before || path.size() > kPathBytesMax) return {};
+    }
+    return path;
 }
 
 Outcome Namespace::list_directory(const pb::ListDirectory& query, pb::QueryResult* result) const {

@@ -207,6 +207,19 @@ Outcome Permissions::may_look(const pb::At& at, AtEnd at_end, uint32_t rights) {
     return rights == 0 || place.target.id == 0 ? Outcome() : may_use_content(place, rights);
 }
 
+// A path reveals one name of each directory above.
+Outcome Permissions::may_see_path(const pb::At& at) {
+    Place place;
+    if (Outcome outcome = find(at, AtEnd::kFollow, &place); !outcome.ok() || place.target.id == 0) return outcome;
+    if (!inode_of(place.target).is_directory()) return {};
+    for (uint64_t id = place.target.id; id != kRootInode;) {
+        id = files_.inodes_.at(id).parent;
+        const Reached above = reach_directory(id);
+        if (above.rule != nullptr && !has_rights(above, kRead)) return pb::STATUS_EACCES;
+    }
+    return {};
+}
+
 Outcome Permissions::may_get_attribute(const pb::GetExtendedAttribute& query) {
     Place place;
     if (Outcome outcome = find(query.at(), AtEnd::kFollow, &place); !outcome.ok() || place.target.id == 0) {
@@ -220,7 +233,8 @@ Outcome Permissions::may_get_attribute(const pb::GetExtendedAttribute& query) {
 Outcome Permissions::check(const pb::Query& query) {
     switch (query.operation_case()) {
         case pb::Query::kStat:
-            return may_look(query.stat().at(), AtEnd::kFollow, 0);
+            return query.stat().with_path() ? may_see_path(query.stat().at())
+                                            : may_look(query.stat().at(), AtEnd::kFollow, 0);
         case pb::Query::kListDirectory:  // It tells attributes, too.
             return may_look(query.list_directory().at(), AtEnd::kFollow, kRead | kSearch);
         case pb::Query::kReadExtents: {
@@ -256,7 +270,9 @@ void Permissions::conceal(pb::Changes* changes) {
     for (pb::Changes::Change& change : *changes->mutable_changes()) {
         if (change.name().empty()) continue;
         const Reached directory = files_.inodes_.find(change.inode()) == nullptr ? Reached() : reach(change.inode());
-        if (!directory.is_reachable || !may(directory, kRead).ok()) change.clear_name();
+        if (directory.is_reachable && may(directory, kRead).ok()) continue;
+        change.clear_name();
+        change.set_concealed(true);
     }
 }
 

@@ -68,6 +68,7 @@ class Permissions {
     Outcome may(const Reached& what, uint32_t rights) const;
     Outcome may_use_content(const Place& place, uint32_t rights) const;
     Outcome may_look(const pb::At& at, AtEnd at_end, uint32_t rights);
+    Outcome may_see_path(const pb::At& at);
     bool has_lease(uint64_t inode, uint64_t content) const;
     Outcome may_get_attribute(const pb::GetExtendedAttribute& query);
 

@@ -7,6 +7,7 @@
 #include "actors/root/file_state_writer.h"
 #include "actors/root/validate.h"
 #include "runtime/check.h"
+#include "runtime/planted.h"
 
 namespace sandstore {
 
@@ -101,6 +102,9 @@ bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion
 }
 
 Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (mutation.fenced() && !planted("lost-lock-not-fenced")) {
+        if (Outcome outcome = namespace_.check_registered(when.session); !outcome.ok()) return outcome;
+    }
     if (!is_checked(mutation)) return perform_allowed(mutation, when, result);
     Occasion as_caller = when;
     Permissions permissions(namespace_, mutation.caller(), when.session);
@@ -253,6 +257,9 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 outcome = {pb::STATUS_INVALID_ARGUMENT, "unsupported query for the root group"};
                 break;
         }
+    }
+    if (query.has_stat() && query.has_with_changes()) {
+        namespace_.watch_changes(query.with_changes(), applied_index_, result);
     }
     fill_status(outcome, result->mutable_status());
     return kWorkOfCommand +

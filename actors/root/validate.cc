@@ -313,6 +313,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
+    if (mutation.fenced() || mutation.keep_files().renew()) return kFencingLevel;
     if (mutation.recover_group().has_adopt()) return GroupTable::kAdoptionLevel;
     if (mutation.has_change_object() || is_object_table(mutation.make_table().name())) return kObjectsLevel;
     if (mutation.start_job().kind() == pb::JOB_MAINTENANCE) return kObjectsLevel;

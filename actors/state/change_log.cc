@@ -29,7 +29,7 @@ void ChangeLog::add(uint64_t index, uint64_t session, std::vector<StateChange> c
 }
 
 void ChangeLog::fill(uint64_t after_index, uint64_t session, pb::Changes* answer) const {
-    if (after_index < complete_after_) {
+    if (after_index < (noting_ ? complete_after_ : answer->index())) {
         answer->set_lost(true);
         return;
     }

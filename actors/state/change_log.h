@@ -29,7 +29,8 @@ class ChangeLog {
     void jump(uint64_t applied_index);
 
     void add(uint64_t index, uint64_t session, std::vector<StateChange> changes);
-    // What other sessions have changed since that entry, each change once; or that it is no longer known.
+    // What other sessions have changed since that entry, each change once; or that it is no longer known. The answer
+    // must hold the applied index.
     void fill(uint64_t after_index, uint64_t session, pb::Changes* answer) const;
 
  private:

@@ -190,7 +190,7 @@ void StateMachine::on_state_hash_request(Message message, Context& context) {
 // watches rows waits for the next entry when there is nothing new.
 uint64_t StateMachine::index_needed(const pb::Query& query) const {
     if (ready_for(query.minimum_index()) && !state_->has_news(query)) return state_->applied_index() + 1;
-    const bool of_whole = query.has_export_state() || query.has_watch_changes();
+    const bool of_whole = query.has_export_state() || query.has_watch_changes() || query.has_with_changes();
     return of_whole ? std::max(query.minimum_index(), state_->applied_index()) : query.minimum_index();
 }
 
@@ -220,8 +220,9 @@ uint64_t StateMachine::answer(const Message& request, const ReplyTo& asker, Cont
             return ReplicatedState::kWorkOfCommand;
         }
         const uint64_t work = state_->answer(request->query(), &result);
-        if (request->query().has_watch_changes()) {
-            const pb::WatchChanges& watch = request->query().watch_changes();
+        if (request->query().has_watch_changes() || result.has_changes()) {
+            const pb::Query& query = request->query();
+            const pb::WatchChanges& watch = query.has_watch_changes() ? query.watch_changes() : query.with_changes();
             if (watch.after_index() > 0)
                 changes_.fill(watch.after_index(), watch.session_id(), result.mutable_changes());
             if (watch.after_index() > state_->applied_index()) result.mutable_changes()->set_lost(true);
