@@ -124,6 +124,19 @@ void ClientActor::on_request(Message message, MakeOperation make, Context& conte
     Work tools = work(context);
     started.start(tools);
     end_if_finished(id, context);
+    continue_streams(context);
+}
+
+void ClientActor::continue_streams(Context& context) {
+    for (std::vector<uint64_t> ready = streams_.take_ready(); !ready.empty(); ready = streams_.take_ready()) {
+        for (const uint64_t id : ready) {
+            const auto found = operations_.find(id);
+            if (found == operations_.end()) continue;
+            Work tools = work(context);
+            found->second->on_turn(tools);
+            end_if_finished(id, context);
+        }
+    }
 }
 
 // It goes, or another operation takes its place.
@@ -148,6 +161,8 @@ void ClientActor::end_if_finished(uint64_t id, Context& context) {
 
 bool ClientActor::waits_for_merge(const Message& message) const {
     const pb::ClientWrite& write = message->client_write();
+    const auto is_before = [&write](const Message& held) { return held->client_write().stream() == write.stream(); };
+    if (write.stream() != 0 && std::ranges::any_of(held_, is_before)) return true;
     if (merging_.empty() || write.append() || !write.at().path().empty()) return false;
     return std::ranges::any_of(merging_, [&](const auto& merge) {
         const FilePlace& place = merge.second;
@@ -176,6 +191,7 @@ void ClientActor::refuse(const Message& request, pb::Status status, Context& con
             *reply->mutable_query_result()->mutable_status() = std::move(status);
             break;
         case pb::Envelope::kClientWrite:
+            streams_.fail(request->client_write().stream());
             *reply->mutable_client_write_reply()->mutable_status() = std::move(status);
             break;
         case pb::Envelope::kClientRead:
@@ -226,6 +242,7 @@ void ClientActor::settle(std::vector<CallEnd> ended, Context& context) {
         found->second->on_call_ended(std::move(end), tools);
         end_if_finished(found->first, context);
     }
+    continue_streams(context);
 }
 
 // Operations under way go on; what they change is safe, since a session that ends only makes late copies harmless. What

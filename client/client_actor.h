@@ -59,10 +59,13 @@ class ClientActor final : public Actor {
 
     void settle(std::vector<CallEnd> ended, Context& context);
     void end_if_finished(uint64_t id, Context& context);
+    void continue_streams(Context& context);
     bool waits_for_merge(const Message& message) const;
     void go_on_after_merge(uint64_t id, Context& context);
     void refuse(const Message& request, pb::Status status, Context& context);
-    Work work(Context& context) { return {context, calls_, mutations_, extents_, settings_, chunk_bytes_max_}; }
+    Work work(Context& context) {
+        return {context, calls_, mutations_, extents_, streams_, settings_, chunk_bytes_max_};
+    }
 
     ClientSettings settings_;
     uint64_t chunk_bytes_max_ = 0;
@@ -74,6 +77,7 @@ class ClientActor final : public Actor {
     Calls calls_;
     Mutations mutations_;
     ExtentCache extents_;
+    WriteStreams streams_;
     std::unordered_map<uint64_t, std::unique_ptr<Operation>> operations_;  // Looked up only, never walked.
     uint64_t next_operation_ = 1;
     // Where pieces of files are being put together, by operation; and writes to there: it would be done in vain.

@@ -12,6 +12,7 @@
 #include "client/extent_cache.h"
 #include "client/mutations.h"
 #include "client/settings.h"
+#include "client/write_streams.h"
 #include "runtime/message_of.h"
 
 namespace sandstore {
@@ -22,6 +23,7 @@ struct Work {
     Calls& calls;
     Mutations& mutations;
     ExtentCache& extents;
+    WriteStreams& streams;
     const ClientSettings& settings;
     // How long chunks are to be: as configured, or less when the leader said so with the last places it gave.
     uint64_t& chunk_bytes_max;
@@ -42,6 +44,8 @@ class Operation {
 
     virtual void start(Work& work) = 0;
     virtual void on_call_ended(CallEnd end, Work& work) = 0;
+    // Called when WriteStreams::take_ready() has named this operation.
+    virtual void on_turn(Work& /*work*/) {}
     bool finished() const { return finished_; }
     // What goes on in the place of an operation that finished: answers instead, or does the afterwork. Null: nothing.
     std::unique_ptr<Operation> take_successor() { return std::move(successor_); }
@@ -64,6 +68,7 @@ class Operation {
     void put_extents_together(const pb::At& file, const pb::FileRange& crowded, pb::ClientWriteReply reply,
                               const Work& work);
     CallOwner owner(uint64_t tag) const { return {CallOwner::Kind::kOperation, id_, tag}; }
+    uint64_t id() const { return id_; }
     uint64_t until_us() const { return until_us_; }
     bool time_left(const Work& work) const { return work.context.now_us() < until_us_; }
     // To the leader's file service, from `delay_us` from now on.

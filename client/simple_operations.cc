@@ -71,6 +71,7 @@ class QueryOperation final : public Operation {
         query_.clear_minimum_index();
         const uint64_t session = work.mutations.session().id();
         if (query_.has_watch_changes()) query_.mutable_watch_changes()->set_session_id(session);
+        if (query_.has_with_changes()) query_.mutable_with_changes()->set_session_id(session);
         if (query_.has_test_lock()) query_.mutable_test_lock()->set_session_id(session);
         call_reader(0, std::move(query_), work);
     }

@@ -43,6 +43,9 @@ class WriteOperation final : public Operation {
 
     void start(Work& work) override;
     void on_call_ended(CallEnd end, Work& work) override;
+    void on_turn(Work& work) override {
+        if (std::exchange(waits_for_turn_, false)) commit(work);
+    }
     uint64_t bytes_held() const override { return bytes_.size(); }
 
  private:
@@ -108,8 +111,9 @@ class WriteOperation final : public Operation {
 
     pb::ClientWrite write_;
     const Payload bytes_;
-    bool in_log_ = false;         // The bytes go with the mutation.
-    bool created_apart_ = false;  // By a mutation of its own, on a cluster of feature level 0.
+    bool in_log_ = false;          // The bytes go with the mutation.
+    bool created_apart_ = false;   // By a mutation of its own, on a cluster of feature level 0.
+    bool waits_for_turn_ = false;  // Earlier writes of its stream have yet to commit.
     std::vector<Piece> pieces_;
     std::vector<pb::AbandonChunks::Chunk> given_back_;  // Places that may hold bytes for nothing.
     unsigned splits_ = 0;
@@ -120,6 +124,7 @@ class WriteOperation final : public Operation {
 };
 
 void WriteOperation::start(Work& work) {
+    work.streams.add(write_.stream(), id());
     if (bytes_.size() > kTransferBytesMax) {
         fail(make_status(pb::STATUS_INVALID_ARGUMENT,
                          str_cat("a single write is limited to ", kTransferBytesMax, " bytes")),
@@ -223,7 +228,7 @@ void WriteOperation::on_call_ended(CallEnd end, Work& work) {
             const bool is_directory = reply.attributes().type() == pb::FILE_TYPE_DIRECTORY;
             if (is_directory) return fail(make_status(pb::STATUS_EISDIR, "Is a directory"), work);
             reply.set_offset(write_.append() ? reply.attributes().size() : write_.offset());
-            return answer(message_of(std::move(reply)), work);
+            return finish(std::move(reply), work);
         }
         case Step::kAllocate:
             return on_places(index, std::move(end), work);
@@ -434,7 +439,13 @@ void WriteOperation::add_extents(uint64_t offset, uint64_t begin, uint64_t lengt
 }
 
 void WriteOperation::commit(Work& work) {
+    waits_for_turn_ = !work.streams.is_first(write_.stream(), id());
+    if (waits_for_turn_) return;
+    if (work.streams.has_failed(write_.stream())) {
+        return fail(make_status(pb::STATUS_ECANCELED, str_cat(kNothingChanged, "an earlier write failed")), work);
+    }
     pb::Mutation mutation;
+    mutation.set_fenced(write_.fenced());
     mutation.set_uid(work.settings.uid);
     mutation.set_gid(work.settings.gid);
     pb::CommitExtents& commit = *mutation.mutable_commit_extents();
@@ -520,12 +531,14 @@ void WriteOperation::on_committed(CallEnd end, Work& work) {
     *reply.mutable_attributes() = result.attributes();
     reply.set_offset(write_.append() ? result.offset() : write_.offset());
     if (result.has_crowded() && given_back_.empty()) {
+        work.streams.end(write_.stream(), id(), true);
         return put_extents_together(write_.at(), result.crowded(), std::move(reply), work);
     }
     finish(std::move(reply), work);
 }
 
 void WriteOperation::finish(pb::ClientWriteReply reply, Work& work) {
+    work.streams.end(write_.stream(), id(), reply.status().code() == pb::STATUS_OK);
     answer(message_of(std::move(reply)), work);
     if (!given_back_.empty()) abandon(std::move(given_back_), work);
 }
