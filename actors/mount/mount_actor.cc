@@ -5,6 +5,7 @@
 #include "actors/objects/view_places.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
+#include "runtime/planted.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -25,12 +26,33 @@ const std::vector<std::string>& operation_names() {
     return kNames;
 }
 
+// The kernel takes a reply in one writev(2), which refuses more than IOV_MAX (1,024) buffers.
+constexpr size_t kReplyPiecesMax = 512;
+constexpr uint64_t kStalledCheckUs = 100'000;
+// While stores succeed, a stalled call waits for at most this many timeouts.
+constexpr uint64_t kStalledTimeoutsMax = 10;
+
 bool only_looks(pb::KernelCall::OperationCase kind) {
     return kind == pb::KernelCall::kQuestion || kind == pb::KernelCall::kRead || kind == pb::KernelCall::kList ||
            kind == pb::KernelCall::kSeek || kind == pb::KernelCall::kSync;
 }
 
 }  // namespace
+
+bool is_temporary(const pb::Status& status) {
+    return status.code() == pb::STATUS_UNAVAILABLE || status.code() == pb::STATUS_DEADLINE_EXCEEDED ||
+           status.code() == pb::STATUS_RESOURCE_EXHAUSTED || status.code() == pb::STATUS_SESSION_EXPIRED;
+}
+
+pb::At at_inode(uint64_t inode) {
+    pb::At at;
+    at.set_inode(inode);
+    return at;
+}
+
+EntryName name_of(const pb::At& at) {
+    return {at.inode(), at.path()};
+}
 
 pb::Status status_of_answer(const Message& reply) {
     switch (reply->body_case()) {
@@ -57,13 +79,15 @@ void MountActor::receive(Message message, Context& context) {
         case pb::Envelope::kKernelCall:
             return on_kernel_call(std::move(message), context);
         case pb::Envelope::kTimerFired:
-            return on_timer_fired(message->timer_fired(), context);
+            if (auto timer = timers_.extract(message->timer_fired().data())) timer.mapped()(context);
+            return;
         case pb::Envelope::kDrain:
             return on_drain(message, context);
         case pb::Envelope::kMutationResult:
         case pb::Envelope::kQueryResult:
         case pb::Envelope::kClientWriteReply:
         case pb::Envelope::kClientReadReply:
+        case pb::Envelope::kStatusReply:
         case pb::Envelope::kRequestFailed:
             return on_reply(std::move(message), context);
         default:
@@ -80,36 +104,23 @@ void MountActor::on_start_mount(const Message& message, Context& context) {
     keep_files(context);
 }
 
-void MountActor::on_timer_fired(const pb::TimerFired& timer, Context& context) {
-    if (leaving_) return;
-    switch (timer.tag()) {
-        case kWatchTimer:
-            return watch(context);
-        case kRenewTimer:
-            context.arm_timer(kRenewUs, kRenewTimer);
-            return keep_files(context);
-        case kStoreTimer:
-            storing_soon_ = false;
-            return store_everything(context);
-        case kInterruptTimer:
-            return end_interrupted(context);
-        default:
-            return;
-    }
-}
-
 // Nobody calls any more: the file system is unmounted.
 void MountActor::on_drain(const Message& message, Context& context) {
     const ReplyTo asker = reply_to(message);
-    leaving_ = true;
     const auto left = std::make_shared<size_t>(written_to_.size() + 1);
     const Next leave = [this, asker, left](Context& turn) {
         if (--*left > 0) return;
+        leaving_ = true;
         pb::Mutation mutation;
         mutation.mutable_keep_files()->set_leave(true);
-        const Then done = [asker](const Message&, Context& last) { last.reply(asker, message_of(pb::StatusReply())); };
+        const Then done = [this, asker](const Message&, Context& last) {
+            pb::StatusReply reply;
+            *reply.mutable_status() = unreported_loss();
+            last.reply(asker, message_of(std::move(reply)));
+        };
         ask(message_of(std::move(mutation)), done, turn);
     };
+    held_writes_.clear();  // They were never acknowledged.
     const std::vector<uint64_t> inodes(written_to_.begin(), written_to_.end());
     for (const uint64_t inode : inodes) after_stored(inode, leave, context);
     leave(context);
@@ -120,10 +131,14 @@ void MountActor::on_drain(const Message& message, Context& context) {
 void MountActor::ask(Message request, Then then, Context& context, uint64_t timeout_us) {
     const uint64_t until_us = timeout_us == 0 ? settings_.timeout_us() : timeout_us;
     const bool is_for_view = place_in_view(request.envelope()).has_value();
-    if (is_for_view) ++changes_heard_;  // Nobody tells of changes there: so the kernel is to remember nothing of it.
     const RequestId id =
         context.ask({pb::ACTOR_CLIENT, is_for_view ? kViewAddress.instance : 0}, std::move(request), until_us);
     pending_.emplace(id, std::move(then));
+}
+
+void MountActor::after(uint64_t delay_us, Next next, Context& context) {
+    timers_.emplace(next_timer_, std::move(next));
+    context.arm_timer(delay_us, 0, next_timer_++);
 }
 
 void MountActor::on_reply(Message message, Context& context) {
@@ -133,14 +148,17 @@ void MountActor::on_reply(Message message, Context& context) {
 }
 
 void MountActor::answer(const Call& call, pb::KernelReply reply, Context& context, Payload bytes) {
-    // One that was told to end has its answer.
-    if (only_looks(call.kind) && looking_.erase(call.number) == 0) return;
-    if (metrics_ && call.kind != pb::KernelCall::OPERATION_NOT_SET) {
+    if (calls_.erase(call.number) == 0) return;
+    stalled_.erase(call.number);
+    interrupted_.erase(call.number);
+    if (finding_.erase(call.number) > 0 && !removals_.empty()) keep_files_soon(kKeepDelayUs, context);
+    if (metrics_) {
         const auto* field = pb::KernelCall::descriptor()->FindFieldByNumber(call.kind);
         metrics_->observe(static_cast<size_t>(field->index_in_oneof()), reply.status().code(),
                           context.now_us() - call.since_us);
         unstored_bytes_->set(static_cast<double>(written_bytes_));
     }
+    if (bytes.pieces().size() > kReplyPiecesMax && !planted("fragmented-read-unanswered")) bytes = bytes.flat();
     context.reply(call.asker, message_of(std::move(reply), std::move(bytes)));
 }
 
@@ -152,9 +170,11 @@ void MountActor::answer(const Call& call, const pb::Status& status, Context& con
 
 void MountActor::on_kernel_call(Message message, Context& context) {
     pb::KernelCall& request = *message->mutable_kernel_call();
-    const Call call{request.call(), reply_to(message), request.uid(),    request.gid(),           request.umask(),
-                    changes_heard_, names_changed_,    context.now_us(), request.operation_case()};
-    if (only_looks(call.kind)) looking_.emplace(call.number, call);
+    if (request.has_interrupt()) return interrupt(request.interrupt().call(), context);
+    if (request.has_release_inodes()) return release_inodes(request.release_inodes(), context);
+    const Call call{request.call(),   reply_to(message), request.uid(),  request.gid(),    request.umask(),
+                    request.thread(), request.handle(),  changes_.now(), context.now_us(), request.operation_case()};
+    calls_.emplace(call.number, call);
     next_call_ = std::max(next_call_, call.number + 1);
     switch (request.operation_case()) {
         case pb::KernelCall::kChange:
@@ -179,59 +199,50 @@ void MountActor::on_kernel_call(Message message, Context& context) {
             return seek(call, request.seek(), context);
         case pb::KernelCall::kLock:
             return lock(call, request.lock(), context);
+        case pb::KernelCall::kWriteBack:
+            return write_back_pages(call, context);
         case pb::KernelCall::kInterrupt:
-            return interrupt(request.interrupt().call(), context);
+        case pb::KernelCall::kReleaseInodes:
         case pb::KernelCall::OPERATION_NOT_SET:
+            calls_.erase(call.number);
             return context.unexpected(message);
     }
 }
 
-// --- Questions -------------------------------------------------------------------------------------------------------
+// --- Timeouts and signals --------------------------------------------------------------------------------------------
 
-void MountActor::question(const Call& call, pb::Query query, Context& context) {
-    if (answer_from_memory(call, query, context)) return;
-    const pb::At& at = query.stat().at();
-    if (!query.has_stat() || !at.path().empty()) return send_question(call, std::move(query), context);
-    const File* file = find_file(at.inode());
-    const bool has_time = file != nullptr && file->then && file->then->has_modify_time_us();
-    if (has_time && foretells(*file)) return foretell(call, *file, context);
-    const auto kept = std::make_shared<pb::Query>(std::move(query));
-    after_stored(
-        kept->stat().at().inode(), [this, call, kept](Context& turn) { send_question(call, std::move(*kept), turn); },
-        context);
+void MountActor::stall(const Call& call, Context& context) {
+    if (has_ended(call)) return;
+    stalled_.insert(call.number);
+    if (std::exchange(is_checking_stalled_, true)) return;
+    after(
+        kStalledCheckUs, [this](Context& turn) { check_stalled(turn); }, context);
 }
 
-// The kernel asks for attributes of a directory with every name that comes or goes, for extended ones with every write.
-bool MountActor::answer_from_memory(const Call& call, const pb::Query& query, Context& context) {
-    if (query.has_stat() && query.stat().at().path().empty()) {
-        const auto known = directories_.find(query.stat().at().inode());
-        if (known == directories_.end()) return false;
-        answer_attributes(call, pb::Status(), known->second, context);
-        return true;
+// Under overload a call waits as long as the cluster makes progress. In an outage it times out, and its work continues.
+void MountActor::check_stalled(Context& context) {
+    is_checking_stalled_ = false;
+    for (const uint64_t number : std::vector<uint64_t>(stalled_.begin(), stalled_.end())) {
+        const Call call = calls_.at(number);
+        const uint64_t waited_us = context.now_us() - call.since_us;
+        const uint64_t idle_us = context.now_us() - std::max(call.since_us, progress_us_);
+        const bool is_write = call.kind == pb::KernelCall::kWrite;
+        const bool is_overdue = !is_write && waited_us >= kStalledTimeoutsMax * settings_.timeout_us();
+        if (interrupted_.contains(number) && waited_us >= kPatienceUs) {
+            answer(call, make_status(pb::STATUS_EINTR), context);
+        } else if (idle_us >= settings_.timeout_us() || is_overdue) {
+            answer(call, make_status(pb::STATUS_DEADLINE_EXCEEDED, "the cluster did not respond in time"), context);
+        } else {
+            stall(call, context);
+        }
     }
-    const bool lists = query.has_list_extended_attributes();
-    if (!lists && !query.has_get_extended_attribute()) return false;
-    const pb::At& at = lists ? query.list_extended_attributes().at() : query.get_extended_attribute().at();
-    if (!plain_.contains(at.inode())) return false;
-    answer(call, make_status(lists ? pb::STATUS_OK : pb::STATUS_ENODATA), context);
-    return true;
 }
 
-void MountActor::send_question(const Call& call, pb::Query query, Context& context) {
-    const bool wants_attributes = query.has_stat();
-    ask(
-        message_of(std::move(query)),
-        [this, call, wants_attributes](Message answered, Context& turn) {
-            const pb::Status status = status_of_answer(answered);
-            if (wants_attributes) {
-                return answer_attributes(call, status, answered->query_result().attributes(), turn);
-            }
-            pb::KernelReply reply;
-            *reply.mutable_status() = status;
-            if (answered->has_query_result()) *reply.mutable_answer() = std::move(*answered->mutable_query_result());
-            answer(call, std::move(reply), turn);
-        },
-        context);
+void MountActor::interrupt(uint64_t call, Context& context) {
+    const auto found = calls_.find(call);
+    if (found == calls_.end() || cancel_wait(call, context)) return;
+    interrupted_.insert(call);
+    if (only_looks(found->second.kind)) stall(found->second, context);
 }
 
 }  // namespace sandstore

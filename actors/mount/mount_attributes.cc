@@ -43,9 +43,32 @@ void apply(const pb::SetAttributes& set, pb::Attributes* attributes) {
     }
 }
 
-// Links are counted among the attributes of a file that may be open by another name, or by none.
-bool changes_links(const pb::Mutation& mutation) {
-    return mutation.has_remove_file() || mutation.has_rename() || mutation.has_link_file();
+// The entry that the mutation creates and that its reply gives to the kernel; null if there is none.
+const pb::At* entry_made_by(const pb::Mutation& mutation) {
+    switch (mutation.operation_case()) {
+        case pb::Mutation::kMakeDirectory:
+            return &mutation.make_directory().at();
+        case pb::Mutation::kCreateFile:
+            return &mutation.create_file().at();
+        case pb::Mutation::kMakeNode:
+            return &mutation.make_node().at();
+        case pb::Mutation::kLinkFile:
+            return &mutation.link_file().to();
+        default:
+            return nullptr;
+    }
+}
+
+std::vector<EntryName> entries_changed_by(const pb::Mutation& mutation) {
+    if (const pb::At* made = entry_made_by(mutation)) return {name_of(*made)};
+    if (mutation.has_remove_file()) return {name_of(mutation.remove_file().at())};
+    if (mutation.has_remove_directory()) return {name_of(mutation.remove_directory().at())};
+    if (mutation.has_rename()) return {name_of(mutation.rename().from()), name_of(mutation.rename().to())};
+    return {};
+}
+
+bool changes_content(const pb::Mutation& mutation) {
+    return mutation.set_attributes().has_size() || mutation.has_change_range();
 }
 
 }  // namespace
@@ -54,131 +77,195 @@ bool changes_links(const pb::Mutation& mutation) {
 
 void MountActor::change(const Call& call, pb::Mutation mutation, Context& context) {
     if (mutation.has_set_attributes() && put_off(call, mutation.set_attributes(), context)) return;
-    const uint64_t inode = inode_changed_by(mutation);
-    if (inode == 0) return send_change(call, std::move(mutation), context);
-    const auto kept = std::make_shared<pb::Mutation>(std::move(mutation));
-    after_stored(
-        inode, [this, call, kept](Context& turn) { send_change(call, std::move(*kept), turn); }, context);
+    std::optional<EntryName> made;
+    if (const pb::At* at = entry_made_by(mutation)) made = name_of(*at);
+    if (made) finding_.insert(call.number);
+    const auto changed = [this, call, made](const Message& reply, Context& turn) {
+        const pb::Attributes& attributes = reply->mutation_result().attributes();
+        const pb::Status status = status_of_answer(reply);
+        if (status.code() != pb::STATUS_OK || attributes.inode() == 0) return answer(call, status, turn);
+        // on_changed() has cached the attributes if they are current.
+        Call current = call;
+        if (cached_attributes(attributes.inode(), turn) != nullptr) current.known.own = changes_.now().own;
+        answer_attributes(current, attributes, made ? &*made : nullptr, turn);
+    };
+    const uint64_t inode = mutation.has_link_file() ? mutation.link_file().from().inode() : inode_changed_by(mutation);
+    const auto stored = [this, call, changed, mutation = std::move(mutation)](Context& turn) {
+        send_change(call, mutation, changed, turn);
+    };
+    after_stored(inode, call, stored, context);
 }
 
-void MountActor::send_change(const Call& call, pb::Mutation mutation, Context& context) {
-    const uint64_t inode = inode_changed_by(mutation);
+// `then` is not called if the call has ended before the mutation was sent.
+void MountActor::send_change(const Call& call, pb::Mutation mutation, Then then, Context& context) {
+    if (has_ended(call)) return;
+    stalled_.erase(call.number);  // From here on it gets its real outcome.
     mutation.set_uid(call.uid);
     mutation.set_gid(call.gid);
     mutation.set_umask(call.umask);
     if (mutation.has_remove_file()) mutation.mutable_remove_file()->set_keep_us(settings_.trash_us());
     if (mutation.has_remove_directory()) mutation.mutable_remove_directory()->set_keep_us(settings_.trash_us());
-    const bool takes_away = mutation.has_remove_directory() || mutation.has_rename();
-    const bool links = changes_links(mutation);
-    ask(
-        message_of(std::move(mutation)),
-        [this, call, inode, takes_away, links](const Message& answered, Context& turn) {
-            if (inode != 0) forget(inode);
-            if (links) ++names_changed_;
-            learn_directory(call, answered, takes_away);
-            answer_attributes(call, status_of_answer(answered), answered->mutation_result().attributes(), turn);
-        },
-        context);
+    if (changes_content(mutation)) {
+        const uint64_t inode = inode_changed_by(mutation);
+        if (is_fenced_off(inode, call.handle)) {
+            pb::MutationResult refused;
+            *refused.mutable_status() = lost_lock_status();
+            return then(message_of(std::move(refused)), context);
+        }
+        mutation.set_fenced(needs_fence(inode));
+    }
+    fenced_stores_ += mutation.fenced() ? 1 : 0;
+    Call sent = call;
+    sent.known = changes_.now();
+    Message request = message_of(mutation);
+    const auto answered = [this, sent, mutation = std::move(mutation), then = std::move(then)](Message reply,
+                                                                                               Context& turn) {
+        if (mutation.fenced()) {
+            --fenced_stores_;
+            if (status_of_answer(reply).code() == pb::STATUS_ENOLCK) {
+                *reply->mutable_mutation_result()->mutable_status() = lost_lock_status();
+                lose_registration(turn);
+            }
+        }
+        on_changed(sent, mutation, reply, turn);
+        then(std::move(reply), turn);
+    };
+    ask(std::move(request), answered, context);
+}
+
+// The watch does not report this mount's own changes, so the caches are updated here.
+void MountActor::on_changed(const Call& call, const pb::Mutation& mutation, const Message& reply, Context& context) {
+    const pb::MutationResult& result = reply->mutation_result();
+    const pb::Status status = status_of_answer(reply);
+    const std::vector<EntryName> entries = entries_changed_by(mutation);
+    const uint64_t inode = inode_changed_by(mutation);
+    if (is_temporary(status)) {  // It may have been applied.
+        invalidate(inode, context);
+        for (const EntryName& name : entries) {
+            invalidate(name.first, context);
+            invalidate(name, context);
+        }
+        return send_invalidations(context);
+    }
+    if (status.code() != pb::STATUS_OK) return;
+    takes_attributes_ = takes_attributes_ || result.has_directory();
+    if (mutation.has_rename()) note_rename(call, mutation.rename(), result.attributes().inode(), context);
+    if (mutation.has_remove_file() || mutation.has_remove_directory()) note_unlinked(entries.front());
+    if (result.has_directory()) note_own_change(result.directory(), call.known, context);
+    for (const EntryName& name : entries) {
+        changes_.add(name, By::kThisMount);
+        if (name.first != result.directory().inode()) note_own_change(name.first);
+    }
+    if (result.has_attributes()) {
+        note_own_change(result.attributes(), call.known, context);
+    } else if (inode != 0) {
+        note_own_change(inode);
+    }
+    if (mutation.has_set_extended_attribute()) kernel_.note_extended_attributes(inode, true);
+    if (changes_content(mutation)) note_resized(mutation, result.attributes());
+}
+
+// The kernel moves the entry that it has cached, which may not be the one that the cluster has moved.
+void MountActor::note_rename(const Call& call, const pb::Rename& rename, uint64_t inode, Context& context) {
+    const EntryName from = name_of(rename.from());
+    const EntryName to = name_of(rename.to());
+    const bool is_as_cached = kernel_.inode_at(from) == inode && changes_.is_unchanged(to, call.known);
+    if (const uint64_t replaced = kernel_.inode_at(to); replaced != 0) note_own_change(replaced);
+    if (rename.exchange()) {
+        kernel_.exchange_entries(from, to);
+        kernel_.distrust_entry(from);
+    } else {
+        kernel_.move_entry(from, to);
+    }
+    if (!is_as_cached) kernel_.distrust_entry(to);
+    send_invalidations(context);
+}
+
+void MountActor::note_unlinked(const EntryName& name) {
+    if (const uint64_t inode = kernel_.inode_at(name); inode != 0) {
+        note_own_change(inode);
+    } else {
+        attributes_.clear();  // Any of these files may have lost a link.
+    }
+    kernel_.remove_entry(name);
+}
+
+void MountActor::note_resized(const pb::Mutation& mutation, const pb::Attributes& attributes) {
+    const uint64_t inode = inode_changed_by(mutation);
+    const bool is_emptied = mutation.set_attributes().has_size() && mutation.set_attributes().size() == 0;
+    if (is_emptied) errors_of_closed_.erase(inode);
+    File* file = find_file(inode);
+    if (file == nullptr) return;
+    forget_ahead(*file);
+    if (is_emptied) file->error.is_synced = file->error.is_reported = true;
+    file->stored_size = attributes.size();
+    file->kernel_size_min = std::min(file->kernel_size_min, attributes.size());
+}
+
+// --- Cached attributes ----------------------------------------------------------------------------------------------
+
+void MountActor::note_own_change(const pb::Attributes& attributes, RecentChanges::Moment known, Context& context) {
+    const bool is_current = changes_.is_unchanged(attributes.inode(), known);
+    note_own_change(attributes.inode());
+    if (is_current) cache_attributes(attributes, context);
+}
+
+void MountActor::note_own_change(uint64_t inode) {
+    changes_.add(inode, By::kThisMount);
+    attributes_.erase(inode);
+}
+
+void MountActor::cache_attributes(const pb::Attributes& attributes, Context& context) {
+    kernel_.note_extended_attributes(attributes.inode(), attributes.extended());
+    if (settings_.remember_ms() == 0) return;
+    if (attributes_.size() >= kRememberedMax) attributes_.clear();
+    attributes_[attributes.inode()] = {attributes, context.now_us() + settings_.remember_ms() * 1000};
+}
+
+const pb::Attributes* MountActor::cached_attributes(uint64_t inode, const Context& context) const {
+    const auto found = attributes_.find(inode);
+    return found == attributes_.end() || found->second.until_us <= context.now_us() ? nullptr
+                                                                                    : &found->second.attributes;
 }
 
 // --- Attributes that come with the last bytes -----------------------------------------------------------------------
 
-// Programs that copy a file set its times, owner and mode after its last byte, and close it: that is one step of the
-// log with the bytes, which nobody else has seen before.
+// Programs that copy a file set its times, owner and mode one by one before they close it. These changes become one log
+// entry with its last bytes, and are stored by the same rules.
 bool MountActor::put_off(const Call& call, const pb::SetAttributes& set, Context& context) {
-    File* file = find_file(set.at().inode());
-    if (file == nullptr || !takes_attributes_ || !is_plain(set)) return false;
-    const bool has_bytes = !file->ready.empty() || !file->written.empty();
+    const uint64_t inode = set.at().inode();
+    File* file = find_file(inode);
+    if (file == nullptr || !set.at().path().empty() || !takes_attributes_ || !is_plain(set)) return false;
     const auto is_appended = [](const WriteBuffer::Piece& piece) { return piece.append; };
-    if (!has_bytes || !file->written.takes(false) || std::ranges::any_of(file->ready, is_appended)) return false;
-    if (!foretells(*file) || file->attributes.extended()) return false;
-    if (!file->then) file->then.emplace();
+    if (!file->has_unsent_bytes() && !(file->is_new && file->stores.empty())) return false;
+    if (!file->written.takes(false) || std::ranges::any_of(file->ready, is_appended)) return false;
+    if (std::ranges::any_of(file->stores, [](const auto& store) { return store.second.is_alone; })) return false;
+    const pb::Attributes* cached = cached_attributes(inode, context);
+    if (cached == nullptr || cached->extended()) return false;
+    if (!file->then) {
+        file->then.emplace();
+        file->then_number = file->written.reserve();
+    }
     if (set.has_access_time_us()) file->then->clear_access_time_rest_ns();
     if (set.has_modify_time_us()) file->then->clear_modify_time_rest_ns();
     file->then->MergeFrom(set);
-    apply(set, &file->attributes);
-    file->attributes.set_change_time_us(std::max(file->attributes.change_time_us(), context.wall_us()));
-    foretell(call, *file, context);
+    note_dirty(inode, context);
+    return foretell(call, inode, context);
+}
+
+// Answers with the attributes that the file will have when it is stored. Returns false if they are not known.
+bool MountActor::foretell(const Call& call, uint64_t inode, Context& context) {
+    const File& file = files_.at(inode);
+    const pb::Attributes* cached = cached_attributes(inode, context);
+    const auto has_attributes = [](const auto& store) { return store.second.request.has_then(); };
+    if (cached == nullptr || !file.then || std::ranges::any_of(file.stores, has_attributes)) return false;
+    pb::KernelReply reply;
+    pb::Attributes& attributes = *reply.mutable_attributes() = *cached;
+    apply(*file.then, &attributes);
+    attributes.set_change_time_us(std::max(attributes.change_time_us(), context.wall_us()));
+    attributes.set_size(std::max(attributes.size(), file.written_end));
+    answer(call, std::move(reply), context);
     return true;
-}
-
-bool MountActor::foretells(const File& file) const {
-    return file.attributes.inode() != 0 && file.names == names_changed_;
-}
-
-// As the file will be when it is stored.
-void MountActor::foretell(const Call& call, const File& file, Context& context) {
-    pb::KernelReply reply;
-    *reply.mutable_attributes() = file.attributes;
-    uint64_t size = std::max(file.attributes.size(), file.written.end());
-    for (const WriteBuffer::Piece& piece : file.ready) size = std::max(size, piece.offset + piece.bytes.size());
-    for (const Storing& piece : file.storing) size = std::max(size, piece.end);
-    reply.mutable_attributes()->set_size(size);
-    answer(call, std::move(reply), context);
-}
-
-// --- What is remembered ---------------------------------------------------------------------------------------------
-
-void MountActor::answer_attributes(const Call& call, const pb::Status& status, const pb::Attributes& attributes,
-                                   Context& context) {
-    const File* file = find_file(attributes.inode());
-    if (file != nullptr && !file->is_clean()) {  // Its size is about to be another one.
-        pb::Query query;
-        query.mutable_stat()->mutable_at()->set_inode(attributes.inode());
-        return question(call, std::move(query), context);
-    }
-    pb::KernelReply reply;
-    *reply.mutable_status() = status;
-    reply.set_remember_ms(remember_ms(call));
-    if (attributes.inode() != 0) {
-        learn(attributes);
-        *reply.mutable_attributes() = attributes;
-    }
-    answer(call, std::move(reply), context);
-}
-
-// What others changed while this was asked may not be in the answer, and the kernel has been told to forget it already.
-uint64_t MountActor::remember_ms(const Call& call) const {
-    return call.changes == changes_heard_ ? settings_.remember_ms() : 0;
-}
-
-void MountActor::learn(const pb::Attributes& attributes) {
-    if (plain_.size() >= kRememberedMax) plain_.clear();
-    if (attributes.extended()) {
-        plain_.erase(attributes.inode());
-    } else {
-        plain_.insert(attributes.inode());
-    }
-}
-
-// Not what is older than a change that was answered before, nor when others may have changed it since.
-void MountActor::learn_directory(const Call& call, const Message& reply, bool takes_away) {
-    const pb::MutationResult& result = reply->mutation_result();
-    const pb::Attributes& directory = result.directory();
-    const bool is_known =
-        result.has_directory() && directory.change_time_us() >= newest_change_us_ && call.changes == changes_heard_;
-    newest_change_us_ = std::max({newest_change_us_, directory.change_time_us(), result.attributes().change_time_us()});
-    takes_attributes_ = takes_attributes_ || result.has_directory();
-    const bool is_done = status_of_answer(reply).code() == pb::STATUS_OK;
-    if (takes_away || !is_done || (result.has_directory() && !is_known)) directories_.clear();
-    if (!is_known || settings_.remember_ms() == 0) return;  // Whoever wants nothing remembered asks each time.
-    if (directories_.size() >= kRememberedMax) directories_.clear();
-    directories_[directory.inode()] = directory;
-}
-
-void MountActor::forget(uint64_t inode) {
-    directories_.erase(inode);
-    contents_.erase(inode);
-    plain_.erase(inode);
-    File* file = find_file(inode);
-    if (file == nullptr) return;
-    forget_ahead(*file);
-    file->attributes.Clear();
-}
-
-void MountActor::forget_ahead(File& file) {
-    ahead_bytes_ -= file.ahead.bytes();
-    file.ahead.forget();
 }
 
 }  // namespace sandstore

@@ -9,53 +9,89 @@ namespace sandstore {
 namespace {
 
 constexpr uint32_t kEntriesPerPage = 1000;
+constexpr size_t kCookiesKeptAtRewindMax = 1'000'000;
 
 }  // namespace
 
 // --- Directories -----------------------------------------------------------------------------------------------------
 
-void MountActor::open_directory(const Call& call, uint64_t inode, Context& context) {
-    pb::KernelReply reply;
-    reply.set_handle(next_handle_++);
-    listings_[reply.handle()].inode = inode;
-    answer(call, std::move(reply), context);
-}
-
-// A cookie counts the names that were given, so it means the same place however the directory changes.
 void MountActor::list(const Call& call, const pb::ListEntries& request, Context& context) {
     const auto found = listings_.find(request.handle());
     if (found == listings_.end()) return answer(call, make_status(pb::STATUS_EBADF), context);
     Listing& listing = found->second;
-    if (request.after() > listing.names.size()) return answer(call, make_status(pb::STATUS_EINVAL), context);
-    listing.names.resize(request.after());  // Back to somewhere, or to the beginning: what is there now counts.
-    pb::Query query;
-    pb::ListDirectory& wanted = *query.mutable_list_directory();
-    wanted.mutable_at()->set_inode(listing.inode);
-    if (!listing.names.empty()) wanted.set_after(listing.names.back());
-    wanted.set_limit(kEntriesPerPage);
-    ask(
-        message_of(std::move(query)),
-        [this, call, handle = request.handle()](Message reply, Context& turn) {
-            const auto asked = listings_.find(handle);
-            const pb::Status status = status_of_answer(reply);
-            if (status.code() != pb::STATUS_OK || asked == listings_.end()) return answer(call, status, turn);
-            give_entries(call, asked->second, *reply->mutable_query_result(), turn);
-        },
-        context);
+    if (request.rewind()) {
+        if (listing.names.size() > kCookiesKeptAtRewindMax) {
+            listing.names.clear();
+            listing.cookies.clear();
+        }
+        return fetch_page(call, request, "", context);
+    }
+    // A cookie of an earlier open of the directory: entries are counted until it is reached.
+    if (request.after() > listing.names.size()) {
+        const std::string last = listing.cookies.empty() ? "" : listing.cookies.rbegin()->first;
+        if (!listing.has_page || !listing.is_last_page) return fetch_page(call, request, last, context);
+        return give_entries(call, request, listing, listing.page.size(), context);
+    }
+    const std::string after = request.after() == 0 ? "" : *listing.names[request.after() - 1];
+    const auto first = std::ranges::upper_bound(listing.page, after, {}, &pb::DirectoryEntry::name);
+    const bool is_in_page =
+        listing.has_page && after >= listing.page_after && (first != listing.page.end() || listing.is_last_page);
+    if (!is_in_page) return fetch_page(call, request, after, context);
+    give_entries(call, request, listing, static_cast<size_t>(first - listing.page.begin()), context);
 }
 
-void MountActor::give_entries(const Call& call, Listing& listing, pb::QueryResult& result, Context& context) {
+void MountActor::fetch_page(const Call& call, const pb::ListEntries& request, const std::string& after,
+                            Context& context) {
+    pb::Query query;
+    pb::ListDirectory& wanted = *query.mutable_list_directory();
+    wanted.mutable_at()->set_inode(listings_.at(request.handle()).inode);
+    wanted.set_after(after);
+    wanted.set_limit(kEntriesPerPage);
+    const auto fetched = [this, call, request, after](Message reply, Context& turn) {
+        if (has_ended(call)) return;
+        Listing& listing = listings_.at(request.handle());
+        const pb::Status status = status_of_answer(reply);
+        const bool is_removed = status.code() == pb::STATUS_ESTALE;  // Such a directory is empty.
+        if (status.code() != pb::STATUS_OK && !is_removed) return answer(call, status, turn);
+        pb::QueryResult& result = *reply->mutable_query_result();
+        listing.page.clear();
+        for (pb::DirectoryEntry& entry : *result.mutable_entries()) {
+            const auto [cookie, is_new] = listing.cookies.try_emplace(entry.name(), listing.names.size() + 1);
+            if (is_new) listing.names.push_back(&cookie->first);
+            listing.page.push_back(std::move(entry));
+        }
+        listing.page_after = after;
+        listing.has_page = true;
+        listing.is_last_page = !result.more() || listing.page.empty();
+        listing.page_known = call.known;
+        listing.page_until_us = turn.now_us() + settings_.remember_ms() * 1000;
+        pb::ListEntries again = request;
+        again.set_rewind(false);
+        list(call, again, turn);
+    };
+    ask(message_of(std::move(query)), fetched, context);
+}
+
+void MountActor::give_entries(const Call& call, const pb::ListEntries& request, Listing& listing, size_t first,
+                              Context& context) {
     pb::KernelReply reply;
-    reply.set_first_cookie(listing.names.size() + 1);
-    reply.set_last_page(!result.more());
-    reply.set_remember_ms(remember_ms(call));
-    for (pb::DirectoryEntry& entry : *result.mutable_entries()) {
-        listing.names.push_back(entry.name());
-        learn(entry.attributes());
-        const File* file = find_file(entry.attributes().inode());
-        // They are about to change.
-        if (file != nullptr && !file->is_clean()) entry.mutable_attributes()->set_links(0);
-        *reply.add_entries() = std::move(entry);
+    reply.set_remember_ms((listing.page_until_us - std::min(listing.page_until_us, context.now_us())) / 1000);
+    uint64_t bytes = 0;
+    for (size_t at = first; at < listing.page.size(); ++at) {
+        const pb::DirectoryEntry& entry = listing.page[at];
+        bytes += (request.entry_bytes() + entry.name().size() + 7) / 8 * 8;
+        if (request.bytes_max() != 0 && bytes > request.bytes_max()) break;
+        reply.add_cookies(listing.cookies.at(entry.name()));
+        pb::DirectoryEntry& given = *reply.add_entries() = entry;
+        const EntryName name{listing.inode, entry.name()};
+        const uint64_t inode = entry.attributes().inode();
+        const bool is_current = changes_.is_unchanged(name, listing.page_known) &&
+                                changes_.is_unchanged(inode, listing.page_known) && !written_to_.contains(inode);
+        if (request.with_attributes() && is_current && reply.remember_ms() > 0) {
+            kernel_.add_entry(name, entry.attributes(), true);
+        } else {
+            given.mutable_attributes()->set_links(0);
+        }
     }
     answer(call, std::move(reply), context);
 }
@@ -69,7 +105,7 @@ void MountActor::seek(const Call& call, const pb::SeekFile& request, Context& co
     const auto look = [this, call, inode, request](Context& turn) {
         seek_from(call, inode, request.offset(), request.hole(), turn);
     };
-    after_stored(inode, look, context);
+    after_stored(inode, call, look, context);
 }
 
 void MountActor::seek_from(const Call& call, uint64_t inode, uint64_t offset, bool hole, Context& context) {

@@ -1,226 +1,258 @@
-// What others do: changes, removed files that are open here, locks.
+// The client's registration, the changes of other clients, and the invalidation of caches.
 #include <algorithm>
 
+#include "actors/fs/limits.h"
 #include "actors/mount/mount_actor.h"
 #include "runtime/message_of.h"
+#include "runtime/planted.h"
 
 namespace sandstore {
 
-// --- Being known to the cluster --------------------------------------------------------------------------------------
+// --- Registration ----------------------------------------------------------------------------------------------------
 
-// Says which of the removed files are open here. Files that were being made while their removal was heard of may be
-// among them: their calls have to end first.
-void MountActor::keep_files(Context& context) {
-    keep_again_ = keeping_;
-    if (std::exchange(keeping_, true)) return;
-    pb::Mutation mutation;
-    pb::KeepFiles& keep = *mutation.mutable_keep_files();
-    if (removed_.empty()) {
-        keep.set_seen_index(seen_index_);
-    } else if (may_acknowledge()) {
-        keep.set_seen_index(removed_up_to_);
-        for (const uint64_t inode : std::exchange(removed_, {})) {
-            File* file = find_file(inode);
-            if (file != nullptr && !std::exchange(file->is_kept, true)) keep.add_opened(inode);
-        }
-    }
-    for (const uint64_t inode : std::exchange(closed_, {})) keep.add_closed(inode);
-    ask(
-        message_of(std::move(mutation)),
-        [this](const Message& reply, Context& turn) { on_kept(status_of_answer(reply), turn); }, context);
+void MountActor::renew(Context& context) {
+    after(
+        kRenewUs,
+        [this](Context& turn) {
+            keep_files(turn);
+            renew(turn);
+        },
+        context);
 }
 
-void MountActor::on_kept(const pb::Status& status, Context& context) {
-    keeping_ = false;
+void MountActor::keep_files_soon(uint64_t delay_us, Context& context) {
+    if (std::exchange(keeping_soon_, true)) return;
+    const auto due = [this](Context& turn) {
+        keeping_soon_ = false;
+        keep_files(turn);
+    };
+    after(delay_us, due, context);
+}
+
+// Renews the registration, and tells the cluster which removed files the kernel still knows. A removal is acknowledged
+// only when the calls that may yet return its inode have ended.
+void MountActor::keep_files(Context& context) {
+    if (leaving_) return;
+    // A change that was sent under a lost lock would pass the fence of a new registration.
+    if (!is_registered_ && fenced_stores_ > 0) return keep_files_soon(kRetryUs, context);
+    keep_again_ = keeping_;
+    if (std::exchange(keeping_, true)) return;
+    while (!removals_.empty() && (finding_.empty() || *finding_.begin() >= removals_.front().barrier)) {
+        for (const uint64_t inode : removals_.front().inodes) {
+            // The entries of a removed tree are not reported one by one, and each would keep its file.
+            if (kernel_.invalidate_entries_of(inode)) invalidate(inode, context);
+            const bool is_used = planted("replaced-file-stale") ? files_.contains(inode) : kernel_.knows(inode);
+            if (is_used && kept_.insert(inode).second) to_keep_.insert(inode);
+        }
+        acknowledged_index_ = removals_.front().index;
+        removals_.pop_front();
+    }
+    send_invalidations(context);
+    if (removals_.empty()) acknowledged_index_ = seen_index_;
+    pb::Mutation mutation;
+    pb::KeepFiles& keep = *mutation.mutable_keep_files();
+    keep.set_renew(is_registered_ && feature_level_ >= kFencingLevel);
+    const int files_max = kFilesKeptPerCommandMax / 2;
+    for (auto at = to_keep_.begin(); at != to_keep_.end() && keep.opened_size() < (keeps_singly_ ? 1 : files_max);) {
+        keep.add_opened(*at++);
+    }
+    for (auto at = to_release_.begin(); at != to_release_.end() && keep.closed_size() < files_max;) {
+        keep.add_closed(*at++);
+    }
+    if (static_cast<size_t>(keep.opened_size()) == to_keep_.size()) keep.set_seen_index(acknowledged_index_);
+    const auto kept = [this, request = keep, registration = registration_, waiters = std::exchange(after_kept_, {})](
+                          const Message& reply, Context& turn) {
+        keeping_ = false;
+        if (registration == registration_) on_kept(request, reply, turn);
+        if (is_registered_ && status_of_answer(reply).code() == pb::STATUS_OK) {
+            for (const Next& next : waiters) next(turn);
+        } else {
+            after_kept_.insert(after_kept_.begin(), waiters.begin(), waiters.end());
+        }
+        if (keep_again_) keep_files(turn);
+    };
+    ask(message_of(std::move(mutation)), kept, context, std::min(settings_.timeout_us(), kRenewUs));
+}
+
+void MountActor::on_kept(const pb::KeepFiles& request, const Message& reply, Context& context) {
+    const pb::Status status = status_of_answer(reply);
     if (starter_.request_id != 0) {
+        const bool has_time = context.now_us() + 2 * kRetryUs < starter_.deadline_us;
+        if (status.code() == pb::STATUS_DEADLINE_EXCEEDED && has_time) return keep_files_soon(kRetryUs, context);
         pb::StatusReply ready;
         *ready.mutable_status() = status;
         context.reply(std::exchange(starter_, {}), message_of(std::move(ready)));
         if (status.code() != pb::STATUS_OK) return;
         watch(context);
-        context.arm_timer(kRenewUs, kRenewTimer);
-    } else if (status.code() != pb::STATUS_OK) {
-        context.warn("File locks and unlinked open files may be lost", {{"why", status.message()}});
+        renew(context);
     }
-    if (keep_again_) keep_files(context);
+    if (status.code() == pb::STATUS_ENOLCK) return lose_registration(context);
+    if (status.code() == pb::STATUS_ENOENT) {  // One of the files is gone.
+        keeps_singly_ = true;
+        if (request.opened_size() == 1) to_keep_.erase(request.opened(0));
+        keep_again_ = true;
+        return;
+    }
+    if (status.code() != pb::STATUS_OK) {
+        context.warn("Cannot renew the lease on locks and unlinked open files; retrying", {{"why", status.message()}});
+        return keep_files_soon(is_temporary(status) ? kRetryUs : kRenewUs, context);
+    }
+    // Below the fencing level the cluster registers a client again without notice, but its clock shows the gap.
+    const uint64_t clock_us = reply->mutation_result().clock_us();
+    const uint64_t earlier_us = std::exchange(renewed_clock_us_, clock_us);
+    if (is_registered_ && !request.renew() && clock_us >= earlier_us + kOpenFilesClientUs) {
+        return lose_registration(context);
+    }
+    is_registered_ = true;
+    for (const uint64_t inode : request.opened()) to_keep_.erase(inode);
+    for (const uint64_t inode : request.closed()) to_release_.erase(inode);
+    keeps_singly_ = keeps_singly_ && !to_keep_.empty();
+    if (!to_keep_.empty()) keep_again_ = true;
+    if (!to_release_.empty()) keep_files_soon(kKeepDelayUs, context);
 }
 
-// --- Hearing of changes ----------------------------------------------------------------------------------------------
+void MountActor::release_if_unused(uint64_t inode, Context& context) {
+    if (kernel_.knows(inode)) return;
+    attributes_.erase(inode);
+    if (kept_.erase(inode) == 0) return;
+    to_keep_.erase(inode);
+    to_release_.insert(inode);
+    keep_files_soon(kKeepDelayUs, context);
+}
+
+void MountActor::lose_registration(Context& context) {
+    if (!std::exchange(is_registered_, false)) return;
+    ++registration_;
+    context.warn("The cluster has ended this mount's lease; its locks and unlinked open files are lost");
+    std::vector<uint64_t> locked;
+    locked.reserve(locks_.size());
+    for (const auto& [inode, locks] : locks_) locked.push_back(inode);
+    for (const uint64_t inode : locked) lose_locks(inode, context);
+    invalidate_everything(context);
+    send_invalidations(context);
+    keep_files(context);
+}
+
+// --- Changes of other clients ----------------------------------------------------------------------------------------
 
 void MountActor::watch(Context& context) {
-    pb::Query query;
-    query.mutable_watch_changes()->set_after_index(seen_index_);
-    ask(
-        message_of(std::move(query)), [this](const Message& reply, Context& turn) { on_changes(reply, turn); }, context,
-        kWatchUs);
-}
-
-void MountActor::on_changes(const Message& reply, Context& context) {
     if (leaving_) return;
-    const pb::StatusCode code = status_of_answer(reply).code();
-    if (code == pb::STATUS_OK) hear(reply->query_result().changes(), context);
-    const bool quiet = code == pb::STATUS_OK || code == pb::STATUS_DEADLINE_EXCEEDED;
-    context.arm_timer(quiet ? kWatchPauseUs : kWatchRetryUs, kWatchTimer);
+    const auto heard = [this](const Message& reply, Context& turn) {
+        const pb::StatusCode code = status_of_answer(reply).code();
+        const bool is_quiet = code == pb::STATUS_OK || code == pb::STATUS_DEADLINE_EXCEEDED;
+        after(
+            is_quiet ? kWatchPauseUs : 4 * kRetryUs, [this](Context& later) { watch(later); }, turn);
+    };
+    ask_for_changes(seen_index_, kWatchUs, heard, context);
 }
 
-void MountActor::hear(const pb::Changes& changes, Context& context) {
-    seen_index_ = std::max(seen_index_, changes.index());
-    if (changes.lost()) {  // The kernel remembers names and attributes for a while at most.
-        // After a forced recovery the log can be shorter than it was.
-        seen_index_ = changes.index();
-        removed_up_to_ = std::min(removed_up_to_, seen_index_);
-        contents_.clear();
-        plain_.clear();
-        directories_.clear();
-    }
-    if (changes.lost() || !changes.changes().empty()) ++changes_heard_;
+void MountActor::ask_for_changes(uint64_t after_index, uint64_t timeout_us, Then then, Context& context) {
+    pb::Query query;
+    query.mutable_watch_changes()->set_after_index(after_index);
+    const auto answered = [this, after_index, then = std::move(then)](Message reply, Context& turn) {
+        if (status_of_answer(reply).code() == pb::STATUS_OK) hear(after_index, reply->query_result().changes(), turn);
+        then(std::move(reply), turn);
+    };
+    ask(message_of(std::move(query)), answered, context, timeout_us);
+}
+
+void MountActor::hear(uint64_t after_index, const pb::Changes& changes, Context& context) {
+    feature_level_ = changes.feature_level();
+    const bool is_log_shorter = changes.lost() && changes.index() < after_index;  // After a forced recovery.
+    if (changes.index() <= seen_index_ && !is_log_shorter) return;
+    // The first answer has no changes, only the index to continue from.
+    const bool has_gap = changes.lost() || (after_index == 0 && (seen_index_ != 0 || !kernel_.knows_only_root()));
+    if (after_index == 0) changes_.add_everything();
+    seen_index_ = changes.index();
+    if (is_log_shorter) removals_.clear();
+    if (has_gap && !planted("missed-changes-ignored")) invalidate_everything(context);
     for (const pb::Changes::Change& change : changes.changes()) {
-        if (change.name().empty()) {
-            forget(change.inode());
+        if (change.concealed()) {
+            changes_.add(EntryName(change.inode(), ""), By::kOthers);
+            kernel_.invalidate_entries_in(change.inode());
+        } else if (change.name().empty()) {
+            invalidate(change.inode(), context);
         } else {
-            directories_.erase(change.inode());
+            invalidate(EntryName(change.inode(), change.name()), context);
         }
     }
-    if (!changes.changes().empty()) {
-        pb::ForgetCached forgotten;
-        *forgotten.mutable_changes() = changes.changes();
-        context.send(pb::PORT_KERNEL, message_of(std::move(forgotten)));
+    if (!changes.removed().empty()) {
+        removals_.push_back({changes.index(), next_call_, {changes.removed().begin(), changes.removed().end()}});
+        keep_files_soon(kKeepDelayUs, context);
     }
+    send_invalidations(context);
     end_waits(changes, context);
-    if (changes.removed().empty()) return;
-    removed_.insert(removed_.end(), changes.removed().begin(), changes.removed().end());
-    removed_up_to_ = std::max(removed_up_to_, changes.index());
-    removed_barrier_ = next_call_;
-    if (may_acknowledge()) keep_files(context);
 }
 
-// --- Locks -----------------------------------------------------------------------------------------------------------
+// --- Invalidation ----------------------------------------------------------------------------------------------------
 
-void MountActor::lock(const Call& call, const pb::KernelLock& request, Context& context) {
-    if (request.test()) {
-        pb::Query query;
-        *query.mutable_test_lock()->mutable_lock() = request.lock();
-        const auto tested = [this, call](const Message& answered, Context& turn) {
-            pb::KernelReply reply;
-            *reply.mutable_status() = status_of_answer(answered);
-            if (answered->query_result().has_lock()) *reply.mutable_lock() = answered->query_result().lock();
-            answer(call, std::move(reply), turn);
-        };
-        return ask(message_of(std::move(query)), tested, context);
+void MountActor::invalidate(uint64_t inode, Context& context) {
+    changes_.add(inode, By::kOthers);
+    attributes_.erase(inode);
+    kernel_.invalidate_inode(inode);
+    File* file = find_file(inode);
+    if (file == nullptr) return;
+    forget_ahead(*file);
+    file->changed_us = context.now_us();
+    file->kernel_size_min = 0;
+}
+
+void MountActor::invalidate(const EntryName& name, Context& context) {
+    changes_.add(name, By::kOthers);
+    const uint64_t directory = kernel_.invalidate_entry(name);
+    if (directory == 0) return;
+    moved_.emplace_back(directory, name);
+    if (moved_.size() == 1) find_moved_directory(context);
+}
+
+void MountActor::invalidate_everything(Context& context) {
+    changes_.add_everything();
+    attributes_.clear();
+    kernel_.invalidate_everything();
+    for (auto& [inode, file] : files_) {
+        forget_ahead(file);
+        file.changed_us = context.now_us();
+        file.kernel_size_min = 0;
     }
-    // What was written under a lock is seen by whoever gets it next.
-    const auto send = [this, call, lock = request.lock(), wait = request.wait()](Context& turn) {
-        ask_for_lock(call, lock, wait, turn);
-    };
-    after_stored(request.lock().inode(), send, context);
 }
 
-void MountActor::ask_for_lock(const Call& call, const pb::Lock& lock, bool wait, Context& context) {
-    pb::Mutation mutation;
-    *mutation.mutable_lock_file()->mutable_lock() = lock;
-    mutation.mutable_lock_file()->set_wait(wait);
-    ask(
-        message_of(std::move(mutation)),
-        [this, call, lock](const Message& reply, Context& turn) { on_lock(call, lock, reply, turn); }, context);
-}
-
-void MountActor::on_lock(const Call& call, const pb::Lock& lock, const Message& reply, Context& context) {
-    const pb::Status status = status_of_answer(reply);
-    const std::pair<uint64_t, uint64_t> owner{lock.inode(), lock.owner()};
-    const uint64_t number = reply->mutation_result().waiting();
-    if (status.code() == pb::STATUS_OK && lock.type() != pb::LOCK_TYPE_NONE) {
-        lock_owners_.insert(owner);
-    }
-    if (status.code() != pb::STATUS_OK || lock.type() == pb::LOCK_TYPE_NONE) return answer(call, status, context);
-    if (number == 0) return grant(call, reply->mutation_result().index(), context);
-    waits_[number] = {call, lock};
-    if (number <= seen_index_) ask_for_waits(context);
-}
-
-// Whoever had the lock before may have written: that is heard of before this client looks.
-void MountActor::grant(const Call& call, uint64_t index, Context& context) {
-    if (seen_index_ >= index) return answer(call, pb::Status(), context);
-    pb::Query query;
-    query.mutable_watch_changes()->set_after_index(seen_index_);
-    ask(
-        message_of(std::move(query)),
-        [this, call](const Message& reply, Context& turn) {
-            const pb::Status status = status_of_answer(reply);
-            if (status.code() == pb::STATUS_OK) hear(reply->query_result().changes(), turn);
-            answer(call, status, turn);
-        },
-        context);
-}
-
-// That it waits no more may also mean that the cluster has forgotten this client meanwhile. So it asks once more, which
-// changes nothing when the lock is there.
-void MountActor::end_waits(const pb::Changes& changes, Context& context) {
-    for (auto at = waits_.begin(); at != waits_.end() && at->first <= changes.index();) {
-        if (std::ranges::find(changes.waiting(), at->first) != changes.waiting().end()) {
-            ++at;
-            continue;
+void MountActor::send_invalidations(Context& context) {
+    std::optional<pb::ForgetCached> batch = kernel_.take_batch();
+    if (!batch) return;
+    const auto done = [this](const Message&, Context& turn) {
+        kernel_.acknowledge_batch(turn.now_us());
+        send_invalidations(turn);
+        while (!after_invalidated_.empty() && after_invalidated_.front().first <= kernel_.completed()) {
+            const Next next = std::move(after_invalidated_.front().second);
+            after_invalidated_.pop_front();
+            next(turn);
         }
-        ask_for_lock(at->second.call, at->second.lock, true, context);
-        at = waits_.erase(at);
-    }
-}
-
-// The next change may be long in coming.
-void MountActor::ask_for_waits(Context& context) {
-    pb::Query query;
-    query.mutable_watch_changes();
-    ask(
-        message_of(std::move(query)),
-        [this](const Message& reply, Context& turn) {
-            if (status_of_answer(reply).code() == pb::STATUS_OK) end_waits(reply->query_result().changes(), turn);
-        },
-        context);
-}
-
-void MountActor::unlock_all_of(uint64_t inode, uint64_t owner, bool whole_file, Next next, Context& context) {
-    if (!lock_owners_.contains({inode, owner})) return next(context);
-    lock_owners_.erase({inode, owner});
-    pb::Mutation mutation;
-    pb::Lock& lock = *mutation.mutable_lock_file()->mutable_lock();
-    lock.set_inode(inode);
-    lock.set_owner(owner);
-    lock.set_whole_file(whole_file);
-    ask(
-        message_of(std::move(mutation)), [next = std::move(next)](const Message&, Context& turn) { next(turn); },
-        context);
-}
-
-void MountActor::interrupt(uint64_t call, Context& context) {
-    const auto found =
-        std::ranges::find_if(waits_, [call](const auto& wait) { return wait.second.call.number == call; });
-    if (found == waits_.end()) {
-        interrupted_.insert(call);
-        return end_interrupted(context);
-    }
-    pb::Mutation mutation;
-    mutation.mutable_lock_file()->set_stop_waiting(found->first);
-    const auto stopped = [this, number = found->first](const Message& reply, Context& turn) {
-        const auto waits = waits_.find(number);
-        // If it no longer waits it has the lock, and hears of that.
-        if (status_of_answer(reply).code() != pb::STATUS_OK || waits == waits_.end()) return;
-        answer(waits->second.call, make_status(pb::STATUS_EINTR), turn);
-        waits_.erase(waits);
     };
-    ask(message_of(std::move(mutation)), stopped, context);
+    pending_.emplace(context.ask(pb::PORT_KERNEL, message_of(std::move(*batch)), kNoTimeoutUs), done);
 }
 
-void MountActor::end_interrupted(Context& context) {
-    for (auto at = interrupted_.begin(); at != interrupted_.end();) {
-        const auto found = looking_.find(*at);
-        const uint64_t waited_us = found == looking_.end() ? 0 : context.now_us() - found->second.since_us;
-        if (found != looking_.end() && waited_us < kPatienceUs) {
-            context.arm_timer(kPatienceUs - waited_us, kInterruptTimer);
-            ++at;
-            continue;
-        }
-        if (found != looking_.end()) answer(Call(found->second), make_status(pb::STATUS_EINTR), context);
-        at = interrupted_.erase(at);
-    }
+void MountActor::after_invalidated(Next next, Context& context) {
+    if (kernel_.completed() == kernel_.queued()) return next(context);
+    after_invalidated_.emplace_back(kernel_.queued(), std::move(next));
+    send_invalidations(context);
+}
+
+// The kernel updates the path of a working directory only when it looks up the new name.
+void MountActor::find_moved_directory(Context& context) {
+    while (!moved_.empty() && !kernel_.knows(moved_.front().first)) moved_.pop_front();
+    if (moved_.empty()) return;
+    pb::Query query;
+    *query.mutable_stat()->mutable_at() = at_inode(moved_.front().first);
+    query.mutable_stat()->set_with_path(true);
+    const auto found = [this](const Message& reply, Context& turn) {
+        const pb::StatusCode code = status_of_answer(reply).code();
+        if (code == pb::STATUS_ESTALE || code == pb::STATUS_ENOENT) kernel_.drop_entry(moved_.front().second);
+        if (!reply->query_result().value().empty()) kernel_.look_up(reply->query_result().value());
+        moved_.pop_front();
+        send_invalidations(turn);
+        find_moved_directory(turn);
+    };
+    ask(message_of(std::move(query)), found, context);
 }
 
 }  // namespace sandstore

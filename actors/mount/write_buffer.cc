@@ -54,8 +54,10 @@ size_t WriteBuffer::write(uint64_t offset, std::string_view bytes) {
         Piece& piece = std::prev(before)->second;
         if (end_of(piece) == offset && piece.bytes.size() + bytes.size() <= kPieceBytesMax) {
             piece.bytes.append(bytes);
+            if (piece.bytes.size() == kPieceBytesMax) due_end_ = std::max(due_end_, end);
             return bytes.size() - removed;
         }
+        if (end_of(piece) == offset) due_end_ = std::max(due_end_, offset);
     }
     add({next_number_++, offset, false, std::string(bytes)});
     return bytes.size() - removed;
@@ -74,12 +76,23 @@ std::optional<WriteBuffer::Piece> WriteBuffer::take(bool all) {
     if (!appended_.bytes.empty() && (all || appended_.bytes.size() >= kPieceBytesMax)) {
         return std::exchange(appended_, Piece());
     }
-    const auto is_due = [all](const auto& entry) { return all || entry.second.bytes.size() >= kPieceBytesMax; };
-    const auto found = std::ranges::find_if(pieces_, is_due);
-    if (found == pieces_.end()) return std::nullopt;
-    Piece piece = std::move(found->second);
-    pieces_.erase(found);
-    return piece;
+    if (pieces_.empty() || pieces_.begin()->first >= due_end_) due_end_ = 0;
+    if (pieces_.empty() || (!all && due_end_ == 0)) return std::nullopt;
+    return std::move(pieces_.extract(pieces_.begin()).mapped());
+}
+
+uint64_t WriteBuffer::reserve() {
+    numbers_.insert(next_number_);
+    return next_number_++;
+}
+
+size_t WriteBuffer::clear() {
+    size_t bytes = 0;
+    while (const std::optional<Piece> piece = take(true)) {
+        bytes += piece->bytes.size();
+        stored(piece->number);
+    }
+    return bytes;
 }
 
 bool WriteBuffer::overlaps(uint64_t offset, uint64_t length) const {

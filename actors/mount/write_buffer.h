@@ -29,11 +29,16 @@ class WriteBuffer {
     size_t append(std::string_view bytes);
     bool takes(bool append) const { return empty() || append == !appended_.bytes.empty(); }
 
-    // The next piece that is to be stored: any that is full, or with `all` whatever there is. Then stored() tells how
-    // it went.
+    // Returns the next piece to store, in the order of offsets: a full one and those before it, or with `all` whatever
+    // there is. Call stored() when it has been stored or has failed.
     std::optional<Piece> take(bool all);
     void stored(uint64_t number) { numbers_.erase(numbers_.find(number)); }
+    // Returns a number without bytes, for other work that counts as unstored until stored() is called.
+    uint64_t reserve();
+    // Drops all pieces that were not taken, and returns their size.
+    size_t clear();
 
+    size_t piece_count() const { return pieces_.size(); }
     bool empty() const { return pieces_.empty() && appended_.bytes.empty(); }
     bool overlaps(uint64_t offset, uint64_t length) const;
     uint64_t end() const;  // Behind the last byte that has an offset; 0 without any.
@@ -51,6 +56,7 @@ class WriteBuffer {
     Piece appended_;
     std::multiset<uint64_t> numbers_;
     uint64_t next_number_ = 1;
+    uint64_t due_end_ = 0;  // The end of the last piece that cannot grow any more.
 };
 
 }  // namespace sandstore

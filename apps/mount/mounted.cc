@@ -45,7 +45,7 @@ class Mounted {
         try {
             KernelDoor::Options options{.directory = settings_.directory,
                                         .options = settings_.options,
-                                        .timeout_us = settings_.timeout_us,
+                                        .write_back_us = kDrainUs,
                                         .uid = settings_.uid,
                                         .gid = settings_.gid,
                                         .on_unmounted = [this] { unmounted_ = true; }};
@@ -65,6 +65,7 @@ class Mounted {
         // The file system is gone; what was written to it is not.
         const pb::Status stored = wait_for(pb::ACTOR_MOUNT, message_of(pb::Drain()), kDrainUs);
         wait_for(pb::ACTOR_CLIENT, message_of(pb::Drain()), kDrainUs);
+        if (door->has_dropped_pages()) return "some changes to memory-mapped files may not have been stored";
         return stored.code() == pb::STATUS_OK ? ""
                                               : str_cat("some written data could not be stored: ", stored.message());
     }

@@ -37,8 +37,9 @@ mode_t mode_of(pb::FileType type) {
 }
 
 timespec time_of(uint64_t microseconds, uint32_t rest_ns) {
-    return {static_cast<time_t>(microseconds / 1'000'000),
-            static_cast<long>(microseconds % 1'000'000 * 1000 + rest_ns)};
+    const auto signed_us = static_cast<int64_t>(microseconds);
+    const int64_t rest_us = (signed_us % 1'000'000 + 1'000'000) % 1'000'000;
+    return {signed_us / 1'000'000 - (signed_us % 1'000'000 < 0 ? 1 : 0), rest_us * 1000 + rest_ns};
 }
 
 struct stat stat_of(const pb::Attributes& attributes) {
@@ -97,7 +98,9 @@ double seconds_of(uint64_t milliseconds) {
 }
 
 uint64_t microseconds_of(const timespec& time) {
-    return static_cast<uint64_t>(time.tv_sec) * 1'000'000 + static_cast<uint64_t>(time.tv_nsec) / 1000;
+    constexpr int64_t kSecondsMax = INT64_MAX / 1'000'000 - 1;
+    return static_cast<uint64_t>(std::clamp<int64_t>(time.tv_sec, -kSecondsMax, kSecondsMax) * 1'000'000 +
+                                 time.tv_nsec / 1000);
 }
 
 pb::FileType type_of(mode_t mode) {
@@ -205,8 +208,18 @@ void reply_value(fuse_req_t request, std::string_view value, size_t size) {
 
 // --- Directories -----------------------------------------------------------------------------------------------------
 
-uint64_t cookie_of(uint64_t offset) {
-    return offset < kOwnOffsets ? 0 : offset - kOwnOffsets;
+pb::ListEntries entries_wanted(fuse_req_t request, const Listed& listed, uint64_t handle) {
+    const size_t entry_bytes = listed.with_attributes ? fuse_add_direntry_plus(request, nullptr, 0, "", nullptr, 0)
+                                                      : fuse_add_direntry(request, nullptr, 0, "", nullptr, 0);
+    const size_t own_bytes = (kOwnOffsets - std::min(kOwnOffsets, listed.offset)) * (entry_bytes + 8);
+    pb::ListEntries wanted;
+    wanted.set_handle(handle);
+    wanted.set_after(listed.offset - std::min(kOwnOffsets, listed.offset));
+    wanted.set_rewind(listed.offset == 0);
+    wanted.set_bytes_max(std::max(listed.size, own_bytes + 1) - own_bytes);
+    wanted.set_entry_bytes(entry_bytes);
+    wanted.set_with_attributes(listed.with_attributes);
+    return wanted;
 }
 
 namespace {
@@ -243,11 +256,7 @@ class ListingBuffer {
 
 }  // namespace
 
-bool reply_listed(fuse_req_t request, const Listed& listed, const KernelDoor::Page& page) {
-    uint64_t cookie = cookie_of(listed.offset) + 1;
-    const uint64_t end = page.first_cookie + page.entries.size();
-    const bool here = page.first_cookie != 0 && cookie >= page.first_cookie && (cookie < end || page.last);
-    if (!here) return false;
+void reply_listed(fuse_req_t request, const Listed& listed, const pb::KernelReply& reply) {
     ListingBuffer buffer(request, listed);
     pb::Attributes own;
     own.set_inode(listed.directory);
@@ -256,12 +265,12 @@ bool reply_listed(fuse_req_t request, const Listed& listed, const KernelDoor::Pa
     for (uint64_t offset = listed.offset; offset < kOwnOffsets && room; ++offset) {
         room = buffer.add(offset == 0 ? "." : "..", own, 0, offset + 1);
     }
-    for (; room && cookie < end; ++cookie) {
-        const pb::DirectoryEntry& entry = page.entries[cookie - page.first_cookie];
-        room = buffer.add(entry.name().c_str(), entry.attributes(), page.remember_ms, cookie + kOwnOffsets);
+    for (int i = 0; room && i < reply.entries_size(); ++i) {
+        const pb::DirectoryEntry& entry = reply.entries(i);
+        room =
+            buffer.add(entry.name().c_str(), entry.attributes(), reply.remember_ms(), reply.cookies(i) + kOwnOffsets);
     }
     buffer.reply();
-    return true;
 }
 
 }  // namespace sandstore

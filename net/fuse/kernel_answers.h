@@ -16,7 +16,7 @@ namespace sandstore {
 
 int error_of(const Message& answer);  // An errno; 0: none.
 double seconds_of(uint64_t milliseconds);
-uint64_t microseconds_of(const timespec& time);
+uint64_t microseconds_of(const timespec& time);  // In two's complement before 1970.
 pb::FileType type_of(mode_t mode);
 pb::Lock lock_of(fuse_ino_t inode, uint64_t owner, const struct flock& wanted);
 
@@ -37,8 +37,8 @@ struct Listed {
     uint64_t offset = 0;
     bool with_attributes = false;
 };
-uint64_t cookie_of(uint64_t offset);
-// As much of the page as there is room for. False: it begins elsewhere.
-bool reply_listed(fuse_req_t request, const Listed& listed, const KernelDoor::Page& page);
+// The request for as many entries as fit into the kernel's buffer.
+pb::ListEntries entries_wanted(fuse_req_t request, const Listed& listed, uint64_t handle);
+void reply_listed(fuse_req_t request, const Listed& listed, const pb::KernelReply& reply);
 
 }  // namespace sandstore

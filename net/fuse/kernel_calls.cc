@@ -5,12 +5,14 @@
 
 #include <algorithm>
 #include <cstring>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "net/fuse/kernel_answers.h"
 #include "net/fuse/kernel_door.h"
+#include "net/fuse/system_calls.h"
 #include "runtime/names.h"
 
 namespace sandstore {
@@ -26,6 +28,7 @@ pb::KernelCall call_of(fuse_req_t request) {
     pb::KernelCall call;
     call.set_uid(caller->uid);
     call.set_gid(caller->gid);
+    call.set_thread(static_cast<uint32_t>(caller->pid));
     return call;
 }
 
@@ -46,7 +49,9 @@ void fill_at(fuse_ino_t inode, const char* name, pb::At* at) {
 // Whoever waits may be told to stop.
 void let_interrupt(fuse_req_t request, uint64_t number) {
     const auto interrupted = [](fuse_req_t asked, void* data) {
-        door_of(asked).interrupt(reinterpret_cast<uintptr_t>(data));
+        pb::KernelCall call;
+        call.mutable_interrupt()->set_call(reinterpret_cast<uintptr_t>(data));
+        door_of(asked).tell(std::move(call));
     };
     fuse_req_interrupt_func(request, interrupted, reinterpret_cast<void*>(static_cast<uintptr_t>(number)));
 }
@@ -74,16 +79,29 @@ void lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
     pb::KernelCall call = call_of(request);
     fill_at(parent, name, call.mutable_question()->mutable_stat()->mutable_at());
     const uint64_t number = door_of(request).ask(std::move(call), {}, [request](const Message& answer) {
-        const int error = error_of(answer);
-        const uint64_t remember_ms = answer->kernel_reply().remember_ms();
-        if (error != ENOENT || remember_ms == 0) {
-            return error != 0 ? static_cast<void>(fuse_reply_err(request, error)) : reply_entry(request, answer);
-        }
-        fuse_entry_param nothing{};  // That there is no such name is remembered, too.
-        nothing.entry_timeout = seconds_of(remember_ms);
-        fuse_reply_entry(request, &nothing);
+        int error = error_of(answer);
+        // The name is missing, but the path to its directory may be stale.
+        if (error == ESTALE && !repeats_path_walk(fuse_req_ctx(request)->pid)) error = ENOENT;
+        if (error == 0) return reply_entry(request, answer);
+        fuse_reply_err(request, error);
     });
     let_interrupt(request, number);
+}
+
+void forget_multi(fuse_req_t request, size_t count, fuse_forget_data* forgotten) {
+    pb::KernelCall call;
+    for (const fuse_forget_data& one : std::span(forgotten, count)) {
+        pb::ReleaseInodes::Inode& released = *call.mutable_release_inodes()->add_inodes();
+        released.set_inode(one.ino);
+        released.set_lookups(one.nlookup);
+    }
+    if (count > 0) door_of(request).tell(std::move(call));
+    fuse_reply_none(request);
+}
+
+void forget(fuse_req_t request, fuse_ino_t inode, uint64_t lookups) {
+    fuse_forget_data one{inode, lookups};
+    forget_multi(request, 1, &one);
 }
 
 void getattr(fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
@@ -92,8 +110,9 @@ void getattr(fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
     ask(request, std::move(call), reply_attributes);
 }
 
-void setattr(fuse_req_t request, fuse_ino_t inode, struct stat* wanted, int what, fuse_file_info*) {
+void setattr(fuse_req_t request, fuse_ino_t inode, struct stat* wanted, int what, fuse_file_info* info) {
     pb::KernelCall call = call_of(request);
+    if (info != nullptr) call.set_handle(info->fh);
     pb::SetAttributes& set = *call.mutable_change()->mutable_set_attributes();
     fill_at(inode, nullptr, set.mutable_at());
     if ((what & FUSE_SET_ATTR_MODE) != 0) set.set_mode(wanted->st_mode & 07777);
@@ -198,13 +217,20 @@ void statfs(fuse_req_t request, fuse_ino_t inode) {
 
 // --- Open files ------------------------------------------------------------------------------------------------------
 
+void fill_open(int flags, pb::OpenFile* open) {
+    open->set_truncate((flags & O_TRUNC) != 0);
+    open->set_read((flags & O_ACCMODE) != O_WRONLY);
+    open->set_write((flags & O_ACCMODE) != O_RDONLY);
+}
+
 void open(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
     pb::KernelCall call = call_of(request);
     call.mutable_open()->set_inode(inode);
-    call.mutable_open()->set_truncate((info->flags & O_TRUNC) != 0);
-    call.mutable_open()->set_append((info->flags & O_APPEND) != 0);
-    call.mutable_open()->set_write((info->flags & O_ACCMODE) != O_RDONLY);
-    ask(request, std::move(call), reply_open);
+    fill_open(info->flags, call.mutable_open());
+    ask(request, std::move(call), [inode](fuse_req_t asked, const Message& answer) {
+        if (answer->kernel_reply().forget_attributes()) door_of(asked).invalidate_attributes(inode);
+        reply_open(asked, answer);
+    });
 }
 
 void create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
@@ -213,8 +239,7 @@ void create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
     fill_at(parent, name, create.mutable_at());
     create.set_mode(mode & 07777);
     create.set_exclusive((info->flags & O_EXCL) != 0);
-    call.mutable_open()->set_truncate((info->flags & O_TRUNC) != 0);
-    call.mutable_open()->set_append((info->flags & O_APPEND) != 0);
+    fill_open(info->flags, call.mutable_open());
     ask(request, std::move(call), reply_create);
 }
 
@@ -230,6 +255,8 @@ void write(fuse_req_t request, fuse_ino_t, const char* bytes, size_t size, off_t
     pb::KernelCall call;
     call.mutable_write()->set_handle(info->fh);
     call.mutable_write()->set_offset(static_cast<uint64_t>(offset));
+    call.mutable_write()->set_append((info->flags & O_APPEND) != 0);
+    call.mutable_write()->set_mapped(info->writepage != 0);
     const auto written = [size](fuse_req_t asked, const Message&) { fuse_reply_write(asked, size); };
     ask(request, std::move(call), written, Payload::copy_of({bytes, size}));
 }
@@ -255,8 +282,9 @@ void fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
     ask(request, std::move(call), reply_nothing);
 }
 
-void fallocate(fuse_req_t request, fuse_ino_t inode, int mode, off_t offset, off_t length, fuse_file_info*) {
+void fallocate(fuse_req_t request, fuse_ino_t inode, int mode, off_t offset, off_t length, fuse_file_info* info) {
     pb::KernelCall call = call_of(request);
+    call.set_handle(info->fh);
     pb::ChangeRange& range = *call.mutable_change()->mutable_change_range();
     fill_at(inode, nullptr, range.mutable_at());
     range.set_offset(static_cast<uint64_t>(offset));
@@ -298,29 +326,12 @@ void opendir(fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
     ask(request, std::move(call), reply_open);
 }
 
-void releasedir(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
-    door_of(request).pages().erase(info->fh);
-    release(request, inode, info);
-}
-
 void list(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset, uint64_t handle, bool with_attributes) {
-    KernelDoor& door = door_of(request);
     const Listed listed{inode, size, static_cast<uint64_t>(offset), with_attributes};
-    KernelDoor::Page& page = door.pages()[handle];
-    if (offset == 0) page = {};
-    if (offset != 0 && reply_listed(request, listed, page)) return;
     pb::KernelCall call;
-    call.mutable_list()->set_handle(handle);
-    call.mutable_list()->set_after(cookie_of(listed.offset));
-    ask(request, std::move(call), [handle, listed](fuse_req_t asked, const Message& answer) {
-        const pb::KernelReply& reply = answer->kernel_reply();
-        KernelDoor::Page& filled = door_of(asked).pages()[handle];
-        filled = {reply.first_cookie(),
-                  reply.last_page(),
-                  reply.remember_ms(),
-                  {reply.entries().begin(), reply.entries().end()}};
-        reply_listed(asked, listed, filled);
-    });
+    *call.mutable_list() = entries_wanted(request, listed, handle);
+    ask(request, std::move(call),
+        [listed](fuse_req_t asked, const Message& answer) { reply_listed(asked, listed, answer->kernel_reply()); });
 }
 
 void readdir(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset, fuse_file_info* info) {
@@ -388,18 +399,12 @@ void listxattr(fuse_req_t request, fuse_ino_t inode, size_t size) {
 
 // --- Locks -----------------------------------------------------------------------------------------------------------
 
-// Who was granted a lock sees what others wrote before.
-void lock(fuse_req_t request, pb::Lock wanted, bool wait) {
-    KernelDoor& door = door_of(request);
+void lock(fuse_req_t request, uint64_t handle, pb::Lock wanted, bool wait) {
     pb::KernelCall call = call_of(request);
+    call.set_handle(handle);
     *call.mutable_lock()->mutable_lock() = std::move(wanted);
     call.mutable_lock()->set_wait(wait);
-    const auto answered = [&door, request](const Message& answer) {
-        fuse_req_interrupt_func(request, nullptr, nullptr);
-        door.after_forgetting([request, error = error_of(answer)] { fuse_reply_err(request, error); });
-    };
-    const uint64_t number = door.ask(std::move(call), {}, answered, wait);
-    if (wait) let_interrupt(request, number);
+    ask(request, std::move(call), reply_nothing);
 }
 
 void getlk(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info, struct flock* wanted) {
@@ -410,7 +415,7 @@ void getlk(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info, struct fl
 }
 
 void setlk(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info, struct flock* wanted, int wait) {
-    lock(request, lock_of(inode, info->lock_owner, *wanted), wait != 0);
+    lock(request, info->fh, lock_of(inode, info->lock_owner, *wanted), wait != 0);
 }
 
 void flock(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info, int operation) {
@@ -420,7 +425,7 @@ void flock(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info, int opera
     wanted.set_whole_file(true);
     const int kind = operation & ~LOCK_NB;
     wanted.set_type(kind == LOCK_UN ? pb::LOCK_TYPE_NONE : kind == LOCK_SH ? pb::LOCK_TYPE_READ : pb::LOCK_TYPE_WRITE);
-    lock(request, std::move(wanted), (operation & LOCK_NB) == 0 && kind != LOCK_UN);
+    lock(request, info->fh, std::move(wanted), (operation & LOCK_NB) == 0 && kind != LOCK_UN);
 }
 
 // --- The table -------------------------------------------------------------------------------------------------------
@@ -432,6 +437,8 @@ void init(void*, fuse_conn_info* connection) {
     if ((connection->want & FUSE_CAP_EXPLICIT_INVAL_DATA) != 0) {
         connection->want &= ~static_cast<unsigned>(FUSE_CAP_AUTO_INVAL_DATA);
     }
+    // Listings always carry attributes. Otherwise the kernel asks for them only in the first part of a directory.
+    connection->want &= ~static_cast<unsigned>(FUSE_CAP_READDIRPLUS_AUTO);
     connection->max_background = 64;
     connection->congestion_threshold = 48;
     connection->time_gran = 1;
@@ -441,6 +448,8 @@ fuse_lowlevel_ops make_operations() {
     fuse_lowlevel_ops all{};
     all.init = init;
     all.lookup = lookup;
+    all.forget = forget;
+    all.forget_multi = forget_multi;
     all.getattr = getattr;
     all.setattr = setattr;
     all.readlink = readlink;
@@ -461,7 +470,7 @@ fuse_lowlevel_ops make_operations() {
     all.opendir = opendir;
     all.readdir = readdir;
     all.readdirplus = readdirplus;
-    all.releasedir = releasedir;
+    all.releasedir = release;
     all.fsyncdir = fsync;
     all.statfs = statfs;
     all.setxattr = setxattr;

@@ -14,7 +14,6 @@ namespace sandstore {
 namespace {
 
 constexpr int kCallsPerTurn = 32;
-constexpr uint64_t kStepsPerCall = 4;
 constexpr uint64_t kForEverUs = uint64_t{365} * 24 * 3600 * 1'000'000;
 
 }  // namespace
@@ -44,17 +43,12 @@ KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options
     fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | O_NONBLOCK);
     readable_.reset(event_new(base, descriptor, EV_READ | EV_PERSIST, on_readable, this));
     event_add(readable_.get(), nullptr);
-    worker_ = std::thread([this] { run_tasks(); });
+    invalidator_ = std::make_unique<Invalidator>(base, session_, options_.directory);
 }
 
 KernelDoor::~KernelDoor() {
     readable_.reset();
-    {
-        const std::lock_guard lock(mutex_);
-        ending_ = true;
-    }
-    has_tasks_.notify_one();
-    worker_.join();
+    invalidator_.reset();
     fuse_session_unmount(session_);
     fuse_session_destroy(session_);
 }
@@ -77,10 +71,10 @@ void KernelDoor::read_calls() {
     }
 }
 
-uint64_t KernelDoor::ask(pb::KernelCall call, Payload bytes, Answer answer, bool may_last_for_ever) {
+uint64_t KernelDoor::ask(pb::KernelCall call, Payload bytes, Answer answer) {
     const uint64_t number = next_call_++;
     call.set_call(number);
-    const uint64_t timeout_us = may_last_for_ever ? kForEverUs : options_.timeout_us * kStepsPerCall;
+    const uint64_t timeout_us = call.has_write_back() ? options_.write_back_us : kForEverUs;
     dispatcher_.ask(Address(pb::ACTOR_MOUNT), message_of(std::move(call), std::move(bytes)), timeout_us,
                     [this, answer = std::move(answer)](Message reply) {
                         if (reply->has_kernel_reply()) show_owner(reply->mutable_kernel_reply());
@@ -99,60 +93,41 @@ void KernelDoor::show_owner(pb::KernelReply* reply) const {
     for (pb::DirectoryEntry& entry : *reply->mutable_entries()) show(entry.mutable_attributes());
 }
 
-void KernelDoor::interrupt(uint64_t call) {
-    pb::KernelCall interrupt;
-    interrupt.mutable_interrupt()->set_call(call);
-    dispatcher_.send(Address(pb::ACTOR_MOUNT), message_of(std::move(interrupt)));
+void KernelDoor::tell(pb::KernelCall call) {
+    dispatcher_.send(Address(pb::ACTOR_MOUNT), message_of(std::move(call)));
 }
 
-// --- Forgetting ------------------------------------------------------------------------------------------------------
+// --- Invalidation and unmounting -------------------------------------------------------------------------------------
 
 void KernelDoor::handle(Message message) {
     if (!message->has_forget_cached()) return;
-    const auto changes = std::make_shared<pb::ForgetCached>(std::move(*message->mutable_forget_cached()));
-    const std::lock_guard lock(mutex_);
-    tasks_.push_back([this, changes] {
-        for (const pb::Changes::Change& change : changes->changes()) {
-            if (change.name().empty()) {
-                fuse_lowlevel_notify_inval_inode(session_, change.inode(), 0, 0);
-            } else {
-                fuse_lowlevel_notify_inval_entry(session_, change.inode(), change.name().data(), change.name().size());
-            }
-        }
+    invalidator_->run(std::move(*message->mutable_forget_cached()), [this, asker = reply_to(message)] {
+        dispatcher_.reply(asker, LocalAddress{pb::PORT_KERNEL}, message_of(pb::StatusReply()));
     });
-    has_tasks_.notify_one();
 }
 
-void KernelDoor::after_forgetting(std::function<void()> then) {
-    {
-        const std::lock_guard lock(mutex_);
-        if (working_ || !tasks_.empty()) {
-            tasks_.push_back(std::move(then));
-            return;
-        }
-    }
-    then();
+void KernelDoor::invalidate_attributes(uint64_t inode) {
+    fuse_lowlevel_notify_inval_inode(session_, inode, -1, 0);
 }
 
 void KernelDoor::unmount() {
-    const std::lock_guard lock(mutex_);
-    tasks_.push_back([this] { fuse_session_unmount(session_); });
-    has_tasks_.notify_one();
+    if (std::exchange(is_unmounting_, true)) return detach(false);
+    pb::KernelCall call;
+    call.mutable_write_back();
+    ask(std::move(call), {}, [this](const Message& reply) { detach(reply->has_kernel_reply()); });
 }
 
-void KernelDoor::run_tasks() {
-    std::unique_lock lock(mutex_);
-    while (true) {
-        has_tasks_.wait(lock, [this] { return ending_ || !tasks_.empty(); });
-        if (tasks_.empty()) return;
-        const std::function<void()> task = std::move(tasks_.front());
-        tasks_.pop_front();
-        working_ = true;
-        lock.unlock();
-        task();
-        lock.lock();
-        working_ = false;
-    }
+// The loop answers calls until the invalidator is idle, because that may be waiting for one.
+void KernelDoor::detach(bool has_all_pages) {
+    if (std::exchange(is_detaching_, true)) return;
+    has_dropped_pages_ = !has_all_pages;
+    invalidator_->skip_all();
+    invalidator_->run({}, [this] {
+        event_del(readable_.get());
+        fuse_session_exit(session_);
+        fuse_session_unmount(session_);
+        options_.on_unmounted();
+    });
 }
 
 }  // namespace sandstore

@@ -79,18 +79,22 @@ class MountTest : public testing::Test {
     void answer_stat(const pb::Attributes& attributes) {
         pb::QueryResult result;
         *result.mutable_attributes() = attributes;
-        kit_.answer(kit_.take(Body::kQuery), message_of(std::move(result)));
+        const Message query = kit_.take(Body::kQuery);
+        result.mutable_changes()->set_index(query->query().with_changes().after_index());
+        kit_.answer(query, message_of(std::move(result)));
     }
-    uint64_t open(uint64_t inode, bool append = false) {
+    void acknowledge_invalidation() { kit_.answer(kit_.take(Body::kForgetCached), message_of(pb::StatusReply())); }
+    uint64_t open(uint64_t inode) {
         pb::KernelCall request;
         request.mutable_open()->set_inode(inode);
-        request.mutable_open()->set_append(append);
+        request.mutable_open()->set_write(true);
         const uint64_t id = call(request);
         answer_stat(attributes(inode));
         return reply(id).handle();
     }
-    uint64_t write(uint64_t handle, uint64_t offset, std::string bytes) {
+    uint64_t write(uint64_t handle, uint64_t offset, std::string bytes, bool append = false) {
         pb::KernelCall request;
+        request.mutable_write()->set_append(append);
         request.mutable_write()->set_handle(handle);
         request.mutable_write()->set_offset(offset);
         return call(request, std::move(bytes));
@@ -154,40 +158,103 @@ TEST_F(MountTest, attributes_are_asked_for_after_what_was_written) {
     request.mutable_question()->mutable_stat()->mutable_at()->set_inode(5);
     const uint64_t asked = call(request);
     EXPECT_FALSE(kit_.has(Body::kQuery));
-    store();
-    answer_stat(attributes(5, 1));
+    pb::ClientWriteReply stored;
+    *stored.mutable_attributes() = attributes(5, 1);
+    kit_.answer(kit_.take(Body::kClientWrite), message_of(std::move(stored)));
     EXPECT_EQ(reply(asked).attributes().size(), 1u);
 }
 
 TEST_F(MountTest, appended_bytes_leave_the_place_to_the_cluster) {
-    const uint64_t handle = open(5, true);
-    EXPECT_EQ(code(write(handle, 77, "x")), pb::STATUS_OK);
+    const uint64_t handle = open(5);
+    EXPECT_EQ(code(write(handle, 77, "x", true)), pb::STATUS_OK);
     sync(handle);
     EXPECT_TRUE(kit_.take(Body::kClientWrite)->client_write().append());
 }
 
-TEST_F(MountTest, pages_are_kept_while_the_content_is_the_same) {
-    pb::KernelCall request;
-    request.mutable_open()->set_inode(5);
-    uint64_t id = call(request);
-    answer_stat(attributes(5, 10, 7));
-    EXPECT_FALSE(reply(id).keep_pages());
-    id = call(request);
-    answer_stat(attributes(5, 10, 7));
-    EXPECT_TRUE(reply(id).keep_pages());
-    id = call(request);
-    answer_stat(attributes(5, 10, 8));
-    EXPECT_FALSE(reply(id).keep_pages());
+TEST_F(MountTest, a_write_inside_the_file_is_not_appended) {
+    const uint64_t handle = open(5);
+    write(handle, 0, "first", true);
+    write(handle, 1, "x", true);  // pwritev2(RWF_NOAPPEND)
+    store();
+    sync(handle);
+    const Message stored = kit_.take(Body::kClientWrite);
+    EXPECT_FALSE(stored->client_write().append());
+    EXPECT_EQ(stored->client_write().offset(), 1u);
 }
 
-TEST_F(MountTest, a_removed_file_is_no_longer_opened) {
+TEST_F(MountTest, writes_that_extend_a_file_commit_in_order_and_are_retried_in_order) {
+    const uint64_t handle = open(5);
+    const std::string piece(WriteBuffer::kPieceBytesMax / 2, 'x');
+    for (uint64_t i = 0; i < 3; ++i) write(handle, i * piece.size(), piece);
+    const uint64_t synced = sync(handle);
+    const Message first = kit_.take(Body::kClientWrite);
+    const Message second = kit_.take(Body::kClientWrite);
+    EXPECT_NE(first->client_write().stream(), 0u);
+    EXPECT_EQ(second->client_write().stream(), first->client_write().stream());
+    kit_.fail(first, pb::STATUS_DEADLINE_EXCEEDED);
+    kit_.fail(second, pb::STATUS_ECANCELED);
+    kit_.advance(MountActor::kRetryUs);
+    const Message again = kit_.take(Body::kClientWrite);
+    EXPECT_EQ(again->client_write().offset(), 0u);
+    EXPECT_NE(again->client_write().stream(), first->client_write().stream());
+    kit_.answer(again, message_of(pb::ClientWriteReply()));
+    store();
+    EXPECT_EQ(code(synced), pb::STATUS_OK);
+}
+
+TEST_F(MountTest, a_full_buffer_holds_writes_back_until_the_timeout_and_keeps_the_data) {
+    const uint64_t handle = open(5);
+    EXPECT_EQ(code(write(handle, 0, std::string(16 << 20, 'x'))), pb::STATUS_OK);
+    const uint64_t held = write(handle, 16 << 20, "late");
+    kit_.advance(11'000'000);
+    EXPECT_EQ(code(held), pb::STATUS_DEADLINE_EXCEEDED);
+    store();
+    EXPECT_EQ(code(sync(handle)), pb::STATUS_OK);
+    EXPECT_FALSE(kit_.has(Body::kClientWrite)) << "a write that has failed is not stored";
+}
+
+TEST_F(MountTest, a_program_that_has_seen_the_error_may_repair_the_file) {
+    const uint64_t handle = open(5);
+    write(handle, 0, "lost");
+    const uint64_t synced = sync(handle);
+    store(pb::STATUS_ENOSPC);
+    EXPECT_EQ(code(synced), pb::STATUS_ENOSPC);
+    EXPECT_EQ(code(write(handle, 4, "after a hole")), pb::STATUS_ENOSPC);
+    EXPECT_EQ(code(write(handle, 0, "again")), pb::STATUS_OK);
+}
+
+TEST_F(MountTest, an_error_that_nobody_saw_reaches_the_next_fsync_or_the_exit_status) {
+    for (const uint64_t inode : {5u, 6u}) {
+        const uint64_t handle = open(inode);
+        write(handle, 0, "lost");
+        close(handle);
+        store(pb::STATUS_EDQUOT);
+    }
+    EXPECT_EQ(code(sync(open(5))), pb::STATUS_EDQUOT);
+    const uint64_t drained = kit_.request(message_of(pb::Drain()), pb::ACTOR_EXTERNAL);
+    kit_.answer(kit_.take(Body::kMutation), message_of(pb::MutationResult()));
+    EXPECT_TRUE(kit_.take_answer(drained)->status_reply().status().message().starts_with("inode 6"));
+}
+
+TEST_F(MountTest, pages_are_kept_unless_their_invalidation_is_pending) {
     pb::KernelCall request;
     request.mutable_open()->set_inode(5);
-    const uint64_t id = call(request);
-    pb::Attributes removed = attributes(5);
-    removed.set_links(0);
-    answer_stat(removed);
-    EXPECT_EQ(code(id), pb::STATUS_ESTALE) << "the kernel looks the name up again";
+    const auto keeps_pages = [&] {
+        const uint64_t id = call(request);
+        answer_stat(attributes(5));
+        return reply(id).keep_pages();
+    };
+    EXPECT_TRUE(keeps_pages());
+    pb::KernelCall look;
+    look.mutable_question()->mutable_stat()->mutable_at()->set_inode(5);
+    pb::Changes changes;
+    changes.add_changes()->set_inode(5);
+    hear_next(101, changes);
+    call(look);
+    answer_stat(attributes(5));
+    EXPECT_FALSE(keeps_pages());
+    acknowledge_invalidation();
+    EXPECT_TRUE(keeps_pages());
 }
 
 TEST_F(MountTest, what_is_read_ahead_of_a_write_that_is_on_its_way_is_read_again) {
@@ -242,10 +309,14 @@ TEST_F(MountTest, a_read_that_comes_late_is_answered_though_its_place_was_passed
 // --- What others do -------------------------------------------------------------------------------------------------
 
 TEST_F(MountTest, the_kernel_forgets_what_others_changed) {
+    open(5);
     pb::Changes changes;
+    changes.add_changes()->set_inode(4);  // The kernel does not know this one.
     changes.add_changes()->set_inode(5);
     hear_next(101, changes);
-    EXPECT_EQ(kit_.take(Body::kForgetCached)->forget_cached().changes(0).inode(), 5u);
+    const Message forgotten = kit_.take(Body::kForgetCached);
+    ASSERT_EQ(forgotten->forget_cached().changes_size(), 1);
+    EXPECT_EQ(forgotten->forget_cached().changes(0).inode(), 5u);
 }
 
 TEST_F(MountTest, an_answer_that_a_change_overtook_is_not_remembered) {
@@ -268,12 +339,14 @@ TEST_F(MountTest, a_removed_file_that_is_open_here_is_kept_until_it_is_closed) {
     changes.add_removed(5);
     changes.add_removed(6);
     hear_next(101, changes);
+    kit_.advance(MountActor::kKeepDelayUs);
     const Message kept = kit_.take(Body::kMutation);
     EXPECT_EQ(kept->mutation().keep_files().seen_index(), 101u);
     ASSERT_EQ(kept->mutation().keep_files().opened_size(), 1);
     EXPECT_EQ(kept->mutation().keep_files().opened(0), 5u);
     kit_.answer(kept, message_of(pb::MutationResult()));
     EXPECT_EQ(code(close(handle)), pb::STATUS_OK);
+    kit_.advance(MountActor::kKeepDelayUs);
     EXPECT_EQ(kit_.take(Body::kMutation)->mutation().keep_files().closed(0), 5u);
 }
 
@@ -285,15 +358,20 @@ TEST_F(MountTest, a_file_that_is_being_made_may_be_removed_already) {
     pb::Changes changes;
     changes.add_removed(9);
     hear_next(102, changes);
-    EXPECT_FALSE(kit_.has(Body::kMutation)) << "nobody knows yet whether 9 is the new one";
+    kit_.advance(MountActor::kKeepDelayUs);
+    const Message early = kit_.take(Body::kMutation);
+    EXPECT_LT(early->mutation().keep_files().seen_index(), 102u) << "nobody knows yet whether 9 is the new one";
+    kit_.answer(early, message_of(pb::MutationResult()));
     pb::MutationResult result;
     *result.mutable_attributes() = attributes(9);
     kit_.answer(create, message_of(std::move(result)));
     EXPECT_EQ(code(made), pb::STATUS_OK);
+    kit_.advance(MountActor::kKeepDelayUs);
     EXPECT_EQ(kit_.take(Body::kMutation)->mutation().keep_files().opened(0), 9u);
 }
 
 TEST_F(MountTest, a_lock_is_waited_for_and_granted_after_the_changes_before_it) {
+    open(5);
     const uint64_t locked = wait_for_lock(103);
     pb::Changes changes;
     changes.add_waiting(103);
@@ -303,13 +381,14 @@ TEST_F(MountTest, a_lock_is_waited_for_and_granted_after_the_changes_before_it) 
     changes.clear_waiting();
     changes.add_changes()->set_inode(5);
     hear_next(105, changes);
-    EXPECT_TRUE(kit_.has(Body::kForgetCached));
     // Whether it was granted, or the cluster has forgotten this client: it is asked for again.
     const Message again = kit_.take(Body::kMutation);
     EXPECT_EQ(again->mutation().lock_file().lock().inode(), 5u);
     pb::MutationResult granted;
     granted.set_index(105);
     kit_.answer(again, message_of(std::move(granted)));
+    EXPECT_EQ(kit_.count(Body::kKernelReply), 0u);
+    acknowledge_invalidation();
     EXPECT_EQ(code(locked), pb::STATUS_OK);
 }
 
@@ -322,6 +401,27 @@ TEST_F(MountTest, who_waits_for_a_lock_may_be_interrupted) {
     EXPECT_EQ(stop->mutation().lock_file().stop_waiting(), 103u);
     kit_.answer(stop, message_of(pb::MutationResult()));
     EXPECT_EQ(code(locked), pb::STATUS_EINTR);
+}
+
+TEST(HeldLocks, undo_restores_each_part_of_the_range) {
+    const auto range = [](uint64_t begin, uint64_t end, pb::LockType type) {
+        pb::Lock lock;
+        lock.set_begin(begin);
+        lock.set_end(end);
+        lock.set_type(type);
+        return lock;
+    };
+    HeldLocks held;
+    held.set(range(10, 40, pb::LOCK_TYPE_READ));
+    held.set(range(20, 30, pb::LOCK_TYPE_WRITE));
+    std::string undone;
+    for (const pb::Lock& lock : held.undo(range(15, 0, pb::LOCK_TYPE_WRITE))) {
+        undone +=
+            std::to_string(lock.begin()) + "-" + std::to_string(lock.end()) + ":" + std::to_string(lock.type()) + " ";
+    }
+    EXPECT_EQ(undone, "15-20:1 30-40:1 40-0:0 ");
+    held.set(range(0, 0, pb::LOCK_TYPE_NONE));
+    EXPECT_TRUE(held.empty());
 }
 
 // --- What is known without asking -----------------------------------------------------------------------------------
@@ -369,6 +469,7 @@ TEST_F(DirectoryTest, the_answer_to_a_change_tells_of_the_directory) {
 TEST_F(DirectoryTest, until_others_change_it) {
     made(begin_to_make("a"), 10);
     pb::Changes changes;
+    changes.add_changes()->set_inode(kDirectory);
     changes.add_changes()->set_inode(kDirectory);
     changes.mutable_changes(0)->set_name("b");
     hear_next(101, changes);
@@ -449,6 +550,17 @@ TEST_F(CopyTest, are_no_longer_known_when_a_name_was_taken_away) {
     removed.set_links(0);
     answer_stat(removed);
     EXPECT_EQ(reply(looked).attributes().links(), 0u);
+}
+
+TEST_F(CopyTest, those_of_an_empty_new_file_are_one_request) {
+    const uint64_t handle = make(true);
+    EXPECT_EQ(code(set([](pb::SetAttributes* s) { s->set_modify_time_us(77); })), pb::STATUS_OK);
+    EXPECT_EQ(code(set([](pb::SetAttributes* s) { s->set_uid(3); })), pb::STATUS_OK);
+    sync(handle);
+    const Message stored = kit_.take(Body::kMutation);
+    EXPECT_EQ(stored->mutation().set_attributes().modify_time_us(), 77u);
+    EXPECT_EQ(stored->mutation().set_attributes().uid(), 3u);
+    EXPECT_FALSE(kit_.has(Body::kMutation));
 }
 
 TEST_F(CopyTest, what_is_written_later_has_the_later_time) {

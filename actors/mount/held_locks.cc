@@ -1,0 +1,52 @@
+#include "actors/mount/held_locks.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace sandstore {
+
+HeldLocks::Range HeldLocks::range_of(const pb::Lock& lock) {
+    if (lock.whole_file()) return {0, UINT64_MAX, lock.type()};
+    return {lock.begin(), lock.end() == 0 ? UINT64_MAX : lock.end(), lock.type()};
+}
+
+void HeldLocks::set(const pb::Lock& lock) {
+    const Range changed = range_of(lock);
+    std::vector<Range> ranges;
+    const auto add = [&ranges](const Range& range) {
+        if (range.begin >= range.end || range.type == pb::LOCK_TYPE_NONE) return;
+        if (!ranges.empty() && ranges.back().end == range.begin && ranges.back().type == range.type) {
+            ranges.back().end = range.end;
+        } else {
+            ranges.push_back(range);
+        }
+    };
+    for (const Range& old : ranges_) add({old.begin, std::min(old.end, changed.begin), old.type});
+    add(changed);
+    for (const Range& old : ranges_) add({std::max(old.begin, changed.end), old.end, old.type});
+    ranges_ = std::move(ranges);
+}
+
+std::vector<pb::Lock> HeldLocks::undo(const pb::Lock& lock) const {
+    const Range changed = range_of(lock);
+    std::vector<pb::Lock> requests;
+    uint64_t at = changed.begin;
+    const auto restore_up_to = [&](uint64_t end, pb::LockType type) {
+        end = std::min(end, changed.end);
+        if (at >= end) return;
+        const uint64_t begin = std::exchange(at, end);
+        if (type == changed.type) return;
+        pb::Lock& request = requests.emplace_back(lock);
+        request.set_type(type);
+        request.set_begin(begin);
+        request.set_end(end == UINT64_MAX ? 0 : end);
+    };
+    for (const Range& held : ranges_) {
+        restore_up_to(held.begin, pb::LOCK_TYPE_NONE);
+        restore_up_to(held.end, held.type);
+    }
+    restore_up_to(changed.end, pb::LOCK_TYPE_NONE);
+    return requests;
+}
+
+}  // namespace sandstore

@@ -1,0 +1,323 @@
+#include "actors/mount/kernel_cache.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/fs/limits.h"
+
+namespace sandstore {
+
+namespace {
+
+void fill_change(const EntryName& name, pb::Changes::Change* change) {
+    change->set_inode(name.first);
+    change->set_name(name.second);
+}
+
+}  // namespace
+
+KernelCache::KernelCache() {
+    nodes_[kRootInode].is_open = true;
+}
+
+// --- What the kernel is given ----------------------------------------------------------------------------------------
+
+void KernelCache::add_entry(const EntryName& name, const pb::Attributes& attributes, bool is_current) {
+    Node& node = nodes_[attributes.inode()];
+    ++node.lookups;
+    add_attributes(attributes, is_current);
+    if (inode_at(name) == attributes.inode()) return;
+    // A directory has one entry, which the kernel moves.
+    if (node.type == pb::FILE_TYPE_DIRECTORY && !node.entries.empty()) remove_entry(node.entries.front()->first);
+    link(name, attributes.inode());
+}
+
+void KernelCache::link(const EntryName& name, uint64_t inode) {
+    remove_entry(name);
+    nodes_.at(inode).entries.push_back(entries_.emplace(name, inode).first);
+}
+
+void KernelCache::add_attributes(const pb::Attributes& attributes, bool is_current) {
+    const auto found = nodes_.find(attributes.inode());
+    if (found == nodes_.end()) return;
+    Node& node = found->second;
+    node.size = attributes.size();
+    node.type = attributes.type();
+    node.mode = attributes.mode();
+    node.uid = attributes.uid();
+    node.gid = attributes.gid();
+    node.is_stale = !is_current;
+    if (is_current) node.is_plain = !attributes.extended();
+}
+
+void KernelCache::set_open(uint64_t inode, bool is_open) {
+    nodes_[inode].is_open = is_open || inode == kRootInode;
+    erase_if_unused(inode);
+}
+
+void KernelCache::release(uint64_t inode, uint64_t lookups) {
+    const auto found = nodes_.find(inode);
+    if (found == nodes_.end()) return;
+    found->second.lookups -= std::min(found->second.lookups, lookups);
+    erase_if_unused(inode);
+}
+
+void KernelCache::erase_if_unused(uint64_t inode) {
+    const Node& node = nodes_.at(inode);
+    if (node.lookups > 0 || node.is_open) return;
+    for (const Entries::iterator& entry : node.entries) entries_.erase(entry);
+    nodes_.erase(inode);
+    marks_.erase(inode);
+}
+
+void KernelCache::remove_entry(const EntryName& name) {
+    const auto found = entries_.find(name);
+    if (found == entries_.end()) return;
+    std::erase(nodes_.at(found->second).entries, found);
+    entries_.erase(found);
+}
+
+void KernelCache::move_entry(const EntryName& from, const EntryName& to) {
+    const uint64_t inode = inode_at(from);
+    remove_entry(from);
+    remove_entry(to);
+    if (inode != 0) link(to, inode);
+}
+
+void KernelCache::exchange_entries(const EntryName& one, const EntryName& other) {
+    const uint64_t inode = inode_at(other);
+    move_entry(one, other);
+    if (inode != 0) link(one, inode);
+}
+
+uint64_t KernelCache::inode_at(const EntryName& name) const {
+    const auto found = entries_.find(name);
+    return found == entries_.end() ? 0 : found->second;
+}
+
+bool KernelCache::has_no_extended_attributes(uint64_t inode) const {
+    const auto found = nodes_.find(inode);
+    return found != nodes_.end() && found->second.is_plain && everything_ <= sent_;
+}
+
+void KernelCache::note_extended_attributes(uint64_t inode, bool may_have_some) {
+    if (const auto found = nodes_.find(inode); found != nodes_.end()) found->second.is_plain = !may_have_some;
+}
+
+std::optional<pb::Attributes> KernelCache::removed_directory(uint64_t inode) const {
+    const auto found = nodes_.find(inode);
+    if (found == nodes_.end() || found->second.type != pb::FILE_TYPE_DIRECTORY) return std::nullopt;
+    pb::Attributes attributes;
+    attributes.set_inode(inode);
+    attributes.set_type(pb::FILE_TYPE_DIRECTORY);
+    attributes.set_mode(found->second.mode);
+    attributes.set_uid(found->second.uid);
+    attributes.set_gid(found->second.gid);
+    return attributes;
+}
+
+// --- Invalidation ----------------------------------------------------------------------------------------------------
+
+void KernelCache::enqueue(Invalidation::Kind kind, EntryName name) {
+    queue_.push_back({kind, std::move(name)});
+    ++queued_;
+}
+
+void KernelCache::invalidate_inode(uint64_t inode) {
+    const auto found = nodes_.find(inode);
+    if (found == nodes_.end()) return;
+    Node& node = found->second;
+    node.is_stale = true;
+    node.is_plain = false;
+    if (node.invalidation > sent_) return;
+    enqueue(Invalidation::Kind::kDrop, {inode, ""});
+    node.invalidation = queued_;
+}
+
+void KernelCache::invalidate(Entries::iterator entry, Invalidation::Kind kind) {
+    Node& node = nodes_.at(entry->second);
+    enqueue(kind, entry->first);
+    // The target of a symbolic link can be anywhere.
+    marks_[node.type == pb::FILE_TYPE_SYMBOLIC_LINK ? kAnyPath : entry->second] = {queued_, UINT64_MAX};
+    std::erase(node.entries, entry);
+    entries_.erase(entry);
+}
+
+uint64_t KernelCache::invalidate_entry(const EntryName& name) {
+    const auto found = entries_.find(name);
+    if (found == entries_.end()) return 0;
+    const uint64_t inode = found->second;
+    const bool is_directory = nodes_.at(inode).type == pb::FILE_TYPE_DIRECTORY;
+    invalidate(found, is_directory ? Invalidation::Kind::kExpire : Invalidation::Kind::kDrop);
+    return is_directory ? inode : 0;
+}
+
+void KernelCache::distrust_entry(const EntryName& name) {
+    enqueue(Invalidation::Kind::kExpire, name);
+    marks_[kAnyPath] = {queued_, UINT64_MAX};
+}
+
+void KernelCache::invalidate_entries_in(uint64_t directory) {
+    auto at = entries_.lower_bound({directory, ""});
+    while (at != entries_.end() && at->first.first == directory) invalidate(at++, Invalidation::Kind::kExpire);
+}
+
+bool KernelCache::invalidate_entries_of(uint64_t inode) {
+    const auto found = nodes_.find(inode);
+    if (found == nodes_.end() || found->second.entries.empty()) return false;
+    while (!found->second.entries.empty()) invalidate(found->second.entries.back(), Invalidation::Kind::kDrop);
+    return true;
+}
+
+void KernelCache::invalidate_everything() {
+    // A pass that has not finished starts over.
+    for (Invalidation& earlier : queue_) {
+        if (earlier.kind == Invalidation::Kind::kEverything) earlier.name.first = UINT64_MAX;
+    }
+    enqueue(Invalidation::Kind::kEverything, {0, ""});
+    everything_ = queued_;
+    marks_[kAnyPath] = {queued_, UINT64_MAX};
+}
+
+void KernelCache::look_up(std::string path) {
+    enqueue(Invalidation::Kind::kLookUp, {0, std::move(path)});
+}
+
+void KernelCache::drop_entry(const EntryName& name) {
+    if (!entries_.contains(name)) enqueue(Invalidation::Kind::kDrop, name);
+}
+
+// Returns false if the batch is full before the last inode.
+bool KernelCache::add_all_from(uint64_t* inode, pb::ForgetCached* batch) {
+    for (auto at = nodes_.lower_bound(*inode); at != nodes_.end(); ++at) {
+        *inode = at->first;
+        if (batch->changes_size() + batch->expired_size() >= kInvalidationsPerBatch) return false;
+        at->second.is_stale = true;
+        at->second.is_plain = false;
+        batch->add_changes()->set_inode(at->first);
+        for (const Entries::iterator& entry : at->second.entries) fill_change(entry->first, batch->add_expired());
+    }
+    return true;
+}
+
+std::optional<pb::ForgetCached> KernelCache::take_batch() {
+    if (is_batch_out_ || queue_.empty()) return std::nullopt;
+    is_batch_out_ = true;
+    pb::ForgetCached batch;
+    for (int taken = 0; taken < kInvalidationsPerBatch && !queue_.empty(); ++taken) {
+        Invalidation& next = queue_.front();
+        switch (next.kind) {
+            case Invalidation::Kind::kDrop:
+                fill_change(next.name, batch.add_changes());
+                break;
+            case Invalidation::Kind::kExpire:
+                fill_change(next.name, batch.add_expired());
+                break;
+            case Invalidation::Kind::kLookUp:
+                batch.add_look_up(next.name.second);
+                break;
+            case Invalidation::Kind::kEverything:
+                if (!add_all_from(&next.name.first, &batch)) return batch;
+                break;
+        }
+        queue_.pop_front();
+        ++sent_;
+    }
+    return batch;
+}
+
+void KernelCache::acknowledge_batch(uint64_t now_us) {
+    is_batch_out_ = false;
+    completed_ = sent_;
+    std::erase_if(marks_, [now_us](const auto& mark) { return mark.second.until_us <= now_us; });
+    for (auto& [inode, mark] : marks_) {
+        if (mark.invalidation <= completed_) mark.until_us = std::min(mark.until_us, now_us + kPathWalkUs);
+    }
+}
+
+bool KernelCache::is_being_invalidated(uint64_t inode) const {
+    const auto found = nodes_.find(inode);
+    return everything_ > completed_ || (found != nodes_.end() && found->second.invalidation > completed_);
+}
+
+bool KernelCache::has_stale_attributes(uint64_t inode) const {
+    const auto found = nodes_.find(inode);
+    return found == nodes_.end() || found->second.is_stale || is_being_invalidated(inode);
+}
+
+// --- Path walks ------------------------------------------------------------------------------------------------------
+
+// The newest mark on the way to the inode that the thread has not repeated a walk for.
+KernelCache::Cause KernelCache::cause_for(uint64_t inode, uint32_t thread, uint64_t now_us) const {
+    Cause cause;
+    if (marks_.empty()) return cause;
+    std::vector<uint64_t> way = {kAnyPath, inode};
+    for (size_t i = 0; i < way.size() && i < kAncestorsMax; ++i) {
+        const auto mark = marks_.find(way[i]);
+        if (mark != marks_.end() && now_us < mark->second.until_us && mark->second.invalidation > cause.invalidation) {
+            cause = {way[i], mark->second.invalidation};
+        }
+        const auto node = nodes_.find(way[i]);
+        if (node == nodes_.end()) continue;
+        for (const Entries::iterator& entry : node->second.entries) way.push_back(entry->first.first);
+    }
+    const auto walk = walks_.find(thread);
+    if (walk == walks_.end()) return cause;
+    const Cause& handled = walk->second.cause;
+    if (handled.inode != cause.inode || handled.invalidation != cause.invalidation) return cause;
+    // Without a thread id the record may be another thread's.
+    return walk->second.is_repeating || (thread != 0 && cause.invalidation <= completed_) ? Cause() : cause;
+}
+
+KernelCache::Walk& KernelCache::walk_of(uint32_t thread) {
+    if (walks_.size() >= kWalksMax && !walks_.contains(thread)) {
+        std::erase_if(walks_, [](const auto& walk) { return !walk.second.is_repeating; });
+        if (walks_.size() >= kWalksMax / 2) walks_.clear();
+    }
+    return walks_[thread];
+}
+
+bool KernelCache::must_repeat_open(uint32_t thread, const pb::Attributes& attributes, uint64_t now_us) {
+    const uint64_t inode = attributes.inode();
+    const Cause cause = cause_for(inode, thread, now_us);
+    if (const auto walk = walks_.find(thread); walk != walks_.end()) {
+        walk->second.conflict = {};
+        if (std::exchange(walk->second.is_repeating, false) && walk->second.inode == inode) return false;
+    }
+    const auto found = nodes_.find(inode);
+    if (found == nodes_.end()) return false;
+    // The kernel has checked permissions with what it had, and it does not ask for the size before mmap or splice.
+    const Node& node = found->second;
+    const bool size_differs = node.size != attributes.size() && node.type != pb::FILE_TYPE_DIRECTORY;
+    const bool differs = size_differs || node.mode != attributes.mode() || node.uid != attributes.uid() ||
+                         node.gid != attributes.gid() || attributes.extended();
+    if (cause.invalidation == 0 && !(node.is_stale && differs)) return false;
+    walk_of(thread) = {cause, true, node.entries.empty() ? "" : node.entries.front()->first.second, inode, {}};
+    return true;
+}
+
+bool KernelCache::must_repeat_failed_lookup(uint32_t thread, const EntryName& name, uint64_t now_us) {
+    const Cause cause = cause_for(name.first, thread, now_us);
+    if (const auto walk = walks_.find(thread); walk != walks_.end()) {
+        if (std::exchange(walk->second.is_repeating, false) && walk->second.name == name.second) return false;
+    }
+    if (cause.invalidation == 0) return false;
+    walk_of(thread) = {cause, true, name.second, 0, {}};
+    return true;
+}
+
+void KernelCache::note_lookup(uint32_t thread, const EntryName& name, uint64_t inode) {
+    const auto walk = walks_.find(thread);
+    if (walk == walks_.end() || !walk->second.is_repeating) return;
+    walk->second.inode = inode;
+    if (walk->second.name == name.second) walk->second.name.clear();
+}
+
+bool KernelCache::note_create_conflict(uint32_t thread, const EntryName& name) {
+    Walk& walk = walk_of(thread);
+    if (std::exchange(walk.conflict, {}) == name) return true;
+    walk = {walk.cause, true, name.second, 0, name};
+    return false;
+}
+
+}  // namespace sandstore

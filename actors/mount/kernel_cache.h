@@ -1,0 +1,140 @@
+// What the kernel caches of a mount (inodes with their attributes and pages, and directory entries), and the queue of
+// invalidations on their way to it. The kernel's own eviction bounds the tables: it reports each inode that it drops.
+//
+// Invalidations take effect asynchronously, so a path walk can use an entry that is stale. Such entries are marked
+// until shortly after their invalidation. An open or a failed lookup that may have passed one is answered with ESTALE,
+// upon which the kernel walks the whole path again without its cache. It does that only once per system call.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "actors/mount/recent_changes.h"
+#include "messages/mount.pb.h"
+
+namespace sandstore {
+
+class KernelCache {
+ public:
+    static constexpr int kInvalidationsPerBatch = 1000;
+    // A path walk that began before an invalidation reaches the mount within this time after it.
+    static constexpr uint64_t kPathWalkUs = 1'000'000;
+
+    KernelCache();
+
+    // --- What the kernel is given. `is_current`: no change has overtaken the attributes.
+    void add_entry(const EntryName& name, const pb::Attributes& attributes, bool is_current);  // Counts one lookup.
+    void add_attributes(const pb::Attributes& attributes, bool is_current);
+    void set_open(uint64_t inode, bool is_open);
+    void release(uint64_t inode, uint64_t lookups);
+    // The kernel makes these three changes to its entries itself.
+    void remove_entry(const EntryName& name);
+    void move_entry(const EntryName& from, const EntryName& to);
+    void exchange_entries(const EntryName& one, const EntryName& other);
+
+    bool knows(uint64_t inode) const { return nodes_.contains(inode); }
+    bool knows_only_root() const { return nodes_.size() == 1; }
+    uint64_t inode_at(const EntryName& name) const;  // 0: the entry is not cached.
+    bool has_no_extended_attributes(uint64_t inode) const;
+    void note_extended_attributes(uint64_t inode, bool may_have_some);
+    // Returns attributes without links for a known directory that no longer exists, and nothing for other inodes.
+    std::optional<pb::Attributes> removed_directory(uint64_t inode) const;
+
+    // --- Invalidation. What the kernel does not cache is skipped.
+    void invalidate_inode(uint64_t inode);
+    // Returns the inode if the entry was that of a directory, else 0. Such an entry only expires: the caller finds out
+    // where the directory is now, and calls look_up() or drop_entry().
+    uint64_t invalidate_entry(const EntryName& name);
+    void distrust_entry(const EntryName& name);  // Expires an entry whose inode in the kernel is not known.
+    void invalidate_entries_in(uint64_t directory);
+    bool invalidate_entries_of(uint64_t inode);  // Returns false if it has none.
+    void invalidate_everything();
+    void look_up(std::string path);
+    void drop_entry(const EntryName& name);
+
+    // Returns the next batch for the kernel; nothing if the queue is empty or a batch is not acknowledged yet.
+    std::optional<pb::ForgetCached> take_batch();
+    void acknowledge_batch(uint64_t now_us);
+    // Invalidations are numbered in order. All up to completed() have taken effect.
+    uint64_t queued() const { return queued_; }
+    uint64_t completed() const { return completed_; }
+    bool is_being_invalidated(uint64_t inode) const;
+    // Whether the inode has changed elsewhere since the kernel was last given its attributes.
+    bool has_stale_attributes(uint64_t inode) const;
+
+    // --- Path walks. Each of the first two returns true if the thread must get ESTALE.
+    // `attributes` are those in the cluster.
+    bool must_repeat_open(uint32_t thread, const pb::Attributes& attributes, uint64_t now_us);
+    bool must_repeat_failed_lookup(uint32_t thread, const EntryName& name, uint64_t now_us);
+    void note_lookup(uint32_t thread, const EntryName& name, uint64_t inode);
+    // Notes that a create found the name taken. Returns true if that happened in the thread's previous attempt too.
+    bool note_create_conflict(uint32_t thread, const EntryName& name);
+
+ private:
+    static constexpr uint64_t kAnyPath = 0;  // In marks_: a symbolic link has changed, or anything may have.
+    static constexpr size_t kWalksMax = 4096;
+    static constexpr size_t kAncestorsMax = 4096;
+
+    using Entries = std::map<EntryName, uint64_t>;
+    struct Node {
+        std::vector<Entries::iterator> entries;
+        uint64_t lookups = 0;
+        uint64_t invalidation = 0;  // The latest one.
+        uint64_t size = 0;          // This and the next four as the kernel was last given them.
+        pb::FileType type = pb::FILE_TYPE_NONE;
+        uint32_t mode = 0;
+        uint32_t uid = 0;
+        uint32_t gid = 0;
+        bool is_open = false;
+        bool is_stale = false;
+        bool is_plain = false;  // It has no extended attributes.
+    };
+    struct Invalidation {
+        enum class Kind : uint8_t { kDrop, kExpire, kLookUp, kEverything };
+        Kind kind = Kind::kDrop;
+        EntryName name;  // Without a name: the inode. Of kLookUp: the path. Of kEverything: the next inode to visit.
+    };
+    // A path to an inode may be stale.
+    struct Mark {
+        uint64_t invalidation = 0;
+        uint64_t until_us = UINT64_MAX;  // Set when the invalidation has completed.
+    };
+    struct Cause {
+        uint64_t inode = 0;
+        uint64_t invalidation = 0;  // 0: there is none.
+    };
+    // A thread that got ESTALE.
+    struct Walk {
+        Cause cause;
+        bool is_repeating = false;
+        std::string name;    // Where the repeated walk is expected to fail,
+        uint64_t inode = 0;  // or what it is expected to open.
+        EntryName conflict;
+    };
+
+    void link(const EntryName& name, uint64_t inode);
+    void erase_if_unused(uint64_t inode);
+    void enqueue(Invalidation::Kind kind, EntryName name);
+    void invalidate(Entries::iterator entry, Invalidation::Kind kind);
+    bool add_all_from(uint64_t* inode, pb::ForgetCached* batch);
+    Cause cause_for(uint64_t inode, uint32_t thread, uint64_t now_us) const;
+    Walk& walk_of(uint32_t thread);
+
+    std::map<uint64_t, Node> nodes_;
+    Entries entries_;
+    std::deque<Invalidation> queue_;
+    uint64_t queued_ = 0;
+    uint64_t sent_ = 0;
+    uint64_t completed_ = 0;
+    uint64_t everything_ = 0;  // The latest invalidation of everything.
+    bool is_batch_out_ = false;
+    std::map<uint64_t, Mark> marks_;
+    std::map<uint32_t, Walk> walks_;
+};
+
+}  // namespace sandstore

@@ -1,0 +1,280 @@
+// Storing buffered writes in the cluster, with a bounded number of requests and with retries.
+#include <algorithm>
+
+#include "actors/mount/mount_actor.h"
+#include "runtime/message_of.h"
+#include "runtime/planted.h"
+
+namespace sandstore {
+
+namespace {
+
+// The timeout of a store doubles with each attempt, up to this many times, so that a slow link gets through.
+constexpr uint32_t kTimeoutDoublingsMax = 6;
+
+bool has_next_piece(OpenFile& file) {
+    if (!file.ready.empty()) return true;
+    std::optional<WriteBuffer::Piece> piece = file.written.take(file.stores_all || !file.waiters.empty());
+    if (!piece) return false;
+    if (piece->append) piece->offset = file.append_offset;
+    file.ready.push_back(std::move(*piece));
+    return true;
+}
+
+// A piece waits for stores that it overlaps. Appends, and pieces that attributes go along with, wait for all.
+bool may_store_next_piece(const OpenFile& file) {
+    const WriteBuffer::Piece& next = file.ready.front();
+    const bool is_last = file.ready.size() == 1 && file.written.empty();
+    const bool is_alone = next.append || (is_last && file.then);
+    const auto overlaps = [&next](const OpenFile::Range& other) {
+        return next.offset < other.end && other.offset < next.offset + next.bytes.size();
+    };
+    return std::ranges::none_of(file.stores, [&](const auto& entry) {
+        const OpenFile::Store& other = entry.second;
+        return is_alone || other.is_alone || !other.is_sent || std::ranges::any_of(other.ranges, overlaps);
+    });
+}
+
+bool has_store_due(OpenFile& file) {
+    if (file.stores.size() >= MountActor::kStoresInParallel) return false;
+    if (has_next_piece(file)) return may_store_next_piece(file);
+    const bool wants_all = file.stores_all || !file.waiters.empty();
+    if (file.then && file.written.empty() && wants_all) return file.stores.empty();
+    file.stores_all = false;
+    return false;
+}
+
+// Short pieces go in one request, which costs hardly more than the first of them: databases write such.
+void take_pieces(OpenFile& file, OpenFile::Store* store) {
+    std::string content;
+    while (true) {
+        WriteBuffer::Piece piece = std::move(file.ready.front());
+        file.ready.pop_front();
+        const uint64_t end = piece.offset + piece.bytes.size();
+        store->ranges.push_back({piece.number, piece.offset, end});
+        store->request.set_append(piece.append);
+        const bool is_full = piece.append || piece.bytes.size() > MountActor::kShortBytes ||
+                             store->ranges.size() == MountActor::kPiecesPerStore;
+        if (content.empty()) {
+            content = std::move(piece.bytes);
+        } else {
+            content.append(piece.bytes);
+        }
+        if (is_full || !has_next_piece(file) || !may_store_next_piece(file)) break;
+        const WriteBuffer::Piece& next = file.ready.front();
+        if (next.append || next.bytes.size() > MountActor::kShortBytes || next.offset < end) break;
+    }
+    store->bytes = Payload(std::move(content));
+    store->extends = store->ranges.back().end > file.stored_size;
+    if (store->ranges.size() == 1) {
+        if (!store->request.append()) store->request.set_offset(store->ranges.front().offset);
+        return;
+    }
+    for (const OpenFile::Range& range : store->ranges) {
+        pb::FileRange* added = store->request.add_ranges();
+        added->set_offset(range.offset);
+        added->set_length(range.end - range.offset);
+    }
+}
+
+// Times go with the last bytes. The mode and the owner may protect the content, so they go with the first ones too.
+void take_attributes(OpenFile& file, OpenFile::Store* store) {
+    if (!file.then) return;
+    if (!file.has_unsent_bytes()) {
+        *store->request.mutable_then() = std::move(*file.then);
+        file.then.reset();
+        store->ranges.push_back({file.then_number, 0, 0});
+        store->is_alone = true;
+        return;
+    }
+    if (file.then->has_mode()) store->request.mutable_then()->set_mode(file.then->mode());
+    if (file.then->has_uid()) store->request.mutable_then()->set_uid(file.then->uid());
+    if (file.then->has_gid()) store->request.mutable_then()->set_gid(file.then->gid());
+}
+
+}  // namespace
+
+// --- When ------------------------------------------------------------------------------------------------------------
+
+void MountActor::after_stored(uint64_t inode, const Call& call, Next next, Context& context) {
+    if (written_to_.contains(inode)) stall(call, context);
+    after_stored(inode, std::move(next), context);
+}
+
+void MountActor::after_stored(uint64_t inode, Next next, Context& context) {
+    File* file = find_file(inode);
+    if (file == nullptr || file->is_clean()) return next(context);
+    file->waiters.push_back({file->written.next_number() - 1, std::move(next)});
+    store(inode, context);
+}
+
+void MountActor::note_dirty(uint64_t inode, Context& context) {
+    written_to_.insert(inode);
+    if (std::exchange(storing_soon_, true)) return;
+    const auto due = [this](Context& turn) {
+        storing_soon_ = false;
+        store_everything(turn);
+    };
+    after(kStoredAfterUs, due, context);
+}
+
+void MountActor::store_everything(Context& context) {
+    for (const uint64_t inode : written_to_) {
+        files_.at(inode).stores_all = true;
+        store(inode, context);
+    }
+}
+
+void MountActor::store(uint64_t inode, Context& context) {
+    File& file = files_.at(inode);
+    while (has_store_due(file)) {
+        if (has_store_slot() || planted("overload-drops-writes")) {
+            form_store(inode, file, context);
+            continue;
+        }
+        // A file that a program waits for comes first. It may then be in the queue twice, which does no harm.
+        if (!file.waiters.empty()) {
+            if (waiting_for_slot_.empty() || waiting_for_slot_.front() != inode) waiting_for_slot_.push_front(inode);
+        } else if (!file.waits_for_slot) {
+            waiting_for_slot_.push_back(inode);
+        }
+        file.waits_for_slot = true;
+        return;
+    }
+}
+
+// --- Requests --------------------------------------------------------------------------------------------------------
+
+void MountActor::form_store(uint64_t inode, File& file, Context& context) {
+    const uint64_t id = next_store_++;
+    File::Store store;
+    *store.request.mutable_at() = at_inode(inode);
+    store.errors_before = file.error.count;
+    if (!file.ready.empty()) take_pieces(file, &store);
+    store.is_alone = store.request.append();
+    take_attributes(file, &store);
+    ++store_count_;
+    storing_bytes_ += store.bytes.size();
+    file.stores.emplace(id, std::move(store));
+    send_store(inode, id, context);
+}
+
+void MountActor::send_store(uint64_t inode, uint64_t id, Context& context) {
+    File& file = files_.at(inode);
+    File::Store& store = file.stores.at(id);
+    store.is_sent = true;
+    if (store.extends && file.stream == 0) file.stream = next_store_++;
+    if (store.extends) store.request.set_stream(file.stream);
+    store.request.set_fenced(needs_fence(inode));
+    fenced_stores_ += store.request.fenced() ? 1 : 0;
+    Message request = message_of(store.request, store.bytes);
+    if (store.bytes.empty()) {
+        pb::Mutation mutation;
+        *mutation.mutable_set_attributes() = store.request.then();
+        *mutation.mutable_set_attributes()->mutable_at() = at_inode(inode);
+        mutation.set_fenced(store.request.fenced());
+        request = message_of(std::move(mutation));
+    }
+    // An append must not be applied twice, so the client library repeats it under one sequence number for any time.
+    const bool is_repeatable = !store.request.append() || planted("append-repeated");
+    const uint64_t timeout_us =
+        is_repeatable ? settings_.timeout_us() << std::min(store.attempts++, kTimeoutDoublingsMax) : kNoTimeoutUs;
+    const auto stored = [this, inode, id, known = changes_.now()](const Message& reply, Context& turn) {
+        on_stored(inode, id, known, reply, turn);
+    };
+    ask(std::move(request), stored, context, timeout_us);
+}
+
+void MountActor::on_stored(uint64_t inode, uint64_t id, RecentChanges::Moment known, const Message& reply,
+                           Context& context) {
+    File& file = files_.at(inode);  // It is open as long as something of it is not stored.
+    File::Store& store = file.stores.at(id);
+    store.is_sent = false;
+    const bool was_fenced = store.request.fenced();
+    fenced_stores_ -= was_fenced ? 1 : 0;
+    forget_ahead(file);  // It may have been read while this was in flight.
+    const pb::Status status = status_of_answer(reply);
+    const bool is_refused = status.code() == pb::STATUS_RESOURCE_EXHAUSTED || status.code() == pb::STATUS_ECANCELED;
+    const bool gives_up = planted("outage-drops-writes") || planted("overload-drops-writes");
+    const bool is_repeatable = !store.request.append() || planted("append-repeated");
+    const bool may_retry = (is_refused || (is_temporary(status) && is_repeatable)) && !gives_up;
+    if (status.code() == pb::STATUS_OK) {
+        progress_us_ = context.now_us();
+        const pb::Attributes& attributes = reply->has_client_write_reply() ? reply->client_write_reply().attributes()
+                                                                           : reply->mutation_result().attributes();
+        note_own_change(attributes, known, context);
+        file.stored_size = attributes.size();
+        // The kernel has cached appended bytes at the size that it knew.
+        if (store.request.append() && reply->client_write_reply().offset() != store.ranges.front().offset &&
+            !planted("misplaced-append-cached")) {
+            invalidate(inode, context);
+            send_invalidations(context);
+        }
+        end_store(file, id);
+    } else if (may_retry && store.errors_before == file.error.count) {
+        note_own_change(inode);
+    } else if (may_retry) {  // The failure of another store has been reported for this one too.
+        end_store(file, id);
+    } else {
+        const bool is_lock_lost = was_fenced && status.code() == pb::STATUS_ENOLCK;
+        fail_writes(inode, is_lock_lost ? lost_lock_status() : status, context);
+        if (is_lock_lost) lose_registration(context);
+    }
+    if (was_fenced && !is_registered_) keep_files(context);
+    if (const File* open = find_file(inode); open != nullptr && !open->stores.empty()) {
+        const auto is_sent = [](const auto& other) { return other.second.is_sent; };
+        if (std::ranges::none_of(open->stores, is_sent)) {
+            after(
+                kRetryUs, [this, inode](Context& turn) { retry_stores(inode, turn); }, context);
+        }
+    }
+    continue_storing(inode, context);
+}
+
+void MountActor::end_store(File& file, uint64_t id) {
+    const File::Store& store = file.stores.at(id);
+    for (const File::Range& range : store.ranges) file.written.stored(range.number);
+    written_bytes_ -= store.bytes.size();
+    storing_bytes_ -= store.bytes.size();
+    --store_count_;
+    file.stores.erase(id);
+}
+
+// All stores of the file are sent again in their order, as a new stream.
+void MountActor::retry_stores(uint64_t inode, Context& context) {
+    File* file = find_file(inode);
+    if (file == nullptr || std::ranges::any_of(file->stores, [](const auto& store) { return store.second.is_sent; })) {
+        return;
+    }
+    file->stream = 0;
+    for (const auto& [id, store] : file->stores) send_store(inode, id, context);
+}
+
+// Runs what a store of this file that has ended makes possible.
+void MountActor::continue_storing(uint64_t inode, Context& context) {
+    while (!waiting_for_slot_.empty() && has_store_slot()) {
+        const uint64_t next = waiting_for_slot_.front();
+        waiting_for_slot_.pop_front();
+        if (File* waiting = find_file(next)) {
+            waiting->waits_for_slot = false;
+            store(next, context);
+        }
+    }
+    if (File* file = find_file(inode)) {
+        const uint64_t oldest = file->written.oldest_number();
+        const auto first_done = std::ranges::stable_partition(
+            file->waiters, [oldest](const File::Waiter& waiter) { return waiter.number >= oldest; });
+        std::vector<File::Waiter> done(std::make_move_iterator(first_done.begin()),
+                                       std::make_move_iterator(first_done.end()));
+        file->waiters.erase(first_done.begin(), first_done.end());
+        store(inode, context);
+        if (file->is_clean()) {
+            written_to_.erase(inode);
+            file->written_end = 0;
+        }
+        for (const File::Waiter& waiter : done) waiter.next(context);  // The file may be closed by that.
+    }
+    admit_held_writes(context);
+}
+
+}  // namespace sandstore

@@ -1,0 +1,185 @@
+// Accepting writes, back pressure, and writeback errors.
+#include <algorithm>
+
+#include "actors/mount/mount_actor.h"
+#include "runtime/message_of.h"
+#include "runtime/planted.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+// --- Accepting writes ------------------------------------------------------------------------------------------------
+
+void MountActor::write(const Call& call, const pb::WriteFile& request, const Payload& bytes, Context& context) {
+    HeldWrite write{call, request, bytes};
+    if (held_writes_.empty() && try_write(write, context)) return;
+    // The kernel drops a page whose writeback fails, so such a write has no timeout.
+    if (!request.mapped()) stall(call, context);
+    held_writes_.push_back(std::move(write));
+    if (held_writes_.size() == 1) store_everything(context);
+}
+
+void MountActor::admit_held_writes(Context& context) {
+    while (!held_writes_.empty()) {
+        HeldWrite write = std::move(held_writes_.front());
+        held_writes_.pop_front();
+        if (try_write(write, context)) continue;
+        held_writes_.push_front(std::move(write));
+        if (has_store_slot()) store_everything(context);
+        return;
+    }
+}
+
+// After a failure, a write through a description that was open at the time could leave a hole where the lost bytes
+// were. A program that has seen the error may repair the file, as a database does when it rolls back.
+pb::Status MountActor::refusal_of(const HeldWrite& write, Handle& handle, File& file) {
+    if (is_fenced_off(handle.inode, write.request.handle())) return lost_lock_status();
+    const uint64_t errors = file.error.count;
+    if (handle.errors_at_open == errors || write.request.mapped() || planted("writes-continue-after-failure"))
+        return {};
+    const uint64_t offset = write.request.offset();
+    const bool appends = write.request.append();
+    if (handle.errors_synced == errors && (appends || offset <= std::max(file.stored_size, file.written_end)))
+        return {};
+    if (handle.errors_refused == errors && !appends && offset + write.bytes.size() <= file.stored_size) return {};
+    handle.errors_refused = errors;
+    file.error.is_reported = true;
+    return file.error.status;
+}
+
+bool MountActor::try_write(const HeldWrite& write, Context& context) {
+    const auto& [call, request, bytes] = write;
+    Handle* handle = has_ended(call) ? nullptr : find_handle(call, request.handle(), context);
+    if (handle == nullptr) return true;
+    const uint64_t inode = handle->inode;
+    File& file = files_.at(inode);
+    if (const pb::Status refusal = refusal_of(write, *handle, file); refusal.code() != pb::STATUS_OK) {
+        answer(call, refusal, context);
+        return true;
+    }
+    // An offset inside the file with O_APPEND comes from pwritev2(RWF_NOAPPEND).
+    const bool appends = request.append() && ((!request.mapped() && request.offset() >= file.kernel_size_min) ||
+                                              planted("mapped-page-appended"));
+    if (!file.written.takes(appends)) {
+        const auto again = [this, write](Context& turn) { this->write(write.call, write.request, write.bytes, turn); };
+        if (!request.mapped()) stall(call, context);
+        after_stored(inode, again, context);
+        return true;
+    }
+    if (written_bytes_ >= settings_.write_bytes_max() || file.written.piece_count() >= kPiecesPerFileMax) return false;
+    forget_ahead(file);
+    if (file.then) {  // Its time is now that of this write.
+        file.then->clear_modify_time_us();
+        file.then->clear_modify_time_rest_ns();
+    }
+    if (appends && file.written.empty()) file.append_offset = request.offset();
+    const Payload flat = bytes.flat();
+    const std::string_view view = flat.flat_view();
+    written_bytes_ += appends ? file.written.append(view) : file.written.write(request.offset(), view);
+    file.written_end = std::max(file.written_end, request.offset() + view.size());
+    file.kernel_size_min = std::max(file.kernel_size_min, request.offset() + view.size());
+    note_dirty(inode, context);
+    if (!request.mapped()) {
+        store(inode, context);
+        answer(call, pb::Status(), context);
+        return true;
+    }
+    // No close(2) may follow, so munmap(2) and umount(2) have to wait. If the cluster is down, the bytes stay buffered.
+    const uint64_t errors = file.error.count;
+    const auto stored = [this, call = call, inode, errors](Context& turn) {
+        const File* after = find_file(inode);
+        answer(call, after == nullptr || after->error.count == errors ? pb::Status() : after->error.status, turn);
+    };
+    after(
+        settings_.timeout_us(), [this, call = call](Context& turn) { answer(call, pb::Status(), turn); }, context);
+    after_stored(inode, stored, context);
+    return true;
+}
+
+// Invalidating a file's pages makes the kernel write the dirty ones first.
+void MountActor::write_back_pages(const Call& call, Context& context) {
+    for (const auto& [number, handle] : handles_) {
+        if (handle.writes && !planted("mapped-pages-dropped-at-exit")) kernel_.invalidate_inode(handle.inode);
+    }
+    after_invalidated([this, call](Context& turn) { answer(call, pb::Status(), turn); }, context);
+}
+
+// --- Errors ----------------------------------------------------------------------------------------------------------
+
+void MountActor::fail_writes(uint64_t inode, const pb::Status& status, Context& context) {
+    context.warn("Cannot store buffered writes", {{"inode", inode}, {"why", status.message()}});
+    File& file = files_.at(inode);
+    file.error = {status, file.error.count + 1, false, false};
+    file.stream = 0;
+    file.written_end = 0;
+    written_bytes_ -= file.written.clear();
+    for (const WriteBuffer::Piece& piece : std::exchange(file.ready, {})) {
+        written_bytes_ -= piece.bytes.size();
+        file.written.stored(piece.number);
+    }
+    if (std::exchange(file.then, std::nullopt)) file.written.stored(file.then_number);
+    for (auto at = file.stores.begin(); at != file.stores.end();) {
+        const auto& [id, store] = *at++;
+        if (!store.is_sent) end_store(file, id);
+    }
+    invalidate(inode, context);  // The kernel has cached the lost bytes.
+    send_invalidations(context);
+}
+
+// As on Linux, each open file description gets an error once.
+void MountActor::sync(const Call& call, uint64_t handle, Context& context) {
+    if (listings_.contains(handle)) return answer(call, pb::Status(), context);  // Names are stored when they are made.
+    const Handle* found = find_handle(call, handle, context);
+    if (found == nullptr) return;
+    const auto stored = [this, call, handle](Context& turn) {
+        if (has_ended(call)) return;
+        Handle& synced = handles_.at(handle);
+        WritebackError& error = files_.at(synced.inode).error;
+        if (std::exchange(synced.errors_synced, error.count) == error.count) {
+            return answer(call, has_lost_lock(synced.inode, handle) ? lost_lock_status() : pb::Status(), turn);
+        }
+        error.is_synced = error.is_reported = true;
+        answer(call, error.status, turn);
+    };
+    after_stored(found->inode, call, stored, context);
+}
+
+// Every close(2) of a duplicate comes here, also in a child that ignores the result. So the error stays for fsync.
+void MountActor::flush(const Call& call, const pb::FlushFile& request, Context& context) {
+    const Handle* handle = find_handle(call, request.handle(), context);
+    if (handle == nullptr) return;
+    const uint64_t inode = handle->inode;
+    const auto report = [this, call, number = request.handle()](Context& turn) {
+        if (has_ended(call)) return;
+        Handle& closed = handles_.at(number);
+        WritebackError& error = files_.at(closed.inode).error;
+        const bool is_news = closed.writes && error.count > std::max(closed.errors_synced, closed.errors_at_open);
+        if (planted("close-consumes-error")) closed.errors_synced = error.count;
+        error.is_reported = error.is_reported || is_news;
+        answer(call, is_news ? error.status : pb::Status(), turn);
+    };
+    // A reader's close need not wait for what others have written.
+    const auto unlocked = [this, call, inode, report, writes = handle->writes](Context& turn) {
+        const File* file = find_file(inode);
+        if (writes || (file != nullptr && file->then)) return after_stored(inode, call, report, turn);
+        report(turn);
+    };
+    files_.at(inode).is_new = false;
+    if (locks_.contains(inode)) stall(call, context);
+    unlock_all(inode, {request.lock_owner(), false}, 0, unlocked, context);
+}
+
+pb::Status MountActor::unreported_loss() const {
+    const auto loss = [](uint64_t inode, const WritebackError& error) {
+        return make_status(error.status.code(), str_cat("inode ", inode, ": ", error.status.message()));
+    };
+    for (const auto& [inode, file] : files_) {
+        if (!file.error.is_reported) return loss(inode, file.error);
+    }
+    for (const auto& [inode, error] : errors_of_closed_) {
+        if (!error.is_reported) return loss(inode, error);
+    }
+    return has_forgotten_loss_ ? make_status(pb::STATUS_EIO, "see the log for the files") : pb::Status();
+}
+
+}  // namespace sandstore

@@ -1,0 +1,97 @@
+// What the MountActor holds for a file that is open: its buffered writes, its writeback error and its read-ahead.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "actors/mount/read_ahead.h"
+#include "actors/mount/recent_changes.h"
+#include "actors/mount/write_buffer.h"
+#include "messages/client.pb.h"
+#include "messages/mount.pb.h"
+#include "runtime/actor.h"
+
+namespace sandstore {
+
+// A call of the kernel that waits for its answer.
+struct MountCall {
+    uint64_t number = 0;
+    ReplyTo asker;
+    uint32_t uid = 0;
+    uint32_t gid = 0;
+    uint32_t umask = 0;
+    uint32_t thread = 0;
+    uint64_t handle = 0;
+    RecentChanges::Moment known;  // Its answer includes all changes up to here.
+    uint64_t since_us = 0;
+    pb::KernelCall::OperationCase kind = pb::KernelCall::OPERATION_NOT_SET;
+};
+
+// The latest failure to store what write(2) had accepted.
+struct WritebackError {
+    pb::Status status;
+    uint64_t count = 0;
+    bool is_synced = true;    // An fsync has returned it. Until then, files that are opened later see it too.
+    bool is_reported = true;  // Some call has returned it.
+};
+
+struct OpenFile {
+    struct Waiter {
+        uint64_t number = 0;  // Runs when all pieces up to this one are stored or have failed.
+        std::function<void(Context&)> next;
+    };
+    struct Range {
+        uint64_t number = 0;  // Of its piece.
+        uint64_t offset = 0;
+        uint64_t end = 0;
+    };
+    // One write to the cluster. It is kept until it has succeeded or has failed permanently.
+    struct Store {
+        pb::ClientWrite request;
+        Payload bytes;  // Empty: only request.then is set.
+        std::vector<Range> ranges;
+        uint64_t errors_before = 0;  // error.count when it was formed.
+        uint32_t attempts = 0;
+        bool is_sent = false;   // Otherwise it waits for a retry.
+        bool is_alone = false;  // No other store of the file is in flight with it.
+        bool extends = false;   // It may grow the file, so it must not commit after an earlier one has failed.
+    };
+    struct Read {
+        MountCall call;
+        uint64_t offset = 0;
+        uint64_t length = 0;
+    };
+
+    bool is_clean() const { return written.oldest_number() == UINT64_MAX; }
+    bool has_unsent_bytes() const { return !ready.empty() || !written.empty(); }
+
+    uint64_t handles = 0;
+    bool is_new = false;      // This mount created it and has not closed it since.
+    bool notes_read = false;  // The next read updates the access time.
+
+    WriteBuffer written;
+    std::deque<WriteBuffer::Piece> ready;   // Taken from it, to be stored next.
+    std::optional<pb::SetAttributes> then;  // Is set together with the last bytes,
+    uint64_t then_number = 0;               // and is reserved in `written` under this number.
+    std::map<uint64_t, Store> stores;       // In the order of forming.
+    std::vector<Waiter> waiters;
+    uint64_t stream = 0;           // ClientWrite.stream of the stores that extend the file. 0: none yet.
+    bool stores_all = false;       // Also pieces that could still grow are due.
+    bool waits_for_slot = false;   // It is in the mount's queue of files with something due.
+    uint64_t stored_size = 0;      // As last seen in the cluster.
+    uint64_t written_end = 0;      // Of the writes that are not stored; 0 when the file is clean.
+    uint64_t kernel_size_min = 0;  // The kernel's idea of the size is at least this.
+    uint64_t append_offset = 0;    // Where the kernel has put the appended bytes that are still in `written`.
+    WritebackError error;
+
+    uint64_t changed_us = 0;  // Locations of bytes that were fetched before this time are out of date.
+    ReadAhead ahead;
+    std::vector<Read> reads;  // That wait for blocks of `ahead`.
+};
+
+}  // namespace sandstore

@@ -1,0 +1,120 @@
+#include "net/fuse/invalidator.h"
+
+#include <sys/eventfd.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <stdexcept>
+#include <utility>
+#include <vector>
+
+#include "net/fuse/kernel_calls.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+namespace {
+
+// Kernels before 6.2 cannot expire an entry, and drop it instead.
+void expire_entry(fuse_session* session, uint64_t directory, const std::string& name) {
+#if FUSE_VERSION < FUSE_MAKE_VERSION(3, 15)
+    const int result =
+        fuse_lowlevel_notify_expire_entry(session, directory, name.data(), name.size(), FUSE_LL_EXPIRE_ONLY);
+#else
+    const int result = fuse_lowlevel_notify_expire_entry(session, directory, name.data(), name.size());
+#endif
+    if (result == -ENOSYS) fuse_lowlevel_notify_inval_entry(session, directory, name.data(), name.size());
+}
+
+}  // namespace
+
+Invalidator::Invalidator(event_base* base, fuse_session* session, std::string directory)
+    : session_(session), directory_(std::move(directory)), completions_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+    if (completions_ < 0) throw std::runtime_error(str_cat("cannot create an eventfd: ", std::strerror(errno)));
+    completed_.reset(event_new(base, completions_, EV_READ | EV_PERSIST, on_completed, this));
+    event_add(completed_.get(), nullptr);
+    worker_ = std::thread([this] { work(); });
+}
+
+Invalidator::~Invalidator() {
+    skip_all();
+    {
+        const std::lock_guard lock(mutex_);
+        is_ending_ = true;
+    }
+    has_requests_.notify_one();
+    worker_.join();
+    completed_.reset();
+    ::close(completions_);
+}
+
+void Invalidator::run(pb::ForgetCached request, std::function<void()> done) {
+    callbacks_.push_back(std::move(done));
+    {
+        const std::lock_guard lock(mutex_);
+        requests_.push_back(std::move(request));
+    }
+    has_requests_.notify_one();
+}
+
+void Invalidator::on_completed(int descriptor, short /*events*/, void* self) {
+    std::deque<std::function<void()>>& callbacks = static_cast<Invalidator*>(self)->callbacks_;
+    eventfd_t count = 0;
+    if (eventfd_read(descriptor, &count) != 0) return;
+    for (; count > 0; --count) {
+        const std::function<void()> done = std::move(callbacks.front());
+        callbacks.pop_front();
+        done();
+    }
+}
+
+void Invalidator::work() {
+    std::unique_lock lock(mutex_);
+    while (true) {
+        has_requests_.wait(lock, [this] { return is_ending_ || !requests_.empty(); });
+        if (is_ending_) return;
+        const pb::ForgetCached request = std::move(requests_.front());
+        requests_.pop_front();
+        lock.unlock();
+        carry_out(request);
+        eventfd_write(completions_, 1);
+        lock.lock();
+    }
+}
+
+void Invalidator::carry_out(const pb::ForgetCached& request) {
+    for (const pb::Changes::Change& change : request.expired()) {
+        if (is_skipping_) return;
+        expire_entry(session_, change.inode(), change.name());
+    }
+    for (const pb::Changes::Change& change : request.changes()) {
+        if (is_skipping_) return;
+        if (change.name().empty()) {
+            fuse_lowlevel_notify_inval_inode(session_, change.inode(), 0, 0);
+        } else {
+            fuse_lowlevel_notify_inval_entry(session_, change.inode(), change.name().data(), change.name().size());
+        }
+    }
+    if (!request.look_up().empty() && !is_skipping_) look_up(request);
+}
+
+// A child does this: a thread that waits for its own process's answer could not be killed, and would keep the FUSE
+// device open.
+void Invalidator::look_up(const pb::ForgetCached& request) const {
+    std::vector<std::string> paths;
+    for (const std::string& path : request.look_up()) paths.push_back(directory_ + path);
+    const pid_t child = fork();
+    if (child == 0) {
+        ::close(fuse_session_fd(session_));
+        struct stat ignored {};
+        for (const std::string& path : paths) lstat(path.c_str(), &ignored);
+        _exit(0);
+    }
+    while (child > 0 && waitpid(child, nullptr, 0) < 0 && errno == EINTR) {
+    }
+}
+
+}  // namespace sandstore

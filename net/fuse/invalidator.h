@@ -1,0 +1,53 @@
+// Invalidates the kernel's caches on a thread of its own, because the kernel may first need answers from the loop: it
+// waits for reads in progress and for directory locks, and it writes dirty pages back.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "messages/mount.pb.h"
+#include "net/event_handle.h"
+
+struct fuse_session;
+
+namespace sandstore {
+
+class Invalidator {
+ public:
+    // The session must outlive this object. `directory` is the mount point. Throws std::runtime_error if it cannot start.
+    Invalidator(event_base* base, fuse_session* session, std::string directory);
+    ~Invalidator();  // Waits for the invalidation in progress; `done` is no longer called.
+    Invalidator(const Invalidator&) = delete;
+    Invalidator& operator=(const Invalidator&) = delete;
+
+    // Carries out the request, then calls `done` on the loop. Requests complete in order.
+    void run(pb::ForgetCached request, std::function<void()> done);
+    // From now on requests complete without effect.
+    void skip_all() { is_skipping_ = true; }
+
+ private:
+    static void on_completed(int descriptor, short events, void* self);
+    void work();
+    void carry_out(const pb::ForgetCached& request);
+    void look_up(const pb::ForgetCached& request) const;
+
+    fuse_session* const session_;
+    const std::string directory_;
+    const int completions_;  // An eventfd that counts completed requests.
+    EventPointer completed_;
+    std::deque<std::function<void()>> callbacks_;  // Used only by the loop.
+    std::atomic<bool> is_skipping_ = false;
+
+    std::mutex mutex_;
+    std::condition_variable has_requests_;
+    std::deque<pb::ForgetCached> requests_;
+    bool is_ending_ = false;
+    std::thread worker_;
+};
+
+}  // namespace sandstore
