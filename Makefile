@@ -101,6 +101,7 @@ test-long: build ## run the long tests (hours): other builds, upgrades, SEEDS=20
 	@build/release/tests/sim_planted --all --jobs $(JOBS)
 	@SANDSTORE_POSIX_OPERATIONS=1000000 build/release/tests/sim_test --gtest_filter='SimPosix*'
 	@SANDSTORE_OBJECT_SEEDS=500 build/release/tests/sim_objects_test
+	@SANDSTORE_MOUNT_SEEDS=2000 build/release/tests/sim_mounts_test
 	@SANDSTORE_OPERATOR_SEEDS=2000 build/release/tests/sim_operator_test
 	@scripts/chaos --duration 600s
 	@scripts/chaos --duration 600s --load=s3

@@ -426,21 +426,34 @@ void SimCluster::add_client(const std::string& id) {
 // A kernel that remembers nothing.
 class SimCluster::KernelPort final : public Port {
  public:
-    void handle(Message) override {}
+    KernelPort(SimRuntime& runtime, std::string id) : runtime_(runtime), id_(std::move(id)) {}
+    void handle(Message message) override {
+        const auto done = [this, asker = reply_to(message)] {
+            runtime_.node(id_)->reply(asker, {pb::PORT_KERNEL, 0}, message_of(pb::StatusReply()));
+        };
+        runtime_.schedule(0, done, id_);
+    }
+
+ private:
+    SimRuntime& runtime_;
+    const std::string id_;
 };
 
 void SimCluster::add_mount(const std::string& id) {
-    static KernelPort kernel;
-    add_client(id);
-    Dispatcher& dispatcher = *runtime_.node(id);
-    add<MountActor>(dispatcher, pb::ACTOR_MOUNT);
-    dispatcher.add_port({pb::PORT_KERNEL, 0}, &kernel);
     pb::StartMount start;
     start.set_timeout_us(60'000'000);
     start.set_write_bytes_max(1 << 20);
     start.set_ahead_bytes(1 << 20);
+    add_mount(id, start, kernels_.emplace_back(std::make_unique<KernelPort>(runtime_, id)).get());
+}
+
+void SimCluster::add_mount(const std::string& id, const pb::StartMount& start, Port* kernel) {
+    add_client(id);
+    Dispatcher& dispatcher = *runtime_.node(id);
+    add<MountActor>(dispatcher, pb::ACTOR_MOUNT);
+    dispatcher.add_port({pb::PORT_KERNEL, 0}, kernel);
     bool started = false;
-    dispatcher.ask(pb::ACTOR_MOUNT, message_of(std::move(start)), 60'000'000, [&started](const Message& reply) {
+    dispatcher.ask(pb::ACTOR_MOUNT, message_of(start), 60'000'000, [&started](const Message& reply) {
         started = reply->status_reply().status().code() == pb::STATUS_OK;
     });
     SANDSTORE_CHECK(runtime_.run_until([&started] { return started; }, 60'000'000), "no cluster for ", id);

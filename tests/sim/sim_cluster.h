@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "messages/chunk.pb.h"
+#include "messages/mount.pb.h"
 #include "runtime/sim/sim_runtime.h"
 #include "runtime/trace/trace_writer.h"
 #include "tests/sim/clock_conduct.h"
@@ -130,7 +131,8 @@ class SimCluster {
                    std::function<void(Message)> done);
     void add_client(const std::string& id);
     // One with a mounted file system: KernelCalls go to its MountActor.
-    void add_mount(const std::string& id);
+    void add_mount(const std::string& id);  // Under a kernel that caches nothing.
+    void add_mount(const std::string& id, const pb::StartMount& start, Port* kernel);
     Message call_mount(const std::string& client, pb::KernelCall call, Payload payload = {});
     void ask(const std::string& client, Message message, uint64_t timeout_us, std::function<void(Message)> done);
     // Asks and runs until the answer is there.
@@ -177,6 +179,7 @@ class SimCluster {
     SnapshotConduct snapshot_conduct_;
     PlaceConduct place_conduct_;
     pb::StartClient client_start_;
+    std::vector<std::unique_ptr<Port>> kernels_;
 };
 
 }  // namespace sandstore

@@ -1,0 +1,64 @@
+// One simulated cluster with two mounts under kernels that cache. A seed draws a sequence of scenarios, each of which
+// checks one guarantee of docs/mount.md, and the faults between and inside them: killed nodes, stalled mounts, outages,
+// missed changes and lost leases.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "runtime/random.h"
+#include "tests/sim/mounts/sim_kernel.h"
+#include "tests/sim/sim_cluster.h"
+
+namespace sandstore {
+
+class MountRun {
+ public:
+    using Scenario = void (MountRun::*)();
+
+    explicit MountRun(uint64_t seed);
+
+    // Each returns the first violation, or an empty string.
+    std::string run(int scenarios, Scenario only = nullptr);
+    std::string run_overload();  // More dirty files than the client library takes requests.
+
+    // The scenarios. Each throws MountViolation.
+    void close_to_open();
+    void slow_lookup();
+    void replaced_while_opening();
+    void created_while_opening();
+    void shared_record();
+    void shared_log();
+    void missed_changes();
+    void lost_lock();
+    void locks_end();
+    void refused_write();
+    void outage();
+    void mapped_page();
+    void fragmented_file();
+
+ private:
+    using File = SimKernel::File;
+
+    void change_tree(SimKernel& kernel, const std::string& path);
+    void disturb();
+    void pass_some_time();
+    void cut_off(const SimKernel& kernel, bool requests_too);
+    std::string new_name();
+    std::string random_text();
+    static void put(SimKernel& kernel, const std::string& path, const std::string& content);
+    void expect_at_open(SimKernel& kernel, const std::string& path);
+    std::string stored(const std::string& path);
+    void set_quota(const std::string& directory, uint64_t bytes);
+
+    RandomStream random_;
+    std::unique_ptr<SimKernel> one_;  // The two change places between scenarios.
+    std::unique_ptr<SimKernel> two_;
+    SimCluster cluster_;
+    std::map<std::string, std::string> files_;  // What close_to_open() has written, by path.
+    uint64_t names_ = 0;
+};
+
+}  // namespace sandstore

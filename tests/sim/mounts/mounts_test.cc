@@ -1,0 +1,93 @@
+// Two mounts under kernels that cache (mount_run.h). SANDSTORE_MOUNT_SEEDS sets the number of seeds, and
+// SANDSTORE_MOUNT_FIRST_SEED the first one.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <string>
+
+#include "runtime/planted.h"
+#include "tests/sim/mounts/mount_run.h"
+
+namespace sandstore {
+namespace {
+
+constexpr int kScenariosPerSeed = 20;
+constexpr uint64_t kSeedsPerBug = 5;
+
+uint64_t number_from_environment(const char* name, uint64_t otherwise) {
+    const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): there is one thread.
+    return value == nullptr ? otherwise : std::strtoull(value, nullptr, 10);
+}
+
+TEST(SimMounts, keep_their_guarantees_under_faults) {
+    const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
+    for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20); ++seed) {
+        EXPECT_EQ(MountRun(seed).run(kScenariosPerSeed), "") << "seed " << seed;
+    }
+}
+
+TEST(SimMounts, overload_loses_no_write_unless_the_bug_is_injected) {
+    EXPECT_EQ(MountRun(2).run_overload(), "");
+    planted_fault = "overload-drops-writes";
+    EXPECT_NE(MountRun(2).run_overload().find("under overload failed"), std::string::npos);
+    planted_fault.clear();
+}
+
+struct InjectedBug {
+    const char* name;
+    MountRun::Scenario scenario;  // Running only the one that finds it saves time.
+    const char* symptom;
+};
+
+class SimMountBugs : public testing::TestWithParam<InjectedBug> {
+ protected:
+    void TearDown() override { planted_fault.clear(); }
+};
+
+TEST_P(SimMountBugs, is_found) {
+    planted_fault = GetParam().name;
+    std::string violation;
+    for (uint64_t seed = 1; seed <= kSeedsPerBug; ++seed) {
+        violation = MountRun(seed).run(kScenariosPerSeed, GetParam().scenario);
+        if (violation.find(GetParam().symptom) != std::string::npos) return;
+    }
+    FAIL() << GetParam().name << " was not found; the last run gave: " << violation;
+}
+
+constexpr InjectedBug kInjectedBugs[] = {
+    {"close-consumes-error", &MountRun::refused_write, "fsync did not report a lost write"},
+    {"writes-continue-after-failure", &MountRun::refused_write, "would leave a hole"},
+    {"outage-drops-writes", &MountRun::outage, "an outage"},
+    {"append-repeated", &MountRun::outage, "differs from what was written during an outage"},
+    {"mapped-pages-dropped-at-exit", &MountRun::mapped_page, "a mapped page was not stored"},
+    {"mapped-page-appended", &MountRun::mapped_page, "a mapped page was not stored"},
+    {"fragmented-read-unanswered", &MountRun::fragmented_file, "never answered"},
+    {"misplaced-append-cached", &MountRun::shared_log, "cached at the wrong offset"},
+    {"missing-name-cached", &MountRun::close_to_open, "close-to-open: opening"},
+    {"open-without-catching-up", &MountRun::close_to_open, "close-to-open: the size"},
+    {"open-keeps-old-pages", &MountRun::close_to_open, "close-to-open: the content"},
+    {"stale-path-used", &MountRun::close_to_open, "close-to-open"},
+    {"overtaken-reply-cached", &MountRun::slow_lookup, "should be missing"},
+    {"create-opens-existing-file", &MountRun::created_while_opening, "private file"},
+    {"replaced-file-stale", &MountRun::replaced_while_opening, "opening a replaced file"},
+    {"missed-changes-ignored", &MountRun::missed_changes, "after missed changes"},
+    {"extents-outlive-invalidation", &MountRun::shared_record, "a stale page was read under a lock"},
+    {"lock-without-catching-up", &MountRun::shared_record, "a stale page was read under a lock"},
+    {"lock-before-invalidation", &MountRun::shared_record, "a stale page was read under a lock"},
+    {"unlock-before-store", &MountRun::shared_record, "a stale page was read under a lock"},
+    {"description-lock-kept", &MountRun::locks_end, "still held"},
+    {"abandoned-lock-kept", &MountRun::locks_end, "still held"},
+    {"lock-wait-ignores-signal", &MountRun::locks_end, "never answered"},
+    {"lost-lock-not-fenced", &MountRun::lost_lock, "a write under a lost lock was stored"},
+    {"lost-lock-unnoticed", &MountRun::lost_lock, "a write under a lost lock was stored"},
+};
+
+INSTANTIATE_TEST_SUITE_P(All, SimMountBugs, testing::ValuesIn(kInjectedBugs), [](const auto& bug) {
+    std::string name = bug.param.name;
+    std::ranges::replace(name, '-', '_');
+    return name;
+});
+
+}  // namespace
+}  // namespace sandstore

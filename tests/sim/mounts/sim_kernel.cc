@@ -1,0 +1,483 @@
+#include "tests/sim/mounts/sim_kernel.h"
+
+#include <algorithm>
+
+#include "runtime/message_of.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+namespace {
+
+constexpr uint64_t kKernelRoot = 1;
+constexpr uint64_t kAnswerUs = 150'000'000;
+constexpr size_t kIovMax = 1024;
+
+pb::StatusCode code_of_kernel_reply(const Message& reply) {
+    return reply->has_kernel_reply() ? reply->kernel_reply().status().code() : pb::STATUS_EIO;
+}
+
+void fill_at(const std::pair<uint64_t, std::string>& name, pb::At* at) {
+    at->set_inode(name.first);
+    at->set_path(name.second);
+    at->set_no_follow(true);
+}
+
+}  // namespace
+
+SimKernel::SimKernel(SimCluster& cluster, std::string id, uint64_t seed)
+    : cluster_(cluster), id_(std::move(id)), random_(seed, 79) {
+    inodes_[kKernelRoot].references = 1;
+    pb::StartMount start;
+    start.set_timeout_us(kTimeoutUs);
+    start.set_remember_ms(60'000);
+    start.set_write_bytes_max(1 << 20);
+    start.set_ahead_bytes(1 << 20);
+    cluster_.add_mount(id_, start, this);
+}
+
+// --- Requests --------------------------------------------------------------------------------------------------------
+
+SimKernel::Pending SimKernel::begin(pb::KernelCall call, Payload bytes) {
+    Pending pending = std::make_shared<PendingCall>();
+    pending->number = next_call_++;
+    call.set_call(pending->number);
+    call.set_thread(thread_);
+    const auto answered = [pending](Message reply) {
+        if (reply.payload.pieces().size() <= kIovMax) pending->reply = std::move(reply);
+    };
+    cluster_.runtime().node(id_)->ask(pb::ACTOR_MOUNT, message_of(std::move(call), std::move(bytes)), 2 * kAnswerUs,
+                                      answered);
+    return pending;
+}
+
+pb::StatusCode SimKernel::await(const Pending& call) {
+    if (!cluster_.runtime().run_until([&call] { return call->reply.has_value(); }, kAnswerUs)) {
+        throw MountViolation("a request of the kernel was never answered");
+    }
+    return code_of_kernel_reply(*call->reply);
+}
+
+Message SimKernel::call(pb::KernelCall request, Payload bytes) {
+    const Pending pending = begin(std::move(request), std::move(bytes));
+    await(pending);
+    return std::move(*pending->reply);
+}
+
+void SimKernel::signal(const Pending& call) {
+    pb::KernelCall request;
+    request.mutable_interrupt()->set_call(call->number);
+    cluster_.runtime().node(id_)->send(pb::ACTOR_MOUNT, message_of(std::move(request)));
+}
+
+uint64_t SimKernel::until(const pb::KernelReply& reply) {
+    return cluster_.runtime().now_us() + reply.remember_ms() * 1000;
+}
+
+// --- Entries and attributes ------------------------------------------------------------------------------------------
+
+void SimKernel::set_entry(const Name& name, const Entry& entry) {
+    if (entry.inode != 0) ++inodes_.at(entry.inode).references;
+    drop_entry(name);
+    entries_[name] = entry;
+}
+
+void SimKernel::drop_entry(const Name& name) {
+    const auto dropped = entries_.extract(name);
+    if (dropped && dropped.mapped().inode != 0) unreference(dropped.mapped().inode);
+}
+
+void SimKernel::take_entry(const Name& name, const pb::KernelReply& reply) {
+    const uint64_t number = reply.attributes().inode();
+    Inode& inode = inodes_[number];
+    ++inode.lookups;
+    inode.attributes = reply.attributes();
+    inode.attributes_until_us = until(reply);
+    set_entry(name, {number, until(reply)});
+    if (reply.attributes().type() != pb::FILE_TYPE_DIRECTORY) return;
+    const auto is_alias = [&](const auto& entry) { return entry.second.inode == number && entry.first != name; };
+    if (const auto old = std::ranges::find_if(entries_, is_alias); old != entries_.end()) drop_entry(Name(old->first));
+}
+
+void SimKernel::unreference(uint64_t inode) {
+    if (--inodes_.at(inode).references > 0) return;
+    for (auto child = entries_.lower_bound({inode, ""}); child != entries_.end() && child->first.first == inode;
+         child = entries_.lower_bound({inode, ""})) {
+        drop_entry(Name(child->first));
+    }
+    pb::KernelCall request;
+    pb::ReleaseInodes::Inode& released = *request.mutable_release_inodes()->add_inodes();
+    released.set_inode(inode);
+    released.set_lookups(inodes_.at(inode).lookups);
+    inodes_.erase(inode);
+    cluster_.runtime().node(id_)->send(pb::ACTOR_MOUNT, message_of(std::move(request)));
+}
+
+void SimKernel::invalidate_attributes(uint64_t inode) {
+    const auto found = inodes_.find(inode);
+    if (found == inodes_.end()) return;
+    found->second.attributes_until_us = 0;
+    ++found->second.version;
+}
+
+pb::StatusCode SimKernel::refresh_attributes(uint64_t inode) {
+    Inode& cached = inodes_.at(inode);
+    if (cached.attributes_until_us > cluster_.runtime().now_us()) return pb::STATUS_OK;
+    const uint64_t version = cached.version;
+    pb::KernelCall request;
+    fill_at({inode, ""}, request.mutable_question()->mutable_stat()->mutable_at());
+    const Message reply = call(std::move(request));
+    if (code_of_kernel_reply(reply) != pb::STATUS_OK) return code_of_kernel_reply(reply);
+    cached.attributes = reply->kernel_reply().attributes();
+    if (cached.version == version) cached.attributes_until_us = until(reply->kernel_reply());
+    return pb::STATUS_OK;
+}
+
+// --- Path walks ------------------------------------------------------------------------------------------------------
+
+// Sets `inode` to 0 if the name is missing.
+pb::StatusCode SimKernel::look_up(const Name& name, bool revalidate, uint64_t* inode) {
+    const auto cached = entries_.find(name);
+    if (cached != entries_.end() && !revalidate && cached->second.until_us > cluster_.runtime().now_us()) {
+        *inode = cached->second.inode;
+        return pb::STATUS_OK;
+    }
+    const bool was_positive = cached != entries_.end() && cached->second.inode != 0;
+    pb::KernelCall request;
+    fill_at(name, request.mutable_question()->mutable_stat()->mutable_at());
+    const Message reply = call(std::move(request));
+    const pb::StatusCode code = code_of_kernel_reply(reply);
+    *inode = reply->kernel_reply().attributes().inode();
+    if (code == pb::STATUS_OK) {
+        take_entry(name, reply->kernel_reply());
+        return code;
+    }
+    drop_entry(name);
+    if (was_positive) return look_up(name, revalidate, inode);  // A failed revalidation is followed by a lookup.
+    if (code != pb::STATUS_ENOENT) return code;
+    set_entry(name, {0, until(reply->kernel_reply())});
+    return pb::STATUS_OK;
+}
+
+// On success the caller holds a reference to the directory, and one to the inode if there is one.
+SimKernel::Walked SimKernel::walk(const std::string& path, bool revalidate) {
+    Walked walked{pb::STATUS_OK, {kKernelRoot, ""}, kKernelRoot};
+    inodes_.at(kKernelRoot).references += 2;
+    for (size_t begin = 0; begin < path.size();) {
+        const size_t end = std::min(path.find('/', begin), path.size());
+        unreference(walked.name.first);
+        if (walked.inode == 0) return {pb::STATUS_ENOENT, {}, 0};
+        walked.name = {walked.inode, path.substr(begin, end - begin)};
+        begin = end + 1;
+        pb::StatusCode code = refresh_attributes(walked.name.first);
+        if (code == pb::STATUS_OK) code = look_up(walked.name, revalidate, &walked.inode);
+        if (code != pb::STATUS_OK) {
+            unreference(walked.name.first);
+            return {code, {}, 0};
+        }
+        if (walked.inode != 0) ++inodes_.at(walked.inode).references;
+    }
+    return walked;
+}
+
+pb::StatusCode SimKernel::with_retry(const std::function<pb::StatusCode(bool revalidate)>& attempt) {
+    const uint32_t outer = std::exchange(thread_, 10 * ++depth_ + static_cast<uint32_t>(random_.below(2)));
+    pb::StatusCode code = attempt(false);
+    if (code == pb::STATUS_ESTALE) code = attempt(true);
+    --depth_;
+    thread_ = outer;
+    return code;
+}
+
+SimKernel::File SimKernel::try_open(const std::string& path, unsigned flags, uint32_t uid, uint32_t mode,
+                                    bool revalidate) {
+    const Walked walked = walk(path, revalidate);
+    File file{walked.error, walked.inode, 0, flags};
+    if (file.error != pb::STATUS_OK) return file;
+    if (before_open) std::function<void()>{before_open}();
+    pb::KernelCall request;
+    request.set_uid(uid);
+    request.set_gid(uid);
+    request.mutable_open()->set_read(true);
+    request.mutable_open()->set_write((flags & kWrite) != 0);
+    request.mutable_open()->set_truncate((flags & kTruncate) != 0);
+    if (walked.inode != 0) {
+        request.mutable_open()->set_inode(walked.inode);
+        file.error = refresh_attributes(walked.inode);
+        const pb::Attributes& attributes = inodes_.at(walked.inode).attributes;
+        const uint32_t wanted = (flags & kWrite) != 0 ? 6 : 4;
+        const uint32_t granted = uid == attributes.uid() ? attributes.mode() >> 6 : attributes.mode();
+        if (uid != 0 && (granted & wanted) != wanted) file.error = pb::STATUS_EACCES;
+    } else if ((flags & kCreate) != 0) {
+        fill_at(walked.name, request.mutable_open()->mutable_create()->mutable_at());
+        request.mutable_open()->mutable_create()->set_mode(mode);
+    } else {
+        file.error = pb::STATUS_ENOENT;
+    }
+    if (file.error == pb::STATUS_OK) {
+        const Message reply = call(std::move(request));
+        const pb::KernelReply& opened = reply->kernel_reply();
+        file.error = code_of_kernel_reply(reply);
+        if (file.error == pb::STATUS_OK && walked.inode == 0) {
+            take_entry(walked.name, opened);
+            invalidate_attributes(walked.name.first);
+        }
+        if (file.error == pb::STATUS_OK) {
+            file.inode = opened.attributes().inode();
+            file.handle = opened.handle();
+            Inode& inode = inodes_.at(file.inode);
+            ++inode.references;
+            if ((flags & kTruncate) != 0) inode.attributes.set_size(0);
+            if (opened.forget_attributes() || (flags & kTruncate) != 0) invalidate_attributes(file.inode);
+            if (!opened.keep_pages() || (flags & kTruncate) != 0) {
+                write_back(file.inode);
+                inode.pages.clear();
+            }
+        }
+    }
+    if (walked.inode != 0) unreference(walked.inode);
+    unreference(walked.name.first);
+    return file;
+}
+
+SimKernel::File SimKernel::open(const std::string& path, unsigned flags, uint32_t uid, uint32_t mode) {
+    File file;
+    with_retry([&](bool revalidate) { return (file = try_open(path, flags, uid, mode, revalidate)).error; });
+    return file;
+}
+
+pb::StatusCode SimKernel::make_directory(const std::string& path, uint32_t mode) {
+    return with_retry([&](bool /*revalidate*/) {
+        const Walked walked = walk(path, true);
+        if (walked.error != pb::STATUS_OK) return walked.error;
+        pb::KernelCall request;
+        fill_at(walked.name, request.mutable_change()->mutable_make_directory()->mutable_at());
+        request.mutable_change()->mutable_make_directory()->set_mode(mode);
+        const Message reply = call(std::move(request));
+        if (code_of_kernel_reply(reply) == pb::STATUS_OK) take_entry(walked.name, reply->kernel_reply());
+        if (walked.inode != 0) unreference(walked.inode);
+        unreference(walked.name.first);
+        return code_of_kernel_reply(reply);
+    });
+}
+
+pb::StatusCode SimKernel::remove(const std::string& path) {
+    return with_retry([&](bool /*revalidate*/) {
+        const Walked walked = walk(path, true);
+        if (walked.error != pb::STATUS_OK) return walked.error;
+        pb::KernelCall request;
+        fill_at(walked.name, request.mutable_change()->mutable_remove_file()->mutable_at());
+        const pb::StatusCode code = code_of_kernel_reply(call(std::move(request)));
+        drop_entry(walked.name);
+        if (walked.inode != 0) unreference(walked.inode);
+        unreference(walked.name.first);
+        return code;
+    });
+}
+
+pb::StatusCode SimKernel::rename(const std::string& from, const std::string& to) {
+    return with_retry([&](bool /*revalidate*/) {
+        const Walked source = walk(from, true);
+        if (source.error != pb::STATUS_OK) return source.error;
+        const Walked target = walk(to, true);
+        pb::StatusCode code = source.inode == 0 ? pb::STATUS_ENOENT : target.error;
+        if (code == pb::STATUS_OK) {
+            pb::KernelCall request;
+            fill_at(source.name, request.mutable_change()->mutable_rename()->mutable_from());
+            fill_at(target.name, request.mutable_change()->mutable_rename()->mutable_to());
+            code = code_of_kernel_reply(call(std::move(request)));
+        }
+        if (code == pb::STATUS_OK) {
+            const auto moved = entries_.find(source.name);
+            set_entry(target.name, {source.inode, moved == entries_.end() ? 0 : moved->second.until_us});
+            drop_entry(source.name);
+            invalidate_attributes(source.inode);
+        }
+        for (const Walked& walked : {source, target}) {
+            if (walked.inode != 0) unreference(walked.inode);
+            if (walked.error == pb::STATUS_OK) unreference(walked.name.first);
+        }
+        return code;
+    });
+}
+
+// --- Open files ------------------------------------------------------------------------------------------------------
+
+pb::StatusCode SimKernel::close_duplicate(const File& file) {
+    write_back(file.inode);
+    pb::KernelCall request;
+    request.mutable_flush()->set_handle(file.handle);
+    request.mutable_flush()->set_lock_owner(UINT64_MAX);  // The process, which owns no locks in this model.
+    return code_of_kernel_reply(call(std::move(request)));
+}
+
+pb::StatusCode SimKernel::close(const File& file) {
+    const pb::StatusCode code = close_duplicate(file);
+    pb::KernelCall request;
+    request.mutable_close()->set_handle(file.handle);
+    request.mutable_close()->set_unlock(true);
+    request.mutable_close()->set_lock_owner(file.handle);
+    call(std::move(request));
+    unreference(file.inode);
+    return code;
+}
+
+pb::StatusCode SimKernel::sync(const File& file) {
+    write_back(file.inode);
+    pb::KernelCall request;
+    request.mutable_sync()->set_handle(file.handle);
+    return code_of_kernel_reply(call(std::move(request)));
+}
+
+uint64_t SimKernel::size(const File& file) {
+    return refresh_attributes(file.inode) == pb::STATUS_OK ? inodes_.at(file.inode).attributes.size() : UINT64_MAX;
+}
+
+SimKernel::Bytes SimKernel::read_direct(const File& file, uint64_t offset, uint64_t length) {
+    pb::KernelCall request;
+    request.mutable_read()->set_handle(file.handle);
+    request.mutable_read()->set_offset(offset);
+    request.mutable_read()->set_length(length);
+    const Message reply = call(std::move(request));
+    return {code_of_kernel_reply(reply), reply.payload.to_string()};
+}
+
+// An invalidation waits for the page that is being read.
+pb::StatusCode SimKernel::fill_page(const File& file, uint64_t page) {
+    Inode& inode = inodes_.at(file.inode);
+    if (inode.pages.contains(page)) return pb::STATUS_OK;
+    inode.is_reading = true;
+    Bytes read = read_direct(file, page * kPageBytes, kPageBytes);
+    inode.is_reading = false;
+    read.bytes.resize(kPageBytes);
+    if (read.error == pb::STATUS_OK) inode.pages[page] = std::move(read.bytes);
+    return read.error;
+}
+
+SimKernel::Bytes SimKernel::read(const File& file) {
+    Bytes all{refresh_attributes(file.inode), ""};
+    const uint64_t size = inodes_.at(file.inode).attributes.size();
+    for (uint64_t page = 0; all.error == pb::STATUS_OK && page * kPageBytes < size; ++page) {
+        all.error = fill_page(file, page);
+        if (all.error == pb::STATUS_OK) all.bytes += inodes_.at(file.inode).pages.at(page);
+    }
+    all.bytes.resize(size);
+    return all;
+}
+
+// Write-through: the pages are updated first. An append goes to the cached size, which is not refreshed.
+pb::StatusCode SimKernel::write(const File& file, uint64_t offset, const std::string& bytes) {
+    Inode& inode = inodes_.at(file.inode);
+    if ((file.flags & kAppend) != 0) offset = inode.attributes.size();
+    for (uint64_t at = offset; at < offset + bytes.size() && bytes.size() <= 64 * kPageBytes; ++at) {
+        const bool is_whole = at % kPageBytes == 0 && at + kPageBytes <= offset + bytes.size();
+        if (is_whole) inode.pages[at / kPageBytes].resize(kPageBytes);
+        const auto page = inode.pages.find(at / kPageBytes);
+        if (page != inode.pages.end()) page->second[at % kPageBytes] = bytes[at - offset];
+    }
+    if (bytes.size() > 64 * kPageBytes) inode.pages.clear();
+    pb::KernelCall request;
+    request.mutable_write()->set_handle(file.handle);
+    request.mutable_write()->set_offset(offset);
+    request.mutable_write()->set_append((file.flags & kAppend) != 0);
+    const pb::StatusCode code = code_of_kernel_reply(call(std::move(request), Payload(bytes)));
+    if (code != pb::STATUS_OK) inode.pages.clear();
+    if (code == pb::STATUS_OK) inode.attributes.set_size(std::max(inode.attributes.size(), offset + bytes.size()));
+    invalidate_attributes(file.inode);
+    return code;
+}
+
+void SimKernel::write_mapped(const File& file, uint64_t offset, char byte) {
+    if (fill_page(file, offset / kPageBytes) != pb::STATUS_OK) throw MountViolation("SIGBUS");
+    Inode& inode = inodes_.at(file.inode);
+    inode.pages.at(offset / kPageBytes)[offset % kPageBytes] = byte;
+    inode.dirty.insert(offset / kPageBytes);
+    inode.writer = file;
+}
+
+// The request carries the flags of the descriptor that the kernel has chosen.
+SimKernel::Pending SimKernel::begin_writeback(uint64_t inode, uint64_t page) {
+    Inode& cached = inodes_.at(inode);
+    cached.dirty.erase(page);
+    pb::KernelCall request;
+    request.mutable_write()->set_handle(cached.writer.handle);
+    request.mutable_write()->set_offset(page * kPageBytes);
+    request.mutable_write()->set_mapped(true);
+    request.mutable_write()->set_append((cached.writer.flags & kAppend) != 0);
+    return begin(std::move(request),
+                 Payload(cached.pages.at(page).substr(0, cached.attributes.size() - page * kPageBytes)));
+}
+
+void SimKernel::write_back(uint64_t inode) {
+    while (!inodes_.at(inode).dirty.empty()) await(begin_writeback(inode, *inodes_.at(inode).dirty.begin()));
+}
+
+SimKernel::Pending SimKernel::begin_lock(const File& file, pb::LockType type, bool is_flock, bool wait) {
+    pb::KernelCall request;
+    request.set_handle(file.handle);
+    request.mutable_lock()->set_wait(wait);
+    pb::Lock& lock = *request.mutable_lock()->mutable_lock();
+    lock.set_inode(file.inode);
+    lock.set_owner(file.handle);
+    lock.set_whole_file(is_flock);
+    lock.set_type(type);
+    return begin(std::move(request));
+}
+
+pb::StatusCode SimKernel::lock(const File& file, pb::LockType type, bool is_flock, bool wait) {
+    return await(begin_lock(file, type, is_flock, wait));
+}
+
+void SimKernel::prepare_unmount() {
+    pb::KernelCall request;
+    request.mutable_write_back();
+    call(std::move(request));
+    for (auto& [number, inode] : inodes_) {
+        inode.dirty.clear();
+        inode.pages.clear();
+    }
+}
+
+// --- Invalidation ----------------------------------------------------------------------------------------------------
+
+void SimKernel::handle(Message message) {
+    invalidations_.push_back(std::move(message));
+    if (invalidations_.size() > 1) return;
+    const uint64_t delay_us = random_.below(2) == 0 ? random_.below(200) : random_.below(200'000);
+    cluster_.runtime().schedule(
+        delay_us, [this] { invalidate_next(); }, id_);
+}
+
+void SimKernel::invalidate_next() {
+    const auto wait = [this] {
+        cluster_.runtime().schedule(
+            1000, [this] { invalidate_next(); }, id_);
+    };
+    if (laundering_ && !laundering_->reply) return wait();
+    const pb::ForgetCached& request = invalidations_.front()->forget_cached();
+    for (const pb::Changes::Change& change : request.changes()) {
+        const auto found = inodes_.find(change.inode());
+        if (!change.name().empty() || found == inodes_.end()) continue;
+        if (!found->second.dirty.empty()) laundering_ = begin_writeback(change.inode(), *found->second.dirty.begin());
+        if (found->second.is_reading || (laundering_ && !laundering_->reply)) return wait();
+    }
+    for (const pb::Changes::Change& change : request.expired()) {
+        if (const auto entry = entries_.find({change.inode(), change.name()}); entry != entries_.end()) {
+            entry->second.until_us = 0;
+        }
+    }
+    for (const pb::Changes::Change& change : request.changes()) {
+        invalidate_attributes(change.inode());
+        if (!change.name().empty()) {
+            drop_entry({change.inode(), change.name()});
+        } else if (const auto found = inodes_.find(change.inode()); found != inodes_.end()) {
+            found->second.pages.clear();
+        }
+    }
+    cluster_.runtime().node(id_)->reply(reply_to(invalidations_.front()), {pb::PORT_KERNEL, 0},
+                                        message_of(pb::StatusReply()));
+    invalidations_.pop_front();
+    if (!invalidations_.empty()) wait();
+}
+
+}  // namespace sandstore

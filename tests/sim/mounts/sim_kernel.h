@@ -1,0 +1,136 @@
+// A model of Linux's FUSE client above one simulated mount: it caches pages, attributes, and positive and negative
+// directory entries as the replies allow, checks permissions with what it has cached, repeats a path walk once after
+// ESTALE, and carries out invalidations after a random delay.
+//
+// System calls block and run the simulation until they are answered. They do not overlap, except where a hook runs
+// others in the middle of one. Symbolic links, ACLs and the kernel's read-ahead are not modelled.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+#include "messages/envelope.pb.h"
+#include "runtime/random.h"
+#include "tests/sim/sim_cluster.h"
+
+namespace sandstore {
+
+// Thrown when a mount breaks one of its guarantees.
+struct MountViolation : std::runtime_error {
+    using std::runtime_error::runtime_error;
+};
+
+class SimKernel final : public Port {
+ public:
+    static constexpr uint64_t kPageBytes = 16;
+    static constexpr uint64_t kTimeoutUs = 10'000'000;  // The mount's.
+
+    enum Flag : unsigned { kWrite = 1, kCreate = 2, kTruncate = 4, kAppend = 8 };
+    // An open file description. Its handle also identifies it as the owner of locks.
+    struct File {
+        pb::StatusCode error = pb::STATUS_OK;  // Of the open.
+        uint64_t inode = 0;
+        uint64_t handle = 0;
+        unsigned flags = 0;
+    };
+    struct Bytes {
+        pb::StatusCode error = pb::STATUS_OK;
+        std::string bytes;
+    };
+    struct PendingCall {
+        uint64_t number = 0;
+        std::optional<Message> reply;
+    };
+    using Pending = std::shared_ptr<PendingCall>;
+
+    SimKernel(SimCluster& cluster, std::string id, uint64_t seed);
+    const std::string& id() const { return id_; }
+    void handle(Message message) override;
+
+    // Paths are relative to the root.
+    File open(const std::string& path, unsigned flags, uint32_t uid = 0, uint32_t mode = 0644);
+    pb::StatusCode close(const File& file);
+    pb::StatusCode close_duplicate(const File& file);  // As a child process does.
+    pb::StatusCode sync(const File& file);
+    uint64_t size(const File& file);
+    Bytes read(const File& file);                                           // All of it, through the page cache.
+    Bytes read_direct(const File& file, uint64_t offset, uint64_t length);  // O_DIRECT.
+    pb::StatusCode write(const File& file, uint64_t offset, const std::string& bytes);
+    void write_mapped(const File& file, uint64_t offset, char byte);  // Only dirties the page.
+    pb::StatusCode make_directory(const std::string& path, uint32_t mode = 0755);
+    pb::StatusCode remove(const std::string& path);
+    pb::StatusCode rename(const std::string& from, const std::string& to);
+
+    // flock(2), or an open file description lock on the whole range.
+    Pending begin_lock(const File& file, pb::LockType type, bool is_flock, bool wait);
+    pb::StatusCode lock(const File& file, pb::LockType type, bool is_flock, bool wait = false);
+    void signal(const Pending& call);
+    pb::StatusCode await(const Pending& call);
+    // What the mount's process does on SIGTERM, up to the unmount. Dirty pages that are left are lost.
+    void prepare_unmount();
+
+    // Runs between the path walk of an open and its request to the mount, in each attempt.
+    std::function<void()> before_open;
+
+ private:
+    using Name = std::pair<uint64_t, std::string>;
+    struct Entry {
+        uint64_t inode = 0;  // 0: negative.
+        uint64_t until_us = 0;
+    };
+    struct Inode {
+        pb::Attributes attributes;
+        uint64_t attributes_until_us = 0;
+        uint64_t version = 0;  // Rises when the attributes are invalidated.
+        uint64_t lookups = 0;
+        uint64_t references = 0;  // Entries, open files and path walks.
+        std::map<uint64_t, std::string> pages;
+        std::set<uint64_t> dirty;
+        File writer;  // Used for writeback.
+        bool is_reading = false;
+    };
+    struct Walked {
+        pb::StatusCode error = pb::STATUS_OK;
+        Name name;           // The last part.
+        uint64_t inode = 0;  // 0: the last part is missing.
+    };
+
+    Pending begin(pb::KernelCall call, Payload bytes = {});
+    Message call(pb::KernelCall request, Payload bytes = {});
+    uint64_t until(const pb::KernelReply& reply);
+    void set_entry(const Name& name, const Entry& entry);
+    void drop_entry(const Name& name);
+    void take_entry(const Name& name, const pb::KernelReply& reply);
+    void unreference(uint64_t inode);
+    void invalidate_attributes(uint64_t inode);
+    pb::StatusCode refresh_attributes(uint64_t inode);
+    pb::StatusCode look_up(const Name& name, bool revalidate, uint64_t* inode);
+    Walked walk(const std::string& path, bool revalidate);
+    pb::StatusCode with_retry(const std::function<pb::StatusCode(bool revalidate)>& attempt);
+    File try_open(const std::string& path, unsigned flags, uint32_t uid, uint32_t mode, bool revalidate);
+    pb::StatusCode fill_page(const File& file, uint64_t page);
+    Pending begin_writeback(uint64_t inode, uint64_t page);
+    void write_back(uint64_t inode);
+    void invalidate_next();
+
+    SimCluster& cluster_;
+    const std::string id_;
+    RandomStream random_;
+    uint64_t next_call_ = 1;
+    uint32_t thread_ = 0;
+    uint32_t depth_ = 0;
+    std::map<Name, Entry> entries_;
+    std::map<uint64_t, Inode> inodes_;
+    std::deque<Message> invalidations_;
+    Pending laundering_;
+};
+
+}  // namespace sandstore
