@@ -121,6 +121,9 @@ target_link_libraries(sandstore_planted PUBLIC sandstore_sim sandstore_services_
 # Gateways of objects on simulated nodes, with faults of their own to find.
 sandstore_test(sim_objects_test sim/objects sim LINK sandstore_planted sandstore_services_objects)
 
+# Two mounts under a model of the kernel's caches.
+sandstore_test(sim_mounts_test sim/mounts sim LINK sandstore_planted)
+
 # An operator who destroys nodes in turn and trusts the health checks.
 sandstore_test(sim_operator_test sim/careful sim LINK sandstore_planted)
 
@@ -333,7 +336,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     endif()
     foreach(name backup chaos coding commands copies demo differential discovery disks doctor durability events files
             full_disk fuzz kv limits lock metrics mount page readme recover recover_tables rolling scaling scrub smoke
-            top transfer volumes ${tls_tests})
+            mount_guarantees top transfer volumes ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()
     # It runs `make run`, which may relink the programs, and the simulator, which `programs` lacks.

@@ -1,0 +1,313 @@
+"""The guarantees of docs/mount.md under a real kernel: write errors, mappings, coherence and locks. Stalls of a minute
+and missed changes are tested in the simulator (tests/sim/mounts)."""
+import contextlib
+import ctypes
+import errno
+import fcntl
+import mmap
+import os
+import re
+import shutil
+import signal
+import struct
+import subprocess
+import threading
+import unittest
+import urllib.request
+
+# isort: split
+from harness import SANDSTORE, clean_environment, free_port, main, run, spawn, wait_until
+from mount_test import MountTest
+
+MIB = 1 << 20
+
+
+def put(path, content):
+    with open(path, "wb") as file:
+        file.write(content)
+
+
+def get(path):
+    with open(path, "rb") as file:
+        return file.read()
+
+
+def lock_description(descriptor):
+    fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 0, 0, 0))
+    return True
+
+
+class Guarantees(MountTest):
+    """One cluster serves all checks of a test, because starting it takes longer than they do."""
+
+    def setUp(self):
+        self.nodes = self.cluster().start()
+        self.nodes.await_leader()
+        self.nodes.await_feature_level(11)
+        os.chmod(self.nodes.folder, 0o755)
+        self.port = free_port()
+        self.one = self.mount(self.nodes, "one", "--timeout=60s")
+        self.two = self.mount(self.nodes, "two", "--timeout=60s", f"--http-listen=127.0.0.1:{self.port}")
+
+    def check_all(self, *checks):
+        for check in checks:
+            with self.subTest(check.__name__):
+                os.mkdir(f"{self.one}/{check.__name__}")
+                check(f"{self.one}/{check.__name__}", f"{self.two}/{check.__name__}")
+
+    @contextlib.contextmanager
+    def fails_with(self, number):
+        with self.assertRaises(OSError) as raised:
+            yield
+        self.assertEqual(errno.errorcode[raised.exception.errno], errno.errorcode[number])
+
+    def opened(self, path, flags):
+        descriptor = os.open(path, flags)
+        self.addCleanup(self.close_quietly, descriptor)
+        return descriptor
+
+    @staticmethod
+    def close_quietly(descriptor):
+        with contextlib.suppress(OSError):
+            os.close(descriptor)
+
+    def test_writes(self):
+        self.check_all(self.errors_stick, self.flags_count_per_write, self.fragments_are_read, self.old_times_are_kept,
+                       self.sigterm_stores_mapped_pages)
+
+    def test_coherence(self):
+        self.check_all(self.close_to_open, self.create_checks_permissions, self.replaced_files_open,
+                       self.removed_directory_is_empty, self.working_directory_moves, self.listing_has_attributes)
+
+    def test_locks(self):
+        self.check_all(self.description_lock_ends, self.signal_ends_a_wait, self.lock_shows_new_content)
+
+    # --- Writes
+
+    def errors_stick(self, one, _):
+        quota = ("quota", "set", "/errors_stick")
+        self.assertEqual(self.nodes.sandstore(*quota, "--bytes=1MiB").returncode, 0)
+        writer = self.opened(f"{one}/file", os.O_CREAT | os.O_WRONLY)
+        other = self.opened(f"{one}/file", os.O_RDONLY)
+        os.write(writer, bytes(MIB // 2))
+        with contextlib.suppress(OSError):  # The failure may arrive between the parts of this write.
+            os.write(writer, bytes(MIB))
+        with self.fails_with(errno.EDQUOT):
+            os.close(os.dup(writer))
+        self.assertEqual(self.nodes.sandstore(*quota, "--bytes=1GiB").returncode, 0)
+        with self.fails_with(errno.EDQUOT):
+            os.write(writer, b"after the gap")
+        for descriptor in (writer, other):
+            with self.fails_with(errno.EDQUOT):
+                os.fsync(descriptor)
+        put(f"{one}/file", b"rewritten")
+        self.assertEqual(self.nodes.cat("/errors_stick/file"), b"rewritten")
+
+    def flags_count_per_write(self, one, two):
+        put(f"{one}/file", b"." * 8192)
+        descriptor = self.opened(f"{one}/file", os.O_RDWR | os.O_APPEND)
+        with mmap.mmap(descriptor, 8192) as pages:
+            pages[:1] = b"m"
+        fcntl.fcntl(descriptor, fcntl.F_SETFL, 0)
+        os.pwrite(descriptor, b"p", 1)
+        os.fsync(descriptor)
+        with open(f"{two}/file", "ab") as file:
+            file.write(b"2")
+        fcntl.fcntl(descriptor, fcntl.F_SETFL, os.O_APPEND)
+        os.write(descriptor, b"1")
+        os.fsync(descriptor)
+        for mount in (one, two):
+            self.assertEqual(get(f"{mount}/file"), b"mp" + b"." * 8190 + b"21")
+
+    def fragments_are_read(self, one, two):
+        begin = 8 * MIB - 16384
+        descriptor = os.open(f"{one}/file", os.O_CREAT | os.O_WRONLY)
+        for offset in range(begin, begin + 32768, 56):
+            os.pwrite(descriptor, b"x" * 8, offset)
+        os.close(descriptor)
+        read = run(["timeout", "-s", "KILL", "60", "tail", "-c", f"+{begin + 1}", f"{two}/file"], timeout=90)
+        self.assertEqual(read.stdout, (b"x" * 8 + bytes(48)) * 585 + b"x" * 8)
+
+    def old_times_are_kept(self, one, two):
+        put(f"{one}/file", b"x")
+        times = (-1, -157_766_400_123_456_789)
+        os.utime(f"{one}/file", ns=times)
+        seen = os.stat(f"{two}/file")
+        self.assertEqual((seen.st_atime_ns, seen.st_mtime_ns), times)
+
+    def sigterm_stores_mapped_pages(self, one, _):
+        put(f"{one}/file", b"0" * 4096)
+        directory = os.path.join(self.nodes.folder, "ending")
+        os.mkdir(directory)
+        servers = ",".join(node.address for node in self.nodes.nodes)
+        mount = spawn([SANDSTORE, "mount", servers, directory, "-f"], env=clean_environment(),
+                      stdout=subprocess.DEVNULL)
+        self.addCleanup(mount.kill)
+        wait_until("it is mounted", lambda: os.path.ismount(directory))
+        pages = mmap.mmap(self.opened(f"{directory}/sigterm_stores_mapped_pages/file", os.O_RDWR), 4096)
+        pages[:3] = b"new"
+        mount.terminate()
+        self.assertEqual(mount.wait(60), 0)
+        self.assertEqual(get(f"{one}/file")[:3], b"new")
+
+    # --- Coherence
+
+    def close_to_open(self, one, two):
+        os.mkdir(f"{one}/d")
+        os.symlink("d", f"{one}/link")
+
+        def grow(turn):
+            return f"{one}/d/file"
+
+        def rotate(turn):
+            os.rename(f"{one}/d/file", f"{one}/d/file.{turn}")
+            return f"{one}/d/file"
+
+        def switch_directory(turn):
+            os.rename(f"{one}/d", f"{one}/d.{turn}")
+            os.mkdir(f"{one}/d")
+            return f"{one}/d/file"
+
+        def switch_link(turn):
+            os.mkdir(f"{one}/release.{turn}")
+            os.symlink(f"release.{turn}", f"{one}/link.new")
+            os.rename(f"{one}/link.new", f"{one}/link")
+            return f"{one}/link/file"
+
+        for turn, change in enumerate(each for each in (grow, rotate, switch_directory, switch_link) for _ in range(15)):
+            content = b"%d " % turn * (turn + 1)
+            missing = f"{two}/missing.{turn}"
+            self.assertFalse(os.path.exists(missing))
+            put(f"{one}/missing.{turn}", b"")
+            self.assertEqual(get(missing), b"")
+            path = change(turn)
+            put(path, content)
+            if turn % 3 == 0:  # This call is not repeated after ESTALE, so it must not get that.
+                os.mkdir(f"{two}/made.{turn}")
+            with open(path.replace(one, two), "rb") as file:
+                self.assertEqual((os.fstat(file.fileno()).st_size, file.read()), (len(content), content), change)
+
+    def create_checks_permissions(self, one, two):
+        os.chmod(one, 0o777)
+        for turn in range(30):
+            self.assertFalse(os.path.exists(f"{two}/{turn}"))
+            os.close(os.open(f"{one}/{turn}", os.O_CREAT | os.O_WRONLY, 0o600))
+            os.seteuid(1001)
+            try:
+                with self.fails_with(errno.EACCES):
+                    os.close(os.open(f"{two}/{turn}", os.O_CREAT | os.O_RDWR))
+            finally:
+                os.seteuid(0)
+
+    def replaced_files_open(self, one, _):
+        put(f"{one}/file", b"0")
+        pinned = self.opened(f"{one}/file", os.O_PATH)
+        done, failures = threading.Event(), []
+
+        def read():
+            while not done.is_set():
+                try:
+                    get(f"{one}/file")
+                except OSError as error:
+                    failures.append(error)
+
+        reader = threading.Thread(target=read)
+        reader.start()
+        for turn in range(100):
+            put(f"{one}/new", b"%d" % turn)
+            os.rename(f"{one}/new", f"{one}/file")
+        done.set()
+        reader.join()
+        self.assertEqual(failures, [])
+        self.assertEqual(get(f"/proc/self/fd/{pinned}"), b"0")
+
+    def removed_directory_is_empty(self, one, two):
+        os.mkdir(f"{one}/d")
+        descriptor = self.opened(f"{two}/d", os.O_RDONLY)
+        os.rmdir(f"{one}/d")
+        self.assertEqual(os.listdir(descriptor), [])
+        wait_until("it has no links", lambda: os.fstat(descriptor).st_nlink == 0)
+
+    def working_directory_moves(self, one, two):
+        os.makedirs(f"{one}/job/step")
+        os.makedirs(f"{one}/done/today")
+        child = spawn([shutil.which("sleep"), "1000"], cwd=f"{two}/job/step")
+        self.addCleanup(child.wait)
+        self.addCleanup(child.kill)
+        os.rename(f"{one}/job", f"{one}/done/today/job")
+        wait_until("the path follows", lambda: os.readlink(f"/proc/{child.pid}/cwd") == f"{two}/done/today/job/step")
+
+    def listing_has_attributes(self, one, two):
+        for number in range(1100):
+            os.mknod(f"{one}/{number:04}")
+        os.close(os.open(two, os.O_RDONLY))
+
+        def questions():
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.port}/metrics") as answer:
+                return int(re.search(rb'_count\{api="mount",op="question",code="ok"\} (\d+)', answer.read())[1])
+
+        before = questions()
+        self.assertEqual(run(["du", "-s", two]).returncode, 0)
+        self.assertLess(questions() - before, 100)
+        libc = ctypes.CDLL(None)
+        libc.opendir.restype = libc.readdir.restype = ctypes.c_void_p
+        libc.telldir.restype = ctypes.c_long
+        stream = ctypes.c_void_p(libc.opendir(two.encode()))
+        self.addCleanup(libc.closedir, stream)
+
+        def next_name():
+            entry = libc.readdir(stream)
+            return ctypes.string_at(entry + 19) if entry else None
+
+        places = [(libc.telldir(stream), next_name()) for _ in range(1102)]
+        for place, name in (places[10], places[1090], places[0], places[500]):
+            libc.seekdir(stream, ctypes.c_long(place))
+            self.assertEqual(next_name(), name)
+
+    # --- Locks
+
+    def description_lock_ends(self, one, two):
+        holder = os.open(f"{one}/file", os.O_CREAT | os.O_RDWR)
+        lock_description(holder)
+        os.close(os.dup(holder))
+        other = self.opened(f"{two}/file", os.O_RDWR)
+        with self.fails_with(errno.EAGAIN):
+            lock_description(other)
+        os.close(holder)
+
+        def gets_lock():
+            with contextlib.suppress(BlockingIOError):
+                return lock_description(other)
+            return False
+
+        wait_until("the lock has ended", gets_lock)
+
+    def signal_ends_a_wait(self, one, two):
+        holder = self.opened(f"{one}/file", os.O_CREAT | os.O_RDWR)
+        fcntl.flock(holder, fcntl.LOCK_EX)
+        for _ in range(5):
+            self.assertEqual(run(["flock", "-w", "0.1", f"{two}/file", "true"], timeout=60).returncode, 1)
+        waiter = spawn(["flock", f"{two}/file", "true"])
+        waiter.send_signal(signal.SIGKILL)
+        waiter.wait(60)
+        fcntl.flock(holder, fcntl.LOCK_UN)
+        self.assertEqual(run(["flock", f"{one}/file", "true"], timeout=60).returncode, 0)
+
+    def lock_shows_new_content(self, one, two):
+        put(f"{one}/file", b"0" * 65536)
+        descriptors = [self.opened(f"{mount}/file", os.O_RDWR) for mount in (one, two)]
+        for turn in range(1, 10):
+            mine, other = descriptors[turn % 2], descriptors[1 - turn % 2]
+            fcntl.lockf(mine, fcntl.LOCK_EX)
+            self.assertEqual(os.pread(mine, 1, 0), b"%d" % (turn - 1))
+            os.pwrite(mine, b"%d" % turn * 65536, 0)
+            os.pread(other, 1, 0)
+            fcntl.lockf(mine, fcntl.LOCK_UN)
+
+
+def load_tests(loader, _tests, _pattern):
+    return unittest.TestSuite(loader.loadTestsFromTestCase(Guarantees))
+
+
+if __name__ == "__main__":
+    main()
