@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "actors/fs/attribute_table.h"
+#include "actors/fs/content_move.h"
 #include "actors/fs/extent_table.h"
 #include "actors/fs/inline_table.h"
 #include "actors/fs/inode.h"
@@ -59,8 +60,8 @@ class Namespace {
     Outcome remove_tree(const pb::RemoveTree& request, const Occasion& when);
     Outcome copy_tree(const pb::CopyTree& request, const Occasion& when, pb::MutationResult* result);
     Outcome snapshot_directory(const pb::SnapshotDirectory& request, const Occasion& when, pb::MutationResult* result);
-    // A copy is not complete yet: nothing else may change, nor the whole be looked at, before it is.
-    bool is_copying() const { return copying_.has_value(); }
+    // A copy or a ContentMove is not complete yet: nothing else may change, nor the whole be looked at, before it is.
+    bool is_copying() const { return copying_.has_value() || moving_.has_value(); }
     void go_on_copying();
     // Takes at most so many names out of trees that were removed.
     void take_removed_apart(size_t names_max);
@@ -327,6 +328,9 @@ class Namespace {
     void keep(uint64_t inode, Content* content);
     Outcome make_upload(const pb::At& target, const Occasion& when, uint64_t* inode);
     void take_rights_of_place(uint64_t upload, const Located& place, const Occasion& when);
+    Outcome publish_in_place(const pb::PublishFile& request, uint64_t upload, const Occasion& when,
+                             pb::MutationResult* result);
+    void rehash_moved_extents();
     const Lease* find_lease(uint64_t id, uint64_t clock_us) const;
     bool is_leased(uint64_t content) const;
     void end_lease(uint64_t id);
@@ -360,6 +364,7 @@ class Namespace {
     TrashTable trash_;
     uint64_t removed_trees_ = 0;  // The directory that they are in; 0: there are none. Follows from the entries.
     std::optional<TreeCopy> copying_;
+    std::optional<ContentMove> moving_;
     uint64_t no_lease_ends_before_us_ = 0;  // Saves looking at them all; follows from leases_.
     bool level_0_ = false;                  // Follows from the Raft configuration.
     uint64_t index_ = 0;

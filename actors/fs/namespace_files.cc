@@ -322,6 +322,7 @@ Outcome Namespace::commit_extents(const pb::CommitExtents& request, const Occasi
         edit->touch_content(when.time_us);
         if (request.has_mode()) edit->mode = static_cast<uint16_t>(request.mode());
     }
+    if (request.has_mode() && when.level >= kPublishInPlaceLevel) change_acl_mode(id, inodes_.at(id).mode);
     count_size(id, inode.size);
     result->set_offset(base);
     fill_attributes(id, result->mutable_attributes());

@@ -147,6 +147,7 @@ Outcome Namespace::publish_file(const pb::PublishFile& request, const Occasion& 
         return {pb::STATUS_ENOENT, "the upload expired because its lease was not renewed in time; restart the upload"};
     }
     const uint64_t id = lease->inode;
+    if (when.level >= kPublishInPlaceLevel) return publish_in_place(request, id, when, result);
     Located place;
     if (Outcome outcome = locate(request.at(), &place); !outcome.ok()) return outcome;
     if (place.wants_directory) return pb::STATUS_EISDIR;

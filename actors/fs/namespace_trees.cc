@@ -300,6 +300,7 @@ void Namespace::copy_some_entries() {
 }
 
 void Namespace::go_on_copying() {
+    if (moving_) return rehash_moved_extents();
     TreeCopy& copy = *copying_;
     const bool noted = inodes_.note(false);
     const size_t directories = copy.directories.size();

@@ -110,6 +110,7 @@ class Permissions {
     uint32_t uid_ = 0;                               // Of what is made.
     uint32_t gid_ = 0;
     uint64_t loses_set_id_ = 0;
+    bool publishes_in_place_ = false;  // kPublishInPlaceLevel
 };
 
 }  // namespace sandstore

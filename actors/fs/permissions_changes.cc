@@ -21,6 +21,7 @@ Outcome Permissions::check(const pb::Mutation& mutation, Occasion* when) {
     gid_ = caller_.trusted_host() ? mutation.gid() : caller_.gid();
     if (caller_.root_squash() && uid_ == 0) uid_ = kNobody;
     if (caller_.root_squash() && gid_ == 0) gid_ = kNobody;
+    publishes_in_place_ = when->level >= kPublishInPlaceLevel;
     const Outcome outcome = check_operation(mutation);
     when->uid = uid_;
     when->gid = gid_;
@@ -275,8 +276,10 @@ Outcome Permissions::may_use_lease(uint64_t id) const {
 
 // An upload takes the owner of what it replaces: that is writing to a file, and for its owner alone of anything else.
 Outcome Permissions::may_put(const pb::At& at, Place* place) {
-    if (Outcome outcome = find(at, AtEnd::kStay, place); !outcome.ok()) return outcome;
+    const AtEnd at_end = publishes_in_place_ ? AtEnd::kFollow : AtEnd::kStay;
+    if (Outcome outcome = find(at, at_end, place); !outcome.ok()) return outcome;
     if (place->target.id == 0) return may_add(place->directory);
+    if (publishes_in_place_) return may_write(*place);
     choose_owner(place->target);
     if (inode_of(place->target).is_file()) return may_write(*place);
     if (inode_of(place->target).is_directory()) return pb::STATUS_EISDIR;
@@ -300,7 +303,7 @@ Outcome Permissions::may_publish(const pb::PublishFile& request) {
     Place place;
     if (Outcome outcome = may_put(request.at(), &place); !outcome.ok()) return outcome;
     if (place.target.id == 0) return may_add(place.directory, request.mode());
-    if (loses_set_id_ != 0) loses_set_id_ = lease->inode;
+    if (loses_set_id_ != 0 && !publishes_in_place_) loses_set_id_ = lease->inode;
     const bool keeps_mode = !request.has_mode() || request.mode() == inode_of(place.target).mode;
     return keeps_mode ? Outcome() : may_set_mode(place.target, request.mode());
 }
