@@ -25,6 +25,8 @@ namespace sandstore {
 
 class EventRuntime;
 class FileLease;
+class PieceReader;
+struct FilePiece;
 
 // Paths of the PEM files for TLS 1.3. If any is set, the client never connects without TLS. The files must stay
 // readable, because a Table opens further connections later. Changed files are reloaded.
@@ -63,6 +65,11 @@ struct ClientOptions {
 // Fills the buffer from the source: the number of bytes, 0 at the end, or a negated errno. -EAGAIN: nothing within a
 // second or so, ask again; what the client keeps open in the cluster is looked after meanwhile.
 using ByteSource = std::function<int64_t(char* buffer, size_t size)>;
+// For a sparse source, whose ByteSource returns 0 at the start of each hole as well as at the end. Called after each
+// such 0: skips the hole and returns its length in bytes, 0 at the end of the source, or a negated errno.
+using HoleSource = std::function<int64_t()>;
+// Receives the length in bytes of a hole that comes next, in place of its zeros. Returns 0 or a negated errno.
+using HoleSink = std::function<int64_t(uint64_t length)>;
 // Bytes done so far.
 using TransferProgress = std::function<void(uint64_t done_bytes)>;
 
@@ -123,6 +130,17 @@ class Client {
     // the cluster did not hear of this client for a minute or had no room to note it.
     Result<pb::Attributes> read_file(std::string_view path, const ByteSink& sink,
                                      const TransferProgress& progress = {});
+    // As write_file(), but the holes that `holes` reports take no space. Progress counts holes. Fails with EFBIG if the
+    // file would be too large or have more than about a million separate ranges of data.
+    Result<pb::Attributes> write_sparse_file(std::string_view path, const ByteSource& source, const HoleSource& holes,
+                                             const TransferProgress& progress = {}, std::optional<uint32_t> mode = {},
+                                             pb::Acknowledge acknowledge = pb::ACKNOWLEDGE_QUORUM);
+    // As read_file(), but each hole, also one at the end, goes to `holes` instead of `sink`. Progress counts holes.
+    Result<pb::Attributes> read_sparse_file(std::string_view path, const ByteSink& sink, const HoleSink& holes,
+                                            const TransferProgress& progress = {});
+    // Returns the byte ranges of a regular file that hold data, in order; the rest of the file is holes. Fails with
+    // ESTALE if the content is replaced during the call.
+    Result<std::vector<pb::FileRange>> data_ranges(std::string_view path);
 
     // --- The cluster ------------------------------------------------------------------------------------------------
     Result<pb::ClusterStatus> cluster_status(uint64_t timeout_us = 0);  // 0: as configured.
@@ -152,16 +170,18 @@ class Client {
     Result<pb::MutationResult> mutate_fully(pb::Mutation mutation, uint64_t timeout_us = 0);
     Result<pb::QueryResult> query(pb::Query query, uint64_t timeout_us = 0);
     Result<pb::ClientWriteReply> write_bytes(pb::ClientWrite write, Payload bytes);
-    Result<pb::Attributes> write_short_file(std::string_view path, Payload bytes, std::optional<uint32_t> mode,
+    Result<pb::Attributes> write_short_file(std::string_view path, FilePiece piece, std::optional<uint32_t> mode,
                                             pb::Acknowledge acknowledge);
-    Result<pb::Attributes> write_long_file(std::string_view path, Payload first, const ByteSource& source,
+    Result<pb::Attributes> write_long_file(std::string_view path, FilePiece first, PieceReader& source,
                                            const TransferProgress& progress, std::optional<uint32_t> mode,
                                            pb::Acknowledge acknowledge);
     ClientStatus check_place(std::string_view path);
-    ClientStatus write_pieces(FileLease& upload, Payload first, const ByteSource& source,
-                              const TransferProgress& progress, pb::Acknowledge acknowledge);
-    Result<pb::Attributes> read_long_file(std::string_view path, const ByteSink& sink,
+    ClientStatus write_pieces(FileLease& upload, FilePiece first, PieceReader& source, const TransferProgress& progress,
+                              pb::Acknowledge acknowledge);
+    Result<pb::Attributes> read_long_file(std::string_view path, const ByteSink& sink, const HoleSink& holes,
                                           const TransferProgress& progress);
+    Result<std::vector<pb::FileRange>> ranges_to_read(const Opened& file, bool skips_holes);
+    Result<std::vector<pb::FileRange>> data_ranges_of(pb::ReadExtents file);
     Result<Opened> open_content(std::string_view path, FileLease& lease);
     uint64_t piece_bytes() const;
 

@@ -6,11 +6,13 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "actors/state/level_0.h"
 #include "client/calls.h"
 #include "client/client.h"
 #include "client/file_lease.h"
+#include "client/piece_reader.h"
 #include "client/settings.h"
 #include "client/zeros.h"
 #include "runtime/event_runtime.h"
@@ -46,24 +48,6 @@ ClientStatus nothing_changed(ClientStatus status) {
     return status;
 }
 
-// Fills one piece; shorter only at the end of the source. What is not filled is never touched: to clear a whole piece
-// for a file of 4 KiB would take longer than to store it.
-Result<Payload> next_piece(const ByteSource& source, uint64_t size, const std::function<void()>& meanwhile) {
-    const std::shared_ptr<char[]> bytes = std::make_shared_for_overwrite<char[]>(size);
-    size_t filled = 0;
-    while (filled < size) {
-        const int64_t count = source(bytes.get() + filled, size - filled);
-        if (count == -EAGAIN) {
-            meanwhile();
-            continue;
-        }
-        if (count < 0) return local_error(static_cast<int>(-count));
-        if (count == 0) break;
-        filled += static_cast<size_t>(count);
-    }
-    return Payload::view_of(bytes, std::string_view(bytes.get(), filled));
-}
-
 // Empties the piece: 0, or an errno.
 int hand_over(const ByteSink& sink, Payload bytes, const std::function<void()>& meanwhile) {
     while (!bytes.empty()) {
@@ -74,6 +58,44 @@ int hand_over(const ByteSink& sink, Payload bytes, const std::function<void()>& 
     }
     return 0;
 }
+
+// Passes a file to its sinks in order: the data ranges to `sink`, and what lies between them to `holes`.
+class RangeDelivery {
+ public:
+    RangeDelivery(const std::vector<pb::FileRange>& ranges, const ByteSink& sink, const HoleSink& holes)
+        : ranges_(ranges), sink_(sink), holes_(holes) {}
+
+    // `bytes` start at `offset`, and no data before that is outstanding. Returns 0 or an errno.
+    int deliver(uint64_t offset, const Payload& bytes, const std::function<void()>& meanwhile) {
+        const uint64_t end = offset + bytes.size();
+        for (; next_ < ranges_.size() && ranges_[next_].offset() < end; ++next_) {
+            const uint64_t range_end = ranges_[next_].offset() + ranges_[next_].length();
+            if (const int error = skip_to(ranges_[next_].offset()); error != 0) return error;
+            const uint64_t length = std::min(range_end, end) - done_;
+            if (const int error = hand_over(sink_, bytes.slice(done_ - offset, length), meanwhile); error != 0) {
+                return error;
+            }
+            done_ += length;
+            if (range_end > end) break;
+        }
+        return 0;
+    }
+
+    int skip_to(uint64_t offset) {
+        if (offset <= done_) return 0;
+        const int64_t result = holes_(offset - std::exchange(done_, offset));
+        return result < 0 ? static_cast<int>(-result) : 0;
+    }
+
+    uint64_t done() const { return done_; }
+
+ private:
+    const std::vector<pb::FileRange>& ranges_;
+    const ByteSink& sink_;
+    const HoleSink& holes_;
+    size_t next_ = 0;
+    uint64_t done_ = 0;
+};
 
 ClientStatus given_up() {
     return ClientStatus(pb::STATUS_ESTALE, str_cat(kNothingChanged, kUploadGivenUp));
@@ -118,27 +140,37 @@ uint64_t Client::piece_bytes() const {
 Result<pb::Attributes> Client::write_file(std::string_view path, const ByteSource& source,
                                           const TransferProgress& progress, std::optional<uint32_t> mode,
                                           pb::Acknowledge acknowledge) {
-    Result<Payload> first = next_piece(source, piece_bytes(), [] {});
+    return write_sparse_file(path, source, nullptr, progress, mode, acknowledge);
+}
+
+Result<pb::Attributes> Client::write_sparse_file(std::string_view path, const ByteSource& source,
+                                                 const HoleSource& holes, const TransferProgress& progress,
+                                                 std::optional<uint32_t> mode, pb::Acknowledge acknowledge) {
+    PieceReader reader(source, holes, piece_bytes());
+    Result<FilePiece> first = reader.next([] {});
     if (!first.ok()) return first.status();
-    if (first->size() < piece_bytes()) return write_short_file(path, std::move(first).take(), mode, acknowledge);
-    return write_long_file(path, std::move(first).take(), source, progress, mode, acknowledge);
+    // A single write cannot leave a hole at the end.
+    const bool is_short = first->is_last && first->data_end() == first->end;
+    if (is_short) return write_short_file(path, std::move(first).take(), mode, acknowledge);
+    return write_long_file(path, std::move(first).take(), reader, progress, mode, acknowledge);
 }
 
 // What fits into one write makes the file, or replaces its content, in one mutation.
-Result<pb::Attributes> Client::write_short_file(std::string_view path, Payload bytes, std::optional<uint32_t> mode,
+Result<pb::Attributes> Client::write_short_file(std::string_view path, FilePiece piece, std::optional<uint32_t> mode,
                                                 pb::Acknowledge acknowledge) {
     pb::ClientWrite write;
     write.mutable_at()->set_path(std::string(path));
+    piece.fill_place(&write);
     write.set_truncate(true);
     write.set_create(true);
     if (mode) write.set_mode(*mode);
     write.set_acknowledge(acknowledge);
-    const Result<pb::ClientWriteReply> reply = write_bytes(std::move(write), std::move(bytes));
+    const Result<pb::ClientWriteReply> reply = write_bytes(std::move(write), std::move(piece.bytes));
     if (!reply.ok()) return reply.status();
     return reply->attributes();
 }
 
-Result<pb::Attributes> Client::write_long_file(std::string_view path, Payload first, const ByteSource& source,
+Result<pb::Attributes> Client::write_long_file(std::string_view path, FilePiece first, PieceReader& source,
                                                const TransferProgress& progress, std::optional<uint32_t> mode,
                                                pb::Acknowledge acknowledge) {
     if (ClientStatus status = check_place(path); !status.ok()) return status;
@@ -177,7 +209,7 @@ ClientStatus Client::check_place(std::string_view path) {
     return before.code() == pb::STATUS_ENOENT ? stat(directory_of(path)).status() : before.status();
 }
 
-ClientStatus Client::write_pieces(FileLease& upload, Payload first, const ByteSource& source,
+ClientStatus Client::write_pieces(FileLease& upload, FilePiece first, PieceReader& source,
                                   const TransferProgress& progress, pb::Acknowledge acknowledge) {
     // Answers may come after this function has given up: what they touch is shared.
     struct Shared {
@@ -190,28 +222,30 @@ ClientStatus Client::write_pieces(FileLease& upload, Payload first, const ByteSo
         upload.keep();
         run_until([] { return false; }, kPatienceUs);
     };
-    uint64_t offset = 0;
-    Payload piece = std::move(first);
-    while (!piece.empty() && shared->failure.ok()) {
-        const uint64_t length = piece.size();
+    uint64_t submitted_end = 0;
+    uint64_t data_end = 0;
+    FilePiece piece = std::move(first);
+    while (!piece.bytes.empty() && shared->failure.ok()) {
+        const uint64_t length = piece.end - std::exchange(submitted_end, piece.end);
+        data_end = piece.data_end();
         pb::ClientWrite write;
         write.mutable_at()->set_inode(upload.inode());
-        write.set_offset(offset);
+        piece.fill_place(&write);
         write.set_acknowledge(acknowledge);
         ++shared->under_way;
-        submit(message_of(std::move(write), std::move(piece)), [shared, length](const Message& reply) {
+        submit(message_of(std::move(write), std::move(piece.bytes)), [shared, length](const Message& reply) {
             --shared->under_way;
             const ClientStatus status(status_of_reply(reply));
             if (status.ok()) shared->done_bytes += length;
             if (!status.ok() && shared->failure.ok()) shared->failure = status;
         });
-        offset += length;
         const auto room = [&shared] { return shared->under_way < kPiecesInFlight || !shared->failure.ok(); };
         if (!upload.run_until(room)) return no_answer();
         if (progress) progress(shared->done_bytes);
-        Result<Payload> next = next_piece(source, piece_bytes(), meanwhile);
+        if (piece.is_last) break;
+        Result<FilePiece> next = source.next(meanwhile);
         if (!next.ok() && shared->failure.ok()) shared->failure = next.status();
-        piece = next.ok() ? std::move(next).take() : Payload();
+        piece = next.ok() ? std::move(next).take() : FilePiece();
     }
     while (shared->under_way > 0) {
         const size_t before = shared->under_way;
@@ -219,17 +253,27 @@ ClientStatus Client::write_pieces(FileLease& upload, Payload first, const ByteSo
         if (progress) progress(shared->done_bytes);
         if (!ended) return no_answer();
     }
-    return shared->failure;
+    if (!shared->failure.ok() || piece.end == data_end) return shared->failure;
+    pb::SetAttributes final_hole;
+    final_hole.mutable_at()->set_inode(upload.inode());
+    final_hole.set_size(piece.end);
+    return set_attributes(std::move(final_hole)).status();
 }
 
 // --- Reading ---------------------------------------------------------------------------------------------------------
 
 Result<pb::Attributes> Client::read_file(std::string_view path, const ByteSink& sink,
                                          const TransferProgress& progress) {
+    return read_sparse_file(path, sink, nullptr, progress);
+}
+
+Result<pb::Attributes> Client::read_sparse_file(std::string_view path, const ByteSink& sink, const HoleSink& holes,
+                                                const TransferProgress& progress) {
     const Result<pb::Attributes> found = stat(path);
     if (!found.ok()) return found;
     if (found->type() == pb::FILE_TYPE_DIRECTORY) return ClientStatus(pb::STATUS_EISDIR);
-    if (found->size() > piece_bytes()) return read_long_file(path, sink, progress);
+    const bool has_holes = holes && found->stored_bytes() < found->size();
+    if (found->size() > piece_bytes() || has_holes) return read_long_file(path, sink, holes, progress);
     pb::ClientRead read;
     read.mutable_at()->set_path(std::string(path));
     read.set_length(piece_bytes());
@@ -237,7 +281,7 @@ Result<pb::Attributes> Client::read_file(std::string_view path, const ByteSink& 
     if (const ClientStatus status(status_of_reply(reply)); !status.ok()) return status;
     const pb::Attributes& attributes = reply->client_read_reply().attributes();
     // Another file by now, or a longer one.
-    if (attributes.size() > reply.payload.size()) return read_long_file(path, sink, progress);
+    if (attributes.size() > reply.payload.size()) return read_long_file(path, sink, holes, progress);
     if (const int error = hand_over(sink, reply.payload, [] {}); error != 0) return local_error(error);
     if (progress) progress(reply.payload.size());
     return attributes;
@@ -265,7 +309,27 @@ Result<Client::Opened> Client::open_content(std::string_view path, FileLease& le
     return Opened{found->attributes(), found->content()};
 }
 
-Result<pb::Attributes> Client::read_long_file(std::string_view path, const ByteSink& sink,
+Result<std::vector<pb::FileRange>> Client::ranges_to_read(const Opened& file, bool skips_holes) {
+    const uint64_t size = file.attributes.size();
+    std::vector<pb::FileRange> ranges;
+    if (!skips_holes || file.attributes.stored_bytes() >= size) {
+        if (size > 0) ranges.emplace_back().set_length(size);
+        return ranges;
+    }
+    if (file.attributes.stored_bytes() == 0) return ranges;
+    pb::ReadExtents extents;
+    extents.mutable_at()->set_inode(file.attributes.inode());
+    extents.set_content(file.content);
+    Result<std::vector<pb::FileRange>> found = data_ranges_of(std::move(extents));
+    if (!found.ok()) return found;
+    // What was appended since the file was opened is not read.
+    ranges = std::move(found).take();
+    std::erase_if(ranges, [size](const pb::FileRange& range) { return range.offset() >= size; });
+    if (!ranges.empty()) ranges.back().set_length(std::min(ranges.back().length(), size - ranges.back().offset()));
+    return ranges;
+}
+
+Result<pb::Attributes> Client::read_long_file(std::string_view path, const ByteSink& sink, const HoleSink& holes,
                                               const TransferProgress& progress) {
     FileLease lease(*this);
     const Result<Opened> opened = open_content(path, lease);
@@ -275,16 +339,21 @@ Result<pb::Attributes> Client::read_long_file(std::string_view path, const ByteS
         run_until([] { return false; }, kPatienceUs);
     };
     const uint64_t size = opened->attributes.size();
+    const Result<std::vector<pb::FileRange>> ranges = ranges_to_read(*opened, holes != nullptr);
+    if (!ranges.ok()) return ranges.status();
+    RangeDelivery delivery(*ranges, sink, holes);
     struct Piece {
+        uint64_t offset = 0;
         uint64_t length = 0;
         std::optional<Message> reply;
     };
     std::deque<std::shared_ptr<Piece>> pieces;
     uint64_t asked = 0;
-    uint64_t done = 0;
-    while (done < size) {
-        while (asked < size && pieces.size() < kPiecesInFlight) {
+    auto range = ranges->begin();  // The first one that has not been requested completely.
+    while (range != ranges->end() || !pieces.empty()) {
+        while (range != ranges->end() && pieces.size() < kPiecesInFlight) {
             const auto piece = std::make_shared<Piece>();
+            piece->offset = asked = std::max(asked, range->offset());
             piece->length = std::min(piece_bytes(), size - asked);
             pb::ClientRead read;
             read.mutable_at()->set_inode(opened->attributes.inode());
@@ -292,6 +361,7 @@ Result<pb::Attributes> Client::read_long_file(std::string_view path, const ByteS
             read.set_offset(asked);
             read.set_length(piece->length);
             asked += piece->length;
+            while (range != ranges->end() && range->offset() + range->length() <= asked) ++range;
             pieces.push_back(piece);
             // A node of feature level 0 names no content.
             if (opened->content != 0 || opened->attributes.stored_bytes() != 0) {
@@ -310,10 +380,10 @@ Result<pb::Attributes> Client::read_long_file(std::string_view path, const ByteS
         if (bytes.size() < piece->length) {
             return ClientStatus(pb::STATUS_ESTALE, "the file was truncated during the read; read it again");
         }
-        if (const int error = hand_over(sink, bytes, meanwhile); error != 0) return local_error(error);
-        done += bytes.size();
-        if (progress) progress(done);
+        if (const int error = delivery.deliver(piece->offset, bytes, meanwhile); error != 0) return local_error(error);
+        if (progress) progress(delivery.done());
     }
+    if (const int error = delivery.skip_to(size); error != 0) return local_error(error);
     return opened->attributes;
 }
 

@@ -73,6 +73,11 @@ class QueryOperation final : public Operation {
         if (query_.has_watch_changes()) query_.mutable_watch_changes()->set_session_id(session);
         if (query_.has_with_changes()) query_.mutable_with_changes()->set_session_id(session);
         if (query_.has_test_lock()) query_.mutable_test_lock()->set_session_id(session);
+        // The session shows that a lease on this content is the caller's.
+        if (query_.read_extents().content() != 0 && !work.mutations.session().ticket().empty()) {
+            query_.set_session_id(session);
+            query_.set_ticket(work.mutations.session().ticket());
+        }
         call_reader(0, std::move(query_), work);
     }
 

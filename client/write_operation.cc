@@ -164,7 +164,8 @@ void WriteOperation::store_in_chunks(Work& work) {
 void WriteOperation::split(uint64_t chunk_bytes_max) {
     ++splits_;
     pieces_.clear();
-    while (bytes_.size() / chunk_bytes_max + 2 > kChunksPerWriteMax) chunk_bytes_max *= 2;
+    const auto gaps = static_cast<uint64_t>(std::max(write_.ranges_size(), 1) - 1);  // Each adds an extent.
+    while (bytes_.size() / chunk_bytes_max + 2 + gaps > kChunksPerWriteMax) chunk_bytes_max *= 2;
     const uint64_t start = write_.append() || !write_.ranges().empty() ? 0 : write_.offset();
     for (uint64_t done = 0; done < bytes_.size();) {
         const uint64_t to_boundary = chunk_bytes_max - (start + done) % chunk_bytes_max;
