@@ -8,6 +8,7 @@
 #include "apps/backup/manifest.h"
 #include "apps/backup/omissions.h"
 #include "apps/backup/tar_stream.h"
+#include "apps/common/file_time.h"
 #include "runtime/crc32c.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
@@ -36,20 +37,6 @@ std::string_view word_of(std::string_view text, std::string_view key) {
         at = blank + 1;
     }
     return {};
-}
-
-uint64_t microseconds(std::string_view text) {
-    const size_t dot = std::min(text.find('.'), text.size());
-    std::string fraction(dot < text.size() ? text.substr(dot + 1) : "");
-    fraction.resize(6, '0');
-    return number_in(text.substr(0, dot)).value_or(0) * 1'000'000 + number_in(fraction).value_or(0);
-}
-
-uint32_t rest_nanoseconds(std::string_view text) {
-    const size_t dot = std::min(text.find('.'), text.size());
-    std::string fraction(dot + 7 < text.size() ? text.substr(dot + 7) : "");
-    fraction.resize(3, '0');
-    return static_cast<uint32_t>(number_in(fraction).value_or(0));
 }
 
 pb::FileType type_of(char kind) {
@@ -289,10 +276,10 @@ bool TarReader::next(TarMember* member) {
             if (keyword == "size") size = number_in(value).value_or(0);
             if (keyword == "uid") entry.set_uid(static_cast<uint32_t>(number_in(value).value_or(0)));
             if (keyword == "gid") entry.set_gid(static_cast<uint32_t>(number_in(value).value_or(0)));
-            if (keyword == "mtime") entry.set_modify_time_us(microseconds(value));
-            if (keyword == "atime") entry.set_access_time_us(microseconds(value));
-            if (keyword == "mtime") entry.set_modify_time_rest_ns(rest_nanoseconds(value));
-            if (keyword == "atime") entry.set_access_time_rest_ns(rest_nanoseconds(value));
+            if (keyword == "mtime") entry.set_modify_time_us(static_cast<uint64_t>(file_time_of_decimal(value).us));
+            if (keyword == "atime") entry.set_access_time_us(static_cast<uint64_t>(file_time_of_decimal(value).us));
+            if (keyword == "mtime") entry.set_modify_time_rest_ns(file_time_of_decimal(value).rest_ns);
+            if (keyword == "atime") entry.set_access_time_rest_ns(file_time_of_decimal(value).rest_ns);
             if (keyword == "comment" && !read_member_comment(value, member)) return fail("a comment cannot be read");
             if (keyword == "linkpath") member->first_path = value;
             if (!keyword.starts_with(kAttribute)) continue;

@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "apps/backup/tar_stream.h"
+#include "apps/common/file_time.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/hex.h"
@@ -18,12 +19,6 @@ std::string record(std::string_view keyword, std::string_view value) {
     size_t length = rest + 1;
     while (std::to_string(length).size() + rest != length) length = std::to_string(length).size() + rest;
     return str_cat(length, " ", keyword, "=", value, "\n");
-}
-
-std::string seconds(uint64_t microseconds, uint32_t rest_ns) {
-    const std::string whole =
-        str_cat(microseconds / 1'000'000, str_format(".%06u", static_cast<unsigned>(microseconds % 1'000'000)));
-    return rest_ns == 0 ? whole : str_cat(whole, str_format("%03u", rest_ns));
 }
 
 // What does not fit stands in the pax header.
@@ -76,10 +71,10 @@ void TarWriter::pax(char type, const std::string& records) {
 }
 
 std::string TarWriter::common_records(const pb::BackupEntry& entry) const {
-    std::string records =
-        str_cat(record("mtime", seconds(entry.modify_time_us(), entry.modify_time_rest_ns())),
-                record("atime", seconds(entry.access_time_us(), entry.access_time_rest_ns())),
-                record("uid", std::to_string(entry.uid())), record("gid", std::to_string(entry.gid())));
+    std::string records = str_cat(
+        record("mtime", to_decimal({static_cast<int64_t>(entry.modify_time_us()), entry.modify_time_rest_ns()})),
+        record("atime", to_decimal({static_cast<int64_t>(entry.access_time_us()), entry.access_time_rest_ns()})),
+        record("uid", std::to_string(entry.uid())), record("gid", std::to_string(entry.gid())));
     for (const pb::BackupAttribute& attribute : entry.attributes()) {  // As star and GNU tar write them.
         const bool fits_keyword = attribute.name().find('=') == std::string::npos;
         records += fits_keyword ? record(str_cat("SCHILY.xattr.", attribute.name()), attribute.value())

@@ -32,8 +32,8 @@ const FlagRule kTypeRule("find_type", one_of({"", "f", "d", "l"}));
 struct Wanted {
     int8_t size_order = 0;  // 1: larger than; -1: smaller than.
     std::optional<uint64_t> size;
-    uint64_t changed_after_us = 0;
-    uint64_t changed_before_us = UINT64_MAX;
+    int64_t changed_after_us = INT64_MIN;
+    int64_t changed_before_us = INT64_MAX;
 };
 
 uint64_t now_us() {
@@ -61,8 +61,7 @@ std::string read_wanted(Wanted* wanted) {
         if (text.empty()) continue;
         const std::optional<uint64_t> age = parse_duration_us(text);
         if (!age || *age > kLongestUs) return str_cat("bad ", flag, " \"", text, "\": expected a duration such as 24h");
-        const uint64_t now = now_us();
-        const uint64_t then = now - std::min(now, *age);
+        const int64_t then = static_cast<int64_t>(now_us()) - static_cast<int64_t>(*age);
         (std::string_view(flag) == "--newer" ? wanted->changed_after_us : wanted->changed_before_us) = then;
     }
     return "";
@@ -81,7 +80,8 @@ bool fits(const Wanted& wanted, const std::string& name, const pb::Attributes& o
         const int8_t order = of.size() > *wanted.size ? 1 : of.size() < *wanted.size ? -1 : 0;
         if (order != wanted.size_order) return false;
     }
-    return of.modify_time_us() >= wanted.changed_after_us && of.modify_time_us() <= wanted.changed_before_us;
+    const auto modified_us = static_cast<int64_t>(of.modify_time_us());
+    return modified_us >= wanted.changed_after_us && modified_us <= wanted.changed_before_us;
 }
 
 void find(Client& client, const std::string& path, const pb::Attributes& of, const Wanted& wanted, size_t depth,

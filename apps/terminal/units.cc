@@ -118,7 +118,8 @@ std::string format_mode(uint32_t mode, bool directory) {
 }
 
 std::string format_time(uint64_t wall_us) {
-    const time_t seconds = static_cast<time_t>(wall_us / 1'000'000);
+    const auto signed_us = static_cast<int64_t>(wall_us);  // A file's time may be before 1970.
+    const auto seconds = static_cast<time_t>(signed_us / 1'000'000 - (signed_us % 1'000'000 < 0 ? 1 : 0));
     tm parts{};
     localtime_r(&seconds, &parts);
     char text[32];
