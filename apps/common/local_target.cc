@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <array>
@@ -10,7 +11,10 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "actors/fs/attribute_table.h"
+#include "actors/fs/posix_acl.h"
 #include "apps/common/files.h"
+#include "apps/common/local_attributes.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -89,7 +93,11 @@ int LocalTarget::open() {
     if (replaces_) {
         // In a directory that takes no new files, a file that has no other name can still be written in place.
         const int error = open_beside(path_);
-        const bool is_sole_name = ::lstat(path_.c_str(), &there) == 0 && S_ISREG(there.st_mode) && there.st_nlink == 1;
+        has_predecessor_ = ::lstat(path_.c_str(), &there) == 0 && S_ISREG(there.st_mode);
+        mode_ = there.st_mode & 07777;
+        owner_ = there.st_uid;
+        group_ = there.st_gid;
+        const bool is_sole_name = has_predecessor_ && there.st_nlink == 1;
         if (!is_sole_name || (error != EROFS && !forbids_rename(error))) return error;
     }
     if (::stat(path_.c_str(), &there) != 0) {
@@ -101,6 +109,7 @@ int LocalTarget::open() {
     if (S_ISDIR(there.st_mode)) return EISDIR;
     if (::access(path_.c_str(), W_OK) != 0) return errno;
     is_new_ = false;
+    has_predecessor_ = true;
     mode_ = there.st_mode & 07777;
     owner_ = there.st_uid;
     group_ = there.st_gid;
@@ -123,10 +132,41 @@ int LocalTarget::open_beside(const std::string& place) {
     return 0;
 }
 
+// The temporary file gets what the replaced file would have kept if it had been written in place.
+int LocalTarget::set_permissions(mode_t mode) {
+    const std::string access_acl(AttributeTable::kAccessAcl);
+    ExtendedAttributes kept;
+    if (has_predecessor_) {
+        if (const int error = read_local_attributes(place_, &kept); error != 0) return error;
+        if (::fchown(descriptor_, owner_, group_) != 0 && errno != EPERM && errno != EINVAL) return errno;
+        kept.erase("security.capability");  // A write removes it.
+        for (const auto& [name, value] : kept) {
+            if (name == access_acl) continue;
+            const bool is_set = ::fsetxattr(descriptor_, name.c_str(), value.data(), value.size(), 0) == 0;
+            if (!is_set && name.starts_with("user.") && errno != EOPNOTSUPP) return errno;
+        }
+    }
+    if (const auto acl = kept.find(access_acl); acl != kept.end()) {
+        // A file that is mounted here from another file system is overwritten, and so keeps its ACL.
+        const bool is_set =
+            ::fsetxattr(descriptor_, access_acl.c_str(), acl->second.data(), acl->second.size(), 0) == 0;
+        if (!is_set && errno != EOPNOTSUPP) return errno;
+        mode = is_new_ ? mode_ & 0777 : mode_;
+    } else if (is_new_) {
+        ExtendedAttributes of_directory;
+        read_local_attributes(directory_of(place_), &of_directory);
+        std::optional<PosixAcl> inherited = PosixAcl::parse(of_directory[std::string(AttributeTable::kDefaultAcl)]);
+        mode = inherited ? inherited->restrict_to(mode & 0777) : mode & 0777 & ~kUmask;
+    } else {
+        ::fremovexattr(descriptor_, access_acl.c_str());  // The temporary file may have inherited one.
+        mode = mode_;
+    }
+    return ::fchmod(descriptor_, mode) == 0 ? 0 : errno;
+}
+
 int LocalTarget::commit(mode_t mode) {
     if (place_.empty()) return close();
-    if (!is_new_ && ::fchown(descriptor_, owner_, group_) != 0 && errno != EPERM) return errno;
-    if (::fchmod(descriptor_, is_new_ ? mode & 0777 & ~kUmask : mode_) != 0) return errno;
+    if (const int error = set_permissions(mode); error != 0) return error;
     // Closing reports delayed write errors. The duplicate can read the content whatever its mode is by now.
     const int duplicate = ::fcntl(descriptor_, F_DUPFD_CLOEXEC, 0);
     if (duplicate < 0) return errno;

@@ -2,7 +2,7 @@
 // can be had.
 //
 // A name that is free, or that of a regular file: written beside under another name, and renamed when complete; what is
-// replaced keeps its mode and owner, and a symbolic link is followed. Written in place, from its beginning: devices,
+// replaced keeps its mode, owner, ACL and extended attributes, and a symbolic link is followed. Written in place, from its beginning: devices,
 // pipes and descriptors (/dev/fd/N), and files with several hard links or of another owner, which a rename would part
 // from what they are. Where a directory is made like another one, what is there is replaced in any case: other names of
 // the file keep what they have. A name that cannot be renamed over, such as a file that is mounted into a container, is
@@ -27,9 +27,12 @@ class LocalTarget {
     int descriptor() const { return descriptor_; }
     // All bytes are written. `mode` is for a file that is new. 0, or errno.
     int commit(mode_t mode);
+    // Whether the file gets the mode that commit() is given. Valid after open().
+    bool is_new() const { return is_new_; }
 
  private:
     int open_beside(const std::string& place);
+    int set_permissions(mode_t mode);
     int close();
 
     std::string path_;
@@ -38,6 +41,7 @@ class LocalTarget {
     std::string temporary_;  // Empty: none, or it has its name.
     int descriptor_ = -1;
     bool is_new_ = true;
+    bool has_predecessor_ = false;  // A file is replaced; the following are its own.
     mode_t mode_ = 0;
     uid_t owner_ = 0;
     gid_t group_ = 0;

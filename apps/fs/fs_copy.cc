@@ -5,8 +5,10 @@
 #include <cerrno>
 
 #include "apps/common/remote_path.h"
+#include "apps/fs/copied_metadata.h"
 #include "apps/fs/fs_tools.h"
 #include "apps/fs/fs_transfer.h"
+#include "apps/fs/sparse_source.h"
 #include "apps/fs/tree_sync.h"
 #include "apps/terminal/progress_bar.h"
 #include "runtime/text.h"
@@ -25,24 +27,20 @@ class Copying final : public SyncHands {
     bool copy(const std::string& from, const std::string& to) override {
         const Result<pb::Attributes> source = client_.stat(from);
         if (!source.ok()) return failed(from, source.status());
+        const std::unique_ptr<Tree> tree = remote_tree(client_);
+        ExtendedAttributes attributes;
+        if (source->extended() && !went_well(from, tree->read_attributes(from, &attributes))) return false;
         ProgressBar bar(base_name(from), source->size());
-        uint64_t offset = 0;
-        ClientStatus status;
-        const auto read = [&](char* buffer, size_t size) -> int64_t {
-            if (sandstore::is_interrupted()) return -EINTR;
-            const Result<Payload> bytes = client_.read(from, offset, std::min(size, kReadBytesMax));
-            status = bytes.status();
-            if (bytes.ok() && bytes->size() == 0) status = why_not_same(from, *source);
-            if (!status.ok()) return -EIO;
-            bytes->copy_to(0, {buffer, bytes->size()});
-            offset += bytes->size();
-            return static_cast<int64_t>(bytes->size());
+        RemoteSparseSource content(client_, from, *source);
+        const auto read = [&content](char* buffer, size_t size) -> int64_t {
+            return sandstore::is_interrupted() ? -EINTR : content.read(buffer, size);
         };
-        const Result<pb::Attributes> written = client_.write_file(
-            to, read, [&bar](uint64_t done) { bar.update(done); }, source->mode());
-        if (!status.ok()) return failed(from, status);
-        if (sandstore::is_interrupted()) return failed(to, ClientStatus(pb::STATUS_EINTR));
-        return written.ok() || failed(to, written.status());
+        const Result<pb::Attributes> written = client_.write_sparse_file(
+            to, read, [&content] { return content.skip_hole(); }, [&bar](uint64_t done) { bar.update(done); },
+            mode_to_write(client_, to, source->mode(), attributes), acknowledge_from_flag());
+        if (!content.status().ok()) return failed(from, content.status());
+        if (!written.ok()) return failed(to, is_interrupted() ? ClientStatus(pb::STATUS_EINTR) : written.status());
+        return went_well(to, apply_attributes(*tree, to, attributes));
     }
 
     bool is_same(const std::string&, const std::string&) override { return false; }
@@ -51,18 +49,13 @@ class Copying final : public SyncHands {
     bool is_interrupted() override { return sandstore::is_interrupted(); }
 
  private:
-    static constexpr size_t kReadBytesMax = 8 << 20;
-
     bool failed(const std::string& path, const ClientStatus& status) {
         errors_.say(path, status);
         return false;
     }
-    ClientStatus why_not_same(const std::string& path, const pb::Attributes& before) {
-        const Result<pb::Attributes> now = client_.stat(path);
-        if (!now.ok()) return now.status();
-        const bool is_same = now->inode() == before.inode() && now->change_time_us() == before.change_time_us() &&
-                             now->size() == before.size();
-        return is_same ? ClientStatus() : ClientStatus(pb::STATUS_ESTALE, "the file changed while it was being copied");
+    bool went_well(const std::string& path, const std::string& problem) {
+        if (!problem.empty()) errors_.say(path, problem);
+        return problem.empty();
     }
 
     Client& client_;
@@ -86,7 +79,10 @@ void copy_any(Client& client, const std::string& from, const std::string& to, Fs
     const std::string inside = tidy_path(from) == "/" ? "/" : str_cat(tidy_path(from), "/");
     if (tidy_path(to).starts_with(inside)) return errors.say(from, "cannot be copied into itself");
     const std::unique_ptr<Tree> tree = remote_tree(client);
-    TreeSync(*tree, *tree, {.copies_all = true}, copying).run(from, to, target.ok());
+    const size_t errors_before = errors.count();
+    TreeSync(*tree, *tree, {.copies_all = true, .keeps_acls = true}, copying).run(from, to, target.ok());
+    if (target.ok() || errors.count() != errors_before) return;
+    if (const std::string problem = tree->set_facts(to, source->mode(), {}); !problem.empty()) errors.say(to, problem);
 }
 
 }  // namespace
@@ -101,9 +97,9 @@ int fs_cp(int argc, char** argv) {
          .positionals_min = 2,
          .positionals_max = kAnyNumber,
          .positionals_name = "FROM... TO",
-         .notes =
-             "If TO is a directory, the sources are copied into it under their own names. Modes are preserved; within\n"
-             "directories, so are timestamps and symbolic links.\n"});
+         .notes = "If TO is a directory, the sources are copied into it under their own names. Modes, holes, ACLs and "
+                  "extended\n"
+                  "attributes are preserved; within directories, so are timestamps, symbolic links and hard links.\n"});
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         const std::string& to = paths.back();
         const std::optional<bool> into = is_into(client, to, paths.size() > 2, errors);

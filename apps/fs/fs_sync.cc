@@ -38,7 +38,7 @@ class Hands final : public SyncHands {
 
     bool begin_copy(const std::string& from, const std::string& to, const TreeEntry& source,
                     std::function<void(bool)> done) override {
-        if (!into_cluster_ || source.size > kSmallBytes) return false;
+        if (!into_cluster_ || source.size > kSmallBytes || source.has_holes || source.has_attributes) return false;
         std::string bytes;
         if (!read_whole(from, source.size, &bytes)) return false;
         await_copies(kCopiesInParallel - 1);
@@ -46,6 +46,7 @@ class Hands final : public SyncHands {
         write.mutable_at()->set_path(to);
         write.set_truncate(true);
         write.set_create(true);
+        write.set_mode(source.mode);  // A private file is never readable by others.
         write.set_acknowledge(acknowledge_from_flag());
         const auto ended = [this, from, to, done](const Message& reply) {
             --copies_;
@@ -58,7 +59,7 @@ class Hands final : public SyncHands {
                        [this, to, source, ended](const Message& reply) {
                            if (!ClientStatus(status_of_reply(reply)).ok()) return ended(reply);
                            pb::Mutation mutation;
-                           *mutation.mutable_set_attributes() = facts_for(to, source);
+                           *mutation.mutable_set_attributes() = facts_for(to, source.mode, source.modified);
                            client_.submit(message_of(std::move(mutation)), ended);
                        });
         return true;
@@ -187,11 +188,12 @@ int fs_sync(int argc, char** argv) {
          .positionals_min = 2,
          .positionals_max = 2,
          .positionals_name = "FROM TO",
-         .notes = "Copies the contents of the first directory to the second. Files with the same size and modification "
-                  "time are\n"
-                  "skipped, so an interrupted run can be resumed. Modes, timestamps and symbolic links are preserved; "
-                  "owners,\n"
-                  "extended attributes and devices are not. Each file is replaced atomically.\n"});
+         .notes =
+             "Copies the contents of the first directory to the second. Files with the same size and modification "
+             "time are\n"
+             "skipped, so an interrupted run can be resumed. Modes, timestamps, symbolic links, hard links, holes, "
+             "ACLs and\n"
+             "extended attributes are preserved; owners and devices are not. Each file is replaced atomically.\n"});
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         if (paths[0].starts_with(':') == paths[1].starts_with(':')) {
             return errors.say(paths[1],

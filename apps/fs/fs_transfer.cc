@@ -15,9 +15,12 @@
 #include <cstring>
 #include <optional>
 
+#include "actors/fs/attribute_table.h"
 #include "apps/common/local_target.h"
 #include "apps/common/remote_path.h"
+#include "apps/fs/copied_metadata.h"
 #include "apps/fs/fs_tools.h"
+#include "apps/fs/sparse_source.h"
 #include "apps/terminal/progress_bar.h"
 #include "runtime/awake_clock.h"
 #include "runtime/one_line.h"
@@ -119,6 +122,17 @@ ByteSink sink_of(int descriptor) {
     };
 }
 
+// Null for a pipe or a device, which must receive the zeros.
+HoleSink hole_sink_of(int descriptor) {
+    struct stat facts {};
+    if (fstat(descriptor, &facts) != 0 || !S_ISREG(facts.st_mode)) return nullptr;
+    return [descriptor](uint64_t length) -> int64_t {
+        const off_t end = ::lseek(descriptor, static_cast<off_t>(length), SEEK_CUR);
+        if (end < 0) return errno == EINVAL ? -EFBIG : -errno;
+        return ::ftruncate(descriptor, end) == 0 ? 0 : -errno;
+    };
+}
+
 std::string local_name(std::string_view path) {
     return base_name(path);
 }
@@ -149,15 +163,24 @@ void put_file(Client& client, const std::string& local, const std::string& remot
     if (S_ISDIR(facts.st_mode)) return errors.say(local, strerror(EISDIR));
     ProgressBar bar(from_stdin ? base_name(remote) : local_name(local),
                     S_ISREG(facts.st_mode) ? static_cast<uint64_t>(facts.st_size) : 0);
+    const bool is_named_file = S_ISREG(facts.st_mode) && !from_stdin;
     std::optional<uint32_t> mode;
-    if (S_ISREG(facts.st_mode) && !from_stdin) mode = facts.st_mode & 07777;
+    ExtendedAttributes attributes;
+    if (is_named_file) {
+        const std::string problem = local_tree()->read_attributes(local, &attributes);
+        if (!problem.empty()) return errors.say(local, problem);
+        mode = mode_to_write(client, remote, facts.st_mode & 07777, attributes);
+    }
     const auto put = [&] {
-        return client.write_file(
-            remote, source_of(file.get()), [&bar](uint64_t done) { bar.update(done); }, mode, acknowledge_from_flag());
+        LocalSparseSource source(file.get(), source_of(file.get()));
+        return client.write_sparse_file(
+            remote, [&source](char* buffer, size_t size) { return source.read(buffer, size); },
+            [&source] { return source.skip_hole(); }, [&bar](uint64_t done) { bar.update(done); }, mode,
+            acknowledge_from_flag());
     };
     Result<pb::Attributes> written = put();
     // Stopped for longer than the cluster waits (^Z, a machine asleep): a file has a beginning to go back to.
-    for (int puts = 1; puts < kPutsMax && mode && written.status().is_of_a_given_up_upload(); puts++) {
+    for (int puts = 1; puts < kPutsMax && is_named_file && written.status().is_of_a_given_up_upload(); puts++) {
         if (interrupted != 0 || ::lseek(file.get(), 0, SEEK_SET) != 0) break;
         std::fprintf(
             stderr,
@@ -165,7 +188,9 @@ void put_file(Client& client, const std::string& local, const std::string& remot
             one_line(remote).c_str());
         written = put();
     }
-    if (!written.ok()) say_failure(local, remote, written.status(), errors);
+    if (!written.ok()) return say_failure(local, remote, written.status(), errors);
+    const std::string problem = apply_attributes(*remote_tree(client), remote, attributes);
+    if (!problem.empty()) errors.say(remote, problem);
 }
 
 namespace {
@@ -186,10 +211,22 @@ void get_file(Client& client, const std::string& remote, const std::string& loca
     LocalTarget target(local, replaces);
     if (const int error = target.open(); error != 0) return errors.say(local, strerror(error));
     ProgressBar bar(base_name(remote), attributes->size());
-    const Result<pb::Attributes> read =
-        client.read_file(remote, sink_of(target.descriptor()), [&bar](uint64_t done) { bar.update(done); });
+    const HoleSink holes = hole_sink_of(target.descriptor());
+    const Result<pb::Attributes> read = client.read_sparse_file(remote, sink_of(target.descriptor()), holes,
+                                                                [&bar](uint64_t done) { bar.update(done); });
     if (!read.ok()) return say_failure(local, remote, read.status(), errors);
-    if (const int error = target.commit(read->mode()); error != 0) errors.say(local, strerror(error));
+    ExtendedAttributes extended;
+    if (holes && read->extended()) {  // Only a regular file takes them.
+        const std::string problem = remote_tree(client)->read_attributes(remote, &extended);
+        if (!problem.empty()) return errors.say(remote, problem);
+    }
+    // A file that keeps its mode keeps its ACL, of which the mode is a part.
+    if (!target.is_new() && !replaces) extended.erase(std::string(AttributeTable::kAccessAcl));
+    if (const int error = target.commit(initial_mode(read->mode(), extended)); error != 0) {
+        return errors.say(local, strerror(error));
+    }
+    const std::string problem = apply_attributes(*local_tree(), local, extended);
+    if (!problem.empty()) errors.say(local, problem);
 }
 
 static void copy_to_stdout(Client& client, const std::string& remote, FsErrors& errors) {
@@ -225,7 +262,9 @@ int fs_put(int argc, char** argv) {
                                                     "--acknowledge=one returns as soon as one node has\n"
                                                     "the data, which is lost if that disk fails before the data is "
                                                     "replicated. --acknowledge=all waits for every\n"
-                                                    "replica, and fails if one of their nodes stays down.\n"});
+                                                    "replica, and fails if one of their nodes stays down.\n"
+                                                    "Holes, ACLs and extended attributes are copied. An existing file "
+                                                    "keeps its owner, hard links and attributes.\n"});
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         const std::string& to = paths.back();
         const std::optional<bool> into = is_into(client, to, paths.size() > 2 || to.ends_with('/'), errors);
@@ -244,18 +283,20 @@ int fs_put(int argc, char** argv) {
 }
 
 int fs_get(int argc, char** argv) {
-    const CommandSpec spec = command_spec({.name = "fs get",
-                                           .summary = "Copy files out of the cluster.",
-                                           .usage = "sandstore fs get REMOTE... [LOCAL]",
-                                           .positionals_min = 1,
-                                           .positionals_max = kAnyNumber,
-                                           .positionals_name = "REMOTE... [LOCAL]",
-                                           .notes = "LOCAL may be - for standard output. If LOCAL is a directory (by "
-                                                    "default the current one), the files keep their\n"
-                                                    "names. A file appears under its name only when it is complete. As "
-                                                    "with cp, an existing file keeps its mode,\n"
-                                                    "symbolic links are followed, and devices, pipes and files with "
-                                                    "several hard links are written in place.\n"});
+    const CommandSpec spec =
+        command_spec({.name = "fs get",
+                      .summary = "Copy files out of the cluster.",
+                      .usage = "sandstore fs get REMOTE... [LOCAL]",
+                      .positionals_min = 1,
+                      .positionals_max = kAnyNumber,
+                      .positionals_name = "REMOTE... [LOCAL]",
+                      .notes = "LOCAL may be - for standard output. If LOCAL is a directory (by "
+                               "default the current one), the files keep their\n"
+                               "names. A file appears under its name only when it is complete. As "
+                               "with cp, an existing file keeps its mode,\n"
+                               "symbolic links are followed, and devices, pipes and files with "
+                               "several hard links are written in place.\n"
+                               "Holes and extended attributes are copied, and a new file gets the ACL.\n"});
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         std::vector<std::string> remotes = paths;
         std::string to = ".";

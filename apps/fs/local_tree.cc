@@ -1,6 +1,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -10,14 +11,14 @@
 #include <filesystem>
 #include <system_error>
 
+#include "apps/fs/copied_metadata.h"
 #include "apps/fs/tree.h"
+#include "runtime/event_runtime.h"
 #include "runtime/text.h"
 
 namespace sandstore {
 
 namespace {
-
-constexpr uint64_t kNanoseconds = 1'000'000'000;
 
 std::string why(int error) {
     return error == 0 ? "" : strerror(error);
@@ -42,6 +43,25 @@ pb::FileType type_of(mode_t mode) {
     }
 }
 
+TreeEntry local_entry(const std::string& path, const struct stat& facts) {
+    TreeEntry entry;
+    entry.type = type_of(facts.st_mode);
+    entry.mode = facts.st_mode & 07777;
+    entry.size = static_cast<uint64_t>(facts.st_size);
+    entry.modified = file_time_of(facts.st_mtim);
+    entry.identity = {facts.st_dev, facts.st_ino};
+    entry.links = facts.st_nlink;
+    entry.has_holes = facts.st_blocks * 512 < facts.st_size;
+    // Under SELinux every file has an attribute that is not copied.
+    ExtendedAttributes attributes;
+    if (S_ISREG(facts.st_mode) || S_ISDIR(facts.st_mode)) {
+        entry.has_attributes =
+            read_local_attributes(path, &attributes) != 0 ||
+            std::ranges::any_of(attributes, [](const auto& one) { return is_copied_attribute(one.first); });
+    }
+    return entry;
+}
+
 class LocalTree final : public Tree {
  public:
     std::string list(const std::string& path, std::vector<TreeEntry>* entries) override {
@@ -58,15 +78,7 @@ class LocalTree final : public Tree {
                 if (errno == ENOENT) continue;  // Removed since.
                 return str_cat(name, ": ", why(errno));
             }
-            TreeEntry& entry = entries->emplace_back();
-            entry.name = name;
-            entry.type = type_of(facts.st_mode);
-            entry.mode = facts.st_mode & 07777;
-            entry.size = static_cast<uint64_t>(facts.st_size);
-            if (facts.st_mtim.tv_sec >= 0) {
-                entry.modified_ns = static_cast<uint64_t>(facts.st_mtim.tv_sec) * kNanoseconds +
-                                    static_cast<uint64_t>(facts.st_mtim.tv_nsec);
-            }
+            entries->emplace_back(local_entry(str_cat(path, "/", name), facts)).name = name;
         }
         const int error = errno;
         std::sort(entries->begin(), entries->end(),
@@ -101,16 +113,48 @@ class LocalTree final : public Tree {
         return why(error.value());
     }
 
-    std::string set_facts(const std::string& path, const TreeEntry& of) override {
-        const timespec modified{static_cast<time_t>(of.modified_ns / kNanoseconds),
-                                static_cast<long>(of.modified_ns % kNanoseconds)};
-        const timespec times[2] = {{0, UTIME_OMIT}, modified};
-        if (::chmod(path.c_str(), of.mode) != 0) return why(errno);
+    std::string set_facts(const std::string& path, std::optional<uint32_t> mode,
+                          std::optional<FileTime> modified) override {
+        if (mode && ::chmod(path.c_str(), *mode) != 0) return why(errno);
+        if (!modified) return "";
+        const timespec times[2] = {{0, UTIME_OMIT}, to_timespec(*modified)};
         return ::utimensat(AT_FDCWD, path.c_str(), times, 0) == 0 ? "" : why(errno);
+    }
+
+    std::string describe(const std::string& path, TreeEntry* entry) override {
+        struct stat facts {};
+        if (::stat(path.c_str(), &facts) != 0) return why(errno);
+        *entry = local_entry(path, facts);
+        return "";
+    }
+
+    std::string make_hard_link(const std::string& existing, const std::string& path) override {
+        if (::link(existing.c_str(), path.c_str()) == 0) return "";
+        if (errno != EEXIST) return why(errno);
+        const std::string temporary = temporary_beside(path);
+        if (::link(existing.c_str(), temporary.c_str()) != 0) return why(errno);
+        const int error = ::rename(temporary.c_str(), path.c_str()) == 0 ? 0 : errno;
+        ::unlink(temporary.c_str());  // It also stays if both were names of one file.
+        return why(error);
+    }
+
+    std::string read_attributes(const std::string& path, ExtendedAttributes* attributes) override {
+        const int error = read_local_attributes(path, attributes);
+        std::erase_if(*attributes, [](const auto& one) { return !is_copied_attribute(one.first); });
+        return why(error);
+    }
+
+    ClientStatus set_attribute(const std::string& path, const std::string& name, const std::string& value) override {
+        if (::setxattr(path.c_str(), name.c_str(), value.data(), value.size(), 0) == 0) return {};
+        return ClientStatus(static_cast<pb::StatusCode>(errno));
     }
 };
 
 }  // namespace
+
+std::string temporary_beside(const std::string& path) {
+    return str_cat(path.substr(0, path.rfind('/') + 1), ".sandstore-link-", random_seed_of_system());
+}
 
 std::unique_ptr<Tree> local_tree() {
     return std::make_unique<LocalTree>();

@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "apps/fs/copied_metadata.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -22,6 +23,9 @@ bool is_directory(const TreeEntry& entry) {
 
 SyncCounts TreeSync::run(const std::string& from, const std::string& to, bool target_exists) {
     directory(from, to, target_exists, 0);
+    TreeEntry top;
+    const bool is_created = !target_exists && !options_.dry_run && !hands_.is_interrupted();
+    if (is_created && from_.describe(from, &top).empty() && top.has_attributes) copy_attributes(from, to);
     return counts_;
 }
 
@@ -67,34 +71,102 @@ void TreeSync::entry(const std::string& from, const std::string& to, const TreeE
         if (!remove(to, is_directory(*target))) return;
         target = nullptr;
     }
-    if (source.type == pb::FILE_TYPE_REGULAR) return file(from, to, source, target);
+    if (source.type == pb::FILE_TYPE_REGULAR) return file_or_hard_link(from, to, source, target);
     if (source.type == pb::FILE_TYPE_SYMBOLIC_LINK) return link(from, to, target);
     if (depth >= kSyncDepthMax) return hands_.fail(from, "directories are nested too deeply");
     directory(from, to, target != nullptr, depth + 1);
     // Last: what was done below has changed its time, and its mode may forbid to write.
     if (options_.dry_run || hands_.is_interrupted()) return;
-    if (const std::string problem = to_.set_facts(to, source); !problem.empty()) hands_.fail(to, problem);
+    if (source.has_attributes && !copy_attributes(from, to)) return;
+    std::optional<uint32_t> mode;
+    if (!options_.keeps_acls || target == nullptr || !target->has_attributes) mode = source.mode;
+    if (const std::string problem = to_.set_facts(to, mode, source.modified); !problem.empty()) {
+        hands_.fail(to, problem);
+    }
 }
 
-void TreeSync::file(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target) {
-    const bool same_size = target != nullptr && target->size == source.size && !options_.copies_all;
-    const bool same_time = same_size && target->modified_ns == source.modified_ns;
-    const bool is_same = options_.by_content ? same_size && hands_.is_same(from, to) : same_time;
-    if (hands_.is_interrupted()) return;
-    if (!is_same) {
+// Names of one source file become names of one target file, and different sources never overwrite each other.
+void TreeSync::file_or_hard_link(const std::string& from, const std::string& to, const TreeEntry& source,
+                                 const TreeEntry* target) {
+    const auto first = first_copies_.find(source.identity);
+    if (first != first_copies_.end() && hard_link(first->second, to, target)) return;
+    const auto used = target == nullptr ? used_targets_.end() : used_targets_.find(target->identity);
+    if (used != used_targets_.end()) {
+        // The target is another name of the copy of a different file. That may stay so while the two are alike.
+        const bool is_alike = used->second == FileResult::kUnchanged && source.links == 1 && !source.has_attributes &&
+                              source.mode == target->mode && source.modified == target->modified &&
+                              is_unchanged(from, to, source, target);
+        if (is_alike) {
+            ++counts_.same;
+            return;
+        }
+        if (hands_.is_interrupted()) return;
+        if (const std::string problem = options_.dry_run ? "" : to_.remove(to, false); !problem.empty()) {
+            return hands_.fail(to, problem);
+        }
+        target = nullptr;
+    }
+    const FileResult result = file(from, to, source, target);
+    if (target != nullptr && target->links > 1) used_targets_[target->identity] = result;
+    if (source.links > 1 && result != FileResult::kFailed) first_copies_[source.identity] = to;
+}
+
+// Returns false where the link cannot be made, as across file systems: then the content is copied.
+bool TreeSync::hard_link(const std::string& first, const std::string& to, const TreeEntry* target) {
+    TreeEntry linked;
+    if (target != nullptr && to_.describe(first, &linked).empty() && linked.identity == target->identity) {
+        ++counts_.same;
+        return true;
+    }
+    if (!options_.dry_run && !to_.make_hard_link(first, to).empty()) return false;
+    hands_.tell(to, "linked");
+    ++counts_.copied;
+    return true;
+}
+
+bool TreeSync::is_unchanged(const std::string& from, const std::string& to, const TreeEntry& source,
+                            const TreeEntry* target) {
+    if (target == nullptr || target->size != source.size || options_.copies_all) return false;
+    return options_.by_content ? hands_.is_same(from, to) : target->modified == source.modified;
+}
+
+TreeSync::FileResult TreeSync::file(const std::string& from, const std::string& to, const TreeEntry& source,
+                                    const TreeEntry* target) {
+    const bool is_same = is_unchanged(from, to, source, target);
+    if (hands_.is_interrupted()) return FileResult::kFailed;
+    if (is_same) {
+        ++counts_.same;
+        if (source.has_attributes && !options_.dry_run && !copy_attributes(from, to)) return FileResult::kFailed;
+        if (target->modified == source.modified && target->mode == source.mode) return FileResult::kUnchanged;
+    } else {
         const auto done = [this, to, source](bool good) {
             if (good) copied(to, source);
         };
-        if (!options_.dry_run && hands_.begin_copy(from, to, source, done)) return;
-        if (!options_.dry_run && !hands_.copy(from, to)) return;
+        // Later names depend on the outcome for a file that has several.
+        const bool is_linked = source.links > 1 || (target != nullptr && target->links > 1);
+        if (!options_.dry_run && !is_linked && hands_.begin_copy(from, to, source, done)) return FileResult::kWritten;
+        if (!options_.dry_run && !hands_.copy(from, to)) return FileResult::kFailed;
         copied(to, source);
-    } else {
-        ++counts_.same;
-        if (same_time && target->mode == source.mode) return;
     }
+    if (options_.dry_run) return FileResult::kWritten;
+    std::optional<uint32_t> mode;
+    if (!options_.keeps_acls) mode = source.mode;
     // The time that was seen before the copy: a file that changed meanwhile is copied again the next time.
-    if (options_.dry_run) return;
-    if (const std::string problem = to_.set_facts(to, source); !problem.empty()) hands_.fail(to, problem);
+    if (const std::string problem = to_.set_facts(to, mode, source.modified); !problem.empty()) {
+        hands_.fail(to, problem);
+    }
+    return FileResult::kWritten;
+}
+
+bool TreeSync::copy_attributes(const std::string& from, const std::string& to) {
+    ExtendedAttributes attributes;
+    if (const std::string problem = from_.read_attributes(from, &attributes); !problem.empty()) {
+        hands_.fail(from, problem);
+        return false;
+    }
+    const std::string problem = apply_attributes(to_, to, attributes);
+    if (!problem.empty()) hands_.fail(to, problem);
+    return problem.empty();
 }
 
 void TreeSync::copied(const std::string& to, const TreeEntry& source) {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 
 #include "apps/fs/tree.h"
@@ -15,7 +16,8 @@ namespace sandstore {
 class SyncHands {
  public:
     virtual ~SyncHands() = default;
-    virtual bool copy(const std::string& from, const std::string& to) = 0;  // False: it has said why not.
+    // Copies the content, the mode and the extended attributes. False: it has said why not.
+    virtual bool copy(const std::string& from, const std::string& to) = 0;
     // Small files may be copied side by side, with mode and time of change. False: this one is not. `done` is called
     // once, at the end of end_copies() at the latest; false has said why not.
     virtual bool begin_copy(const std::string& /*from*/, const std::string& /*to*/, const TreeEntry& /*source*/,
@@ -34,6 +36,7 @@ struct SyncOptions {
     bool copies_all = false;  // Also what seems to be the same.
     bool by_content = false;  // Reads files of the same size, whatever their times.
     bool dry_run = false;     // Only tells.
+    bool keeps_acls = false;  // The mode is not set where that could alter an ACL of the target.
 };
 
 struct SyncCounts {
@@ -56,7 +59,13 @@ class TreeSync {
     void directory(const std::string& from, const std::string& to, bool target_exists, size_t depth);
     void entry(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target,
                size_t depth);
-    void file(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target);
+    void file_or_hard_link(const std::string& from, const std::string& to, const TreeEntry& source,
+                           const TreeEntry* target);
+    bool hard_link(const std::string& first, const std::string& to, const TreeEntry* target);
+    enum class FileResult { kFailed, kUnchanged, kWritten };
+    FileResult file(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target);
+    bool is_unchanged(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target);
+    bool copy_attributes(const std::string& from, const std::string& to);
     void link(const std::string& from, const std::string& to, const TreeEntry* target);
     void copied(const std::string& to, const TreeEntry& source);
     bool remove(const std::string& path, bool is_directory);
@@ -67,6 +76,9 @@ class TreeSync {
     const SyncOptions options_;
     SyncHands& hands_;
     SyncCounts counts_;
+    // Both hold only files with several names.
+    std::map<FileIdentity, std::string> first_copies_;  // By source.
+    std::map<FileIdentity, FileResult> used_targets_;
 };
 
 }  // namespace sandstore

@@ -112,7 +112,17 @@ class HalfReadable final : public Tree {
     std::string make_directory(const std::string&) override { return "read only"; }
     std::string make_link(const std::string&, const std::string&) override { return "read only"; }
     std::string remove(const std::string&, bool) override { return "read only"; }
-    std::string set_facts(const std::string&, const TreeEntry&) override { return "read only"; }
+    std::string set_facts(const std::string&, std::optional<uint32_t>, std::optional<FileTime>) override {
+        return "read only";
+    }
+    std::string describe(const std::string& path, TreeEntry* entry) override { return tree_.describe(path, entry); }
+    std::string make_hard_link(const std::string&, const std::string&) override { return "read only"; }
+    std::string read_attributes(const std::string& path, ExtendedAttributes* attributes) override {
+        return tree_.read_attributes(path, attributes);
+    }
+    ClientStatus set_attribute(const std::string&, const std::string&, const std::string&) override {
+        return ClientStatus(pb::STATUS_EROFS);
+    }
 
  private:
     Tree& tree_;

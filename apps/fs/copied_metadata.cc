@@ -1,0 +1,75 @@
+#include "apps/fs/copied_metadata.h"
+
+#include <sys/stat.h>
+
+#include "actors/fs/attribute_table.h"
+#include "actors/fs/posix_acl.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+namespace {
+
+bool is_acl_attribute(std::string_view name) {
+    return name == AttributeTable::kAccessAcl || name == AttributeTable::kDefaultAcl;
+}
+
+// Setting a user attribute needs write permission, which the owner of a read-only copy must grant first.
+ClientStatus set_despite_mode(Tree& tree, const std::string& path, const std::string& name, const std::string& value) {
+    ClientStatus status = tree.set_attribute(path, name, value);
+    TreeEntry entry;
+    if (status.code != pb::STATUS_EACCES || !tree.describe(path, &entry).empty()) return status;
+    if ((entry.mode & S_IWUSR) != 0 || !tree.set_facts(path, entry.mode | S_IWUSR, {}).empty()) return status;
+    status = tree.set_attribute(path, name, value);
+    const std::string problem = tree.set_facts(path, entry.mode, {});
+    return problem.empty() ? status : ClientStatus(pb::STATUS_EIO, problem);
+}
+
+bool may_be_skipped(std::string_view name, pb::StatusCode code) {
+    if (is_acl_attribute(name)) return false;
+    // INVALID_ARGUMENT: the cluster's feature level has no extended attributes.
+    if (code == pb::STATUS_EOPNOTSUPP || code == pb::STATUS_INVALID_ARGUMENT) return true;
+    return code == pb::STATUS_EPERM && !name.starts_with("user.");
+}
+
+}  // namespace
+
+bool is_copied_attribute(std::string_view name) {
+    if (name.starts_with("security.")) {
+        return name != "security.selinux" && name != "security.evm" && !name.starts_with("security.SMACK64");
+    }
+    return is_acl_attribute(name) || name.starts_with("user.") || name.starts_with("trusted.");
+}
+
+uint32_t initial_mode(uint32_t mode, const ExtendedAttributes& attributes) {
+    return attributes.contains(std::string(AttributeTable::kAccessAcl)) ? mode & 07700 : mode;
+}
+
+std::optional<uint32_t> mode_to_write(Client& client, const std::string& path, uint32_t mode,
+                                      const ExtendedAttributes& attributes) {
+    const Result<std::string> own = client.extended_attribute(path, AttributeTable::kAccessAcl);
+    if (own.ok()) return std::nullopt;
+    mode = initial_mode(mode, attributes);
+    if (own.code() != pb::STATUS_ENOENT) return mode;
+    const std::string directory = path.substr(0, path.rfind('/') + 1);  // Empty without a slash: the root.
+    const Result<std::string> inherited = client.extended_attribute(directory, AttributeTable::kDefaultAcl);
+    std::optional<PosixAcl> acl = inherited.ok() ? PosixAcl::parse(*inherited) : std::nullopt;
+    return acl ? (mode & 07000) | acl->restrict_to(mode & 0777) : mode;
+}
+
+std::string apply_attributes(Tree& tree, const std::string& path, const ExtendedAttributes& attributes) {
+    if (attributes.empty()) return "";
+    ExtendedAttributes present;
+    std::string problem = tree.read_attributes(path, &present);
+    if (!problem.empty()) return problem;
+    for (const auto& [name, value] : attributes) {
+        if (const auto found = present.find(name); found != present.end() && found->second == value) continue;
+        const ClientStatus status = set_despite_mode(tree, path, name, value);
+        if (status.ok() || may_be_skipped(name, status.code) || !problem.empty()) continue;
+        const std::string what = is_acl_attribute(name) ? "the ACL" : str_cat("the extended attribute ", name);
+        problem = str_cat("cannot preserve ", what, ": ", status.text());
+    }
+    return problem;
+}
+
+}  // namespace sandstore

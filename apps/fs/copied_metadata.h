@@ -1,0 +1,31 @@
+// What put, get, cp and sync carry over besides content: the ACL and the other extended attributes.
+//
+// The source's attributes are added to the destination's own, and none is removed. Quotas and the labels of security
+// modules belong to a place, so they are not copied.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "apps/fs/tree.h"
+
+namespace sandstore {
+
+bool is_copied_attribute(std::string_view name);
+
+// Returns the mode that a copy has until apply_attributes() has run. The group bits of a file with an ACL are its mask,
+// and would give the owning group too much without the ACL, so such a copy is private at first.
+uint32_t initial_mode(uint32_t mode, const ExtendedAttributes& attributes);
+
+// Returns the mode to pass to Client::write_file() for a copy of a file with this mode and these attributes: none if
+// `path` has an ACL, which a new mode would alter, and for a new file what its directory's default ACL leaves.
+std::optional<uint32_t> mode_to_write(Client& client, const std::string& path, uint32_t mode,
+                                      const ExtendedAttributes& attributes);
+
+// Sets those attributes of `path` that differ. Attributes other than ACLs are skipped where the file system does not
+// support them or they need root. Returns an empty string, or the first failure; the others are still set.
+std::string apply_attributes(Tree& tree, const std::string& path, const ExtendedAttributes& attributes);
+
+}  // namespace sandstore
