@@ -328,7 +328,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     endforeach()
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
-        set(tls_tests access cert contract encryption etcd_https input tls)
+        set(tls_tests access cert contract encryption etcd_https fstab input tls)
         sandstore_process_test(compat compat/compat_test.py)
         foreach(name api backup clients cluster commands consistency memory operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
@@ -336,7 +336,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     endif()
     foreach(name backup chaos coding commands copies demo differential discovery disks doctor durability events files
             full_disk fuzz kv limits lock metrics mount page readme recover recover_tables rolling scaling scrub smoke
-            mount_guarantees top transfer volumes ${tls_tests})
+            mount_guarantees preserve top transfer volumes ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()
     # It runs `make run`, which may relink the programs, and the simulator, which `programs` lacks.

@@ -6,22 +6,25 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <optional>
+#include <filesystem>
 
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
+#include "apps/mount/mount_options.h"
+#include "apps/mount/mount_point.h"
 #include "apps/mount/mounted.h"
 #include "apps/terminal/units.h"
 #include "runtime/flag_environment.h"
 #include "runtime/text.h"
 
 DEFINE_string(mount_options, "",
-              "mount options as for mount(8), comma separated: ro, allow_other, noatime, trash=7d, ...");
+              "mount options as for mount(8), comma separated: ro, allow_other, credentials=FILE, or any flag, such as "
+              "timeout=1m");
+DEFINE_bool(mount_sloppy, false, "ignore unknown mount options instead of failing, as mount -s does");
 DEFINE_bool(foreground, false, "stay in the foreground and log to standard output");
 DEFINE_string(cache_time, "60s",
               "how long directory entries and attributes are cached, unless another client changes them");
@@ -43,12 +46,13 @@ CommandSpec mount_spec() {
     spec.name = "mount";
     spec.summary = "Mount the cluster's file system with FUSE.";
     spec.usage = "sandstore mount [SERVER:PORT,...] DIRECTORY [-o OPTIONS] [flags]";
-    spec.groups = {
-        {"Mount", {"options=mount_options", "foreground", "log_dir=mount_log_dir", "log_level", "log_format"}},
-        {"Caches", {"cache_time", "cache_write", "cache_read"}},
-        {"Files", {"trash"}},
-        {"Diagnostics", {"http_listen=mount_http_listen"}},
-        with_security({"Cluster", {"servers", "timeout"}})};
+    spec.groups = {{"Mount",
+                    {"options=mount_options", "sloppy=mount_sloppy", "foreground", "log_dir=mount_log_dir", "log_level",
+                     "log_format"}},
+                   {"Caches", {"cache_time", "cache_write", "cache_read"}},
+                   {"Files", {"trash"}},
+                   {"Diagnostics", {"http_listen=mount_http_listen"}},
+                   with_security({"Cluster", {"servers", "timeout"}})};
     for (const std::string_view flag : trace_module().node_flags) spec.groups[3].names.push_back(flag);
     spec.positionals_min = 1;
     spec.positionals_max = 2;
@@ -58,52 +62,18 @@ CommandSpec mount_spec() {
         "Returns when the file system is mounted. `sandstore umount DIRECTORY`, umount(8) or SIGTERM unmount it and "
         "flush\n"
         "all written data.\n"
-        "In /etc/fstab: SERVER:PORT /mnt fuse.sandstore allow_other 0 0 (docs/mount.md).\n";
+        "A mount whose process has died is replaced.\n"
+        "In /etc/fstab: SERVER:PORT /mnt fuse.sandstore allow_other,_netdev 0 0 (docs/mount.md).\n";
     return spec;
 }
 
-// "uid=1000". What is no number is left to the kernel's side, which says so.
-std::optional<uint32_t> id_in(std::string_view option, std::string_view name) {
-    uint32_t id = 0;
-    if (!option.starts_with(name)) return std::nullopt;
-    const auto [end, error] = std::from_chars(option.data() + name.size(), option.data() + option.size(), id);
-    return error == std::errc() && end == option.data() + option.size() ? std::optional(id) : std::nullopt;
-}
-
-// Returns the flag that an option such as trash=7d sets, or an empty string. /etc/fstab cannot pass flags.
-std::string flag_of_mount_option(const std::string& option) {
-    std::string name = option.substr(0, option.find('='));
-    std::ranges::replace(name, '-', '_');
-    const bool is_duration = name == "trash" || name == "timeout" || name == "cache_time";
-    return is_duration && name.size() < option.size() ? name : "";
-}
-
-// Returns an empty string, or what is wrong with an option.
-std::string set_flags_from_options() {
-    for (const std::string& option : split_list(FLAGS_mount_options)) {
-        const std::string flag = flag_of_mount_option(option);
-        std::string problem = flag.empty() ? "" : set_flag(flag, option.substr(flag.size() + 1), "command line");
-        if (!problem.empty()) return problem;
-    }
-    return "";
-}
-
-// What is ours among the options of mount(8); the rest is the kernel's.
-void read_options(MountSettings* settings) {
-    for (const std::string& option : split_list(FLAGS_mount_options)) {
-        if (option == "noatime") {
-            settings->no_access_times = true;
-        } else if (const auto uid = id_in(option, "uid=")) {
-            settings->uid = uid;
-        } else if (const auto gid = id_in(option, "gid=")) {
-            settings->gid = gid;
-        } else if (option == "relatime" || option == "_netdev" || option == "auto" || option == "noauto" ||
-                   option == "rw" || option == "default_permissions" || !flag_of_mount_option(option).empty()) {
-            continue;
-        } else {
-            if (option == "ro") settings->read_only = true;
-            settings->options.push_back(option);
-        }
+// The background process leaves the working directory before it opens these files.
+void make_path_flags_absolute() {
+    for (const std::string_view flag :
+         {"tls_ca", "tls_cert", "tls_key", "secret_key_file", "cluster_key_file", "log_dir", "trace_file"}) {
+        const std::string path = flag_value(flag);
+        if (path.empty() || path.starts_with('/')) continue;
+        set_flag(flag, std::filesystem::absolute(path).string(), flag_source(flag));
     }
 }
 
@@ -130,9 +100,10 @@ std::string run_in_background(const MountSettings& settings) {
         return said.empty() ? "the mount process exited before the file system was mounted" : said;
     }
     ::close(channel[0]);
-    setsid();
     if (chdir("/") != 0) std::_Exit(1);
     const auto tell = [channel](const std::string& words) {
+        // Not earlier: while an automount is pending, only the automounter's process group can reach the directory.
+        setsid();
         if (::write(channel[1], words.data(), words.size()) < 0) std::_Exit(1);
         ::close(channel[1]);
         // Whoever reads the output of this command must see its end.
@@ -154,18 +125,25 @@ std::string run_in_background(const MountSettings& settings) {
 
 int mount_command(int argc, char** argv) {
     const CommandSpec spec = mount_spec();
-    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    const std::vector<std::string> given(argv + 1, argv + argc);
+    hide_secret_arguments(argc, argv);
+    const Environment environment = process_environment();
+    const MountArguments arguments = expand_mount_options(given, environment, spec);
+    const ParsedCommandLine parsed = parse_flags(arguments.flags, environment, spec);
+    for (const std::string& warning : parsed.warnings) std::fprintf(stderr, "%s\n", warning.c_str());
     if (parsed.exit_code) return finish(parsed);
-    if (const std::string problem = set_flags_from_options(); !problem.empty()) return usage_error(spec, problem);
     MountSettings settings;
-    settings.servers = parsed.positionals.size() == 2 ? split_list(parsed.positionals.front()) : servers_from_flags();
-    char* directory = realpath(parsed.positionals.back().c_str(), nullptr);
-    if (directory == nullptr) {
-        std::fprintf(stderr, "sandstore mount: %s: %s\n", parsed.positionals.back().c_str(), std::strerror(errno));
+    if (const std::string problem = apply_mount_options(arguments.options, FLAGS_mount_sloppy, &settings);
+        !problem.empty()) {
+        std::fprintf(stderr, "sandstore mount: %s\n", problem.c_str());
         return 1;
     }
-    settings.directory = directory;
-    std::free(directory);
+    make_path_flags_absolute();
+    settings.servers = parsed.positionals.size() == 2 ? split_list(parsed.positionals.front()) : servers_from_flags();
+    if (const int error = resolve_mount_point(parsed.positionals.back(), &settings.directory); error != 0) {
+        std::fprintf(stderr, "sandstore mount: %s: %s\n", parsed.positionals.back().c_str(), std::strerror(error));
+        return 1;
+    }
     settings.timeout_us = parse_duration_us(FLAGS_timeout).value_or(settings.timeout_us);
     settings.remember_us = parse_duration_us(FLAGS_cache_time).value_or(settings.remember_us);
     settings.write_bytes_max = parse_size(FLAGS_cache_write).value_or(settings.write_bytes_max);
@@ -178,7 +156,6 @@ int mount_command(int argc, char** argv) {
     settings.trash_us = trash_us_from_flags();
     settings.http_listen = FLAGS_mount_http_listen;
     settings.record = record;
-    read_options(&settings);
     const std::string problem = FLAGS_foreground ? run_mount(settings, [] {}) : run_in_background(settings);
     if (problem.empty()) return 0;
     std::fprintf(stderr, "sandstore mount: %s\n", problem.c_str());

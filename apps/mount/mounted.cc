@@ -9,6 +9,7 @@
 
 #include "actors/mount/mount_actor.h"
 #include "apps/common/add_bucket_view.h"
+#include "apps/mount/mount_point.h"
 #include "client/client_actor.h"
 #include "client/result.h"
 #include "net/event_handle.h"
@@ -41,6 +42,8 @@ class Mounted {
         if (!error.empty()) return error;
         add_actors();
         if (std::string problem = find_cluster(); !problem.empty()) return problem;
+        // As late as possible: programs that find the directory empty would write to the local disk.
+        if (std::string problem = detach_dead_mounts(settings_.directory); !problem.empty()) return problem;
         KernelDoor* door = nullptr;
         try {
             KernelDoor::Options options{.directory = settings_.directory,

@@ -85,8 +85,26 @@ bool called_as(std::string_view program, const char* path) {
     return called.substr(called.find_last_of('/') + 1) == program;
 }
 
+// Without Sandstore's own mount helper, mount(8) runs libfuse's, which calls `sandstore SERVERS DIRECTORY -o OPTIONS`.
+bool called_by_mount_fuse(int argc, char** argv) {
+    return argc >= 5 && argv[1][0] != '-' && std::string_view(argv[1]).find(':') != std::string_view::npos &&
+           std::string_view(argv[3]) == "-o";
+}
+
+int mount_for_mount_fuse(int argc, char** argv) {
+    const Command* mount = find_command("mount");
+    if (mount == nullptr) return unknown_command("mount");
+    // `mount -a` skips a line of /etc/fstab only if the mounted file system has the same source.
+    std::string source = "--options=fsname=";
+    for (const char letter : std::string_view(argv[1])) source += letter == ',' ? "\\," : std::string(1, letter);
+    std::vector<char*> arguments(argv, argv + argc + 1);
+    arguments.insert(arguments.begin() + 1, source.data());
+    return mount->run(argc + 1, arguments.data());
+}
+
 int run(int argc, char** argv) {
     if (argc > 0 && called_as("smoke", argv[0])) return smoke_command(argc, argv);
+    if (called_by_mount_fuse(argc, argv)) return mount_for_mount_fuse(argc, argv);
     int first = 1;
     if (first < argc && std::string_view(argv[first]) == "--server") ++first;
     const std::string_view name = first < argc ? argv[first] : "";

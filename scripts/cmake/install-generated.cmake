@@ -43,6 +43,7 @@ if(SANDSTORE_MOUNT STREQUAL "fuse")
     file(CREATE_LINK mount.sandstore "${staging}/mount.fuse.sandstore" SYMBOLIC)
     file(INSTALL "${staging}/mount.sandstore" "${staging}/mount.fuse.sandstore"
          DESTINATION "${SANDSTORE_SBINDIR}" TYPE PROGRAM)
+    file(INSTALL "${templates}/data.mount" DESTINATION "${SANDSTORE_DATADIR}/doc/sandstore/examples")
 endif()
 file(REMOVE_RECURSE "${staging}")
 

@@ -1,0 +1,16 @@
+// The directory to mount on. A mount whose process was killed stays there, and fails every call with ENOTCONN
+// ("Transport endpoint is not connected") until it is unmounted.
+#pragma once
+
+#include <string>
+
+namespace sandstore {
+
+// Sets `resolved` to the absolute path without symbolic links, also if a dead mount is on it. Returns 0 or errno.
+int resolve_mount_point(const std::string& path, std::string* resolved);
+
+// Detaches dead Sandstore mounts from `directory`, a resolved path. Live mounts and other file systems stay. Returns an
+// empty string, or why one could not be detached.
+std::string detach_dead_mounts(const std::string& directory);
+
+}  // namespace sandstore
