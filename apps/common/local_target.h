@@ -2,11 +2,11 @@
 // can be had.
 //
 // A name that is free, or that of a regular file: written beside under another name, and renamed when complete; what is
-// replaced keeps its mode, owner, ACL and extended attributes, and a symbolic link is followed. Written in place, from its beginning: devices,
-// pipes and descriptors (/dev/fd/N), and files with several hard links or of another owner, which a rename would part
-// from what they are. Where a directory is made like another one, what is there is replaced in any case: other names of
-// the file keep what they have. A name that cannot be renamed over, such as a file that is mounted into a container, is
-// overwritten from the complete temporary file.
+// replaced keeps its mode, owner, ACL and extended attributes, and a symbolic link is followed. Written in place, from
+// its beginning: devices, pipes and descriptors (/dev/fd/N), and files with several hard links or of another owner,
+// which a rename would part from what they are. Where a directory is made like another one, what is there is replaced
+// in any case: other names of the file keep what they have. A name that cannot be renamed over, such as a file that is
+// mounted into a container, is overwritten from the complete temporary file.
 #pragma once
 
 #include <sys/types.h>

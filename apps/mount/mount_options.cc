@@ -230,7 +230,7 @@ void hide_secret_arguments(int argc, char** argv) {
     constexpr std::string_view kSecret = "secret_key=";
     for (int i = 1; i < argc; ++i) {
         const std::string argument = with_underscores(argv[i]);
-        if (argument == "__secret_key" && i + 1 < argc) std::memset(argv[i + 1], '*', std::strlen(argv[i + 1]));
+        if (argument == "__secret_key" && i + 1 < argc) std::fill_n(argv[i + 1], std::strlen(argv[i + 1]), '*');
         for (size_t at = argument.find(kSecret); at != std::string::npos; at = argument.find(kSecret, at)) {
             const bool is_flag = at == 2 && argument.starts_with("__");  // Then a comma does not end the value.
             bool is_quoted = false;

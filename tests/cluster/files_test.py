@@ -265,11 +265,11 @@ class Files(ClusterTest):
         self.assertEqual(self.nodes.cat("/new"), b"another one's")
 
     def long_file(self):
-        """So long that a transfer is under way for seconds: 1 GiB, of which little is to be stored here."""
+        """So long that a transfer is under way for seconds: 512 MiB, of which little is written here."""
         path = os.path.join(self.nodes.folder, "local")
         with open(path, "wb") as file:
             file.write(os.urandom(MIB))
-            file.truncate(512 * MIB)
+            os.posix_fallocate(file.fileno(), 0, 512 * MIB)  # A hole would take no time to put.
             file.seek(0, os.SEEK_END)
             file.write(os.urandom(MIB))
         return path

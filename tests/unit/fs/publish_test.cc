@@ -10,8 +10,9 @@ namespace sandstore {
 namespace {
 
 // user::rw-, user:2:rw-, group::---, mask::rw-, other::---, in protobuf's text format.
-constexpr std::string_view kPublishedAcl = R"('\2\0\0\0\1\0\6\0\377\377\377\377\2\0\6\0\2\0\0\0\4\0\0\0\377\377\377\377)"
-                                           R"(\20\0\6\0\377\377\377\377\40\0\0\0\377\377\377\377')";
+constexpr std::string_view kPublishedAcl =
+    R"('\2\0\0\0\1\0\6\0\377\377\377\377\2\0\6\0\2\0\0\0\4\0\0\0\377\377\377\377)"
+    R"(\20\0\6\0\377\377\377\377\40\0\0\0\377\377\377\377')";
 
 class PublishedFiles {
  public:
