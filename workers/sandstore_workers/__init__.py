@@ -1,0 +1,1 @@
+"""MapReduce workers on Dask, with Sandstore as control plane and object store."""

@@ -1,0 +1,66 @@
+"""Connections to Dask clusters, and the Dask settings of the processes that we start."""
+import contextlib
+import logging
+import os
+import tempfile
+from collections.abc import Iterator
+from typing import Any
+
+import dask.config
+from distributed import Client, LocalCluster
+from distributed.comm import inproc
+
+from .errors import JobError, UsageError
+
+CONNECT_TIMEOUT_S = 10
+# Dask always opens an HTTP port. Ours are on loopback and have no routes.
+HTTP_ADDRESS = "127.0.0.1:0"
+SETTINGS: dict[str, Any] = {
+    "distributed.scheduler.http.routes": [],
+    "distributed.worker.http.routes": [],
+    # User code runs in other processes, so a worker's death says nothing about the task that it was running.
+    "distributed.scheduler.allowed-failures": 20,
+    # Profiling and frequent sampling only cost CPU here.
+    "distributed.worker.profile.enabled": False,
+    "distributed.admin.tick.interval": "500ms",
+    "distributed.admin.system-monitor.interval": "5s",
+    "distributed.admin.system-monitor.gil.enabled": False,
+    "distributed.worker.memory.monitor-interval": "1s",
+}
+
+
+def set_log_level(level: int) -> None:
+    logger = logging.getLogger("distributed")
+    logger.handlers.clear()
+    logger.propagate = True
+    for name in ("distributed", "distributed.client", "distributed.gc"):
+        logging.getLogger(name).setLevel(level)
+
+
+@contextlib.contextmanager
+def existing_cluster(address: str) -> Iterator[Client]:
+    """Connects to a scheduler. Leaving the block cancels our tasks, and leaves the cluster running."""
+    try:
+        client = Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False, direct_to_workers=False)
+    except ValueError as error:
+        raise UsageError(f"{address!r} is not a Dask address such as tcp://HOST:8786: {error}") from None
+    except (OSError, TypeError, RuntimeError) as error:
+        raise JobError(f"cannot connect to the Dask scheduler at {address}: {error}") from None
+    try:
+        yield client
+    finally:
+        with contextlib.suppress(OSError):
+            client.close()
+
+
+@contextlib.contextmanager
+def embedded_cluster() -> Iterator[Client]:
+    """Starts a cluster inside this process, with one slot for each CPU. It has no port that accepts tasks."""
+    inproc.global_manager._ip = "127.0.0.1"  # Otherwise Dask looks up the route to a public address.
+    with (dask.config.set(SETTINGS), tempfile.TemporaryDirectory(prefix="sandstore-dask-") as directory,
+          LocalCluster(n_workers=1, threads_per_worker=os.cpu_count(), processes=False, protocol="inproc://",
+                       name="local", local_directory=directory, silence_logs=logging.CRITICAL,
+                       dashboard_address=None, scheduler_kwargs={"dashboard_address": HTTP_ADDRESS, "dashboard": False},
+                       worker_dashboard_address=HTTP_ADDRESS) as cluster,
+          Client(cluster, set_as_default=False) as client):
+        yield client

@@ -1,0 +1,78 @@
+"""Selects a job's input objects, and divides them among map tasks."""
+import itertools
+from dataclasses import dataclass
+
+from .errors import JobError
+from .output import CLAIM_NAME, SUCCESS_NAME
+from .storage import S3Url, Storage, StoredObject
+
+OBJECTS_MAX = 100_000
+MAP_TASKS_MAX = 10_000
+# Small inputs are divided into about this many tasks, so that all workers take part.
+_TASKS_WANTED = 64
+# A request costs about as much as reading this many bytes.
+_OBJECT_COST_BYTES = 64 << 10
+_IGNORED_NAMES = (SUCCESS_NAME, ".DS_Store")
+
+
+@dataclass(frozen=True)
+class Split:
+    """The byte range [start, end) of an object."""
+
+    source: StoredObject
+    start: int
+    end: int
+
+
+def _select(storage: Storage, url: S3Url) -> tuple[S3Url, list[StoredObject]]:
+    """`logs` means the folder `logs/`, or else the object `logs`, or else all keys that start with `logs`."""
+    folder = url.as_folder()
+    found = list(itertools.islice(storage.objects(folder), OBJECTS_MAX + 1))
+    if found or folder == url:
+        return folder, found
+    listing = storage.objects(url)
+    first = next(listing, None)
+    if first is None or first.key == url.key:
+        return folder, [first] if first else []
+    return url, [first, *itertools.islice(listing, OBJECTS_MAX)]
+
+
+def list_input(storage: Storage, url: S3Url, output: S3Url) -> list[StoredObject]:
+    """Returns the input objects in key order. Raises JobError if there are none, or if `output` overlaps them."""
+    prefix, found = _select(storage, url)
+    if prefix.covers(output) or output.covers(url):
+        raise JobError(f"the output {output} overlaps the input {prefix}. Choose an output prefix outside the input.")
+    if len(found) > OBJECTS_MAX:
+        raise JobError(f"{prefix} has more than {OBJECTS_MAX} objects. Run the job on narrower prefixes.")
+    objects = []
+    for item in found:
+        name = item.key.rpartition("/")[2]
+        if name == CLAIM_NAME:
+            raise JobError(f"the input contains the output of an unfinished job (s3://{url.bucket}/{item.key}). "
+                           "Wait for that job, or cancel it.")
+        if not item.is_folder_marker and name not in _IGNORED_NAMES:
+            objects.append(item)
+    if not objects:
+        hint = ". The input is a prefix; wildcards are not supported." if "*" in url.key else ""
+        raise JobError(f"there are no objects under {url}{hint}")
+    return sorted(objects, key=lambda item: item.key)
+
+
+def plan_tasks(objects: list[StoredObject], split_bytes: int) -> list[list[Split]]:
+    """Returns the splits of each map task, in input order. Large objects are cut, and small ones share a task."""
+    total_cost = sum(item.size + _OBJECT_COST_BYTES for item in objects)
+    cost_max = min(split_bytes, total_cost // _TASKS_WANTED)
+    tasks: list[list[Split]] = [[]]
+    cost = 0
+    for item in objects:
+        for start in range(0, item.size, split_bytes):
+            end = min(start + split_bytes, item.size)
+            split_cost = end - start + _OBJECT_COST_BYTES
+            if tasks[-1] and cost + split_cost > cost_max:
+                if len(tasks) == MAP_TASKS_MAX:
+                    raise JobError(f"the job needs more than {MAP_TASKS_MAX} map tasks; raise --split-size")
+                tasks.append([])
+                cost = 0
+            tasks[-1].append(Split(item, start, end))
+            cost += split_cost
+    return tasks

@@ -1,0 +1,101 @@
+"""The map step and the reduce step, apart from where their data comes from."""
+import functools
+import json
+import reprlib
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
+
+from . import TaskError
+from .lines import place_of
+from .shuffle import SortKey, make_runs, merge_runs, original_key, sort_key
+from .user_code import failure, wants_source
+
+Function = Callable[..., Any]
+
+# A map task compresses what it has collected when it reaches either bound.
+BUFFER_VALUES_MAX = 500_000
+BUFFER_CHARACTERS_MAX = 16 << 20
+_ESCAPES = str.maketrans({"\\": "\\\\", "\t": "\\t", "\n": "\\n", "\r": "\\r"})
+
+
+def _results(what: str, function: Function, key: Any, values: list[Any]) -> list[Any]:
+    """Calls a reduce or combine function. A generator has any number of results, other functions have one."""
+    try:
+        result = function(key, values)
+        return list(result) if isinstance(result, Iterator) else [result]
+    except BaseException as error:
+        raise failure(f"the {what} function failed for the key {reprlib.repr(key)}", error) from None
+
+
+class Mapper:
+    """Applies the map function to lines, and collects the runs for each reducer."""
+
+    def __init__(self, function: Function, combine: Function | None, reducers: int) -> None:
+        self._function = function
+        self._combine = combine
+        self._runs: list[list[bytes]] = [[] for _ in range(reducers)]
+        self._groups: dict[SortKey, list[Any]] = defaultdict(list)
+        self._values = 0
+        self._characters = 0
+
+    def feed(self, name: str, start: int, lines: Iterable[str]) -> None:
+        """Maps the lines of the object `name`, which begin at byte `start`."""
+        function = functools.partial(self._function, source=name) if wants_source(self._function) else self._function
+        for number, line in enumerate(lines, start=1):
+            try:
+                self._collect(function(line))
+            except BaseException as error:
+                raise failure(f"the map function failed on {place_of(name, start, number)}", error) from None
+            self._characters += len(line)
+            if self._values >= BUFFER_VALUES_MAX or self._characters >= BUFFER_CHARACTERS_MAX:
+                self._flush()
+
+    def _collect(self, pairs: Any) -> None:
+        if pairs is None:
+            return
+        for pair in pairs.items() if isinstance(pairs, Mapping) else pairs:
+            if not isinstance(pair, (tuple, list)) or len(pair) != 2:
+                raise TaskError(f"it must yield (key, value) pairs, but yielded {reprlib.repr(pair)}")
+            self._groups[sort_key(pair[0])].append(pair[1])
+            self._values += 1
+
+    def _flush(self) -> None:
+        groups = self._groups
+        if self._combine:
+            groups = {key: _results("combine", self._combine, original_key(key), groups[key]) for key in groups}
+        fresh = make_runs((group for group in groups.items() if group[1]), len(self._runs))
+        for runs, run in zip(self._runs, fresh, strict=True):
+            if run:
+                runs.append(run)
+        self._groups.clear()
+        self._values = self._characters = 0
+
+    def finish(self) -> list[list[bytes]]:
+        """Returns the runs of each reducer."""
+        self._flush()
+        return self._runs
+
+
+def _set_as_list(value: object) -> list[Any]:
+    if isinstance(value, set | frozenset):
+        return sorted(value, key=sort_key)
+    raise TypeError(f"{type(value).__name__} has no JSON form; return strings, numbers, lists, sets or dicts")
+
+
+def _field(value: object) -> str:
+    if isinstance(value, str):
+        return value.translate(_ESCAPES)
+    return json.dumps(value, ensure_ascii=False, sort_keys=True, separators=(",", ":"), default=_set_as_list)
+
+
+def reduce_runs(function: Function, runs: Iterable[bytes]) -> Iterator[bytes]:
+    """Yields the lines of one output file."""
+    for sorted_key, values in merge_runs(runs):
+        key = original_key(sorted_key)
+        for result in _results("reduce", function, key, values):
+            try:
+                line = f"{_field(key)}\t{_field(result)}\n".encode()
+            except (TypeError, ValueError, TaskError) as error:
+                raise TaskError(f"cannot write the result for the key {reprlib.repr(key)}: {error}") from None
+            yield line
