@@ -1,0 +1,82 @@
+"""Map, shuffle and reduce without a cluster."""
+import json
+import sys
+
+import pytest
+
+from sandstore_workers.examples import log_stats, word_count
+from sandstore_workers.inputs import plan_tasks
+from sandstore_workers.storage import StoredObject
+from sandstore_workers.task import TaskError, steps
+
+
+def run(map_function, reduce_function, lines, reducers=1, combine=None):
+    mapper = steps.Mapper(map_function, combine, reducers)
+    mapper.feed("s3://b/k", 0, lines)
+    return [b"".join(steps.reduce_runs(reduce_function, runs)).decode() for runs in mapper.finish()]
+
+
+def test_output_does_not_depend_on_buffering_or_combiner(monkeypatch):
+    lines = [f"w{n % 300} w{n % 7} common" for n in range(900)]
+    job = word_count.map_lines, word_count.reduce_counts, lines, 3
+    expected = run(*job)
+    assert "common\t900\n" in "".join(expected) and all(expected)
+    monkeypatch.setattr(steps, "BUFFER_VALUES_MAX", 50)
+    assert run(*job) == run(*job, combine=word_count.reduce_counts) == expected
+
+
+def test_values_arrive_in_input_order(monkeypatch):
+    monkeypatch.setattr(steps, "BUFFER_VALUES_MAX", 2)
+    assert run(lambda line: [("k", line)], lambda _, values: "".join(values), "zebras") == ["k\tzebras\n"]
+
+
+def test_keys_of_mixed_types_are_grouped_and_sorted():
+    keys = ["b", ("a", 1), ["a", 1], 10, 2, 2.0, None, True, "tab\tline\n\\"]
+    assert run(lambda _: [(key, 1) for key in keys], lambda _, values: len(values), ["x"]) == [
+        'null\t1\ntrue\t1\n2\t2\n10\t1\nb\t1\ntab\\tline\\n\\\\\t1\n["a",1]\t2\n']
+
+
+def test_map_may_take_the_source_and_reduce_may_yield():
+    def index(line, source):
+        return dict.fromkeys(line.split(), source) if line else None
+
+    def repeated(word, sources):
+        if len(sources) > 1:
+            yield set(sources)
+
+    assert run(index, repeated, ["a b", "", "b"]) == ['b\t["s3://b/k"]\n']
+
+
+@pytest.mark.parametrize(("map_function", "reduce_function", "message"), [
+    (lambda line: 1 / 0, max, r"(?s)map function failed on line 1 of s3://b/k.*test_steps.py.*ZeroDivisionError"),
+    (lambda line: sys.exit(0), max, "SystemExit"),
+    (lambda line: ("ab", 1), max, r"must yield \(key, value\) pairs, but yielded 'ab'"),
+    (lambda line: [({1}, 1)], max, r"cannot use \{1} as a key"),
+    (lambda line: [(float("nan"), 1)], max, "cannot use nan as a key"),
+    (lambda line: [("k", lambda: 1)], max, "cannot be pickled"),
+    (lambda line: [("k", 1)], lambda key, values: {}[key], r"(?s)reduce function failed for the key 'k'.*KeyError"),
+    (lambda line: [("k", 1)], lambda key, values: object(), "key 'k': object has no JSON form"),
+])
+def test_mistake_in_user_code_is_explained(map_function, reduce_function, message):
+    with pytest.raises(TaskError, match=message):
+        run(map_function, reduce_function, ["x"])
+
+
+def test_log_statistics():
+    lines = ['192.0.2.1 - - [10/Oct/2026:13:55:36 -0700] "GET /a?x=1 HTTP/1.1" 200 100 "-" "curl"',
+             '::1 - ann lee [10/Oct/2026:20:01:00 +0000] "POST /a HTTP/1.1" 404 -',
+             '192.0.2.1 - - [10/Oct/2026:20:02:00 +0000] "-" 408 5', "", "not a log line",
+             '192.0.2.1 - - [31/Feb/2026:20:02:00 +0000] "GET / HTTP/1.1" 200 5']
+    [text] = run(log_stats.map_requests, log_stats.reduce_totals, lines, combine=log_stats.reduce_totals)
+    totals = {key: json.loads(value) for key, value in (line.split("\t") for line in text.splitlines())}
+    assert {key: (value["requests"], value["bytes"]) for key, value in totals.items()} == {
+        "total": (3, 105), "hour 2026-10-10T20Z": (3, 105), "malformed": (2, 0), "method GET": (1, 100),
+        "method POST": (1, 0), "path /a": (2, 100), "status 200": (1, 100), "status 404": (1, 0), "status 408": (1, 5)}
+
+
+def test_plan_cuts_large_objects_and_groups_small_ones():
+    [first, second] = plan_tasks([StoredObject("large", 100 << 20, "")], 64 << 20)
+    assert [(split.start, split.end) for split in first + second] == [(0, 64 << 20), (64 << 20, 100 << 20)]
+    small = [StoredObject(f"{number:05}", 10, "") for number in range(6400)]
+    tasks = plan_tasks(small, 64 << 20)
+    assert len(tasks) == 64 and [split.source for task in tasks for split in task] == small
