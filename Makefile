@@ -94,6 +94,7 @@ test-long: build ## run the long tests (hours): other builds, upgrades, SEEDS=20
 	@cmake --build --preset non-unity --parallel $(JOBS) --target all header_check
 	@python3 -B tests/library/fetch_content_test.py
 	@JOBS=$(JOBS) python3 -B tests/compat/upgrade_test.py
+	@scripts/test-workers -m slow
 	@tests/containers/run image compose
 	@SANDSTORE_TEST_OPERATIONS=100000 SANDSTORE_TEST_ROUNDS=20 \
 	    scripts/run-tests release -R '^cluster_(mount|differential)$$'

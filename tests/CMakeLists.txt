@@ -333,6 +333,9 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         foreach(name api backup clients cluster commands consistency memory operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()
+        add_test(NAME workers COMMAND ${CMAKE_SOURCE_DIR}/scripts/test-workers)
+        set_tests_properties(workers PROPERTIES LABELS "cluster;processes" TIMEOUT 900 COST 150
+                             ENVIRONMENT SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR})
     endif()
     foreach(name backup chaos coding commands copies demo differential discovery disks doctor durability events files
             full_disk fuzz kv limits lock metrics mount page readme recover recover_tables rolling scaling scrub smoke

@@ -83,7 +83,7 @@ class Agent:
         if self._lease is not None and time.monotonic() >= self._renew_at:
             valid_until = self._gateway.renew(self._lease) if time.monotonic() < self._deadline else None
             if valid_until is None:
-                log.warning("lost the lease; stopping %s", "the scheduler and all tasks" if self._scheduler else "tasks")
+                log.warning("lost the lease; stopping all tasks%s", " and the scheduler" if self._scheduler else "")
                 self._drop_lease()
             else:
                 self._extend(valid_until)
@@ -120,8 +120,8 @@ class Agent:
         if self._registered:
             return
         settings = self._settings
-        row = self._create(f"{WORKERS_FOLDER}/{settings.name}",
-                           {"name": settings.name, "cloud": settings.cloud, "host": settings.host, "port": settings.port})
+        value = {"name": settings.name, "cloud": settings.cloud, "host": settings.host, "port": settings.port}
+        row = self._create(f"{WORKERS_FOLDER}/{settings.name}", value)
         if row is None or row.value["lease"] != self._lease:
             raise JobError(f"the name {settings.name} is taken. After a crash it is free when the old lease expires; "
                            "otherwise set another WORKER_NAME")

@@ -40,7 +40,7 @@ async def _run_scheduler(arguments: dict[str, Any]) -> None:
             os._exit(1)
 
     async with Scheduler(host=arguments["host"], port=arguments["port"], dashboard=False,
-                         dashboard_address=HTTP_ADDRESS, worker_ttl=f"{arguments['ttl_s']}s") as scheduler:
+                         dashboard_address=HTTP_ADDRESS, worker_ttl=arguments["ttl_s"]) as scheduler:
         threading.Thread(target=serve, args=(scheduler.address,), daemon=True).start()
         await scheduler.finished()
 

@@ -73,7 +73,7 @@ class Gateway:
     """JSON values under one key prefix. Thread-safe.
 
     A request moves to the next address when one fails or stays silent for `timeout_s`, so it may be applied twice.
-    It raises UnavailableError once all addresses have failed and `patience_s` has passed, and JobError if it is refused.
+    It raises JobError if it is refused, and UnavailableError once all addresses have failed and `patience_s` is over.
     """
 
     def __init__(self, addresses: Sequence[str], *, prefix: str = "/mapreduce/", user: str = "", password: str = "",

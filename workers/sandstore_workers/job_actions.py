@@ -65,8 +65,8 @@ def _follow(table: JobTable, record: JobRecord) -> JobRecord:
                 record, heard_at = table.get(record.id), time.monotonic()
             except UnavailableError as error:
                 if time.monotonic() - heard_at > OUTAGE_MAX_S:
-                    raise UnavailableError(f"{error}. The job may still finish: run `sandstore-job wait {record.id}`.") \
-                        from None
+                    advice = f"The job may still finish: run `sandstore-job wait {record.id}`."
+                    raise UnavailableError(f"{error}. {advice}") from None
         bar.show(record)
     return record
 

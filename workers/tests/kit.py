@@ -102,9 +102,10 @@ class Bucket:
         """Returns everything under a prefix. An incomplete upload appears with the content None."""
         uploads = self.s3.list_multipart_uploads(Bucket=self.name, Prefix=prefix).get("Uploads", [])
         objects = self.s3.list_objects_v2(Bucket=self.name, Prefix=prefix).get("Contents", [])
-        return {**{item["Key"].removeprefix(prefix): None for item in uploads},
-                **{item["Key"].removeprefix(prefix): self.s3.get_object(Bucket=self.name, Key=item["Key"])["Body"].read()
-                   for item in objects}}
+        found = dict.fromkeys(item["Key"] for item in uploads)
+        for item in objects:
+            found[item["Key"]] = self.s3.get_object(Bucket=self.name, Key=item["Key"])["Body"].read()
+        return {key.removeprefix(prefix): content for key, content in found.items()}
 
     def result(self, prefix):
         """Returns the lines of a complete result as a dict."""

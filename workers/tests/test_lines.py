@@ -38,8 +38,9 @@ def read(data, split=1 << 20, chunk=1 << 20, **options):
     def reader(start, end):
         return (data[at:min(at + chunk, end)] for at in range(start, end, chunk))
 
-    return [line for start in range(0, len(data), split)
-            for line in lines.read_lines("s3://b/k", reader, len(data), start, min(start + split, len(data)), **options)]
+    size = len(data)
+    return [line for start in range(0, size, split)
+            for line in lines.read_lines("s3://b/k", reader, size, start, min(start + split, size), **options)]
 
 
 @pytest.mark.parametrize("name", VARIANTS)

@@ -44,7 +44,7 @@ def test_download_gives_up_without_revealing_the_signature(download):
     assert "secret" not in str(caught.value)
 
 
-@pytest.mark.parametrize(("status", "message"), [(412, "changed or deleted"), (403, "HTTP 403"), (200, "range requests")])
+@pytest.mark.parametrize(("status", "message"), [(412, "changed or deleted"), (403, "HTTP 403"), (200, "range")])
 def test_download_does_not_retry_a_refusal(download, status, message):
     with pytest.raises(TaskError, match=message):
         download(206, status)

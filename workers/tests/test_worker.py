@@ -18,7 +18,7 @@ def test_worker_runs_jobs_and_its_scheduler_ends_with_its_lease(bucket, cli, tmp
     cancelled = cli(*bucket.job(), *WORD_COUNT, "--detach").out.strip()
     cli("cancel", cancelled)
     job_id = cli(*bucket.job(), *write_gated_job(tmp_path), "--detach").out.strip()
-    worker = started(Worker(tmp_path, "one", WORKER_CLOUD="aws", WORKER_LEASE_TTL_S="20"))
+    worker = started(Worker(tmp_path, "one", WORKER_CLOUD="aws", WORKER_LEASE_TTL_S="15"))
     worker.await_log("Worker ready\n")
     assert worker.health() == 200 and worker_command.main(["--check", f"--port={worker.port}"]) == 0
 
