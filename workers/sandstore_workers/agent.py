@@ -14,6 +14,7 @@ from .supervised import Child
 log = logging.getLogger(__name__)
 
 _POLL_INTERVAL_S = 0.4
+_RECONNECT_DELAY_S = 2
 _RENEWALS_PER_TTL = 5
 # The children stop this fraction of the TTL before the lease can expire, to allow for clocks that run at other rates.
 _SAFETY_MARGIN = 0.05
@@ -68,7 +69,7 @@ class Agent:
                     if str(error) != self._problem:
                         log.warning("%s; retrying", error)
                     self._problem = str(error)
-                stopping.wait(_POLL_INTERVAL_S)
+                stopping.wait(_RECONNECT_DELAY_S if self._lease is None else _POLL_INTERVAL_S)
         finally:
             self._drop_lease()
 
@@ -134,7 +135,7 @@ class Agent:
     def _follow_election(self) -> None:
         settings = self._settings
         if self._scheduler and not self._scheduler.running:
-            log.warning("the scheduler's process ended; stepping down")
+            log.warning("the scheduler's process ended or hangs; stepping down")
             self._stop_scheduler()
             self._campaign_at = time.monotonic() + settings.lease_ttl_s / 2  # The cause may be on this host.
         row = self._gateway.get(SCHEDULER_KEY)

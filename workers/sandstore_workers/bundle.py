@@ -104,7 +104,7 @@ class Bundle:
             raise UsageError(f"{source!r} is neither a module name nor a .py file")
         else:
             name = self._add_module(source)
-            if name and "." not in source and name.endswith(f"{source}.py"):
+            if name == f"{source}.py":
                 source = name  # Loading it as a file also works if a standard module has the same name.
         if name in self.files:
             try:
@@ -118,12 +118,13 @@ class Bundle:
         self._add(path, path.name if path.is_absolute() or ".." in path.parts else path.as_posix())
 
 
-def task_archive(files: Mapping[str, bytes]) -> bytes:
+def task_archive(files: Mapping[str, bytes], ca_pem: str) -> bytes:
     """Returns the ZIP archive that a task's process starts from: the task program, and the user's files in `code/`."""
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w") as archive:
         for path in sorted((Path(__file__).parent / "task").glob("*.py")):
             archive.writestr(f"_sandstore_task/{path.name}", path.read_bytes())
+        archive.writestr("ca.pem", ca_pem)
         archive.mkdir("code")
         for name, content in files.items():
             archive.writestr(f"code/{name}", content)

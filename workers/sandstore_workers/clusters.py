@@ -1,16 +1,16 @@
 """Connections to Dask clusters, and the Dask settings of the processes that we start."""
 import contextlib
 import logging
-import os
 import tempfile
 from collections.abc import Iterator
 from typing import Any
 
 import dask.config
+from dask.system import CPU_COUNT
 from distributed import Client, LocalCluster
 from distributed.comm import inproc
 
-from .errors import JobError, UsageError
+from .errors import UnavailableError, UsageError
 
 CONNECT_TIMEOUT_S = 10
 # Dask always opens an HTTP port. Ours are on loopback and have no routes.
@@ -45,7 +45,7 @@ def existing_cluster(address: str) -> Iterator[Client]:
     except ValueError as error:
         raise UsageError(f"{address!r} is not a Dask address such as tcp://HOST:8786: {error}") from None
     except (OSError, TypeError, RuntimeError) as error:
-        raise JobError(f"cannot connect to the Dask scheduler at {address}: {error}") from None
+        raise UnavailableError(f"cannot connect to the Dask scheduler at {address}: {error}") from None
     try:
         yield client
     finally:
@@ -58,7 +58,7 @@ def embedded_cluster() -> Iterator[Client]:
     """Starts a cluster inside this process, with one slot for each CPU. It has no port that accepts tasks."""
     inproc.global_manager._ip = "127.0.0.1"  # Otherwise Dask looks up the route to a public address.
     with (dask.config.set(SETTINGS), tempfile.TemporaryDirectory(prefix="sandstore-dask-") as directory,
-          LocalCluster(n_workers=1, threads_per_worker=os.cpu_count(), processes=False, protocol="inproc://",
+          LocalCluster(n_workers=1, threads_per_worker=CPU_COUNT, processes=False, protocol="inproc://",
                        name="local", local_directory=directory, silence_logs=logging.CRITICAL,
                        dashboard_address=None, scheduler_kwargs={"dashboard_address": HTTP_ADDRESS, "dashboard": False},
                        worker_dashboard_address=HTTP_ADDRESS) as cluster,

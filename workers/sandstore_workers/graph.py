@@ -16,14 +16,14 @@ from .output import Output, part_name
 from .storage import S3Url, Storage
 
 
-def _map_request(storage: Storage, manifest: Manifest, splits: list[Split], ca_pem: str) -> str:
+def _map_request(storage: Storage, manifest: Manifest, splits: list[Split]) -> str:
     described = []
     for split in splits:
         url = S3Url(manifest.bucket, split.source.key)
         described.append({"name": str(url), "url": storage.presign("get_object", url), "etag": split.source.etag,
                           "size": split.source.size, "start": split.start, "end": split.end})
     return json.dumps({"map": manifest.map, "reduce": manifest.reduce, "combine": manifest.combine,
-                       "reducers": manifest.reducers, "encoding": manifest.encoding, "ca_pem": ca_pem,
+                       "reducers": manifest.reducers, "encoding": manifest.encoding,
                        "replace_invalid": manifest.replace_invalid, "splits": described})
 
 
@@ -37,9 +37,8 @@ class TaskGraph:
         self.parts: dict[str, dict[str, Any]] = {}  # The files that are uploaded so far.
         token = secrets.token_hex(8)  # Dask would reuse the results of an earlier attempt that had the same keys.
         launch = make_launcher()
-        ca_pem = storage.ca_pem()
-        archive = client.submit(bytes, task_archive(manifest.files), key=f"code-{token}")
-        requests = [_map_request(storage, manifest, splits, ca_pem)
+        archive = client.submit(bytes, task_archive(manifest.files, storage.ca_pem()), key=f"code-{token}")
+        requests = [_map_request(storage, manifest, splits)
                     for splits in plan_tasks(manifest.objects, manifest.split_bytes)]
         numbers = range(len(requests))
         self._maps = client.map(launch, requests, [archive] * len(requests), key=[f"map-{token}-{n}" for n in numbers])
@@ -49,7 +48,7 @@ class TaskGraph:
                 runs = client.map(operator.itemgetter(index), self._maps,
                                   key=[f"shuffle-{token}-{index}-{n}" for n in numbers])
                 request = json.dumps({"reduce": manifest.reduce, "name": str(output.prefix.child(name)),
-                                      "url": output.upload_url(name, uploads[name]), "ca_pem": ca_pem})
+                                      "url": output.upload_url(name, uploads[name])})
                 self._reduces[name] = client.submit(launch, request, archive, *runs, key=f"reduce-{token}-{index}")
 
     @property

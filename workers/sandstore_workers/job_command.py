@@ -4,6 +4,7 @@ AWS_ENDPOINT_URL and the AWS keys name the object store, and ORCHESTRATOR_ADDR S
 `sandstore demo --env-file FILE` writes all of them.
 """
 import argparse
+import io
 import logging
 import sys
 from pathlib import Path
@@ -75,6 +76,8 @@ def _parse(argv: list[str] | None) -> argparse.Namespace:
 
 def main(argv: list[str] | None = None) -> int:
     options = _parse(argv)
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")  # The locale may lack characters of a key.
     logging.basicConfig(format="sandstore-job: %(message)s")
     try:
         from .job_actions import ACTIONS  # Slow to import, and not needed for --help.

@@ -1,4 +1,5 @@
 """A job's progress on standard error."""
+import shutil
 import sys
 
 from tqdm import tqdm
@@ -17,8 +18,10 @@ class ProgressBar:
 
     def __init__(self, record: JobRecord) -> None:
         self._total = record.maps_total + record.reduces_total
+        # Some pseudo-terminals report a size of zero, at which tqdm would draw nothing.
+        columns, rows = shutil.get_terminal_size()
         self._bar = tqdm(total=self._total, bar_format="{percentage:3.0f}%|{bar:20}| {elapsed} {desc}",
-                         desc=summary(record), disable=None)
+                         desc=summary(record), disable=None, ncols=columns - 1, nrows=rows)
         self._printed: object = None
 
     def show(self, record: JobRecord) -> None:

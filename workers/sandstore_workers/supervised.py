@@ -2,6 +2,7 @@
 
 The worker writes each new deadline, in time.monotonic() seconds, to the child's standard input. The child kills its own
 process group when the deadline passes or the pipe closes. So it stops in time even if the worker hangs or is killed.
+The child confirms each deadline in a file, from which the worker learns that the child hangs.
 """
 import contextlib
 import json
@@ -15,7 +16,14 @@ import tempfile
 import threading
 import time
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
+
+
+def _confirm(directory: str, deadline: float) -> None:
+    with contextlib.suppress(OSError):
+        Path(directory, "deadline.new").write_text(str(deadline))
+        Path(directory, "deadline.new").replace(Path(directory, "deadline"))
 
 
 class Child:
@@ -24,6 +32,7 @@ class Child:
     def __init__(self, module: str, arguments: Mapping[str, Any], deadline: float) -> None:
         self.arguments = arguments
         self._directory = tempfile.mkdtemp(prefix="sandstore-worker-")
+        _confirm(self._directory, deadline)
         reader, self._pipe = os.pipe()
         os.set_blocking(self._pipe, False)
         self._process = subprocess.Popen(
@@ -38,6 +47,10 @@ class Child:
 
     @property
     def running(self) -> bool:
+        """False if the child has ended, or has let its last confirmed deadline pass."""
+        with contextlib.suppress(OSError):
+            if float(Path(self._directory, "deadline").read_text()) < time.monotonic():
+                return False
         # The process stays unreaped until stop(), so that its group ID cannot be reused before.
         return os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None
 
@@ -52,6 +65,7 @@ class Child:
 def _watch_deadline(directory: str) -> None:
     timeout_s = None
     while select.select([0], [], [], timeout_s)[0] and (lines := os.read(0, 1 << 20).split()):
+        _confirm(directory, float(lines[-1]))
         timeout_s = max(0.0, float(lines[-1]) - time.monotonic())
     shutil.rmtree(directory, ignore_errors=True)
     os.killpg(os.getpid(), signal.SIGKILL)

@@ -103,13 +103,13 @@ def test_scheduler_host_is_lost(scenario, gate, fault):
         scenario.check_output()
 
 
-def test_scheduler_process_and_task_process_are_killed(scenario):
+def test_task_process_is_killed_and_scheduler_process_hangs(scenario):
     scenario.start("MAP-GATE")
     scenario.task.kill()
     host = scenario.host()
     host.await_log("signal 9.*retrying")
     [scheduler] = [child for child in host.family()[0].children() if '"lease"' in child.cmdline()[-1]]
-    scheduler.kill()
+    scheduler.suspend()
     scenario.await_takeover()
     scenario.finish()
 

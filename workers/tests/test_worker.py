@@ -51,15 +51,17 @@ def test_worker_without_a_gateway_is_unhealthy(tmp_path, started):
 
 
 def test_child_kills_itself_at_the_deadline(tmp_path, monkeypatch, pytestconfig):
-    (tmp_path / "sleeper.py").write_text("import threading\nfrom sandstore_workers.supervised import enter_child\n"
-                                         "open(enter_child()['started'], 'w').close()\nthreading.Event().wait()")
+    (tmp_path / "sleeper.py").write_text("import os, signal\nfrom sandstore_workers.supervised import enter_child\n"
+                                         "os.symlink(str(os.getpid()), enter_child()['started'])\nsignal.pause()")
     monkeypatch.setenv("PYTHONPATH", f"{tmp_path}:{pytestconfig.rootpath}")
     child = Child("sleeper", {"started": str(tmp_path / "started")}, time.monotonic() + 3600)
     try:
-        wait_until("the child's start", (tmp_path / "started").exists)
+        wait_until("the child's start", (tmp_path / "started").is_symlink)
         assert child.running
+        process = psutil.Process(int((tmp_path / "started").readlink().name))
         child.extend(time.monotonic() + 0.1)
-        wait_until("the child's end", lambda: not child.running)
+        await_exit(process)
+        assert not child.running
     finally:
         child.stop()
 

@@ -24,11 +24,10 @@ from .user_code import failure, load
 PART_BYTES_MAX = 5 << 30  # S3's limit for one upload.
 
 
-def _map(request: dict[str, Any]) -> list[list[bytes]]:
+def _map(request: dict[str, Any], transfers: Transfers) -> list[list[bytes]]:
     load(request["reduce"])  # A misspelled name should fail the job now, and not after all map tasks.
     combine = load(request["combine"]) if request["combine"] else None
     mapper = Mapper(load(request["map"]), combine, request["reducers"])
-    transfers = Transfers(request["ca_pem"])
     for split in request["splits"]:
         read = functools.partial(transfers.download, split["name"], split["url"], split["etag"])
         lines = read_lines(split["name"], read, split["size"], split["start"], split["end"], request["encoding"],
@@ -37,17 +36,17 @@ def _map(request: dict[str, Any]) -> list[list[bytes]]:
     return mapper.finish()
 
 
-def _reduce(request: dict[str, Any], runs_by_map: list[list[bytes]], directory: Path) -> dict[str, Any]:
+def _reduce(request: dict[str, Any], transfers: Transfers, runs_by_map: list[list[bytes]]) -> dict[str, Any]:
     digest = hashlib.sha256()
     size = lines = 0
-    with tempfile.TemporaryFile(dir=directory) as file:
+    with tempfile.TemporaryFile() as file:
         for line in reduce_runs(load(request["reduce"]), itertools.chain.from_iterable(runs_by_map)):
             size += file.write(line)
             lines += 1
             digest.update(line)
             if size > PART_BYTES_MAX:
                 raise TaskError(f"{request['name']} would be larger than 5 GiB; raise --reducers")
-        etag = Transfers(request["ca_pem"]).upload(request["name"], request["url"], file)
+        etag = transfers.upload(request["name"], request["url"], file)
     return {"etag": etag, "size": size, "lines": lines, "sha256": digest.hexdigest()}
 
 
@@ -63,11 +62,12 @@ def main() -> None:
     with (directory / "request").open("rb") as file:
         text, runs_by_map = pickle.load(file)
     request = json.loads(text)
+    transfers = Transfers((directory / "ca.pem").read_text())
     os.chdir(directory / "code")
     sys.path.insert(0, os.getcwd())
     response: tuple[str, object]
     try:
-        response = "done", _map(request) if "splits" in request else _reduce(request, runs_by_map, directory)
+        response = "done", _map(request, transfers) if "splits" in request else _reduce(request, transfers, runs_by_map)
     except TransientError as error:
         response = "retry", str(error)
     except TaskError as error:
