@@ -15,8 +15,9 @@ botocore.session.create_loader = functools.cache(botocore.session.create_loader)
 
 
 @pytest.fixture(autouse=True)
-def isolated_environment(monkeypatch):
-    """Hides the caller's clusters and credentials from every test."""
+def isolated_environment(monkeypatch, tmp_path):
+    """Hides the caller's clusters, credentials and files from every test."""
+    monkeypatch.chdir(tmp_path)
     for name in list(os.environ):
         if name.startswith(("AWS_", "ORCHESTRATOR_", "WORKER_", "MINIO_", "DASK_", "SANDSTORE_TLS_")):
             monkeypatch.delenv(name)

@@ -8,14 +8,13 @@ from sandstore_workers.errors import UsageError
 
 
 @pytest.fixture(autouse=True)
-def project(tmp_path, monkeypatch):
+def project(tmp_path):
     files = {"job.py": b"import helper, json, absent\n", "helper.py": b"def f():\n    from lib import deep\n",
              "lib/__init__.py": b"", "lib/deep.py": b"import job\n", "secret.py": b"", "other/job.py": b"x = 1\n",
              "windows.py": b"\xef\xbb\xbfx = 1\r\n", "broken.py": b"def f(:\n", "data/words.txt": b"a"}
     for name, content in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_bytes(content)
-    monkeypatch.chdir(tmp_path)
 
 
 @pytest.mark.parametrize("entry_point", ["job:f", "job.py:f", "./job.py:f", "lib.deep:f"])

@@ -63,8 +63,7 @@ def test_usage_error(cli, flags, message):
     assert message in cli("submit", "--input=s3://b/in", "--output=s3://b/out", *WORD_COUNT, *flags, status=2).err
 
 
-def test_failed_job_shows_the_traceback_and_leaves_nothing(bucket, cli, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
+def test_failed_job_shows_the_traceback_and_leaves_nothing(bucket, cli, tmp_path):
     bucket.put({"in/a": b"a b c d e f stop"})
     (tmp_path / "stop.txt").write_text("stop")
     (tmp_path / "helper.py").write_text("STOP = open('stop.txt').read()\n")
@@ -111,6 +110,15 @@ def test_ctrl_c_stops_the_tasks_and_frees_the_output(bucket, cli, tmp_path, star
     assert submitter.wait() == 130
     assert "cancelled" in submitter.log() and "Traceback" not in submitter.log()
     await_exit(task)
+    assert bucket.read("out/") == {}
+
+
+@pytest.mark.slow
+def test_unreachable_scheduler_claims_nothing(bucket, cli):
+    bucket.put({"in/a": b"a"})
+    job = [*bucket.job(), *WORD_COUNT]
+    assert "cannot connect" in cli(*job, f"--scheduler=127.0.0.1:{free_port()}", status=1).err
+    assert "not a Dask address" in cli(*job, "--scheduler=http://127.0.0.1:1", status=2).err
     assert bucket.read("out/") == {}
 
 

@@ -43,6 +43,7 @@ def test_worker_runs_jobs_and_its_scheduler_ends_with_its_lease(bucket, cli, tmp
     assert "cancelled" in cli("wait", cancelled, status=1).err
 
 
+@pytest.mark.slow
 def test_worker_without_a_gateway_is_unhealthy(tmp_path, started):
     worker = started(Worker(tmp_path, "one", ORCHESTRATOR_ADDR=f"127.0.0.1:{free_port()}"))
     worker.await_log("connection refused")
