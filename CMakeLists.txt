@@ -53,12 +53,13 @@ sandstore_library(actors/state USES actors/chunk ALONE known)
 sandstore_library(actors/fs USES actors/state)
 sandstore_library(actors/table USES actors/state)
 sandstore_library(actors/objects USES actors/table)
+sandstore_library(actors/keyspace USES actors/table)
 sandstore_library(actors/placement USES actors/fs)
 sandstore_library(actors/stripe USES actors/fs ALONE erasure_code)
 sandstore_library(actors/mount USES actors/objects)
-sandstore_library(actors/range USES actors/objects)
+sandstore_library(actors/range USES actors/keyspace actors/objects)
 sandstore_library(actors/root USES actors/fs actors/objects)
-sandstore_library(actors/frontend USES actors/placement actors/root)
+sandstore_library(actors/frontend USES actors/keyspace actors/placement actors/root)
 sandstore_library(actors/groups USES actors/frontend actors/range)
 
 sandstore_library(client USES net actors/fs actors/objects ALONE no_tls)
@@ -86,6 +87,8 @@ sandstore_library(services/access USES actors/root services/crypto services/poli
 sandstore_library(services/s3/protocol USES net/http_stream services/crypto services/objects LINK PkgConfig::PUGIXML
                   NEEDS openssl)
 sandstore_library(services/s3 USES services/access services/s3/protocol NEEDS openssl)
+sandstore_library(services/etcd UNIT_FILES 7 USES actors/keyspace net/http_stream services/access services/objects
+                  NEEDS openssl)
 sandstore_library(services/api COLD USES services/s3 NEEDS openssl)
 
 sandstore_library(apps/terminal COLD USES services/status)
@@ -104,7 +107,7 @@ sandstore_library(apps/cluster COLD USES apps/backup apps/node actors/etcd ALONE
 sandstore_library(apps/mount COLD USES apps/common actors/mount net/fuse NEEDS fuse)
 sandstore_library(apps/access COLD USES apps/common services/access NEEDS openssl)
 sandstore_library(apps/s3 COLD USES apps/common services/s3/protocol NEEDS openssl)
-sandstore_library(apps/gateways COLD USES apps/common services/api NEEDS openssl)
+sandstore_library(apps/gateways COLD USES apps/common services/api services/etcd NEEDS openssl)
 sandstore_library(apps/sandstore COLD USES apps/cluster apps/fs apps/smoke)
 
 # The web console is embedded in the program.

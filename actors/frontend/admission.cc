@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/keyspace/request_check.h"
 #include "actors/objects/object_keys.h"
 #include "runtime/text.h"
 
@@ -61,6 +62,11 @@ Effect effect_of(const pb::ChangeRows& rows, bool from_node) {
     return only_removes || (from_node && replaces_one_row(rows)) ? Effect::kFrees : Effect::kGrows;
 }
 
+// The history that deletes add is trimmed to the leader's limit. A refused keepalive would delete the lease's keys.
+Effect effect_of(const pb::ChangeKeyspace& change) {
+    return change.has_grant() || keyspace::contents_of(change.txn()).puts ? Effect::kGrows : Effect::kFrees;
+}
+
 Effect effect_of(const pb::Mutation& mutation, bool from_node) {
     switch (mutation.operation_case()) {
         case pb::Mutation::kOpenSession:
@@ -90,6 +96,8 @@ Effect effect_of(const pb::Mutation& mutation, bool from_node) {
             return Effect::kKeepsSize;
         case pb::Mutation::kChangeObject:
             return effect_of(mutation.change_object());
+        case pb::Mutation::kChangeKeyspace:
+            return effect_of(mutation.change_keyspace());
         case pb::Mutation::kChangeRows:
             return effect_of(mutation.change_rows(), from_node);
         case pb::Mutation::kLeaseRows:  // A refused renewal would delete the lease's rows.
@@ -161,7 +169,7 @@ Admission::Claim Admission::add_limits(uint32_t feature_level, pb::Command* comm
     Claim claim;
     if (feature_level < kAdmissionLevel) return claim;
     const pb::Mutation& mutation = command->mutation();
-    if (mutation.has_change_rows() || mutation.has_lease_rows()) {
+    if (mutation.has_change_rows() || mutation.has_lease_rows() || mutation.has_change_keyspace()) {
         command->set_history_bytes_max(limits_.history_bytes_max());
     }
     if ((mutation.has_copy_tree() || mutation.has_snapshot_directory()) && limits_.memory().limit_bytes() != 0) {

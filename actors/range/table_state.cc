@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/keyspace/keyspace.h"
 #include "actors/objects/object_rows.h"
 #include "actors/range/table_snapshot.h"
 #include "actors/state/state_hasher.h"
@@ -19,18 +20,41 @@ void TableState::begin_entry(uint64_t index) {
     index_ = index;
     touched_before_ = rows_.rows_touched();
     changed_key_.clear();
+    is_command_ = false;
 }
 
 void TableState::end_entry() {
+    if (!is_command_ && keyspace::is_open(rows_)) keyspace::note_election(&rows_, index_);
     work_ += rows_.rows_touched() - touched_before_;
+}
+
+void TableState::begin_life(uint64_t life) {
+    const bool is_recovered = life > rows_.merging().life;
+    rows_.begin_life(life, index_);
+    if (is_recovered && keyspace::is_open(rows_)) keyspace::skip_lost_revisions(&rows_, index_);
 }
 
 // Only leases end so; what changes rows in the same entry comes after them.
 void TableState::pass_time() {
     rows_.end_leases(rows_.version_at(index_), clock_us_, kLeasesEndedPerCommand);
+    is_command_ = true;
+    if (keyspace::is_open(rows_)) keyspace::expire_leases(&rows_, index_, clock_us_);
+}
+
+void TableState::keep_house() {
+    if (keyspace::is_open(rows_)) keyspace::compact_history(&rows_, index_);
+}
+
+uint64_t TableState::work_due_us() const {
+    return keyspace::is_open(rows_) ? keyspace::work_due_us(rows_) : rows_.lease_due_us();
 }
 
 Outcome TableState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (mutation.has_change_keyspace()) {
+        work_ += keyspace::change(mutation.change_keyspace(), when, &rows_, result->mutable_keyspace());
+        return {};
+    }
+    if (keyspace::is_open(rows_)) return {pb::STATUS_EINVAL, "this table is written only through the etcd gateway"};
     if (when.history_bytes_max != 0) rows_.trim_history(when.history_bytes_max);
     if (mutation.has_change_object()) {
         const Outcome outcome = change_object(mutation.change_object(), when, &rows_, result->mutable_object());
@@ -59,6 +83,9 @@ uint64_t TableState::answer(const pb::Query& query, pb::QueryResult* result) con
     uint64_t work = kWorkOfCommand;
     if (query.has_read_objects()) {
         outcome = read_objects(query.read_objects(), rows_, result->mutable_objects(), &work);
+    } else if (query.has_read_keyspace()) {
+        work += keyspace::read(query.read_keyspace(), rows_, clock_us_, result->mutable_keyspace());
+        result->mutable_keyspace()->set_applied_index(applied_index_);
     } else if (query.has_read_rows()) {
         outcome = rows_.read(query.read_rows(), result);
         if (query.read_rows().rehash()) work += RowTable::kRehashRowsMax;
@@ -79,6 +106,7 @@ uint64_t TableState::answer(const pb::Query& query, pb::QueryResult* result) con
 }
 
 bool TableState::has_news(const pb::Query& query) const {
+    if (query.has_read_keyspace()) return keyspace::can_answer(query.read_keyspace(), rows_);
     const pb::WatchRows& watch = query.watch_rows();
     const bool waits = watch.after_version() != 0 && watch.after_version() == rows_.version_at(applied_index_);
     return !waits || !rows_.has(watch.range());
@@ -156,7 +184,7 @@ void TableState::fill_shape(pb::GroupShape* shape) const {
     }
     const bool is_large =
         (rows_max_ != 0 && rows_.rows().size() > rows_max_) || (bytes_max_ != 0 && rows_.row_bytes() > bytes_max_);
-    if (is_large && rows_.rows().size() > 1)
+    if (is_large && rows_.rows().size() > 1 && !keyspace::is_open(rows_))
         shape->set_middle(std::string(rows_.rows().nth(rows_.rows().size() / 2).key().view()));
 }
 

@@ -29,7 +29,7 @@ class TableState final : public SessionedState {
 
     uint64_t answer(const pb::Query& query, pb::QueryResult* result) const override;
     // When the next lease is over.
-    uint64_t work_due_us() const override { return rows_.lease_due_us(); }
+    uint64_t work_due_us() const override;
     std::unique_ptr<StateWriter> freeze() const override;
     std::unique_ptr<StateRestorer> restorer(const pb::StartStateMachine& settings) const override;
     void configure(const pb::StartStateMachine& settings) override;
@@ -51,10 +51,10 @@ class TableState final : public SessionedState {
 
     void begin_entry(uint64_t index) override;
     void end_entry() override;
-    void begin_life(uint64_t life) override { rows_.begin_life(life, index_); }
+    void begin_life(uint64_t life) override;
     uint64_t session_number(uint64_t index) const override { return rows_.version_at(index); }
     void pass_time() override;
-    void keep_house() override {}
+    void keep_house() override;
     Outcome check(const pb::Mutation& mutation) const override;
     Outcome perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
     bool perform_for_cluster(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
@@ -74,6 +74,7 @@ class TableState final : public SessionedState {
     // The entry under way. Not part of the state.
     uint64_t index_ = 0;
     uint64_t touched_before_ = 0;
+    bool is_command_ = false;
     std::string changed_key_;
 };
 

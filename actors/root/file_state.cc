@@ -180,6 +180,7 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
             return groups_.recover(mutation.recover_group(), when.index, result);
         case pb::Mutation::kOpenSession:
         case pb::Mutation::kCloseSession:
+        case pb::Mutation::kChangeKeyspace:
         case pb::Mutation::kChangeObject:
         case pb::Mutation::kChangeRows:
         case pb::Mutation::kLeaseRows:
@@ -248,6 +249,7 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
             case pb::Query::kReadIdentities:
                 read_identities(query.read_identities(), result->mutable_identities());
                 break;
+            case pb::Query::kReadKeyspace:
             case pb::Query::kReadObjects:
             case pb::Query::kReadRows:  // Of another group.
             case pb::Query::kWatchRows:

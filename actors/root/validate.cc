@@ -6,6 +6,7 @@
 #include "actors/fs/file_coding.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/path.h"
+#include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/object_keys.h"
 #include "actors/root/group_table.h"
 #include "runtime/names.h"
@@ -302,6 +303,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kDivideRows:
         case pb::Mutation::kCloseRows:
         case pb::Mutation::kTakeRows:
+        case pb::Mutation::kChangeKeyspace:
         case pb::Mutation::kChangeObject:
         case pb::Mutation::kChangeRows:
         case pb::Mutation::kLeaseRows:
@@ -313,6 +315,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
+    if (mutation.has_change_keyspace() || mutation.make_table().name() == keyspace::kTable) return keyspace::kLevel;
     if (mutation.fenced() || mutation.keep_files().renew()) return kFencingLevel;
     if (mutation.recover_group().has_adopt()) return GroupTable::kAdoptionLevel;
     if (mutation.has_change_object() || is_object_table(mutation.make_table().name())) return kObjectsLevel;
@@ -430,6 +433,7 @@ Outcome check_query(const pb::Query& query) {
         case pb::Query::kListGroups:
         case pb::Query::kReadIdentities:
             return {};
+        case pb::Query::kReadKeyspace:
         case pb::Query::kReadObjects:
         case pb::Query::kReadRows:
         case pb::Query::kWatchRows:

@@ -51,6 +51,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     line.set_id(self_id());
     if (const auto member = members_.find(self_id()); member != members_.end()) line = line_of(member->second);
     line.set_http_address(config_.http_address());
+    line.set_etcd_api_url(config_.etcd_api_url());
     line.set_version(config_.version());
     line.set_commit(config_.commit());
     line.set_profile(config_.profile());

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "actors/table/restore_mark.h"
 #include "client/client.h"
 #include "client/table.h"
 #include "messages/backup.pb.h"
@@ -19,9 +20,6 @@
 namespace sandstore {
 
 class StateDecoder;
-
-// A table is being restored as long as it has this row, whose value is the backup's id. Backups have it not.
-inline constexpr std::string_view kRestoreMark{"\0sandstore-restore", 18};
 
 inline constexpr size_t kTablePieceBytes = size_t{4} << 20;  // Of keys and values; one row may go beyond.
 

@@ -1,0 +1,27 @@
+// The checks of etcd requests that do not depend on the stored keys. The gateway runs them before it spends a commit,
+// and the state machine runs them again.
+#pragma once
+
+#include "messages/keyspace.pb.h"
+
+namespace sandstore::keyspace {
+
+// Return NONE for a valid request. Of several faults, they report the one that etcd reports.
+pb::KeyspaceResult::Refusal check_request(const pb::Etcd::RangeRequest& request);
+pb::KeyspaceResult::Refusal check_request(const pb::Etcd::TxnRequest& request);
+
+// What the branches of a transaction contain, at any depth.
+struct TxnContents {
+    int operations = 0;  // Including comparisons.
+    bool compares = false;
+    bool ranges = false;
+    bool puts = false;
+    bool deletes = false;
+    bool returns_previous = false;  // A put or delete asks for prev_kv.
+    bool is_serializable = true;    // Every range allows a stale read.
+
+    bool writes() const { return puts || deletes; }
+};
+TxnContents contents_of(const pb::Etcd::TxnRequest& request);
+
+}  // namespace sandstore::keyspace
