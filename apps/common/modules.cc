@@ -62,6 +62,9 @@ constexpr Belonging kFlags[] = {
     {"s3_day", "TLS", "on"},
     {"s3_advertise", "TLS", "on"},
     {"s3_cache", "TLS", "on"},
+    {"etcd_api_listen", "TLS", "on"},
+    {"etcd_api_advertise", "TLS", "on"},
+    {"etcd_api_progress_interval", "TLS", "on"},
     {"trace_file", "TRACE", "on"},
     {"trace_content", "TRACE", "on"},
 };

@@ -72,6 +72,7 @@ struct Module {
     std::function<NodeGates(EventRuntime&, const NodeOptions&)> gates = {};
     std::function<std::shared_ptr<void>(const NodeDoors&)> open_doors = {};  // As apps/gateways/node_s3.h says,
     std::vector<std::string_view> s3_flags = {};                             // by these flags of `sandstore node`.
+    std::vector<std::string_view> etcd_api_flags = {};                       // Likewise, for the etcd gateway.
     void (*add_bucket_view)(EventRuntime& runtime, uint64_t timeout_us) = nullptr;
     // Makes cluster.key, and certificates for these nodes and a client of this name, in a directory, and this program
     // use them. Empty, or a sentence.

@@ -21,6 +21,8 @@ struct NodeOptions {
     std::string new_cluster_id;                  // For a new cluster that has no other name. Empty: derive one.
     std::string listen;                          // Peers and clients.
     std::string http_listen;                     // Health, metrics, status.
+    std::string etcd_api_listen;                 // The etcd gateway. Empty: off.
+    std::string etcd_api_address;                // What it advertises: host:port, or :port for the node's own host.
     std::string data_directory;                  // Made when missing.
     std::vector<std::string> chunk_directories;  // One for each disk. Empty: chunks stand in the data directory.
     std::string trace_file;                      // Empty: none.

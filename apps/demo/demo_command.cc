@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <deque>
@@ -36,6 +37,9 @@ DEFINE_uint32(port, 8081, "port of the first node; the other nodes use the follo
 DEFINE_uint32(http_port, 9401, "HTTP port of the first node; the other nodes use the following ports");
 DEFINE_uint32(s3_port, 9001,
               "S3 port of the first node; the other nodes use the following ports; if not set, busy ports are skipped");
+DEFINE_uint32(
+    etcd_api_port, 2479,
+    "etcd gateway port of the first node; the others use the following ports; if not set, busy ports are skipped");
 DEFINE_string(dir, "", "directory that keeps the data between runs; empty: a temporary directory");
 DEFINE_bool(
     secure, false,
@@ -61,6 +65,7 @@ constexpr const char* kColours[] = {"\033[36m", "\033[33m", "\033[35m", "\033[32
 const FlagRule kNodesRule("nodes", number_between(1, 9));
 const FlagRule kPortRule("port", number_between(1, 65'535 - 9));
 const FlagRule kS3PortRule("s3_port", number_between(1, 65'535 - 9));
+const FlagRule kEtcdApiPortRule("etcd_api_port", number_between(1, 65'535 - 9));
 const FlagRule kHttpPortRule("http_port", number_between(1, 65'535 - 9));
 
 const CommandSpec& spec() {
@@ -68,7 +73,7 @@ const CommandSpec& spec() {
         .name = "demo",
         .summary = "Run a temporary cluster on this machine until Ctrl-C, then remove it.",
         .usage = "sandstore demo [flags]",
-        .groups = {{"Cluster", {"nodes", "port", "http_port", "s3_port", "secure", "env_file"}},
+        .groups = {{"Cluster", {"nodes", "port", "http_port", "s3_port", "etcd_api_port", "secure", "env_file"}},
                    {"Data", {"dir", "keep"}},
                    {"Logging", {"log_level"}}},
         .notes =
@@ -114,13 +119,17 @@ class Demo {
         uint32_t http_port;
         std::string colour;
         ChildProcess process;
-        uint32_t s3_port = 0;  // 0: this build has no S3.
+        uint32_t s3_port = 0;        // 0: this build has no S3.
+        uint32_t etcd_api_port = 0;  // Likewise, for the etcd gateway.
     };
 
     std::string check_ports() const;
     std::string prepare_s3();
     std::string s3_settings(const DemoUser& user) const;
     std::string about_s3() const;
+    std::string choose_etcd_api_ports();
+    std::string etcd_api_settings(const DemoUser* user) const;
+    std::string about_etcd_api() const;
     std::string make_directory();
     std::string make_secure();
     std::string settings_file() const;
@@ -185,6 +194,7 @@ int Demo::run() {
     if (const std::string problem = make_directory(); !problem.empty()) return fail(problem);
     if (const std::string problem = make_secure(); !problem.empty()) return fail(problem);
     if (const std::string problem = prepare_s3(); !problem.empty()) return fail(problem);
+    if (const std::string problem = choose_etcd_api_ports(); !problem.empty()) return fail(problem);
     if (const std::string problem = start_nodes(); !problem.empty()) return fail(problem);
     if (!wait_for_leader()) {
         for (const std::string& line : held_lines_) std::fprintf(stderr, "%s\n", line.c_str());
@@ -267,6 +277,48 @@ std::string Demo::about_s3() const {
            "  python3 -c \"import boto3; print(boto3.client('s3').list_objects_v2(Bucket='photos')['Contents'])\"\n";
 }
 
+std::string Demo::choose_etcd_api_ports() {
+    if (!tls_module().open_doors) return "";
+    const auto is_taken = [this](uint32_t port) {
+        const auto uses_it = [port](const NodeProcess& node) {
+            return port == node.port || port == node.http_port || port == node.s3_port;
+        };
+        return std::ranges::any_of(nodes_, uses_it) || !port_is_free(port);
+    };
+    uint32_t port = FLAGS_etcd_api_port;
+    for (NodeProcess& node : nodes_) {
+        while (flag_source("etcd_api_port") == "default" && is_taken(port)) ++port;
+        if (is_taken(port)) {
+            return str_cat("port ", port, " for the etcd gateway of ", node.id,
+                           " is in use; choose other ports with --etcd-api-port");
+        }
+        node.etcd_api_port = port++;
+    }
+    return "";
+}
+
+// `user` is null without --secure.
+std::string Demo::etcd_api_settings(const DemoUser* user) const {
+    if (nodes_[0].etcd_api_port == 0) return "";
+    std::string addresses;
+    for (const NodeProcess& node : nodes_) {
+        str_append(&addresses, addresses.empty() ? "" : ",", "127.0.0.1:", node.etcd_api_port);
+    }
+    const std::string text = str_cat("export ORCHESTRATOR_ADDR='", addresses, "'\n");
+    if (user == nullptr) return text;
+    return str_cat(text, "export ORCHESTRATOR_USER='", user->access_key, "'\nexport ORCHESTRATOR_PASSWORD='",
+                   user->secret, "'\n");
+}
+
+std::string Demo::about_etcd_api() const {
+    if (nodes_[0].etcd_api_port == 0) return "";
+    std::string text = "\netcd's JSON gateway, on port";
+    for (const NodeProcess& node : nodes_) str_append(&text, " ", node.etcd_api_port);
+    if (FLAGS_secure) return text + " (HTTPS; authenticate with an access key and its secret)\n";
+    return str_cat(text, ":\n  curl 127.0.0.1:", nodes_[0].etcd_api_port,
+                   R"(/v3/kv/put -d '{"key": "aGVsbG8=", "value": "d29ybGQ="}')", "\n");
+}
+
 std::string Demo::make_directory() {
     std::error_code error;
     if (!FLAGS_dir.empty()) {
@@ -342,6 +394,7 @@ std::string Demo::write_settings(const std::string& path, const DemoUser* user) 
                    user->access_key, "'\nexport SANDSTORE_SECRET_KEY='", user->secret, "'\n");
     }
     text += s3_settings(user != nullptr ? *user : s3_user_);
+    text += etcd_api_settings(user);
     const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     const int error = file < 0 ? errno : write_all(file, text);
     if (file >= 0) close(file);
@@ -369,6 +422,7 @@ std::string Demo::start_nodes() {
                                             str_cat("--peers=", peers()),
                                             str_cat("--log-level=", FLAGS_log_level)};
         if (node.s3_port != 0) command.push_back(str_cat("--s3-listen=127.0.0.1:", node.s3_port));
+        if (node.etcd_api_port != 0) command.push_back(str_cat("--etcd-api-listen=127.0.0.1:", node.etcd_api_port));
         for (std::string& flag : security_flags_of(node.id)) command.push_back(std::move(flag));
         const std::string problem = node.process.start(command);
         if (!problem.empty()) return str_cat("cannot start ", node.id, ": ", problem);
@@ -424,7 +478,7 @@ void Demo::print_block() const {
             str_append(&text, "  kill -9 ", node.process.pid(), "      # the leader; the others elect another\n");
         }
     }
-    str_append(&text, about_s3(), about_users(), "\nPress Ctrl-C to stop. Node logs:\n\n");
+    str_append(&text, about_s3(), about_etcd_api(), about_users(), "\nPress Ctrl-C to stop. Node logs:\n\n");
     std::fputs(text.c_str(), stdout);
     std::fflush(stdout);
 }

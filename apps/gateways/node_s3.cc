@@ -2,6 +2,7 @@
 
 #include <gflags/gflags.h>
 
+#include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
 #include "apps/terminal/units.h"
 #include "client/client_actor.h"
@@ -111,11 +112,13 @@ struct Doors {
             address = FLAGS_s3_advertise.empty() ? str_cat(":", listener.port()) : FLAGS_s3_advertise;
         }
         node.http.set_api(&api.emplace(store, gateway_options(node), address));
+        etcd_api = open_etcd_api(node, store.router());
     }
 
     s3::ObjectStore store;
     std::optional<S3Service> objects;
     std::optional<api::ClusterApi> api;
+    std::shared_ptr<void> etcd_api;
 };
 
 }  // namespace

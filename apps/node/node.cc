@@ -33,6 +33,7 @@
 #include "apps/node/debug_faults.h"
 #include "apps/node/encrypt_directory.h"
 #include "apps/node/memory_limit.h"
+#include "net/channel.h"
 #include "net/figures_sampler.h"
 #include "net/transport.h"
 #include "runtime/descriptors.h"
@@ -220,6 +221,10 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options) {
     pb::StartStatus status;
     status.set_node_id(options.node_id);
     status.set_http_address(options.http_listen);
+    if (!options.etcd_api_address.empty()) {
+        const bool needs_tls = program_security() && program_security()->use() == Security::Use::kRequired;
+        status.set_etcd_api_url(str_cat(needs_tls ? "https://" : "http://", options.etcd_api_address));
+    }
     status.set_version(version_number());
     status.set_commit(version_commit());
     status.set_profile(build_profile());

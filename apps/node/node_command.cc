@@ -129,6 +129,7 @@ const CommandSpec& spec() {
         .groups = {{"Node", {"node_id", "cluster_id", "data_dir", "listen", "http_listen"}},
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
                    {"S3", tls_module().s3_flags},
+                   {"etcd gateway", tls_module().etcd_api_flags},
                    group("Discovery", {&discovery_module()}, {"peers", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
                    group("Storage", {&chunk_store_module()},
@@ -186,9 +187,9 @@ std::string discovery_text(const NodeOptions& options) {
     return text;
 }
 
-bool is_reached_from_elsewhere() {
-    const std::string_view listen = FLAGS_listen;
-    return !listen.starts_with("127.") && !listen.starts_with("localhost:") && !listen.starts_with("[::1]:");
+bool is_reached_from_elsewhere(std::string_view listen) {
+    return !listen.empty() && !listen.starts_with("127.") && !listen.starts_with("localhost:") &&
+           !listen.starts_with("[::1]:");
 }
 
 // In the log, and for whoever looks at stderr only.
@@ -219,7 +220,8 @@ int node_command(int argc, char** argv) {
     NodeOptions options = node_options(std::move(peers));
     options.insecure = FLAGS_insecure;
     options.open_to_all =
-        options.identities != IdentityUse::kRequired && !FLAGS_insecure && is_reached_from_elsewhere();
+        options.identities != IdentityUse::kRequired && !FLAGS_insecure &&
+        (is_reached_from_elsewhere(options.listen) || is_reached_from_elsewhere(options.etcd_api_listen));
     options.http_hosts = split_servers(FLAGS_http_hosts);
     const std::vector<std::string> problems = node_problems(options);
     for (const std::string& problem : problems) usage_error(spec(), problem);

@@ -163,7 +163,8 @@ Task<> HttpExchange::answer(int code, std::string_view headers, uint64_t length,
         str_cat("HTTP/1.1 ", code, " ", http_reason(code), "\r\nDate: ", http_date(door_.net_.host.wall_us()), "\r\n",
                 headers, head().keep_alive ? "" : "Connection: close\r\n");
     const bool has_length = code != kNoContent && code != kNotModified;
-    if (has_length) str_append(&text, "Content-Length: ", length, "\r\n");
+    if (length == kChunked) text += "Transfer-Encoding: chunked\r\n";
+    if (has_length && length != kChunked) str_append(&text, "Content-Length: ", length, "\r\n");
     Payload bytes(std::move(text += "\r\n"));
     if (has_length && head().method != "HEAD") {
         unsent_ = length - first.size();

@@ -201,6 +201,15 @@ Pass Gatekeeper::admit_anonymous(const Guest& guest, const Need& need) {
     return pass;
 }
 
+pb::Status Gatekeeper::recheck(const Guest& guest, const Need& need) const {
+    if (is_stranger(guest)) return {};
+    std::string why;
+    const Account* account = account_of(guest, &why);
+    if (account == nullptr) return make_status(pb::STATUS_EPERM, why);
+    AuditEvent unused;
+    return check_rights(guest, *account, need, &unused);
+}
+
 void Gatekeeper::apply_limits(const Guest& guest, const Need& need, uint64_t bytes, Pass* pass) {
     Limiter::Admission admission =
         limiter_.admit(cache_.directory(), pass->event.user, guest.source, need.api(), bytes, dispatcher_.now_us());

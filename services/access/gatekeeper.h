@@ -86,6 +86,9 @@ class Gatekeeper {
     // Of a guest who has logged in. `known`: can_decide(), or what renew() said. Refusals are finished, too.
     Pass admit(const Guest& guest, const Need& need, uint64_t bytes, bool known);
     Pass admit_anonymous(const Guest& guest, const Need& need);  // The limits alone: all such are one user.
+    // The second check of a request that was admitted and then waited: for a body, a watch or another node. It counts
+    // towards no limit. recheck() requires can_decide(), and returns OK, EPERM or EACCES.
+    pb::Status recheck(const Guest& guest, const Need& need) const;
     void finish(Pass pass, const pb::Status& outcome, uint64_t answer_bytes = 0);
     void note(const Guest& guest, std::string_view operation, const pb::Status& outcome);  // Straight to the audit log.
 

@@ -1,0 +1,79 @@
+#include "apps/gateways/node_etcd_api.h"
+
+#include <gflags/gflags.h>
+
+#include <algorithm>
+#include <stdexcept>
+
+#include "apps/terminal/units.h"
+#include "runtime/event_runtime.h"
+#include "runtime/text.h"
+#include "services/etcd/gateway.h"
+
+DEFINE_string(etcd_api_listen, "", "listen address for etcd's v3 JSON gateway (not gRPC); empty: off");
+DEFINE_string(etcd_api_advertise, "",
+              "address of this node in the gateway's member list, as host:port or :port; empty: --etcd-api-listen");
+DEFINE_string(etcd_api_progress_interval, "10m", "time between progress notifications of an idle watch");
+
+namespace sandstore {
+namespace {
+
+const ValueRule kEtcdApiAddress{"host:port or :port",
+                                [](std::string_view text) { return text.empty() || listen_address().accepts(text); }};
+const FlagRule kEtcdApiListenRule("etcd_api_listen", kEtcdApiAddress);
+const FlagRule kEtcdApiAdvertiseRule("etcd_api_advertise", kEtcdApiAddress);
+const FlagRule kEtcdApiProgressRule("etcd_api_progress_interval", duration_between(100'000, 86'400'000'000));
+
+bool etcd_api_needs_tls() {
+    const std::shared_ptr<Security> security = program_security();
+    return security && security->use() == Security::Use::kRequired;
+}
+
+HttpDoor::Options etcd_api_door_options(const DescriptorPlan& descriptors) {
+    HttpDoor::Options options{.accepted_below = descriptors.accepted_below, .security = program_security()};
+    options.connections_max = std::clamp<size_t>(descriptors.connections / 2, 2, options.connections_max);
+    return options;
+}
+
+struct EtcdApiService {
+    EtcdApiService(const NodeDoors& node, s3::Router& router, const HttpDoor::Options& options)
+        : gateway(node.runtime.base(), router,
+                  {.keeper = node.keeper,
+                   .needs_tls = etcd_api_needs_tls(),
+                   .watch_streams_max = options.connections_max * 3 / 4,
+                   .progress_interval_us = parse_duration_us(FLAGS_etcd_api_progress_interval).value()}),
+          door(node.runtime.base(), node.runtime.dispatcher(), options,
+               std::bind_front(&etcd::Gateway::serve, &gateway)) {}
+
+    etcd::Gateway gateway;
+    HttpDoor door;
+};
+
+}  // namespace
+
+std::vector<std::string_view> etcd_api_flags() {
+    return {"etcd_api_listen", "etcd_api_advertise", "etcd_api_progress_interval"};
+}
+
+void read_etcd_api_flags(NodeOptions* options) {
+    options->etcd_api_listen = FLAGS_etcd_api_listen;
+    if (FLAGS_etcd_api_listen.empty()) return;
+    std::string address = FLAGS_etcd_api_advertise.empty() ? FLAGS_etcd_api_listen : FLAGS_etcd_api_advertise;
+    if (address.starts_with("0.0.0.0:") || address.starts_with("[::]:")) address.erase(0, address.rfind(':'));
+    options->etcd_api_address = std::move(address);
+}
+
+std::string problem_with_etcd_api_flags() {
+    if (!FLAGS_etcd_api_listen.empty() || FLAGS_etcd_api_advertise.empty()) return "";
+    return "--etcd-api-advertise needs --etcd-api-listen";
+}
+
+std::shared_ptr<void> open_etcd_api(const NodeDoors& node, s3::Router& router) {
+    if (FLAGS_etcd_api_listen.empty()) return nullptr;
+    const auto service = std::make_shared<EtcdApiService>(node, router, etcd_api_door_options(node.descriptors));
+    const std::string problem = service->door.listener().listen(FLAGS_etcd_api_listen);
+    if (problem.empty()) return service;
+    throw std::runtime_error(str_cat(problem, " (use --etcd-api-listen to choose another address)"));
+}
+
+}  // namespace sandstore

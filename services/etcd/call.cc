@@ -1,0 +1,128 @@
+#include "services/etcd/call.h"
+
+#include <algorithm>
+
+#include "runtime/text.h"
+
+namespace sandstore::etcd {
+namespace {
+
+constexpr size_t kBodyBytesMax = (size_t{2} << 20) + (size_t{256} << 10);  // 1.5 MiB in base64, and the JSON around it.
+constexpr size_t kPublicBodyBytesMax = 4096;
+constexpr size_t kBufferedBytesMax = size_t{256} << 20;  // Of all calls together.
+constexpr size_t kSmallCallBytes = 16 << 10;  // Always granted, so that keepalives pass when large calls use the rest.
+constexpr uint64_t kClientCheckAfterUs = 1'000'000;
+constexpr std::string_view kJsonHeaders = "Content-Type: application/json\r\nX-Content-Type-Options: nosniff\r\n";
+
+}  // namespace
+
+Call::Call(Shared& gateway, HttpExchange& connection, uint64_t number)
+    : shared(gateway),
+      exchange(connection),
+      number_(number),
+      since_us_(gateway.dispatcher.now_us()),
+      keeper_(gateway.options.keeper.get()),
+      guest_(connection.remote(), connection.is_secure()) {}
+
+Call::~Call() {
+    release(held_bytes_);
+    if (!pass_) return;
+    pass_->event.operation = str_cat("etcd:", operation);
+    pass_->event.request = str_cat("etcd-", number_);
+    keeper_->finish(std::move(*pass_), outcome_, uncharged_bytes_);
+}
+
+void Call::hold(size_t bytes) {
+    if (held_bytes_ + bytes > kSmallCallBytes && shared.buffered_bytes + bytes > kBufferedBytesMax) {
+        fail(Code::kResourceExhausted, kTooManyRequests,
+             str_cat("the gateway's buffers are full (limit ", kBufferedBytesMax, " bytes); try again"));
+    }
+    held_bytes_ += bytes;
+    shared.buffered_bytes += bytes;
+}
+
+void Call::release(size_t bytes) {
+    held_bytes_ -= bytes;
+    shared.buffered_bytes -= bytes;
+}
+
+Task<> Call::read_body() {
+    const size_t bytes_max = access_ == Access::kPublic ? kPublicBodyBytesMax : kBodyBytesMax;
+    while (std::max<uint64_t>(body_.size(), exchange.head().content_length.value_or(0)) <= bytes_max) {
+        const std::string piece = co_await exchange.read();
+        if (piece.empty()) {
+            // A connection that has proved nothing can still be closed to make room for another.
+            if (access_ != Access::kPublic) exchange.welcome();
+            co_return;
+        }
+        hold(piece.size());
+        body_ += piece;
+        uncharged_bytes_ += piece.size();
+    }
+    fail(Code::kInvalidArgument, kRequestTooLarge, str_cat("the request body may have at most ", bytes_max, " bytes"));
+}
+
+// A client that has given up may already have sent a newer write to another node, which a late retry would overwrite.
+// The first attempts are exempt, because some clients close their sending side right after the request.
+Task<> Call::guard_attempt() {
+    co_await reauthorize();
+    if (shared.dispatcher.now_us() > since_us_ + kClientCheckAfterUs) exchange.demand_client();
+}
+
+Task<pb::KeyspaceResult> Call::change(pb::ChangeKeyspace request) {
+    outcome_ = make_status(pb::STATUS_UNAVAILABLE, "the connection was closed before the write was acknowledged");
+    KeyspaceClient::Guard guard = std::bind_front(&Call::guard_attempt, this);
+    pb::KeyspaceResult result = co_await shared.keyspace.change(std::move(request), std::move(guard));
+    outcome_.Clear();
+    has_written_ = true;
+    co_return result;
+}
+
+Task<pb::KeyspaceResult> Call::read(pb::ReadKeyspace request, bool allow_stale) {
+    return shared.keyspace.read(std::move(request), allow_stale, std::bind_front(&Call::reauthorize, this));
+}
+
+Task<> Call::reply(std::string json, int status) {
+    const size_t bytes = json.size();
+    if (has_written_) {  // A committed write must be acknowledged, so its response is counted but never refused.
+        held_bytes_ += bytes;
+        shared.buffered_bytes += bytes;
+    } else {
+        hold(bytes);
+    }
+    http_status_ = status;
+    uncharged_bytes_ += bytes;
+    co_await exchange.answer(status, kJsonHeaders, bytes, Payload(std::move(json)));
+}
+
+Task<> Call::send(std::string json) {
+    const size_t bytes = json.size();
+    if (bytes == 0) co_return;
+    hold(bytes);
+    if (is_settled_) co_await charge_stream();
+    uncharged_bytes_ += bytes;
+    if (!exchange.is_answered()) co_await exchange.answer(kOk, kJsonHeaders, HttpExchange::kChunked, Payload());
+    co_await exchange.send_chunk(std::move(json));
+    release(bytes);
+}
+
+Task<> Call::end_stream() {
+    if (!exchange.is_answered()) return reply("");
+    return exchange.send_chunk("");
+}
+
+Task<> Call::refuse(Error error) {
+    outcome_ = error.outcome();
+    if (!exchange.is_answered()) {
+        http_status_ = error.http_status;
+        std::string headers(kJsonHeaders);
+        if (error.retry_after_ms != 0) str_append(&headers, "Retry-After: ", error.retry_after_ms / 1000 + 1, "\r\n");
+        const std::string json = error.json();
+        co_await exchange.answer(http_status_, headers, json.size(), Payload::copy_of(json));
+    } else if (is_message_stream) {
+        co_await exchange.send_chunk(error.stream_json());
+        co_await exchange.send_chunk("");
+    }
+}
+
+}  // namespace sandstore::etcd

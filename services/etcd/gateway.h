@@ -1,0 +1,58 @@
+// etcd's v3 JSON gateway on one node (docs/etcd-api.md). Every request takes the same steps, in serve():
+//
+//   origin and TLS -> route -> authenticate -> authorize and rate-limit -> read and parse the body -> the operation
+//
+// The gateway makes no decision about keys or leases: actors/keyspace does. It runs on the loop beside the actors,
+// because it sees secrets and an actor's messages may be recorded.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "net/http_stream/http_door.h"
+#include "services/access/gatekeeper.h"
+#include "services/etcd/keyspace_client.h"
+#include "services/etcd/member_list.h"
+#include "services/etcd/watch_hub.h"
+
+namespace sandstore::etcd {
+
+struct GatewayOptions {
+    std::shared_ptr<Gatekeeper> keeper;  // Null: the cluster has no authentication.
+    bool needs_tls = false;
+    size_t watch_streams_max = 2048;  // Less than the connections, so that watches leave room for other requests.
+    uint64_t progress_interval_us = 600'000'000;
+};
+
+// What the calls of one gateway share.
+struct Shared {
+    Shared(event_base* loop, s3::Router& router, GatewayOptions settings);
+
+    event_base* const base;
+    const GatewayOptions options;
+    Dispatcher& dispatcher;
+    KeyspaceClient keyspace;
+    WatchHub watches;
+    MemberList members;
+    Gauge& watch_streams_gauge;
+    size_t watch_streams = 0;
+    size_t buffered_bytes = 0;  // Of request bodies and of responses that are being sent.
+};
+
+// The HttpDoor that calls it must be destroyed first, and the router last.
+class Gateway {
+ public:
+    Gateway(event_base* base, s3::Router& router, GatewayOptions options) : shared_(base, router, std::move(options)) {}
+
+    Task<> serve(HttpExchange& exchange);
+
+ private:
+    Shared shared_;
+    uint64_t requests_ = 0;
+    std::map<std::pair<std::string_view, int>, Histogram*> durations_;  // By operation and HTTP status.
+};
+
+}  // namespace sandstore::etcd

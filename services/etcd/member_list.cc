@@ -1,0 +1,60 @@
+#include "services/etcd/member_list.h"
+
+#include <utility>
+
+#include "runtime/message_of.h"
+
+namespace sandstore::etcd {
+namespace {
+
+constexpr uint64_t kMembersFreshUs = 1'000'000;
+constexpr uint64_t kMemberTimeoutUs = 700'000;
+
+}  // namespace
+
+Task<MemberList::Urls> MemberList::urls() {
+    if (world_.dispatcher.now_us() >= fresh_until_us_) {
+        const Awaited<bool> refreshed;
+        waiting_.emplace_back(refreshed.callback());
+        if (!refresher_ || refresher_->is_done()) refresher_.emplace(refresh());
+        co_await refreshed;
+    }
+    co_return urls_;
+}
+
+Task<> MemberList::refresh() {
+    const std::string& self = world_.dispatcher.node_id();
+    std::map<std::string, std::string> members = world_.nodes;
+    members.try_emplace(self, "localhost:0");  // Until it knows the cluster's members.
+    std::erase_if(urls_, [&members](const auto& entry) { return !members.contains(entry.first); });
+    std::vector<Task<>> queries;
+    for (const auto& [node, address] : members) {
+        const bool is_down = node != self && world_.is_connected && !world_.is_connected(node);
+        if (!is_down || !urls_.contains(node)) queries.push_back(ask_member(node, address));
+    }
+    for (const Task<>& query : queries) co_await query;
+    fresh_until_us_ = world_.dispatcher.now_us() + kMembersFreshUs;
+    for (const auto& resume : std::exchange(waiting_, {})) resume(true);
+}
+
+Task<> MemberList::ask_member(std::string node, std::string address) {
+    pb::ClusterStatusRequest request;
+    request.set_local(true);
+    const Awaited<Message> answer;
+    world_.dispatcher.ask(Address(node, pb::ACTOR_STATUS), message_of(std::move(request)), kMemberTimeoutUs,
+                          answer.callback());
+    const Message reply = co_await answer;
+    if (reply->cluster_status().nodes().empty()) co_return;
+    std::string url = reply->cluster_status().nodes(0).etcd_api_url();
+    // A gateway that listens on all addresses is reached at the host by which its peers reach the node.
+    if (const size_t no_host = url.find("//:"); no_host != std::string::npos) {
+        url.insert(no_host + 2, address.substr(0, address.rfind(':')));
+    }
+    if (url.empty()) {
+        urls_.erase(node);
+    } else {
+        urls_[node] = std::move(url);
+    }
+}
+
+}  // namespace sandstore::etcd

@@ -1,0 +1,34 @@
+// The calls of etcd's API. Each takes a Call that is admitted and has its body, and sends the response or throws Error.
+#pragma once
+
+#include "runtime/task.h"
+
+namespace sandstore::etcd {
+
+class Call;
+
+// kv_operations.cc
+Task<> range(Call& call);
+Task<> put(Call& call);
+Task<> delete_range(Call& call);
+Task<> txn(Call& call);
+Task<> compact(Call& call);
+
+// lease_operations.cc
+Task<> lease_grant(Call& call);
+Task<> lease_revoke(Call& call);
+Task<> lease_keep_alive(Call& call);
+Task<> lease_time_to_live(Call& call);
+Task<> lease_list(Call& call);
+
+// watch_stream.cc
+Task<> watch(Call& call);
+
+// cluster_operations.cc
+Task<> version(Call& call);
+Task<> health(Call& call);
+Task<> status(Call& call);
+Task<> member_list(Call& call);
+Task<> authenticate(Call& call);
+
+}  // namespace sandstore::etcd
