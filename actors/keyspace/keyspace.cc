@@ -155,8 +155,9 @@ Refusal read_lease(const StoreView& store, const Etcd::LeaseRequest& request, ui
     const StoreView::Positions keys = store.keys_of_lease(request.id());
     if (!request.keys() || keys.size() == 0) return Result::NONE;
     for (auto row = store.rows().nth(keys.begin); usage->reads < keys.size(); row.next(), ++usage->reads) {
-        response->add_keys(std::string(row.key().view().substr(1 + sizeof(uint64_t))));
-        usage->response_bytes += row.key().view().size();
+        const std::string_view attachment = row.key();
+        response->add_keys(std::string(attachment.substr(std::min(attachment.size(), 1 + sizeof(uint64_t)))));
+        usage->response_bytes += attachment.size();
         if (const Refusal refusal = usage->refusal()) return refusal;
     }
     return Result::NONE;

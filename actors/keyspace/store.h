@@ -1,4 +1,4 @@
-// A multi-version key-value store with leases on top of a RowTable (layout.h). StoreView reads it, and Store changes it.
+// A multi-version key-value store with leases on top of a RowTable (layout.h). StoreView reads it; Store changes it.
 // Both are short-lived: one of them serves one query or one step of a log entry. The table must outlive them.
 #pragma once
 

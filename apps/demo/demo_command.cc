@@ -304,7 +304,7 @@ std::string Demo::etcd_api_settings(const DemoUser* user) const {
     for (const NodeProcess& node : nodes_) {
         str_append(&addresses, addresses.empty() ? "" : ",", "127.0.0.1:", node.etcd_api_port);
     }
-    const std::string text = str_cat("export ORCHESTRATOR_ADDR='", addresses, "'\n");
+    std::string text = str_cat("export ORCHESTRATOR_ADDR='", addresses, "'\n");
     if (user == nullptr) return text;
     return str_cat(text, "export ORCHESTRATOR_USER='", user->access_key, "'\nexport ORCHESTRATOR_PASSWORD='",
                    user->secret, "'\n");

@@ -70,7 +70,7 @@ std::string problem_with_etcd_api_flags() {
 
 std::shared_ptr<void> open_etcd_api(const NodeDoors& node, s3::Router& router) {
     if (FLAGS_etcd_api_listen.empty()) return nullptr;
-    const auto service = std::make_shared<EtcdApiService>(node, router, etcd_api_door_options(node.descriptors));
+    auto service = std::make_shared<EtcdApiService>(node, router, etcd_api_door_options(node.descriptors));
     const std::string problem = service->door.listener().listen(FLAGS_etcd_api_listen);
     if (problem.empty()) return service;
     throw std::runtime_error(str_cat(problem, " (use --etcd-api-listen to choose another address)"));

@@ -43,7 +43,7 @@ class HttpExchange {
     // HTTP has none. One that stays shorter ends the connection, so that the client knows.
     Task<> answer(int code, std::string_view headers, uint64_t length, Payload first);
     Task<> send(Payload more);
-    // A `length` for answer(), with an empty `first`: the body follows through send_chunk(), and an empty chunk ends it.
+    // A `length` for answer(), with an empty `first`: the body follows through send_chunk(). An empty chunk ends it.
     static constexpr uint64_t kChunked = UINT64_MAX;
     Task<> send_chunk(std::string bytes);
     void detect_dead_client() const;  // Turns on TCP keepalive, so that demand_client() notices a vanished client.

@@ -79,7 +79,10 @@ Task<pb::KeyspaceResult> Call::change(pb::ChangeKeyspace request) {
 }
 
 Task<pb::KeyspaceResult> Call::read(pb::ReadKeyspace request, bool allow_stale) {
-    return shared.keyspace.read(std::move(request), allow_stale, std::bind_front(&Call::reauthorize, this));
+    KeyspaceClient::Guard guard = std::bind_front(&Call::reauthorize, this);
+    pb::KeyspaceResult result = co_await shared.keyspace.read(std::move(request), allow_stale, std::move(guard));
+    co_await reauthorize();  // The read may have waited, and may show what was written after the key was removed.
+    co_return result;
 }
 
 Task<> Call::reply(std::string json, int status) {

@@ -43,8 +43,7 @@ std::string writes_of(const Etcd::TxnRequest& request, const Etcd::TxnResponse* 
     return writes == 0 ? "no write in the chosen branch" : text;
 }
 
-// Returns the response with the gateway's header.
-Task<Etcd::TxnResponse> run_txn(Call& call, Etcd::TxnRequest request) {
+Task<pb::KeyspaceResult> run_txn(Call& call, Etcd::TxnRequest request) {
     demand(keyspace::check_request(request));
     if (request.ByteSizeLong() > kTxnBytesMax) fail(Code::kInvalidArgument, kRequestTooLarge);
     const keyspace::TxnContents contents = keyspace::contents_of(request);
@@ -65,9 +64,14 @@ Task<Etcd::TxnResponse> run_txn(Call& call, Etcd::TxnRequest request) {
         *read.mutable_txn() = std::move(request);
         result = co_await call.read(std::move(read), allow_stale);
     }
-    demand(result.refusal());
-    *result.mutable_txn()->mutable_header() = call.shared.keyspace.header(result.revision());
-    co_return std::move(*result.mutable_txn());
+    co_return result;
+}
+
+// Throws if the transaction was refused.
+Etcd::TxnResponse& response_in(const Call& call, pb::KeyspaceResult* result) {
+    demand(result->refusal());
+    *result->mutable_txn()->mutable_header() = call.shared.keyspace.header(result->revision());
+    return *result->mutable_txn();
 }
 
 // All pages are read at the revision of the first one, so the response is a consistent snapshot of any size.
@@ -117,7 +121,16 @@ Task<> range(Call& call) {
 Task<> put(Call& call) {
     Etcd::TxnRequest request;
     *request.add_success()->mutable_request_put() = call.parse<Etcd::PutRequest>();
-    Etcd::TxnResponse all = co_await run_txn(call, std::move(request));
+    const int64_t lease = request.success(0).request_put().lease();
+    pb::KeyspaceResult result = co_await run_txn(call, std::move(request));
+    // If both are missing, etcd reports the lease for a plain put, and the key for one in a transaction.
+    if (result.refusal() == pb::KeyspaceResult::KEY_NOT_FOUND && lease != 0) {
+        pb::ReadKeyspace read;
+        read.mutable_time_to_live()->set_id(lease);
+        const pb::KeyspaceResult found = co_await call.read(std::move(read));
+        demand(found.refusal());
+    }
+    Etcd::TxnResponse& all = response_in(call, &result);
     Etcd::PutResponse& response = *all.mutable_responses(0)->mutable_response_put();
     *response.mutable_header() = all.header();
     co_await call.reply(to_json(response));
@@ -126,15 +139,16 @@ Task<> put(Call& call) {
 Task<> delete_range(Call& call) {
     Etcd::TxnRequest request;
     *request.add_success()->mutable_request_delete_range() = call.parse<Etcd::DeleteRangeRequest>();
-    Etcd::TxnResponse all = co_await run_txn(call, std::move(request));
+    pb::KeyspaceResult result = co_await run_txn(call, std::move(request));
+    Etcd::TxnResponse& all = response_in(call, &result);
     Etcd::DeleteRangeResponse& response = *all.mutable_responses(0)->mutable_response_delete_range();
     *response.mutable_header() = all.header();
     co_await call.reply(to_json(response));
 }
 
 Task<> txn(Call& call) {
-    const Etcd::TxnResponse response = co_await run_txn(call, call.parse<Etcd::TxnRequest>());
-    co_await call.reply(to_json(response));
+    pb::KeyspaceResult result = co_await run_txn(call, call.parse<Etcd::TxnRequest>());
+    co_await call.reply(to_json(response_in(call, &result)));
 }
 
 Task<> compact(Call& call) {

@@ -38,7 +38,6 @@ class WatchStream {
         call_.is_message_stream = true;
         call_.settle_limits();
         call_.exchange.detect_dead_client();
-        // Nothing waits between the read and these, so the hub has every watch from that revision on.
         std::vector<Etcd::WatchResponse> responses;
         for (const Etcd::WatchRequest& request : requests) {
             if (request.has_create_request()) responses.push_back(create(request.create_request()));
@@ -48,7 +47,10 @@ class WatchStream {
         for (const Etcd::WatchResponse& response : responses) co_await send(response);
         while (true) {
             is_woken_ = false;
-            for (auto at = watches_.begin(); at != watches_.end();) co_await serve(at++);
+            for (auto next = watches_.begin(); next != watches_.end();) {
+                const auto current = next++;  // Serving a watch may remove it.
+                co_await serve(current);
+            }
             co_await answer_progress_requests();
             if (watches_.empty()) break;
             co_await wait();
@@ -155,6 +157,7 @@ class WatchStream {
         query.set_prev_kv(watch.request.prev_kv());
         std::string events;
         int64_t revision = 0;
+        bool owes_last_fragment = false;
         do {
             pb::KeyspaceResult page = co_await read_page(watch, query);
             if (page.refusal() == pb::KeyspaceResult::COMPACTED) co_return co_await cancel_as_compacted(at, page);
@@ -164,9 +167,10 @@ class WatchStream {
             call_.hold(events.size() - held);
             if (query.from_event() != 0 && events.size() >= kRevisionBytesMax) {
                 co_await send_events(at, revision, std::exchange(events, std::string()), watch.request.fragment());
+                owes_last_fragment = watch.request.fragment();
             }
         } while (query.from_event() != 0);
-        if (!events.empty()) co_await send_events(at, revision, std::move(events), false);
+        if (!events.empty() || owes_last_fragment) co_await send_events(at, revision, events, false);
         shared_.watches.catch_up(&watch.place, query.from_revision());
         is_woken_ |= watch.place.is_behind;
     }
@@ -206,7 +210,7 @@ class WatchStream {
         return send(response);
     }
 
-    Task<> send_events(Watches::iterator at, int64_t revision, std::string events, bool is_fragment) {
+    Task<> send_events(Watches::iterator at, int64_t revision, std::string_view events, bool is_fragment) {
         at->second.last_sent_us = shared_.dispatcher.now_us();
         call_.release(events.size());
         Etcd::WatchResponse response = response_for(at->first, revision);
