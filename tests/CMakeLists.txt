@@ -124,6 +124,9 @@ sandstore_test(sim_objects_test sim/objects sim LINK sandstore_planted sandstore
 # Two mounts under a model of the kernel's caches.
 sandstore_test(sim_mounts_test sim/mounts sim LINK sandstore_planted)
 
+# The etcd gateway's client and watches on simulated nodes.
+sandstore_test(sim_keyspace_test sim/keyspace sim LINK sandstore_sim sandstore_services_etcd)
+
 # An operator who destroys nodes in turn and trusts the health checks.
 sandstore_test(sim_operator_test sim/careful sim LINK sandstore_planted)
 
@@ -328,7 +331,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     endforeach()
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
-        set(tls_tests access cert contract encryption etcd_https fstab input tls)
+        set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_https fstab input tls)
         sandstore_process_test(compat compat/compat_test.py)
         foreach(name api backup clients cluster commands consistency memory operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)

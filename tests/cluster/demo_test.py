@@ -70,6 +70,14 @@ class Demo(ClusterTest):
             self.assertIn(who["SANDSTORE_SECRET_KEY"], block)
             done = run([SANDSTORE, "fs", "put", "-", path], input=b"in the clear", env=clean_environment(**who))
             self.assertEqual(done.returncode, status, done.stderr)
+        with open(settings) as file:
+            who = settings_in(file.read())
+        addresses = who["ORCHESTRATOR_ADDR"].split(",")
+        self.assertEqual(len(addresses), 3)
+        done = run(["curl", "-fsS", "--noproxy", "*", "--cacert", who["SANDSTORE_TLS_CA"], "-d", '{"key": "aw=="}',
+                    "-H", f"Authorization: Bearer {who['ORCHESTRATOR_USER']}:{who['ORCHESTRATOR_PASSWORD']}",
+                    f"https://{addresses[2]}/v3/kv/put"])
+        self.assertIn(b'"revision":"2"', done.stdout, done.stderr)
         self.assertIn(b"requires TLS", self.fs("ls", "--timeout=3s", "/").stderr)
         self.stop(demo)
         self.assertEqual(run(["grep", "-rl", "in the clear", data]).returncode, 1)
