@@ -26,7 +26,7 @@ check_every_variation_is_valid() {
         fail "DEPLOY=six-nodes is not told what there is"
 
     # .env names every knob, with the default that the files have.
-    grep -ohE '\$\{[A-Z0-9_]+:-[^}]*\}' docker-compose.yaml scripts/deploy/*.yaml | sort -u |
+    grep -ohE '\$\{[A-Z0-9_]+:-[^}]*\}' docker-compose.yaml scripts/deploy/{,clouds/}*.yaml | sort -u |
         sed -E 's/\$\{([A-Z0-9_]+):-(.*)\}/\1=\2/' >"$scratch/used"
     knobs=$(grep -E '^[A-Z0-9_]+=' .env | sort)
     diff <(sort -u "$scratch/used") <(cat <<<"$knobs") >"$log" || { cat "$log" >&2; fail ".env and the files differ"; }

@@ -1,0 +1,1 @@
+"""The implementation of scripts/clouds. Tests, scripts/chaos and bench/clouds use it too."""
