@@ -42,7 +42,7 @@ def quantile(values, share):
 
 def takes_leader_away(fault):
     """Others cannot hear it, or it cannot hear them: somebody else has to lead."""
-    alone = fault["kind"] == "partition" and fault["settings"]["shape"] != "pair"
+    alone = fault["kind"] in ("partition", "cut-cloud") and fault["settings"]["shape"] != "pair"
     return fault["hits_leader"] and (alone or fault["kind"] in ("kill", "pause", "restart-all"))
 
 

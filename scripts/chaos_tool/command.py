@@ -28,6 +28,8 @@ def parse(arguments):
                        help="start a cluster on this machine from the programs in build/release (default)")
     where.add_argument("--compose", action="store_const", dest="mode", const=schedule.COMPOSE,
                        help="start a cluster in containers from the image SANDSTORE_IMAGE")
+    where.add_argument("--clouds", action="store_const", dest="mode", const=schedule.CLOUDS,
+                       help="start the gateway and control plane of three simulated clouds from that image")
     parser.add_argument("--faults", help="comma-separated fault kinds to inject (default: all)")
     parser.add_argument("--nodes", type=int, default=3, help="number of nodes (default: 3; in containers always 3)")
     parser.add_argument("--node-flag", action="append", default=[], metavar="NAME=VALUE",
@@ -44,11 +46,11 @@ def parse(arguments):
                          else schedule.kinds_of(options.mode))
         if not 2 <= options.nodes <= 9:
             raise ValueError("--nodes: expected 2 to 9")
-        if options.mode == schedule.COMPOSE and options.nodes != 3:
-            raise ValueError("--nodes: must be 3 with --compose")
-        if options.node_flag and options.mode == schedule.COMPOSE:
+        if options.mode != schedule.LOCAL and options.nodes != 3:
+            raise ValueError(f"--nodes: must be 3 with --{options.mode}")
+        if options.node_flag and options.mode != schedule.LOCAL:
             raise ValueError("--node-flag: local nodes only; containers take theirs from docker-compose.yaml")
-        if options.load == "s3" and options.mode == schedule.COMPOSE:
+        if options.load == "s3" and options.mode != schedule.LOCAL:
             raise ValueError("--load=s3: local nodes only")
         if any("=" not in flag for flag in options.node_flag):
             raise ValueError("--node-flag: expected NAME=VALUE")
@@ -77,6 +79,9 @@ def make_cluster(options):
     if options.mode == schedule.COMPOSE:
         from chaos_tool.containers import ComposeCluster
         return ComposeCluster(options.report)
+    if options.mode == schedule.CLOUDS:
+        from chaos_tool.clouds import CloudsCluster
+        return CloudsCluster(options.report)
     from chaos_tool.local import LocalCluster
     return LocalCluster(options.nodes, dict(flag.split("=", 1) for flag in options.node_flag))
 

@@ -124,6 +124,22 @@ def _slow_network(started, cluster):
     cluster.slow(node, started.fault.setting("delay_ms"), started.fault.setting("jitter_ms"))
 
 
+def _cut_cloud(started, cluster):
+    pairs = pairs_of(started.fault.setting("shape"), started.nodes[0], cluster.names())
+    _at_gateway(started, cluster, pairs, {"cut": True})
+
+
+def _slow_cloud(started, cluster):
+    pairs = pairs_of("both-ways", started.nodes[0], cluster.names())
+    _at_gateway(started, cluster, pairs, dict(started.fault.settings))
+
+
+def _at_gateway(started, cluster, pairs, condition):
+    name = f"#{started.fault.number} {started.fault.kind}"
+    started.undo.append(lambda: cluster.remove_fault(name))
+    cluster.add_fault(name, pairs, condition)
+
+
 def _inside(started, cluster, change, back):
     node = started.nodes[0]
     started.undo.append(lambda: cluster.set_faults(node, **back))
@@ -143,5 +159,7 @@ _BEGIN = {
         started, cluster, {"wall_clock_offset_ms": round(started.fault.setting("step_s") * 1000)},
         {"wall_clock_offset_ms": 0}),
     "restart-all": _kill,
+    "cut-cloud": _cut_cloud,
+    "slow-cloud": _slow_cloud,
     "etcd": lambda started, cluster: (started.undo.append(cluster.etcd_back), cluster.etcd_away()),
 }

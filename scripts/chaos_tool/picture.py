@@ -7,7 +7,7 @@ LANE, CHART, GAP = 26, 110, 26
 INK, FAINT, GRID = "#1f2933", "#616e7c", "#d9dee4"
 FAULT_COLOURS = {"kill": "#d64545", "pause": "#e9a23b", "partition": "#7b4fc9", "flap": "#b08fe6",
                  "slow-network": "#4f86c6", "slow-disk": "#8a6d3b", "full-disk": "#5c4a2a", "clock": "#2f9e8f",
-                 "restart-all": "#9b1c1c", "etcd": "#737373"}
+                 "restart-all": "#9b1c1c", "etcd": "#737373", "cut-cloud": "#7b4fc9", "slow-cloud": "#4f86c6"}
 NODE_COLOURS = ["#2b6cb0", "#2f855a", "#b7791f", "#97266d", "#285e61", "#744210", "#553c9a", "#9c4221", "#1a365d"]
 
 

@@ -5,16 +5,18 @@ import dataclasses
 import random
 import re
 
+from clouds_tool.environment import CONTROL_PLANE
+
 CALM_BEFORE_S = 3.0  # Until the load runs evenly,
 CALM_AFTER_S = 3.0   # and for the last fault's end to be seen.
 GAP_S = (1.0, 4.0)   # Between the end of a fault and the next one,
 OVERLAP = 0.2        # unless it begins before that end.
 
 # kind: (weight, where it can be had, how long it lasts, what it does)
-LOCAL, COMPOSE = "local", "compose"
+LOCAL, COMPOSE, CLOUDS = "local", "compose", "clouds"
 KINDS = {
-    "kill": (20, {LOCAL, COMPOSE}, (0.5, 4.0), "SIGKILL, then a restart"),
-    "pause": (12, {LOCAL, COMPOSE}, (0.5, 5.0), "SIGSTOP, as in a virtual machine migration"),
+    "kill": (20, {LOCAL, COMPOSE, CLOUDS}, (0.5, 4.0), "SIGKILL, then a restart"),
+    "pause": (12, {LOCAL, COMPOSE, CLOUDS}, (0.5, 5.0), "SIGSTOP, as in a virtual machine migration"),
     "partition": (22, {LOCAL, COMPOSE}, (2.0, 8.0), "links drop all traffic: both ways, one way, or for one pair"),
     "slow-network": (10, {LOCAL}, (3.0, 10.0), "latency and jitter on all links of a node"),
     "flap": (8, {LOCAL, COMPOSE}, (3.0, 8.0), "a link goes down and up repeatedly"),
@@ -23,6 +25,8 @@ KINDS = {
     "clock": (8, {LOCAL, COMPOSE}, (2.0, 8.0), "the wall clock steps forward or back, and later returns"),
     "restart-all": (4, {LOCAL, COMPOSE}, (0.2, 1.5), "SIGKILL of all nodes at once, then a restart"),
     "etcd": (4, {COMPOSE}, (3.0, 10.0), "etcd is unreachable"),
+    "cut-cloud": (40, {CLOUDS}, (3.0, 10.0), "the gateway drops a cloud's traffic: both ways, one way, or for a pair"),
+    "slow-cloud": (20, {CLOUDS}, (3.0, 10.0), "the gateway adds latency, jitter and loss to a cloud's links"),
 }
 
 
@@ -65,7 +69,9 @@ def parse_kinds(text, mode):
             raise ValueError(f'unknown fault "{kind}"; expected one of {", ".join(KINDS)}')
         if mode not in KINDS[kind][1]:
             why = {"slow-network": "delays are not supported in containers (they need netem); use --local",
-                   "etcd": "the local cluster has no etcd; use --compose"}[kind]
+                   "etcd": "the local cluster has no etcd; use --compose"}.get(kind, "use --clouds")
+            if mode == CLOUDS:
+                why = f"not supported with --clouds; expected one of {', '.join(kinds_of(CLOUDS))}"
             raise ValueError(f'"{kind}": {why}')
     if not kinds:
         raise ValueError("no faults were given")
@@ -75,7 +81,7 @@ def parse_kinds(text, mode):
 def draw(seed, duration_s, nodes, kinds, mode=LOCAL):
     """The faults in the order of their times."""
     rng = random.Random(f"{seed} {duration_s:.3f} {nodes} {mode} {','.join(kinds)}")
-    names = [f"node-{i + 1}" for i in range(nodes)]
+    names = list(CONTROL_PLANE) if mode == CLOUDS else [f"node-{i + 1}" for i in range(nodes)]
     faults = []
     at = CALM_BEFORE_S
     while True:
@@ -92,12 +98,16 @@ def _fault(rng, number, at_s, for_s, kind, names, mode):
     reserve = rng.choice(names)
     target = rng.choice(["leader", "leader", "follower", reserve])
     settings = []
-    if kind == "partition":
+    if kind in ("partition", "cut-cloud"):
         shapes = ["both-ways", "both-ways", "one-way-in", "one-way-out", "pair"]
         settings.append(("shape", rng.choice(shapes + (["unplug"] if mode == COMPOSE else []))))
     elif kind == "slow-network":
         delay = round(10 ** rng.uniform(0.7, 2.2))
         settings += [("delay_ms", delay), ("jitter_ms", round(delay * rng.uniform(0, 0.8)))]
+    elif kind == "slow-cloud":
+        latency = round(10 ** rng.uniform(1.3, 2.7))
+        settings += [("latency_ms", latency), ("jitter_ms", round(latency * rng.uniform(0, 0.8))),
+                     ("loss_percent", rng.choice([0, 0, 1, 5]))]
     elif kind == "flap":
         settings += [("shape", rng.choice(["both-ways", "one-way-in", "pair"])),
                      ("every_ms", round(10 ** rng.uniform(1.7, 3.2)))]

@@ -39,7 +39,7 @@ class Schedules(unittest.TestCase):
         self.assertNotEqual(drawn[0], drawn[2])
 
     def test_faults_begin_and_end_within_the_run_and_all_kinds_come(self):
-        for mode in (schedule.LOCAL, schedule.COMPOSE):
+        for mode in (schedule.LOCAL, schedule.COMPOSE, schedule.CLOUDS):
             kinds = schedule.kinds_of(mode)
             seen = set()
             for seed in range(50):
@@ -66,6 +66,9 @@ class Schedules(unittest.TestCase):
         for arguments, sentence in ((["--faults=kil"], 'unknown fault "kil"; expected one of kill, pause'),
                                     (["--compose", "--faults=slow-network"], "use --local"),
                                     (["--faults=etcd"], "use --compose"),
+                                    (["--faults=cut-cloud"], "use --clouds"),
+                                    (["--clouds", "--faults=flap"], "expected one of kill, pause, cut-cloud"),
+                                    (["--clouds", "--nodes=5"], "must be 3 with --clouds"),
                                     (["--duration=ten"], '"ten" is no duration'),
                                     (["--compose", "--nodes=5"], "must be 3 with --compose"),
                                     (["--nodes=1"], "expected 2 to 9")):
