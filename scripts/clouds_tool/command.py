@@ -2,6 +2,7 @@
 import argparse
 import json
 import os
+import signal
 import sys
 import time
 from collections.abc import Callable
@@ -138,6 +139,7 @@ def execute(environment: Environment, options: argparse.Namespace) -> int:
 
 def main(arguments: list[str]) -> int:
     options = parse(arguments)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # A running docker command is then stopped too.
     try:
         values = settings.read(os.environ)
         # The other commands only find existing containers, so a bad setting does not prevent stopping or healing them.

@@ -1,6 +1,7 @@
 """Runs Docker and other commands."""
 import shlex
 import subprocess
+import textwrap
 import time
 from collections.abc import Callable, Mapping
 from typing import TypeVar
@@ -12,15 +13,16 @@ T = TypeVar("T")
 def run(*command: str, text: str = "", timeout_s: float | None = COMMAND_TIMEOUT_S,
         environment: Mapping[str, str] | None = None) -> str:
     """Returns the standard output; `text` is the standard input. Raises OSError on failure or timeout."""
+    shown = textwrap.shorten(shlex.join(command), 120)
     try:
         done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=timeout_s, env=environment,
                               check=False, start_new_session=True)  # Ctrl-C must not interrupt the healing of a fault.
     except subprocess.TimeoutExpired:
-        raise OSError(f"{shlex.join(command)} timed out after {timeout_s} s") from None
+        raise OSError(f"{shown} timed out after {timeout_s} s") from None
     except FileNotFoundError:
         raise OSError(f"{command[0]} is not installed") from None
     if done.returncode != 0:
-        raise OSError(f"{shlex.join(command)} failed:\n{(done.stdout + done.stderr).strip()[-4000:]}")
+        raise OSError(f"{shown} failed:\n{(done.stdout + done.stderr).strip()[-4000:]}")
     return done.stdout
 
 

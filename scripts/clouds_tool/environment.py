@@ -80,7 +80,8 @@ class Environment:
                 *(f"--file={DEPLOY / name}" for name in self._files)]
 
     def variables(self) -> dict[str, str]:
-        return {**os.environ, **self.settings}
+        port = self.settings["SIM_S3_PORT"]
+        return {**os.environ, **self.settings, "SIM_S3_ADVERTISE": "" if port == "0" else f":{port}"}
 
     def _ids(self, *listing: str) -> list[str]:
         return run("docker", *listing, "--quiet", "--filter", f"label={self._label}").split()

@@ -121,7 +121,7 @@ services:
       SANDSTORE_INSECURE: "true"
       SANDSTORE_HTTP_LISTEN: ":9001"
       SANDSTORE_S3_LISTEN: ":9000"
-      SANDSTORE_S3_ADVERTISE: ":${SIM_S3_PORT:-9100}"
+      SANDSTORE_S3_ADVERTISE: "${SIM_S3_ADVERTISE-}"  # For the console. scripts/clouds derives it from SIM_S3_PORT.
       SANDSTORE_ROOT_ACCESS_KEY: ${S3_ACCESS_KEY:-demo}
       SANDSTORE_ROOT_SECRET_KEY: ${S3_SECRET_KEY:-everybody-knows-this}
     networks:
