@@ -9,11 +9,15 @@ PREFIX ?= /usr/local
 .DEFAULT_GOAL := help
 .PHONY: help run setup build test test-containers asan tsan image up logs smoke down clean format tidy profiles check \
         bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients s3-up s3-health s3-down \
-        programs install package lint reference
+        programs install package lint reference sim-up sim-down sim-status sim-test test-clouds
 
 # --- The selection: checked before anything runs, whatever the target -------------------------------------------------
 # Variables that are no build options. A name that stands neither here nor in scripts/profiles.txt is refused.
 SETTINGS := SETUP JOBS ARGS COMPOSE DEPLOY SEEDS PREFIX DESTDIR
+# The settings of the simulated clouds, which scripts/clouds validates.
+ifneq ($(filter sim-% test-clouds,$(MAKECMDGOALS)),)
+    SETTINGS += $(shell grep -ohE '[{][A-Z0-9_]+:-' scripts/deploy/clouds/*.yaml | tr -d '{:-')
+endif
 OPTIONS := $(shell scripts/build-profile --names)
 GIVEN := $(sort $(foreach name,$(OPTIONS),$(if $($(name)),$(name))) \
     $(foreach name,$(.VARIABLES),$(if $(filter command,$(firstword $(origin $(name)))),$(name))))
@@ -108,6 +112,11 @@ test-long: build ## run the long tests (hours): other builds, upgrades, SEEDS=20
 	@SANDSTORE_OPERATOR_SEEDS=2000 build/release/tests/sim_operator_test
 	@scripts/chaos --duration 600s
 	@scripts/chaos --duration 600s --load=s3
+	@$(MAKE) --no-print-directory test-clouds
+
+test-clouds: build ## lose workers and whole clouds under MapReduce jobs and under scripts/chaos; needs Docker
+	@$(SETUP) --static
+	@SANDSTORE_TEST_LINK_IMAGE=1 tests/containers/run cloud-faults
 
 test-clients: build ## test S3 with boto3, aws-cli, JavaScript SDKs, Spark and Terraform; needs npm and maven
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0
@@ -179,6 +188,18 @@ s3-health: ## show the health of the two S3 nodes; fails unless they are healthy
 s3-down: ## stop the two S3 nodes and keep their data
 	@DEPLOY=s3-two-nodes scripts/compose down
 
+sim-up: ## start three simulated clouds with a control plane, MapReduce workers and an object store
+	@scripts/clouds up
+
+sim-status: ## show the clouds' containers, links and faults; fails unless all containers are healthy
+	@scripts/clouds status $(ARGS)
+
+sim-test: ## test the running clouds: latency, isolation, Raft traffic, storage and a MapReduce job
+	@python3 -B tests/clouds/smoke_test.py $(ARGS)
+
+sim-down: ## remove the clouds' containers and networks; ARGS=--volumes also deletes their data
+	@scripts/clouds down $(ARGS)
+
 logs: ## follow the containers' logs
 	@scripts/compose logs -f
 
@@ -202,6 +223,7 @@ check-arm64: ## build for arm64 and run the smoke check under qemu
 
 clean: ## remove containers, volumes, networks and build outputs
 	@scripts/compose clean
+	@! docker version >/dev/null 2>&1 || scripts/clouds down --volumes
 	rm -rf build
 
 format: ## run clang-format on all sources

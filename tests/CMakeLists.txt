@@ -361,6 +361,10 @@ set_tests_properties(monitoring PROPERTIES LABELS unit TIMEOUT 300 ENVIRONMENT P
 add_test(NAME image_files COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/images/image_files_test.py)
 set_tests_properties(image_files PROPERTIES LABELS tidy TIMEOUT 60)
 
+# The simulated clouds' settings and link model; the containers are tested in tests/containers/.
+add_test(NAME clouds_settings COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/clouds/settings_test.py)
+set_tests_properties(clouds_settings PROPERTIES LABELS unit TIMEOUT 120)
+
 set_tests_properties(sim sim_test tidy PROPERTIES COST 50)  # The longest of the tests that start no cluster.
 if(SANDSTORE_SANITIZE)  # Instrumented tests are slower, so each takes a whole core (scripts/run-tests).
     get_property(all_tests DIRECTORY PROPERTY TESTS)
