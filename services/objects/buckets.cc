@@ -197,8 +197,9 @@ Task<> Buckets::make_places(const Bucket& bucket) {
         fail(kInternalError, str_cat("The directory ", kBlobsDirectory,
                                      " is reserved for object data but is not owned by root: rename it"));
     }
-    co_await router_.ask_root(make_directory(blob_directory(bucket.table())));
+    // The table needs the higher feature level, so a refused attempt leaves no directory behind.
     co_await router_.ask_root(make_table(bucket.table()));
+    co_await router_.ask_root(make_directory(blob_directory(bucket.table())));
 }
 
 Task<> Buckets::remove_places(const Bucket& bucket) {

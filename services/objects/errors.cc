@@ -16,6 +16,11 @@ void fail_without_bucket() {
 }
 
 void demand(const pb::Status& status) {
+    // Nodes of all releases begin this refusal with the same words. It ends when an operator raises the level.
+    if (status.code() == pb::STATUS_INVALID_ARGUMENT &&
+        status.message().starts_with("this operation requires a higher feature level")) {
+        fail(kUnavailable, status.message());
+    }
     switch (status.code()) {
         case pb::STATUS_OK:
             return;
