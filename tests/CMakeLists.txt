@@ -336,6 +336,8 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         foreach(name api backup clients cluster commands consistency memory operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()
+        sandstore_process_test(s3_model s3/model_test.py)
+        sandstore_process_test(s3_requests s3/requests_test.py)
         add_test(NAME workers COMMAND ${CMAKE_SOURCE_DIR}/scripts/test-workers)
         set_tests_properties(workers PROPERTIES LABELS "cluster;processes" TIMEOUT 900 COST 150
                              ENVIRONMENT SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR})

@@ -2,6 +2,7 @@
 // before the right is looked at: so one condition of a policy holds for both ways.
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
@@ -37,8 +38,12 @@ Task<> put_acl(Call& call) {
     const std::string document = co_await call.read_document();
     pb::CannedAcl acl = acl_in(call.request.headers);
     if (!call.request.headers.contains("x-amz-acl")) {
-        acl = acl_in(Element::parse(document, "AccessControlPolicy"));
+        acl = acl_in(parse_request_document(document, "AccessControlPolicy"));
         call.request.headers["x-amz-acl"] = kAclNames[acl];
+    } else if (!document.empty()) {
+        const Element policy = parse_request_document(document, "AccessControlPolicy");
+        if (!policy["AccessControlList"].children.empty() && acl_in(policy) != acl)
+            fail({400, "UnexpectedContent"}, "The x-amz-acl header and the request body specify different ACLs.");
     }
     if (!call.request.key.empty()) {
         pb::ChangeObject step;
@@ -69,7 +74,7 @@ Task<> change_tagging(Call& call) {
     NamedValues& tags = *step.mutable_amend()->mutable_tags()->mutable_tags();
     if (call.request.method == "PUT") {
         const std::string document = co_await call.read_document();
-        tags = tags_in(Element::parse(document, "Tagging"), kObjectTagsMax);
+        tags = tags_in(parse_request_document(document, "Tagging"), kObjectTagsMax);
     }
     call.request.headers["x-amz-tagging"] = tags_header(tags);
     co_await amend(call, std::move(step));
@@ -87,7 +92,7 @@ Task<> get_retention(Call& call) {
 
 Task<> put_retention(Call& call) {
     const std::string document = co_await call.read_document();
-    const Element xml = Element::parse(document, "Retention");
+    const Element xml = parse_request_document(document, "Retention");
     pb::ChangeObject step;
     pb::Retention& retention = *step.mutable_amend()->mutable_retention();
     const std::string& mode = call.request.headers["x-amz-object-lock-mode"] = xml["Mode"].text;
@@ -107,7 +112,7 @@ Task<> get_legal_hold(Call& call) {
 
 Task<> put_legal_hold(Call& call) {
     const std::string document = co_await call.read_document();
-    const bool is_on = Element::parse(document, "LegalHold").needed("Status").choice({"OFF", "ON"}) == 1;
+    const bool is_on = parse_request_document(document, "LegalHold").needed("Status").choice({"OFF", "ON"}) == 1;
     call.request.headers["x-amz-object-lock-legal-hold"] = is_on ? "ON" : "OFF";
     pb::ChangeObject step;
     step.mutable_amend()->set_legal_hold(is_on);

@@ -1,13 +1,18 @@
 // Buckets, and their settings (protocol/settings.h).
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/error_fields.h"
+#include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/settings.h"
+#include "services/s3/request_checks.h"
 
 namespace sandstore::s3 {
 namespace {
 
 constexpr uint32_t kBucketsListedMax = 10'000;
 constexpr std::string_view kFirstRegion = "us-east-1";  // Has manners of its own.
+constexpr std::string_view kTransitionMinimumHeader = "x-amz-transition-default-minimum-object-size";
+constexpr std::string_view kTransitionMinimumVaries = "varies_by_storage_class";
 
 pb::Bucket describe_bucket(Call& call) {
     const Request& request = call.request;
@@ -30,6 +35,42 @@ pb::Bucket describe_bucket(Call& call) {
     return bucket;
 }
 
+void apply_bucket_configuration(Call& call, const Element& configuration, pb::Bucket* bucket) {
+    const std::string& region = configuration["LocationConstraint"].text;
+    if (!region.empty() && region != call.options.region) {
+        fail({400, "InvalidLocationConstraint"}, str_cat("The region of this cluster is ", call.options.region),
+             error_field("LocationConstraint", region));
+    }
+    if (configuration["Tags"].children.empty()) return;
+    call.demand_right("s3:PutBucketTagging");
+    XmlWriter xml("Tagging");
+    xml.open("TagSet");
+    for (const Element& element : configuration["Tags"].children) {
+        const pb::NamedValue tag = tag_in(element);
+        xml.open("Tag").add("Key", tag.name()).add("Value", tag.value()).close();
+    }
+    put_setting("tagging", xml.finish(), bucket);
+}
+
+// Creating one's own bucket again changes nothing, so it succeeds only if the bucket already has what is asked for.
+bool has_settings_of(const Bucket& existing, const pb::Bucket& wanted) {
+    if (wanted.acl() != existing.settings.acl() || (wanted.object_lock() && !existing.settings.object_lock()))
+        return false;
+    const auto& documents = wanted.documents();
+    if (documents.contains("ownershipControls") && wanted.acls_disabled() != existing.settings.acls_disabled())
+        return false;
+    if (!documents.contains("tagging")) return true;
+    const auto tags = [](std::string_view document) {
+        return document.empty() ? "" : tags_header(tags_in(Element::parse(document, "Tagging"), kBucketTagsMax));
+    };
+    return tags(documents.at("tagging")) == tags(existing.document("tagging"));
+}
+
+// Terraform reads the lifecycle configuration until this header has the value that it sent.
+void add_transition_minimum(Call& call, bool varies) {
+    call.add_header(kTransitionMinimumHeader, varies ? kTransitionMinimumVaries : "all_storage_classes_128K");
+}
+
 }  // namespace
 
 Task<> list_buckets(Call& call) {
@@ -42,7 +83,9 @@ Task<> list_buckets(Call& call) {
     add_owner(&xml);
     if (request.query.contains("prefix")) xml.add("Prefix", request.parameter("prefix"));
     xml.open("Buckets");
+    const std::string_view region = request.parameter("bucket-region");
     for (const BucketPointer& each : buckets) {
+        if (!region.empty() && region != call.options.region) break;
         const pb::Bucket& bucket = each->settings;
         if (bucket.deleted() || bucket.name() <= last || !bucket.name().starts_with(request.parameter("prefix")))
             continue;
@@ -62,19 +105,14 @@ Task<> create_bucket(Call& call) {
              "A bucket name must have 3 to 63 lower-case letters, digits, dots or hyphens, and must not be an IP "
              "address.");
     }
-    const pb::Bucket bucket = describe_bucket(call);
+    pb::Bucket bucket = describe_bucket(call);
     const std::string document = co_await call.read_document();
-    if (!document.empty()) {
-        const std::string region = Element::parse(document, "CreateBucketConfiguration")["LocationConstraint"].text;
-        if (!region.empty() && region != call.options.region)
-            fail({400, "InvalidLocationConstraint"}, str_cat("The region of this cluster is ", call.options.region));
-    }
+    if (!document.empty())
+        apply_bucket_configuration(call, parse_request_document(document, "CreateBucketConfiguration"), &bucket);
     const BucketPointer other = co_await call.store.buckets().create(bucket);
     if (other && other->settings.creator() != call.user())
         fail({409, "BucketAlreadyExists"}, "The requested bucket name is not available.");
-    // Nobody is to believe in a lock that is not there.
-    if (other && (call.options.region != kFirstRegion || bucket.object_lock() > other->settings.object_lock() ||
-                  bucket.acl() != other->settings.acl())) {
+    if (other && (call.options.region != kFirstRegion || !has_settings_of(*other, bucket))) {
         fail({409, "BucketAlreadyOwnedByYou"}, "The bucket already exists and you own it.");
     }
     call.add_header("Location", "/" + bucket.name());
@@ -100,6 +138,8 @@ Task<> get_location(Call& call) {
 Task<> get_bucket_setting(Call& call) {
     const Setting& setting = setting_called(call.request.subresource());
     const std::string document(call.bucket->document(std::string(setting.subresource)));
+    if (setting.subresource == "lifecycle")
+        add_transition_minimum(call, call.bucket->settings.transition_minimum_varies());
     if (!document.empty())
         return call.answer_document(document, setting.root.empty() ? "application/json" : "application/xml");
     if (!setting.missing.empty())
@@ -111,8 +151,14 @@ Task<> put_bucket_setting(Call& call) {
     const std::string_view name = call.request.subresource();
     if (name == "encryption") demand_encrypted_disks(call);
     const std::string document = co_await call.read_document();
-    const auto edit = [&](pb::Bucket* bucket) { put_setting(name, document, bucket); };
+    if (name == "encryption" && blocks_customer_keys(document)) co_await demand_api_level(call, "Blocking SSE-C");
+    const bool varies = call.request.header(kTransitionMinimumHeader) == kTransitionMinimumVaries;
+    const auto edit = [&](pb::Bucket* bucket) {
+        put_setting(name, document, bucket);
+        if (name == "lifecycle") bucket->set_transition_minimum_varies(varies);
+    };
     co_await call.store.buckets().change(call.bucket, edit);
+    if (name == "lifecycle") add_transition_minimum(call, varies);
     const int code = name == "policy" || name == "tagging" ? kNoContent : kOk;
     co_await call.answer(code);
 }

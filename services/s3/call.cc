@@ -1,6 +1,7 @@
 #include "services/s3/call.h"
 
 #include "runtime/json/strict_json.h"
+#include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
@@ -27,7 +28,8 @@ void Call::expect_body(uint64_t bytes_max, ErrorCode beyond) {
     body_bytes_left_ = bytes_max;
     beyond_ = beyond;
     if (decoder_->length() > bytes_max)
-        fail(beyond, str_cat("The request body must not exceed ", bytes_max, " bytes."));
+        fail(beyond, str_cat("The request body must not exceed ", bytes_max, " bytes."),
+             error_field("MaxSizeAllowed", bytes_max));
 }
 
 Task<std::string> Call::read() {
@@ -114,13 +116,14 @@ Task<> Call::refuse(const Error& error) {
         return is_plain ? text : url_encode(text, true);
     };
     XmlWriter xml("Error");
-    xml.add("Code", error.code.name).add("Message", readable(error.what())).add_raw(error.details);
-    if (!request.bucket.empty()) xml.add("BucketName", readable(request.bucket));
-    if (!request.key.empty()) xml.add("Key", readable(request.key));
+    xml.add("Code", error.code.name).add("Message", readable(error.what()));
+    xml.add_raw(error_fields(error, request, bucket != nullptr));
     xml.add("Resource", readable(request.path))
         .add("RequestId", id_)
         .add("HostId", store.router().world().dispatcher.node_id());
     headers_ = error.headers;
+    // SDKs find a bucket's region with an anonymous HeadBucket.
+    if (bucket && operation == "HeadBucket") add_header("x-amz-bucket-region", options.region);
     co_await answer_document(xml.finish(), "application/xml", error.code.http);
 }
 

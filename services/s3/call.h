@@ -54,6 +54,9 @@ class Call {
     bool bypasses_governance(std::string_view key);
     void audit_key(std::string_view key, const Error* failure);  // A line of its own, for one of many.
 
+    // Whether Signature Version 4 covers the path with spaces for its plus signs. Nothing: there is no such signature.
+    std::optional<bool> signs_plus_as_space() const;
+
     // --- How many copies take part (call_consistency.cc)
     Reading reading;                                      // Of objects,
     Reading settings_reading;                             // and of buckets.

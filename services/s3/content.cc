@@ -3,7 +3,9 @@
 #include "net/http/http_words.h"
 #include "runtime/json/base64.h"
 #include "services/objects/lifecycle.h"
+#include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/settings.h"
+#include "services/s3/request_checks.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -16,6 +18,7 @@ void check_encryption(const Call& call) {
     if (!wanted.empty() && (wanted != "AES256" || customer_key(call))) {
         fail(kInvalidArgument, "x-amz-server-side-encryption must be AES256, and cannot be combined with SSE-C.");
     }
+    check_blocked_encryption(call);
     if (!wanted.empty() || !call.bucket->document("encryption").empty()) demand_encrypted_disks(call);
 }
 
@@ -55,15 +58,8 @@ void demand_encrypted_disks(const Call& call) {
 
 pb::ObjectVersion describe_new(Call& call) {
     const Request& request = call.request;
-    // As a plain put each of them would replace the object by what was meant to be a piece of it.
-    for (const char* name : {"x-amz-write-offset-bytes", "content-range"}) {
-        if (request.headers.contains(name)) fail(kNotImplemented, str_cat(name, " is not implemented."));
-    }
-    if (request.query.contains("partNumber") || request.query.contains("versionId")) {
-        fail(kInvalidArgument, "This operation does not accept partNumber or versionId.");
-    }
-    if (request.headers.contains("x-amz-website-redirect-location"))
-        fail(kNotImplemented, "Website redirects are not implemented.");
+    // As a plain put it would replace the object by what was meant to be a piece of it.
+    if (request.headers.contains("content-range")) fail(kNotImplemented, "content-range is not implemented.");
     check_encryption(call);
     pb::ObjectVersion object;
     *object.mutable_headers() = metadata_in(request.headers);
@@ -102,7 +98,7 @@ bool is_wanted(const Request& request, std::string_view prefix, const pb::Object
     const uint64_t modified_us = whole_seconds(object.modified_us());
     const bool holds = !has("match") ? modified_us <= parse_http_time(header("unmodified-since")).value_or(UINT64_MAX)
                                      : names_it(header("match"), false);
-    if (!holds) demand(pb::REFUSAL_PRECONDITION);
+    if (!holds) fail_condition(str_cat(prefix, has("match") ? "match" : "unmodified-since"));
     if (has("none-match")) return !names_it(header("none-match"), true);
     return modified_us > parse_http_time(header("modified-since")).value_or(0);
 }
@@ -122,7 +118,10 @@ Task<CopySource> open_copy_source(Call& call) {
     source.bucket = co_await call.store.buckets().find(bucket);
     source.object = co_await call.open(source.bucket, source.key, source.version, "s3:GetObject", true);
     customer_key(call, CustomerKey::kOfSource).demand_fits(source.object);
-    if (!is_wanted(call.request, "x-amz-copy-source-if-", source.object)) demand(pb::REFUSAL_PRECONDITION);
+    if (!is_wanted(call.request, "x-amz-copy-source-if-", source.object)) {
+        const bool has_etag = call.request.headers.contains("x-amz-copy-source-if-none-match");
+        fail_condition(has_etag ? "x-amz-copy-source-if-none-match" : "x-amz-copy-source-if-modified-since");
+    }
     if (source.bucket->settings.versioning() != pb::VERSIONING_OFF) {
         call.add_header("x-amz-copy-source-version-id", id_text(version_of(source.object)));
     }
@@ -186,6 +185,10 @@ BlobWriter& Intake::finish(pb::ChangeObject* step) {
         step->mutable_put()->mutable_object()->set_checksum_kind(check_.kept_kind());
     } else {
         fill(step->mutable_put_part()->mutable_part());
+        if (keeps_sent_checksum_) {
+            step->mutable_put_part()->mutable_part()->set_sent_checksum_kind(check_.claimed_kind());
+            step->mutable_put_part()->mutable_part()->set_sent_checksum(check_.claimed());
+        }
     }
     return writer_;
 }

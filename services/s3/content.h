@@ -41,6 +41,7 @@ class Intake {
     Task<> add_copy(const CopySource& source, uint64_t offset, uint64_t length);
     uint64_t size() const { return writer_.size(); }
     const ContentCheck& check() const { return check_; }
+    void keep_sent_checksum() { keeps_sent_checksum_ = true; }  // In the part: see ObjectPart.sent_checksum.
 
     BlobWriter& finish(pb::ChangeObject* step);  // A put or put_part gets ETag, checksum and size,
     Task<pb::ObjectChanged> commit(pb::ChangeObject* step) { return finish(step).commit(*step); }  // and is taken.
@@ -50,6 +51,7 @@ class Intake {
     const CustomerKey key_;
     ContentCheck check_;
     Fields trailers_;
+    bool keeps_sent_checksum_ = false;
     BlobWriter writer_;
 };
 

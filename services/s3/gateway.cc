@@ -3,7 +3,10 @@
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/conditions.h"
+#include "services/s3/protocol/error_fields.h"
+#include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/settings.h"
+#include "services/s3/request_checks.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -64,6 +67,8 @@ Task<> Gateway::dispatch(Call& call) {
         request.method == "GET" || request.method == "HEAD" || operation.run == preflight || operation.run == batch;
     co_await call.find_bucket(needs_bucket, only_reads);
     if (needs_bucket) call.allow_origin();
+    check_expected_owner(request);
+    if (has_plus_signs(request)) co_await resolve_plus_signs(call);
     if (operation.check == Operation::kOnVersion) {
         const bool with_data = operation.run == get_object && request.method == "GET";
         call.object = co_await call.open(call.bucket, request.key, call.version(), operation.action, with_data);
@@ -72,6 +77,9 @@ Task<> Gateway::dispatch(Call& call) {
     }
     // Tags and other attributes can change while the ETag stays, so these reads never answer "not modified".
     if (operation.check == Operation::kOnVersion && operation.run != get_object) is_wanted(request, "if-", call.object);
+    // A form's fields replace the headers, which therefore must not ask for anything.
+    check_request(&request, operation.run == post_object ? "PostObjectHeaders" : operation.name);
+    if (stores_new_checksum(request)) co_await demand_api_level(call, "A SHA512 or MD5 checksum");
     co_await operation.run(call);
 }
 
@@ -82,7 +90,8 @@ std::shared_ptr<SigningKey> Gateway::prove(const Guest& guest, const Claim& clai
     if (!options_.keeper && options_.root && options_.root->id == claim.access_key)
         secrets = options_.root->accepted_secrets();
     if (secrets.empty())
-        fail({403, "InvalidAccessKeyId"}, "The AWS Access Key Id you provided does not exist in our records.");
+        fail({403, "InvalidAccessKeyId"}, "The AWS Access Key Id you provided does not exist in our records.",
+             error_field("AWSAccessKeyId", claim.access_key));
     if (keys_.size() >= kKeysMax) keys_.clear();
     std::shared_ptr<SigningKey>& known = keys_[claim.access_key];
     for (const std::string& secret : secrets) {
@@ -91,6 +100,7 @@ std::shared_ptr<SigningKey> Gateway::prove(const Guest& guest, const Claim& clai
         if (claim.is_proven_by(*key)) return known = key;
     }
     XmlWriter details;
+    details.add_raw(error_field("AWSAccessKeyId", claim.access_key));
     if (dispatcher_.logger().enabled(LogLevel::kDebug))
         details.add("StringToSign", claim.texts[0]).add("CanonicalRequest", claim.canonical);
     fail(kSignatureDoesNotMatch,

@@ -3,6 +3,7 @@
 #include "runtime/crc32c.h"
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/error_fields.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -18,7 +19,9 @@ std::string token_of(std::string_view key) {
 
 std::string key_in_token(std::string_view token) {
     const std::string key = from_hex(token).value_or("").erase(0, kTokenCheckBytes);
-    if (token_of(key) != token) fail(kInvalidArgument, "The continuation token provided is incorrect");
+    if (token_of(key) != token)
+        fail(kInvalidArgument, "The continuation token provided is incorrect",
+             argument_fields("continuation-token", token));
     return key;
 }
 
@@ -30,7 +33,8 @@ class Page {
         const Request& request = call.request;
         const bool of_uploads = kind == List::UPLOADS;
         if (is_encoded_ && request.parameter("encoding-type") != "url")
-            fail(kInvalidArgument, "Invalid Encoding Method specified in Request");
+            fail(kInvalidArgument, "Invalid Encoding Method specified in Request",
+                 argument_fields("encoding-type", request.parameter("encoding-type")));
         most_ = request.count(of_uploads ? "max-uploads" : "max-keys", kListedMax, kListedMax);
         list.set_kind(kind);
         list.set_prefix(std::string(request.parameter("prefix")));
@@ -121,6 +125,8 @@ class Page {
 
 Task<> list_objects(Call& call) {
     const Request& request = call.request;
+    if (const std::string_view type = request.parameter("list-type"); !type.empty())
+        number_argument("list-type", type, 1, 2);
     const bool is_first_version = request.parameter("list-type") != "2";
     Page page(call, List::CURRENT, "ListBucketResult");
     std::string marker(request.parameter(is_first_version ? "marker" : "start-after"));
@@ -136,7 +142,7 @@ Task<> list_objects(Call& call) {
     } else if (page.last() != nullptr && !page.list.delimiter().empty()) {
         page.add_key("NextMarker", page.last()->key());
     }
-    const bool with_owner = is_first_version || request.parameter("fetch-owner") == "true";
+    const bool with_owner = is_first_version || lower_case(request.parameter("fetch-owner")) == "true";
     co_await page.answer(with_owner);
 }
 

@@ -101,6 +101,7 @@ const Operation& operation_of(const Request& request) {
         if (operation.target == target && operation.method == method) return operation;
         is_known = true;
     }
+    if (target == kObject && subresource == "encryption") is_known = false;  // UpdateObjectEncryption
     if (!is_known) fail(kNotImplemented, str_cat("?", url_encode(subresource), " is not implemented."));
     fail(kMethodNotAllowed, "The specified method is not allowed against this resource.");
 }

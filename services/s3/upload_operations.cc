@@ -2,11 +2,13 @@
 #include "runtime/json/base64.h"
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/part_checks.h"
+#include "services/s3/protocol/request_rules.h"
+#include "services/s3/request_checks.h"
 
 namespace sandstore::s3 {
 namespace {
 
-constexpr uint64_t kPartBytesMin = 5 << 20;
 constexpr uint64_t kPartsListedMax = 1000;
 
 uint64_t upload_of(const Call& call) {
@@ -28,6 +30,7 @@ Task<pb::ObjectsRead> open_upload(Call& call) {
     for (const pb::NamedValue& header : found.object().headers()) call.request.headers[header.name()] = header.value();
     call.demand_right("s3:PutObject");
     call.request.headers = std::move(sent);
+    if (found.has_object()) check_repeated_headers(call.request.headers, found.object(), call.options.encrypts_disks);
     co_return found;
 }
 
@@ -111,19 +114,15 @@ pb::ObjectVersion assemble(pb::ObjectVersion object, const std::vector<NamedPart
     auto found = uploaded.begin();
     for (const NamedPart& wanted : named) {
         while (found != uploaded.end() && found->number() < wanted.number) ++found;
-        const std::string& checksum = (*wanted.xml)[names_of(object.checksum_kind()).element].text;
-        if (found == uploaded.end() || found->number() != wanted.number || found->etag() != wanted.etag ||
-            (!checksum.empty() && checksum != base64_encode(found->checksum()))) {
-            demand(pb::REFUSAL_INVALID_PART);
-        }
+        if (found == uploaded.end() || found->number() != wanted.number || found->etag() != wanted.etag)
+            fail_invalid_part(*wanted.xml);
+        check_listed_part(*wanted.xml, object.checksum_kind(), &*found);
         pb::ObjectPart& part = *object.add_parts() = *found;
         part.clear_etag();
         part.clear_modified_us();
         object.set_size(object.size() + part.size());
     }
-    const auto is_small = [](const pb::ObjectPart& part) { return part.size() < kPartBytesMin; };
-    if (std::any_of(object.parts().begin(), object.parts().end() - 1, is_small))
-        fail(kEntityTooSmall, "Each part except the last must be at least 5 MiB.");
+    check_part_sizes(object);
     object.set_upload(object.sequence());
     object.set_parts_count(static_cast<uint32_t>(named.size()));
     object.set_etag(etag_of_parts(named));
@@ -193,6 +192,10 @@ Task<> upload_part(Call& call) {
                                       names_of(upload.checksum_kind()).algorithm));
     }
     co_await intake.add_body();
+    if (!has_kind) {
+        const bool can_store = co_await has_api_level(call);
+        if (can_store) intake.keep_sent_checksum();
+    }
     co_await intake.commit(&step);
     call.add_header("ETag", in_quotes(to_hex(part.etag())));
     if (has_kind) {
@@ -210,6 +213,7 @@ Task<> list_parts(Call& call) {
         co_await call.store.parts(*call.bucket, call.request.key, upload_of(call), last, most + 1);
     demand(found.refusal());
     const pb::ObjectVersion& upload = found.object();
+    if (const CustomerKey key = customer_key(call)) key.demand_fits(upload);
     const ChecksumNames* checksum =
         upload.checksum_kind() == pb::CHECKSUM_NONE ? nullptr : &names_of(upload.checksum_kind());
     XmlWriter xml = about_upload("ListPartsResult", call);
@@ -234,7 +238,7 @@ Task<> complete_upload(Call& call) {
     const Fields claims = call.request.headers;  // Their checksum is the object's, not the body's.
     for (const ChecksumNames& names : checksum_kinds()) call.request.headers.erase(std::string(names.header));
     const std::string document = co_await call.read_document(kListBytesMax);
-    const Element list = Element::parse(document, "CompleteMultipartUpload");
+    const Element list = parse_request_document(document, "CompleteMultipartUpload");
     const std::vector<NamedPart> named = parts_in(list);
     pb::ObjectsRead found = co_await call.store.parts(*call.bucket, key, id, 0, kPartsMax);
     pb::ObjectVersion object;

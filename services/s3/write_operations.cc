@@ -3,6 +3,8 @@
 #include "services/s3/operations.h"
 #include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/form.h"
+#include "services/s3/protocol/request_rules.h"
+#include "services/s3/request_checks.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -32,7 +34,8 @@ void take_fields(Fields fields, Request* request) {
     check_key(request->key = fields["key"]);
     if (fields.contains("acl")) fields["x-amz-acl"] = fields["acl"];
     if (fields.contains("tagging"))
-        fields["x-amz-tagging"] = tags_header(tags_in(Element::parse(fields["tagging"], "Tagging"), kObjectTagsMax));
+        fields["x-amz-tagging"] =
+            tags_header(tags_in(parse_request_document(fields["tagging"], "Tagging"), kObjectTagsMax));
     for (const char* name : {"host", "referer", "user-agent"}) {
         fields.erase(name);
         fields.insert(request->headers.extract(name));
@@ -175,6 +178,8 @@ Task<> post_object(Call& call) {
     take_fields(std::move(form.fields()), &call.request);
     check_conditions(call.request, "PutObject");
     call.demand_right("s3:PutObject");
+    check_request(&call.request, "PostObject");
+    if (stores_new_checksum(call.request)) co_await demand_api_level(call, "A SHA512 or MD5 checksum");
     pb::ChangeObject step = put_step(call, describe_new(call));
     Intake intake(call, call.request.headers, pb::CHECKSUM_NONE);
     while (true) {
@@ -208,7 +213,7 @@ Task<> delete_objects(Call& call) {
     }
     const uint64_t bytes_max = is_stranger ? kDocumentBytesMax : kListBytesMax;
     const std::string document = co_await call.read_document(bytes_max);
-    const Element list = Element::parse(document, "Delete");
+    const Element list = parse_request_document(document, "Delete");
     const std::vector<const Element*> objects = objects_in(list);
     const bool is_quiet = list["Quiet"].is_true();
     XmlWriter xml("DeleteResult");

@@ -74,6 +74,17 @@ class StoredData(CompatTest):
         wait_until("the log leaves level 0", lambda: any("All members are upgraded" in n.log() for n in cluster.nodes))
         cluster.await_equal_state()
 
+    def test_s3_below_the_needed_feature_level_asks_to_retry(self):
+        cluster = start(self.cluster_from(FILES_ONLY, "cluster", s3=True))
+        cluster.await_equal_state()
+        s3, sha512 = s3_of(cluster), {"x-amz-checksum-algorithm": "SHA512"}
+        refused = s3.ask("PUT", "bucket")
+        self.assertEqual(refused.outcome(), "503 ServiceUnavailable")
+        self.assertIn("sandstore cluster raise-features", refused.one("Message"))
+        self.raise_features(cluster)
+        wait_until("the bucket is created", lambda: s3.ask("PUT", "bucket").status == 200)
+        wait_until("SHA-512 is accepted", lambda: s3.ask("PUT", "bucket/key", **sha512).status == 200)
+
     def test_last_node_of_a_cluster_without_feature_levels_can_be_recovered(self):
         cluster = self.cluster_from(FILES_ONLY, "cluster")
         survivor = cluster.nodes[0]
@@ -87,6 +98,7 @@ class StoredData(CompatTest):
     def test_cluster_with_tables_and_buckets_opens(self):
         cluster = self.cluster_from(LATER, "cluster", s3=True)
         cli, s3 = Cli(SANDSTORE, start(cluster)), s3_of(cluster)
+        self.assertEqual(s3.ask("PUT", "bucket/new", x_amz_checksum_algorithm="SHA512").status, 503)
         for step in ("as it was", "raised"):
             with self.subTest(step):
                 self.assert_files(cli)

@@ -1,4 +1,7 @@
-"""The table of supported operations in docs/s3.md lists exactly the operations of services/s3/operations.cc."""
+"""The table of supported operations in docs/s3.md lists exactly the operations of services/s3/operations.cc.
+
+Each of them also has a row in services/s3/protocol/api_table.cc.
+"""
 import pathlib
 import re
 import sys
@@ -16,5 +19,7 @@ if not implemented:
     sys.exit("found no operations in services/s3/operations.cc")
 problems = [f"docs/s3.md does not list {name}" for name in sorted(implemented - documented)]
 problems += [f"docs/s3.md lists {name}, which is not implemented" for name in sorted(documented - implemented)]
+rows = set(re.findall(r'\{"(\w+)"[,}]', (ROOT / "services" / "s3" / "protocol" / "api_table.cc").read_text()))
+problems += [f"api_table.cc has no row for {name}" for name in sorted(implemented - rows)]
 if problems:
     sys.exit("\n".join(problems))

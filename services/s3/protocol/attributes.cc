@@ -6,6 +6,7 @@
 #include "runtime/json/base64.h"
 #include "runtime/json/strict_json.h"
 #include "services/objects/errors.h"
+#include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -46,10 +47,11 @@ NamedValues checked(NamedValues tags, int most) {
     Fields by_name;
     for (const pb::NamedValue& tag : tags) {
         if (tag.name().empty() || !fits(tag.name(), kTagNameMax) || !fits(tag.value(), kTagValueMax)) {
-            fail(kInvalidTag, "A tag key must have 1 to 128 characters, and a tag value at most 256.");
+            fail(kInvalidTag, "A tag key must have 1 to 128 characters, and a tag value at most 256.",
+                 error_field("TagKey", tag.name()));
         }
         if (!by_name.emplace(tag.name(), tag.value()).second)
-            fail(kInvalidTag, "Cannot provide multiple Tags with the same key");
+            fail(kInvalidTag, "Cannot provide multiple Tags with the same key", error_field("TagKey", tag.name()));
     }
     tags.Clear();
     for (const auto& [name, value] : by_name) tags.Add(named_value(name, value));
@@ -91,7 +93,8 @@ NamedValues metadata_in(const Fields& headers) {
         }
     }
     if (bytes > kMetadataBytesMax)
-        fail({400, "MetadataTooLarge"}, "Your metadata headers exceed the maximum allowed size of 2 KiB.");
+        fail({400, "MetadataTooLarge"}, "Your metadata headers exceed the maximum allowed size of 2 KiB.",
+             error_field("Size", bytes) + error_field("MaxSizeAllowed", kMetadataBytesMax));
     return kept;
 }
 
@@ -102,7 +105,8 @@ std::string storage_class_in(const Fields& headers) {
     const std::string_view wanted = value_in(headers, "x-amz-storage-class");
     if (wanted.empty() || wanted == "STANDARD") return "";
     if (std::ranges::count(kOthers, wanted) == 0)
-        fail({400, "InvalidStorageClass"}, "The storage class you specified is not valid");
+        fail({400, "InvalidStorageClass"}, "The storage class you specified is not valid",
+             error_field("StorageClassRequested", wanted));
     return std::string(wanted);
 }
 
@@ -124,12 +128,10 @@ NamedValues tags_in(const Element& tagging, int most) {
 
 NamedValues tags_in(std::string_view header) {
     NamedValues tags;
-    std::string text(header);
-    std::ranges::replace(text, '+', ' ');
-    for (std::string_view rest = text; !rest.empty();) {
+    for (std::string_view rest = header; !rest.empty();) {
         std::string_view pair = take_until(&rest, "&");
-        const std::string name = url_decode(take_until(&pair, "="));
-        tags.Add(named_value(name, url_decode(pair)));
+        const std::string name = form_decode(take_until(&pair, "="));
+        tags.Add(named_value(name, form_decode(pair)));
     }
     return checked(std::move(tags), kObjectTagsMax);
 }
@@ -152,15 +154,28 @@ pb::CannedAcl acl_in(const Fields& headers) {
     const auto* found = std::ranges::find(kAclNames, name);
     if (found != std::end(kAclNames)) return static_cast<pb::CannedAcl>(found - kAclNames);
     if (name.empty() || name == "bucket-owner-read" || name == "bucket-owner-full-control") return pb::ACL_PRIVATE;
-    fail(kInvalidArgument, "The canned ACL is not valid.", "<ArgumentName>x-amz-acl</ArgumentName>");
+    fail(kInvalidArgument, "The canned ACL is not valid.", argument_fields("x-amz-acl", name));
 }
 
 pb::CannedAcl acl_in(const Element& policy) {
+    if (const std::string& owner = policy["Owner"]["ID"].text; !owner.empty() && owner != kOwnerId)
+        fail(kAccessDenied, str_cat("An ACL cannot change the owner, which is ", kOwnerId, "."));
     Grants grants;
+    std::set<size_t> own_permissions;
     for (const Element* grant : policy.needed("AccessControlList").all("Grant")) {
         const Element& who = grant->needed("Grantee");
-        if (who["ID"].text != kOwnerId) grants.emplace(who["URI"].text, grant->needed("Permission").text);
+        const Element& permission = grant->needed("Permission");
+        const size_t index = permission.choice({"FULL_CONTROL", "READ", "WRITE", "READ_ACP", "WRITE_ACP"});
+        if (!who["ID"].text.empty() && !who["URI"].text.empty())
+            fail(kMalformedXml, "A Grantee must have only one of ID and URI.");
+        if (who["ID"].text == kOwnerId) {
+            own_permissions.insert(index);
+        } else {
+            grants.emplace(who["URI"].text, permission.text);
+        }
     }
+    // The owner always has full control, so an ACL that gives it less would not be honoured.
+    if (!own_permissions.empty() && !own_permissions.contains(0)) fail(kNotImplemented, kOnlyCanned);
     for (int acl = pb::CannedAcl_MIN; acl <= pb::CannedAcl_MAX; ++acl) {
         if (grants == grants_of(static_cast<pb::CannedAcl>(acl))) return static_cast<pb::CannedAcl>(acl);
     }

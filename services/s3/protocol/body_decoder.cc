@@ -3,6 +3,7 @@
 #include "runtime/text.h"
 #include "services/objects/errors.h"
 #include "services/policy/request_context.h"
+#include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -109,9 +110,13 @@ void BodyDecoder::check_signature(std::string_view kind, std::string_view hashes
 
 void BodyDecoder::finish() {
     if (state_ == State::kPlain) {
-        if (expected_hash_.empty() || expected_hash_ == to_hex(hash_.finish())) return;
+        if (expected_hash_.empty()) return;
+        const std::string computed = to_hex(hash_.finish());
+        if (computed == expected_hash_) return;
         fail({400, "XAmzContentSHA256Mismatch"},
-             "The provided 'x-amz-content-sha256' header does not match what was computed.");
+             "The provided 'x-amz-content-sha256' header does not match what was computed.",
+             error_field("ClientComputedContentSHA256", expected_hash_) +
+                 error_field("S3ComputedContentSHA256", computed));
     }
     if (state_ != State::kTrailers || announced_ != *length_ || !line_.empty())
         fail(kIncompleteBody, "The aws-chunked body is truncated.");

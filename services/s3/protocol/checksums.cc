@@ -13,6 +13,7 @@
 #include "services/crypto/crypto.h"
 #include "services/objects/errors.h"
 #include "services/policy/request_context.h"
+#include "services/s3/protocol/error_fields.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -25,6 +26,8 @@ constexpr ChecksumNames kKinds[] = {
     {pb::CHECKSUM_CRC64NVME, "CRC64NVME", "x-amz-checksum-crc64nvme", "ChecksumCRC64NVME", 8, kNvme},
     {pb::CHECKSUM_SHA1, "SHA1", "x-amz-checksum-sha1", "ChecksumSHA1", 20, 0},
     {pb::CHECKSUM_SHA256, "SHA256", "x-amz-checksum-sha256", "ChecksumSHA256", 32, 0},
+    {pb::CHECKSUM_SHA512, "SHA512", "x-amz-checksum-sha512", "ChecksumSHA512", 64, 0},
+    {pb::CHECKSUM_MD5, "MD5", "x-amz-checksum-md5", "ChecksumMD5", kMd5Bytes, 0},
 };
 
 uint64_t times_x(uint64_t value, uint64_t polynomial) {
@@ -97,7 +100,7 @@ pb::ChecksumKind checksum_called(std::string_view algorithm) {
     for (const ChecksumNames& names : kKinds) {
         if (lower_case(names.algorithm) == lower_case(algorithm)) return names.kind;
     }
-    fail(kInvalidRequest, "The checksum algorithm must be CRC32, CRC32C, CRC64NVME, SHA1 or SHA256.");
+    fail(kInvalidRequest, "The checksum algorithm must be CRC32, CRC32C, CRC64NVME, MD5, SHA1, SHA256 or SHA512.");
 }
 
 Hash::Hash() {
@@ -112,7 +115,7 @@ void Hash::begin(const char* name) {
     // To look one up takes longer than to hash a request.
     static const auto kDigests = [] {
         std::map<std::string_view, std::shared_ptr<EVP_MD>> all;
-        for (const char* each : {"MD5", "SHA1", "SHA256"})
+        for (const char* each : {"MD5", "SHA1", "SHA256", "SHA512"})
             all[each].reset(EVP_MD_fetch(nullptr, each, nullptr), EVP_MD_free);
         return all;
     }();
@@ -174,8 +177,10 @@ ContentCheck::ContentCheck(const Fields& headers, pb::ChecksumKind kept) : kept_
     }
     if (claims + !trailer.empty() > 1) fail(kInvalidRequest, "Expecting a single x-amz-checksum- header.");
     if (!trailer.empty() && claimed_kind_ == pb::CHECKSUM_NONE)
-        fail(kInvalidRequest, "x-amz-trailer must name a checksum.");
+        fail(kInvalidRequest, "x-amz-trailer must name a supported checksum.");
+    const pb::ChecksumKind named = checksum_called(value_in(headers, "x-amz-checksum-algorithm"));
     if (kept_kind_ == pb::CHECKSUM_NONE) kept_kind_ = claimed_kind_;
+    if (kept_kind_ == pb::CHECKSUM_NONE) kept_kind_ = named;
     if (kept_kind_ == pb::CHECKSUM_NONE) kept_kind_ = pb::CHECKSUM_CRC64NVME;
     kept_hash_ = Hash(kept_kind_);
     if (claimed_kind_ != kept_kind_) claimed_hash_ = Hash(claimed_kind_);
@@ -190,8 +195,12 @@ void ContentCheck::add(std::string_view bytes) {
 void ContentCheck::finish(const Fields& trailers) {
     const std::string said = std::exchange(md5_, md5_hash_.finish());
     if (!said.empty() && said != md5_)
-        fail(kBadDigest, "The Content-MD5 you specified did not match what we received.");
+        fail(kBadDigest, "The Content-MD5 you specified did not match what we received.",
+             error_field("ExpectedDigest", base64_encode(said)) + error_field("CalculatedDigest", base64_encode(md5_)));
     kept_ = kept_hash_.finish();
+    const bool expects_trailer = claimed_kind_ != pb::CHECKSUM_NONE && claimed_.empty();
+    if (trailers.size() > (expects_trailer ? 1U : 0U))
+        fail({400, "MalformedTrailerError"}, "The request has a trailer that x-amz-trailer does not declare.");
     if (claimed_kind_ == pb::CHECKSUM_NONE) return;
     const ChecksumNames& names = names_of(claimed_kind_);
     if (claimed_.empty()) {

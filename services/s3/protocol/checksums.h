@@ -1,5 +1,5 @@
-// The hashes of S3: MD5 for ETags, SHA-256 for signatures, and five checksums of the client's choice. Values are bytes,
-// the highest first; in headers and XML they stand in base64.
+// The hashes of S3: MD5 for ETags, SHA-256 for signatures, and seven checksums of the client's choice. Values are
+// bytes, the highest first; in headers and XML they stand in base64.
 #pragma once
 
 #include <memory>
@@ -49,7 +49,8 @@ std::string checksum_of_parts(const pb::ObjectVersion& object);
 // What a client says of the bytes that it sends, and whether that is true.
 class ContentCheck {
  public:
-    // `kept`: the checksum that is wanted in any case. None: the client's, or else CRC64NVME. Throws InvalidDigest and
+    // `kept`: the checksum that is wanted in any case. None: the one that the client sends or names, or else
+    // CRC64NVME. Throws InvalidDigest and
     // InvalidRequest for what is no checksum.
     ContentCheck(const Fields& headers, pb::ChecksumKind kept);
 

@@ -5,6 +5,7 @@
 
 #include "runtime/text.h"
 #include "services/objects/errors.h"
+#include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -42,11 +43,12 @@ void check_conditions(const Request& request, std::string_view operation) {
     for (const auto& [name, value] : request.headers) {
         if (!is_condition(name)) continue;
         if (!is_evaluated(name, request, operation)) {
-            fail(kNotImplemented, str_cat(operation, " does not support the condition ", url_encode(name), "."));
+            fail(kNotImplemented, str_cat(operation, " does not support the condition ", url_encode(name), "."),
+                 error_field("Header", name));
         }
         // RFC 9110 requires reads to ignore an invalid date, but a copy would overwrite an object.
         if (name.starts_with("x-amz-") && name.ends_with("-since") && !parse_http_time(value)) {
-            fail(kInvalidArgument, str_cat(name, " must be an HTTP date."));
+            fail(kInvalidArgument, str_cat(name, " must be an HTTP date."), argument_fields(name, value));
         }
     }
 }

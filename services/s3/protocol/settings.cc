@@ -7,6 +7,7 @@
 #include "runtime/json/strict_json.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/attributes.h"
+#include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -188,7 +189,6 @@ void read_ownership(const Element& document, pb::Bucket* bucket) {
 // --- The others
 
 void read_versioning(const Element& document, pb::Bucket* bucket) {
-    if (document["MfaDelete"].text == "Enabled") fail(kNotImplemented, "MFA delete is not implemented.");
     const bool is_enabled = document.needed("Status").choice({"Suspended", "Enabled"}) == 1;
     if (!is_enabled && bucket->object_lock())
         fail(kInvalidState, "Versioning cannot be suspended on a bucket with Object Lock.");
@@ -220,8 +220,11 @@ void read_object_lock(const Element& document, pb::Bucket* bucket) {
 
 void read_encryption(const Element& document, pb::Bucket*) {
     if (!document) return;
-    const Element& algorithm =
-        document.needed("Rule").needed("ApplyServerSideEncryptionByDefault").needed("SSEAlgorithm");
+    const Element& rule = document.needed("Rule");
+    rule["BucketKeyEnabled"].is_true();  // As in AWS, it is stored and affects only SSE-KMS.
+    for (const Element& type : rule["BlockedEncryptionTypes"].children) type.choice({"NONE", "SSE-C"});
+    if (rule["BlockedEncryptionTypes"] && !rule["ApplyServerSideEncryptionByDefault"]) return;
+    const Element& algorithm = rule.needed("ApplyServerSideEncryptionByDefault").needed("SSEAlgorithm");
     if (algorithm.choice({"AES256", "aws:kms", "aws:kms:dsse"}) != 0)
         fail(kNotImplemented, "SSE-KMS is not implemented.");
 }
@@ -258,7 +261,8 @@ const Setting& setting_called(std::string_view subresource) {
 
 void put_setting(std::string_view subresource, const std::string& document, pb::Bucket* bucket) {
     const Setting& setting = setting_called(subresource);
-    setting.read(setting.root.empty() ? Element{"JSON", document, {}} : Element::parse(document, setting.root), bucket);
+    setting.read(setting.root.empty() ? Element{"JSON", document, {}} : parse_request_document(document, setting.root),
+                 bucket);
     (*bucket->mutable_documents())[std::string(subresource)] = document;
 }
 
@@ -279,6 +283,13 @@ void check_acl(pb::CannedAcl acl, const pb::Bucket& bucket) {
     if (bucket.acls_disabled()) fail({400, "AccessControlListNotSupported"}, "The bucket does not allow ACLs");
     if (bucket.block_public_acls())
         fail(kAccessDenied, "The ACL is public, and BlockPublicAcls is enabled on the bucket.");
+}
+
+bool blocks_customer_keys(std::string_view document) {
+    if (document.empty()) return false;
+    const Element configuration = Element::parse(document, "");
+    return std::ranges::any_of(configuration["Rule"]["BlockedEncryptionTypes"].children,
+                               [](const Element& type) { return trimmed(type.text) == "SSE-C"; });
 }
 
 bool is_public(const Policy& policy) {

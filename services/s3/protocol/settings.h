@@ -25,7 +25,9 @@ void delete_setting(std::string_view subresource, pb::Bucket* bucket);
 
 pb::Consistency consistency_called(std::string_view word);    // InvalidArgument.
 void check_acl(pb::CannedAcl acl, const pb::Bucket& bucket);  // Whether it or one of its objects may get it.
-bool is_public(const Policy& policy);                         // It allows strangers something, on whatever condition.
+// Returns true if the encryption configuration `document`, which may be empty, blocks SSE-C uploads.
+bool blocks_customer_keys(std::string_view document);
+bool is_public(const Policy& policy);  // It allows strangers something, on whatever condition.
 
 // The headers that let a page of this origin see the answer. Empty: no rule does.
 std::string cors_headers(const pb::Bucket& bucket, std::string_view origin, std::string_view method,

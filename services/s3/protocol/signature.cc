@@ -8,6 +8,7 @@
 #include "services/objects/errors.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/checksums.h"
+#include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/words.h"
 #include "services/s3/protocol/xml.h"
 
@@ -32,15 +33,34 @@ uint64_t time_in_headers(const Request& request, uint64_t wall_us) {
     if (!time) fail(kAccessDenied, "AWS authentication requires a valid Date or x-amz-date header");
     if (*time + kSkewUs >= wall_us && *time <= wall_us + kSkewUs) return *time;
     fail({403, "RequestTimeTooSkewed"}, "The difference between the request time and the current time is too large.",
-         XmlWriter().add("RequestTime", amz_time(*time)).add("ServerTime", xml_time(wall_us)).finish());
+         XmlWriter()
+             .add("RequestTime", amz_time(*time))
+             .add("ServerTime", xml_time(wall_us))
+             .add("MaxAllowedSkewMilliseconds", kSkewUs / 1000)
+             .finish());
 }
 
-// Not checksums: SDKs presign that of an empty body, whatever is sent later.
+// SDKs presign the CRC of an empty body, which is zero, whatever is sent later.
+bool is_crc_of_nothing(std::string_view name, std::string_view value) {
+    return name.starts_with("x-amz-checksum-crc") && value.find_first_not_of("A=") == std::string_view::npos;
+}
+
 void make_headers_of_parameters(Request* request) {
-    for (const auto& [name, value] : request->query) {
-        if (name.starts_with("x-amz-") && !name.starts_with("x-amz-checksum-crc"))
-            request->headers[lower_case(name)] = value;
+    for (const auto& [parameter, value] : request->query) {
+        const std::string name = lower_case(parameter);
+        if (!name.starts_with("x-amz-") || is_crc_of_nothing(name, value)) continue;
+        if (name == "x-amz-sdk-checksum-algorithm") {
+            checksum_called(value);  // As a header it would require a checksum, which a URL need not have.
+        } else if (!is_among("algorithm credential date expires signature signedheaders", name.substr(6))) {
+            // The signed header decides how the body is verified.
+            if (name != "x-amz-content-sha256" || !request->headers.contains(name)) request->headers[name] = value;
+        }
     }
+}
+
+[[noreturn]] void fail_expired(uint64_t expires_us, uint64_t wall_us) {
+    fail(kAccessDenied, "Request has expired",
+         error_field("Expires", xml_time(expires_us)) + error_field("ServerTime", xml_time(wall_us)));
 }
 
 // --- Version 4
@@ -58,6 +78,38 @@ void read_credential(std::string_view text, std::string_view region, ErrorCode m
          XmlWriter().add("Region", region).finish(), str_cat("x-amz-bucket-region: ", region, "\r\n"));
 }
 
+std::string canonical_request_with(const Request& request, std::string_view path, std::string_view query,
+                                   std::string_view signed_headers, std::string_view payload) {
+    std::string text = str_cat(request.method, "\n", path, "\n", query, "\n");
+    for (const std::string_view name : list_in(signed_headers, ";")) {
+        text.append(name) += ':';
+        for (const char c : trimmed(request.header(name))) {
+            const bool is_blank = c == ' ' || c == '\t';
+            if (!is_blank || text.back() != ' ') text += is_blank ? ' ' : c;
+        }
+        text += '\n';
+    }
+    str_append(&text, "\n", signed_headers, "\n", payload);
+    return text;
+}
+
+// S3 signs the first value of a repeated parameter. The SDKs' signers sign all of them, sorted by name and value.
+std::vector<std::string> canonical_queries(const Request& request) {
+    std::vector<std::string> queries = {canonical_query(request.query)};
+    if (request.repeated_parameters.empty()) return queries;
+    std::vector<std::pair<std::string, std::string>> pairs = request.repeated_parameters;
+    pairs.insert(pairs.end(), request.query.begin(), request.query.end());
+    std::erase_if(pairs, [](const auto& pair) { return pair.first == "X-Amz-Signature"; });
+    for (auto& [name, value] : pairs) {
+        name = url_encode(name);
+        value = url_encode(value);
+    }
+    std::ranges::sort(pairs);
+    std::string& all = queries.emplace_back();
+    for (const auto& [name, value] : pairs) str_append(&all, all.empty() ? "" : "&", name, "=", value);
+    return queries;
+}
+
 // An x-amz- header that somebody has added would turn a signed PUT into a copy of anything the signer may read.
 void add_texts(const Request& request, std::string_view signed_headers, std::string_view payload, Claim* claim) {
     const std::vector<std::string_view> names = list_in(signed_headers, ";");
@@ -71,12 +123,25 @@ void add_texts(const Request& request, std::string_view signed_headers, std::str
         fail(kAccessDenied, "There were headers present in the request which were not signed",
              XmlWriter().add("HeadersNotSigned", name).finish());
     }
-    claim->canonical = canonical_request(request, request.path, signed_headers, payload);
-    claim->texts.push_back(string_to_sign(claim->time, claim->scope, claim->canonical));
-    const std::string usual = url_encode(url_decode(request.path), true);
-    if (usual == request.path) return;
-    claim->texts.push_back(
-        string_to_sign(claim->time, claim->scope, canonical_request(request, usual, signed_headers, payload)));
+    const std::vector<std::string> queries = canonical_queries(request);
+    // A presigned URL may carry the payload's hash, and clients differ in whether they sign it as the payload.
+    const std::string_view hash = claim->place == kInQuery ? request.parameter("X-Amz-Content-Sha256") : "";
+    const auto add_path = [&](std::string_view path) {
+        for (const std::string& query : queries) {
+            std::string canonical = canonical_request_with(request, path, query, signed_headers, payload);
+            claim->texts.push_back(string_to_sign(claim->time, claim->scope, canonical));
+            if (claim->canonical.empty()) claim->canonical = std::move(canonical);
+            if (hash.empty() || hash == payload || request.headers.contains("x-amz-content-sha256")) continue;
+            claim->texts.push_back(string_to_sign(claim->time, claim->scope,
+                                                  canonical_request_with(request, path, query, signed_headers, hash)));
+        }
+    };
+    add_path(request.path);
+    if (const std::string usual = url_encode(url_decode(request.path), true); usual != request.path) add_path(usual);
+    if (request.key_with_spaces.empty()) return;
+    const size_t before = claim->texts.size();
+    add_path(url_encode(form_decode(request.path), true));
+    claim->texts_with_spaces = claim->texts.size() - before;
 }
 
 Claim in_header(const Request& request, std::string_view words, std::string_view region, uint64_t wall_us) {
@@ -115,7 +180,7 @@ Claim in_query(const Request& request, std::string_view region, uint64_t wall_us
     if (expires_s == 0 || expires_s > kExpiresMaxS) fail(kBadQuery, "X-Amz-Expires must be 1 to 604800 seconds.");
     read_credential(request.parameter("X-Amz-Credential"), region, kBadQuery, &claim);
     if (*time > wall_us + kSkewUs) fail(kAccessDenied, "Request is not valid yet");
-    if (*time + expires_s * kSecondUs < wall_us) fail(kAccessDenied, "Request has expired");
+    if (*time + expires_s * kSecondUs < wall_us) fail_expired(*time + expires_s * kSecondUs, wall_us);
     const bool signs_payload = signed_headers.find("x-amz-content-sha256") != std::string_view::npos;
     add_texts(request, signed_headers, signs_payload ? request.header("x-amz-content-sha256") : kUnsignedPayload,
               &claim);
@@ -183,6 +248,11 @@ bool Claim::is_proven_by(SigningKey& key) const {
     });
 }
 
+bool Claim::has_plus_as_space(SigningKey& key) const {
+    return std::any_of(texts.end() - static_cast<ptrdiff_t>(texts_with_spaces), texts.end(),
+                       [&](std::string_view text) { return same_secret(to_hex(key.signer.sign(text)), signature); });
+}
+
 std::optional<Claim> claim_of(Request* request, std::string_view region, uint64_t wall_us) {
     const Fields& query = request->query;
     const bool is_presigned =
@@ -197,18 +267,28 @@ std::optional<Claim> claim_of(Request* request, std::string_view region, uint64_
     }
     if (is_old) {
         const std::string_view expires = request->parameter("Expires");
-        if (whole_number(expires).value_or(0) < wall_us / kSecondUs) fail(kAccessDenied, "Request has expired");
+        const uint64_t expires_s = whole_number(expires).value_or(0);
+        if (expires_s < wall_us / kSecondUs) fail_expired(expires_s * kSecondUs, wall_us);
         make_headers_of_parameters(request);
-        return of_version_2(*request, kInQuery, request->parameter("AWSAccessKeyId"), request->parameter("Signature"),
-                            expires);
+        std::string signature(request->parameter("Signature"));
+        std::ranges::replace(signature, ' ', '+');  // Base64 has no spaces: the client did not encode a plus.
+        return of_version_2(*request, kInQuery, request->parameter("AWSAccessKeyId"), signature, expires);
     }
-    if (words.empty()) return std::nullopt;
+    if (words.empty()) {
+        make_headers_of_parameters(request);
+        return std::nullopt;
+    }
     const std::string_view scheme = take_until(&words, " ");
-    if (scheme == kAlgorithm) return in_header(*request, words, region, wall_us);
+    if (scheme == kAlgorithm) {
+        Claim claim = in_header(*request, words, region, wall_us);
+        make_headers_of_parameters(request);
+        return claim;
+    }
     if (scheme.starts_with("AWS4-ECDSA")) fail(kNotImplemented, "Signature Version 4A is not implemented.");
     if (scheme != "AWS" || words.find(':') == std::string_view::npos)
         fail(kInvalidArgument, "Unsupported Authorization Type");
     time_in_headers(*request, wall_us);
+    make_headers_of_parameters(request);  // Version 2 signs them only as headers.
     const std::string_view access_key = take_until(&words, ":");
     return of_version_2(*request, kInHeader, access_key, words,
                         request->headers.contains("x-amz-date") ? "" : request->header("date"));
@@ -245,17 +325,7 @@ std::string canonical_query(const Fields& query) {
 
 std::string canonical_request(const Request& request, std::string_view path, std::string_view signed_headers,
                               std::string_view payload) {
-    std::string text = str_cat(request.method, "\n", path, "\n", canonical_query(request.query), "\n");
-    for (const std::string_view name : list_in(signed_headers, ";")) {
-        text.append(name) += ':';
-        for (const char c : trimmed(request.header(name))) {
-            const bool is_blank = c == ' ' || c == '\t';
-            if (!is_blank || text.back() != ' ') text += is_blank ? ' ' : c;
-        }
-        text += '\n';
-    }
-    str_append(&text, "\n", signed_headers, "\n", payload);
-    return text;
+    return canonical_request_with(request, path, canonical_query(request.query), signed_headers, payload);
 }
 
 std::string string_to_sign(std::string_view time, std::string_view scope, std::string_view canonical) {

@@ -32,12 +32,14 @@ struct Claim {
     std::string signature;
     std::vector<std::string> texts;  // One of them was signed: clients differ in how they write the path.
     std::string canonical;           // For who looks for the reason.
+    size_t texts_with_spaces = 0;    // So many of the last `texts` have a space for each raw plus of the path.
 
-    bool is_proven_by(SigningKey& key) const;  // In constant time.
+    bool is_proven_by(SigningKey& key) const;       // In constant time.
+    bool has_plus_as_space(SigningKey& key) const;  // The client signed one of those last texts.
 };
 
 // Nothing: it is anonymous. Throws Error for what is malformed, out of date, or has an x-amz- header that is not
-// signed. The x-amz- parameters of a presigned URL become headers.
+// signed. The x-amz- parameters of the URL, in any letter case, become headers.
 std::optional<Claim> claim_of(Request* request, std::string_view region, uint64_t wall_us);
 std::optional<Claim> claim_of_form(const Fields& fields, std::string_view region);
 

@@ -1,5 +1,6 @@
 #include "services/s3/protocol/words.h"
 
+#include <algorithm>
 #include <charconv>
 #include <chrono>
 #include <ctime>
@@ -9,6 +10,7 @@
 #include "runtime/text.h"
 #include "services/objects/errors.h"
 #include "services/policy/condition_values.h"
+#include "services/s3/protocol/error_fields.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -51,6 +53,12 @@ std::string url_decode(std::string_view text) {
     return decoded += text;
 }
 
+std::string form_decode(std::string_view text) {
+    std::string spaced(text);
+    std::ranges::replace(spaced, '+', ' ');
+    return url_decode(spaced);
+}
+
 std::string_view trimmed(std::string_view text, std::string_view of) {
     text.remove_prefix(std::min(text.find_first_not_of(of), text.size()));
     return text.substr(0, text.find_last_not_of(of) + 1);
@@ -75,6 +83,13 @@ std::vector<std::string_view> list_in(std::string_view text, std::string_view se
     return items;
 }
 
+bool is_among(std::string_view words, std::string_view word) {
+    while (!words.empty()) {
+        if (take_until(&words, " ") == word) return true;
+    }
+    return false;
+}
+
 std::optional<uint64_t> whole_number(std::string_view text, int base) {
     uint64_t number = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
@@ -85,7 +100,7 @@ uint64_t number_argument(std::string_view name, std::string_view text, uint64_t 
     const std::optional<uint64_t> number = whole_number(trimmed(text));
     if (number && *number >= least && *number <= most) return *number;
     fail(kInvalidArgument, str_cat(name, " must be an integer between ", least, " and ", most),
-         str_cat("<ArgumentName>", name, "</ArgumentName>"));
+         argument_fields(name, text));
 }
 
 // By hand: a listing has a thousand of them.
@@ -140,7 +155,7 @@ std::optional<uint64_t> parse_id(std::string_view text) {
 
 uint64_t version_argument(std::string_view text) {
     const std::optional<uint64_t> version = parse_id(text);
-    if (!version) fail(kInvalidArgument, "Invalid version id specified", "<ArgumentName>versionId</ArgumentName>");
+    if (!version) fail(kInvalidArgument, "Invalid version id specified", argument_fields("versionId", text));
     return *version;
 }
 

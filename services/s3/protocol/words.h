@@ -11,12 +11,15 @@ namespace sandstore::s3 {
 
 std::string url_encode(std::string_view text, bool keep_slashes = false);  // All but letters, digits and -._~
 std::string url_decode(std::string_view text);                             // A plus stays one. InvalidURI.
+std::string form_decode(std::string_view text);  // As url_decode, but a plus is a space, as in a query string.
 
 std::string_view trimmed(std::string_view text, std::string_view of = " \t\r\n");
 std::string_view unquoted(std::string_view etag);
 // Takes what stands before the separator from the front of `rest`, or all of it.
 std::string_view take_until(std::string_view* rest, std::string_view separator);
 std::vector<std::string_view> list_in(std::string_view text, std::string_view separator);  // Trimmed; none is empty.
+
+bool is_among(std::string_view words, std::string_view word);  // `words` are separated by spaces.
 
 std::optional<uint64_t> whole_number(std::string_view text, int base = 10);  // Digits alone.
 uint64_t number_argument(std::string_view name, std::string_view text, uint64_t least,

@@ -6,6 +6,7 @@
 #include "services/s3/protocol/body_decoder.h"
 #include "services/s3/protocol/customer_key.h"
 #include "services/s3/protocol/form.h"
+#include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/words.h"
 #include "tests/fuzz/input.h"
 
@@ -18,6 +19,8 @@ std::string content_of(const RequestHead& head, const std::vector<std::string>& 
     request.subresource();
     const std::optional<Claim> claim = claim_of(&request, "us-east-1", *parse_amz_time("20260101T000000Z"));
     if (claim) claim->is_proven_by(*kKey);
+    request.copy_source();
+    check_request(&request, "PutObject");
     for (const pb::NamedValue& header : metadata_in(request.headers)) {
         SANDSTORE_CHECK((header.name() + header.value()).find_first_of("\r\n") == std::string::npos, header.name());
     }
