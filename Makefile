@@ -118,8 +118,11 @@ test-clouds: build ## lose workers and whole clouds under MapReduce jobs and und
 	@$(SETUP) --static
 	@SANDSTORE_TEST_LINK_IMAGE=1 tests/containers/run cloud-faults
 
-test-clients: build ## test S3 with boto3, aws-cli, JavaScript SDKs, Spark and Terraform; needs npm and maven
-	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0
+test-clients: build ## test S3 with AWS SDKs, Spark, Terraform and analytics libraries; needs npm, maven and go
+	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0 \
+	    pyarrow deltalake duckdb duckdb-extension-httpfs
+	@rm -rf build/clients/go && mkdir build/clients/go && cp tests/s3/clients/main.go build/clients/go
+	@cd build/clients/go && go mod init go-client && go mod tidy && go build -o ../bin/go-client
 	@npm install --silent --prefix build/clients @aws-sdk/client-s3 minio
 	@# The versions that this Spark and its Hadoop were built with.
 	@rm -rf build/clients/jars; for jar in org.apache.spark:spark-hadoop-cloud_2.13:4.3.0 \
@@ -127,6 +130,9 @@ test-clients: build ## test S3 with boto3, aws-cli, JavaScript SDKs, Spark and T
 	    software.amazon.s3.analyticsaccelerator:analyticsaccelerator-s3:1.3.1; do \
 	    mvn -B -q dependency:copy -Dartifact=$$jar -DoutputDirectory=build/clients/jars || exit; done
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/clients_test.py
+	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/more_clients_test.py
+	@build/clients/bin/python3 -B tests/s3/api_model.py >build/clients/api_model.txt
+	@SANDSTORE_S3_MODEL=$(CURDIR)/build/clients/api_model.txt python3 -B tests/s3/model_test.py
 
 test-containers: package ## run the tests that need Docker: the image, docker-compose.yaml and the Debian package
 	@$(SETUP) --static

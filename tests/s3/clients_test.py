@@ -65,7 +65,7 @@ for rows, parts in (30, 3), (20, 2):
 
 
 class InShell(OnOneCluster):
-    def script(self, program, text, **more):
+    def script(self, program, text, timeout_s=6 * harness.PATIENCE_S, **more):
         """Runs it in a folder that has in/. `program`: of Debian's; None: one that was fetched."""
         if not (shutil.which(program) or "SANDSTORE_TEST_NEEDS_TOOLS" in os.environ if program else FETCHED):
             self.skipTest(f"needs {program or 'make test-clients'}")
@@ -79,8 +79,8 @@ class InShell(OnOneCluster):
                 NODE_PATH=f"{FETCHED}/node_modules", SANDSTORE_SERVERS=self.nodes.servers(),
                 HOME=folder, LANG="C.UTF-8", B=self.bucket, PORT=str(self.s3.port), BOTO3=BOTO3, JAVASCRIPT=JAVASCRIPT,
                 AWS_ENDPOINT_URL=f"http://127.0.0.1:{self.s3.port}", AWS_REGION="us-east-1", AWS_ACCESS_KEY_ID=KEY,
-                AWS_SECRET_ACCESS_KEY=SECRET, **more)
-            done = harness.run(["bash", "-exc", text], cwd=folder, env=environment, timeout=6 * harness.PATIENCE_S)
+                AWS_SECRET_ACCESS_KEY=SECRET, AWS_EC2_METADATA_DISABLED="true", **more)
+            done = harness.run(["bash", "-exc", text], cwd=folder, env=environment, timeout=timeout_s)
             self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode()[-3000:])
 
 
