@@ -22,6 +22,8 @@
 //      10   A delete with If-Match is refused when there is no such object. Commands carry the leader's memory
 //           limits. Ranges from a lost root log are adopted. RemoveTree keeps empty directories in the trash. Hosts get
 //           changes to groups instead of whole lists. Tickets and new secrets use the normalized cluster key.
+//      11   Mutations that are fenced, and renewals of KeepFiles. PublishFile keeps the target's inode. ChangeKeyspace,
+//           and the reserved table that it changes. Objects: quota checks, named versions, SHA-512 and MD5 checksums.
 //
 // Table groups follow the root group's level (actors/groups/group_host_levels.cc).
 //

@@ -103,7 +103,7 @@ class Rolling(ClusterTest):
         self.assertIn(b"nodes support different feature levels", cluster.sandstore("status").stdout)
         refused = raise_features()
         self.assertEqual(refused.returncode, 1)
-        self.assertIn(b"node-2 supports level 10, node-3 supports level 10. Upgrade them first", refused.stderr)
+        self.assertIn(b"node-2 supports level 11, node-3 supports level 11. Upgrade them first", refused.stderr)
         for node in cluster.nodes[1:]:
             self.replace(cluster, node, SANDSTORE_NEXT)
         self.assertIn(b"run `sandstore cluster raise-features`", cluster.sandstore("cluster", "members").stdout)
@@ -125,7 +125,7 @@ class Rolling(ClusterTest):
         self.assertEqual(older.terminate()[0], 0)
         older.binary = SANDSTORE
         older.start()
-        self.assertRefused(older, "log is at feature level 99, but this version supports only level 10: upgrade")
+        self.assertRefused(older, "log is at feature level 99, but this version supports only level 11: upgrade")
         older.binary = SANDSTORE_NEXT
         older.start()
         cluster.await_caught_up()
