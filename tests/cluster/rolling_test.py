@@ -107,14 +107,14 @@ class Rolling(ClusterTest):
         for node in cluster.nodes[1:]:
             self.replace(cluster, node, SANDSTORE_NEXT)
         self.assertIn(b"run `sandstore cluster raise-features`", cluster.sandstore("cluster", "members").stdout)
-        self.assertEqual(cluster.status()["configuration"]["feature_level"], 10)
+        self.assertEqual(cluster.status()["configuration"]["feature_level"], 11)
         self.assertEqual(cluster.sandstore("kv", "put", "a", "1").returncode, 0)
 
         def table_levels():
             logs = "\n".join(node.log() for node in cluster.nodes)
             return re.findall(r"raise_feature_level: (\d+)", logs)
 
-        wait_until("the new table has the cluster's level", lambda: "10" in table_levels())
+        wait_until("the new table has the cluster's level", lambda: "11" in table_levels())
         self.assertNotIn("99", table_levels())
         raised = raise_features("--json")
         wait_until("the table follows the root group", lambda: table_levels().count("99") >= 2)
