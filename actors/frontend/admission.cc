@@ -34,6 +34,7 @@ Effect effect_of(const pb::ChangeObject& step) {
         case pb::ChangeObject::kRenew:
         case pb::ChangeObject::kRelease:
         case pb::ChangeObject::kForget:
+        case pb::ChangeObject::kNameVersion:
         case pb::ChangeObject::kSeal:  // The first step of deleting a bucket.
             return Effect::kFrees;
         case pb::ChangeObject::kAmend:  // A legal hold or a retention period may have to be lifted before a delete.

@@ -18,6 +18,15 @@ namespace {
 
 constexpr std::string_view kExceeded = "directory quota exceeded; see `sandstore quota show`";
 
+// From this feature level on, the quota of a directory in /.objects is that of its bucket. The bucket's ranges enforce it
+// (actors/objects/object_quota.h), because the directory lacks inline objects and holds replaced content.
+constexpr uint32_t kRangesEnforceQuotaLevel = 11;
+
+bool is_bucket_directory(const auto& inodes, uint64_t directory) {
+    const uint64_t buckets = inodes.find_entry(kRootInode, ".objects");
+    return buckets != 0 && inodes.at(directory).parent == buckets && inodes.at(buckets).uid == 0;
+}
+
 bool goes_beyond(unsigned __int128 used, unsigned __int128 more, unsigned __int128 less, unsigned __int128 bound) {
     return bound != 0 && more > less && used + (more - less) > bound;
 }
@@ -229,7 +238,8 @@ Outcome Namespace::check_room(uint64_t directory, TreeAmount more, TreeAmount le
         const TreeAmount used = usage_.below(directory);
         if (goes_beyond(used.bytes, more.bytes, less.bytes, bounds.bytes) ||
             goes_beyond(used.names, more.names, less.names, bounds.names)) {
-            return {pb::STATUS_EDQUOT, kExceeded};
+            if (when.level < kRangesEnforceQuotaLevel || !is_bucket_directory(inodes_, directory))
+                return {pb::STATUS_EDQUOT, kExceeded};
         }
         if (directory == kRootInode || inodes_.at(directory).is_apart()) break;
         directory = inodes_.at(directory).parent;

@@ -1,6 +1,7 @@
 // One step of one key. Each looks at all that could refuse it first, and then changes rows.
 #include <algorithm>
 
+#include "actors/objects/object_quota.h"
 #include "actors/objects/object_rows.h"
 #include "runtime/planted.h"
 
@@ -16,17 +17,18 @@ using Found = KeyRows::Found;
 constexpr size_t kAmendmentBytesMax = size_t{32} << 10;
 constexpr size_t kRequestBytesMax = RowTable::kValueBytesMax - 4 * kAmendmentBytesMax;
 
-Outcome check(const Request& request) {
+Outcome check(const Request& request, const Occasion& when) {
     if (request.key().empty() || request.key().size() > kObjectKeyBytesMax) {
         return {pb::STATUS_EINVAL, "an object key must be 1 to 1024 bytes long"};
     }
     if (request.ByteSizeLong() > (request.has_amend() ? kAmendmentBytesMax : kRequestBytesMax)) return pb::STATUS_EFBIG;
     const uint32_t part = request.put_part().part().number();
     const pb::ObjectVersion& object = request.put().object();
+    const bool is_too_new = request.has_name_version() || (object.upload() == 0 && object.parts_size() > 1);
     const bool is_wrong = request.step_case() == Request::STEP_NOT_SET ||
                           (request.has_put_part() && (part == 0 || part > kPartsMax)) ||
                           (request.has_reserve() && request.reserve().size() != kBlobIdBytes) ||
-                          (object.upload() == 0 && object.parts_size() > 1) || !request.begin_upload().parts().empty();
+                          (is_too_new && when.level < kBucketQuotaLevel) || !request.begin_upload().parts().empty();
     return is_wrong ? Outcome(pb::STATUS_EINVAL, "invalid object operation") : Outcome();
 }
 
@@ -53,6 +55,9 @@ class Step {
                 return put_part(request_.put_part().upload(), request_.put_part().part());
             case Request::kAbortUpload:
                 return end_upload(request_.abort_upload(), {});
+            case Request::kNameVersion:
+                result_->set_version(sequence_after(key_.find(kCurrentVersion)));
+                return pb::REFUSAL_NONE;
             default:
                 return change_loose();
         }
@@ -70,13 +75,20 @@ class Step {
         if (exists && (put.if_absent() || !matches(current->object))) return pb::REFUSAL_PRECONDITION;
         if (would_replace_locked()) return pb::REFUSAL_LOCKED;
         if (when_.inline_full && object.data().size() > kAlwaysInlineBytes) return pb::REFUSAL_INLINE_FULL;
+        const uint64_t named = when_.level >= kBucketQuotaLevel ? put.version() : 0;
+        if (named != 0 && !is_still_newest(named, current)) return pb::REFUSAL_OVERTAKEN;
         if (object.upload() != 0) {
             if (const pb::ObjectRefusal refusal = end_upload(object.upload(), object)) return refusal;
-        } else if (!object.parts().empty() && !claim(object.parts(0).blob())) {
+        } else if (!claim_all(object)) {
             return pb::REFUSAL_NOT_RESERVED;
         }
-        add(std::move(object));
+        add(std::move(object), named);
         return pb::REFUSAL_NONE;
+    }
+
+    bool is_still_newest(uint64_t named, const std::optional<Found>& current) const {
+        return request_.versioning() == pb::VERSIONING_ENABLED &&
+               named > (current ? current->object.sequence() : kNullVersion);
     }
 
     pb::ObjectRefusal remove(const Request::Delete& wanted) {
@@ -163,9 +175,13 @@ class Step {
     // Higher than any that this range has given: of two entries the later one has the higher index, and no lower clock.
     uint64_t next_sequence() const { return when_.clock_us + rows_->version_at(when_.index) + kNullVersion; }
 
-    void add(pb::ObjectVersion object) {
+    uint64_t sequence_after(const std::optional<Found>& current) const {
+        return std::max(next_sequence(), current ? current->object.sequence() + 1 : 0);
+    }
+
+    void add(pb::ObjectVersion object, uint64_t named = 0) {
         std::optional<Found> current = key_.find(kCurrentVersion);
-        object.set_sequence(std::max(next_sequence(), current ? current->object.sequence() + 1 : 0));
+        object.set_sequence(named != 0 ? named : sequence_after(current));
         object.set_named(request_.versioning() == pb::VERSIONING_ENABLED);
         object.set_modified_us(when_.time_us);
         const std::optional<Found> null = replaced();
@@ -263,6 +279,25 @@ class Step {
         return true;
     }
 
+    // Claims all blobs of the object or none.
+    bool claim_all(const pb::ObjectVersion& object) {
+        if (object.parts_size() == 1) return claim(object.parts(0).blob());
+        const auto can_claim = [this](const pb::ObjectPart& part) {
+            return part.blob().empty() || is_reserved(part.blob());
+        };
+        if (!std::ranges::all_of(object.parts(), can_claim)) return false;
+        for (const pb::ObjectPart& part : object.parts()) claim(part.blob());
+        return true;
+    }
+
+    void release(const std::string& blob) {
+        const std::optional<pb::LooseBlob> loose = key_.loose(blob);
+        if (!loose || !loose->reserved()) return;
+        // A quota hold has no file for the sweeper to delete.
+        if (loose->has_held()) return erase(row_of(home_, RowKind::kLoose, blob));
+        set_loose(blob, false);
+    }
+
     void set_loose(std::string_view blob, bool reserved) {
         if (blob.size() != kBlobIdBytes) return;
         pb::LooseBlob loose;
@@ -277,7 +312,7 @@ class Step {
             if (!is_reserved(request_.renew())) return pb::REFUSAL_NOT_RESERVED;
             set_loose(request_.renew(), true);
         }
-        if (request_.has_release() && is_reserved(request_.release())) set_loose(request_.release(), false);
+        if (request_.has_release()) release(request_.release());
         if (request_.has_forget() && !is_reserved(request_.forget()))
             erase(row_of(home_, RowKind::kLoose, request_.forget()));
         return pb::REFUSAL_NONE;
@@ -298,7 +333,9 @@ class Step {
 
 // On a copy, which costs nothing, and takes the place of the rows when no step was refused.
 Outcome take_batch(const Request& request, const Occasion& when, RowTable* rows, pb::ObjectChanged* result) {
-    const auto is_step = [](const Request& step) { return (step.has_put() || step.has_remove()) && check(step).ok(); };
+    const auto is_step = [&when](const Request& step) {
+        return (step.has_put() || step.has_remove()) && check(step, when).ok();
+    };
     if (request.batch().steps_size() > kBatchKeysMax || !std::ranges::all_of(request.batch().steps(), is_step)) {
         return {pb::STATUS_EINVAL, "a batch may contain at most 100 puts and deletes"};
     }
@@ -325,10 +362,14 @@ Outcome change_object(const Request& request, const Occasion& when, RowTable* ro
         result->set_next(rows->to());
         return {};
     }
-    if (Outcome outcome = check(request); !outcome.ok()) return outcome;
-    if (request.has_batch()) return take_batch(request, when, rows, result);
-    result->set_refusal(Step(request, when, key, rows, result).take());
-    return {};
+    if (Outcome outcome = check(request, when); !outcome.ok()) return outcome;
+    const auto apply = [&] {
+        if (request.has_batch()) return take_batch(request, when, rows, result);
+        result->set_refusal(Step(request, when, key, rows, result).take());
+        return Outcome();
+    };
+    const bool has_quota = request.has_quota() && when.level >= kBucketQuotaLevel;
+    return has_quota ? apply_within_quota(request, when, rows, result, apply) : apply();
 }
 
 }  // namespace sandstore

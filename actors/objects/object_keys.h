@@ -19,7 +19,10 @@
 
 namespace sandstore {
 
-inline constexpr uint32_t kObjectsLevel = 8;  // actors/raft/feature_level.h
+inline constexpr uint32_t kObjectsLevel = 8;       // actors/raft/feature_level.h
+inline constexpr uint32_t kBucketQuotaLevel = 11;  // Also version ids named in advance, and puts with several blobs.
+// Every gateway enforces a bucket's quota this long after it was set (services/objects/bucket_quota.h).
+inline constexpr uint64_t kQuotaKnownEverywhereUs = 220'000;
 inline constexpr size_t kObjectKeyBytesMax = 1024;
 // Content up to this size is inline whatever --s3-inline-memory says, because a blob takes more memory.
 inline constexpr uint64_t kAlwaysInlineBytes = 256;

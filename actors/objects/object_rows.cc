@@ -1,5 +1,7 @@
 #include "actors/objects/object_rows.h"
 
+#include "actors/objects/object_quota.h"
+
 namespace sandstore {
 namespace {
 
@@ -188,9 +190,14 @@ std::optional<pb::LooseBlob> KeyRows::loose(std::string_view blob) const {
 }
 
 Outcome read_objects(const pb::ReadObjects& query, const RowTable& rows, pb::ObjectsRead* result, uint64_t* looked_at) {
-    const KeyRows key(rows, query.has_list() ? std::string(home_of(query.key())) : row_of(query.key()));
+    const bool names_row = query.has_list() || query.has_usage();
+    const KeyRows key(rows, names_row ? std::string(home_of(query.key())) : row_of(query.key()));
     if (Outcome place = key.check_place(); !place.ok()) return place;
     result->set_range_bytes(rows.row_bytes());
+    if (query.has_usage()) {
+        read_usage(query, rows, result);
+        return {};
+    }
     if (query.has_batch()) {
         *looked_at += static_cast<uint64_t>(query.batch().keys_size());
         return read_batch(query.batch(), rows, result);

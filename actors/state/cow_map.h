@@ -30,7 +30,20 @@ struct NoWeight {
     }
 };
 
-template <typename Key, typename Value, typename Less = std::less<>, typename Weight = NoWeight>
+// A further sum over the entries. A tally is a function of key and value whose results have += and -=.
+struct NoTally {
+    struct Sum {
+        void operator+=(const Sum&) {}
+        void operator-=(const Sum&) {}
+    };
+    template <typename Key, typename Value>
+    Sum operator()(const Key&, const Value&) const {
+        return {};
+    }
+};
+
+template <typename Key, typename Value, typename Less = std::less<>, typename Weight = NoWeight,
+          typename Tally = NoTally>
 class CowMap {
     // Measured (bench/state_bench.cc): larger leaves make changes slower, smaller ones take more memory.
     static constexpr size_t kLeafBytes = 2048;
@@ -47,6 +60,7 @@ class CowMap {
         uint64_t entries = 0;
         uint64_t weight = 0;
         uint64_t payload_bytes = 0;
+        [[no_unique_address]] typename Tally::Sum tally = {};
     };
     struct Node {
         uint32_t references = 1;
@@ -146,6 +160,7 @@ class CowMap {
         constexpr uint64_t kEntryBytes = (sizeof(Key) + sizeof(Value)) * 3 / 2 + kPayloads * kAllocationOverheadBytes;
         return size() * kEntryBytes + payload_bytes();
     }
+    typename Tally::Sum tally() const { return root_ == nullptr ? typename Tally::Sum() : root_->totals.tally; }
     // Of the entries with lower keys; without their payload_bytes.
     Totals totals_before(const Key& key) const {
         Totals sum;
@@ -155,6 +170,8 @@ class CowMap {
                 sum.entries += node->is_leaf ? 1 : as_inner(node)->children[i]->totals.entries;
                 sum.weight +=
                     node->is_leaf ? Weight()(as_leaf(node)->values[i]) : as_inner(node)->children[i]->totals.weight;
+                sum.tally += node->is_leaf ? Tally()(as_leaf(node)->keys[i], as_leaf(node)->values[i])
+                                           : as_inner(node)->children[i]->totals.tally;
             }
             return at;
         });
@@ -241,7 +258,9 @@ class CowMap {
     bool replace(const Sought& key, Value value) {
         const Value* before = find(key);
         if (before == nullptr) return false;
-        const Totals more{0, Weight()(value) - Weight()(*before), payload_of(value) - payload_of(*before)};
+        Totals more{0, Weight()(value) - Weight()(*before), payload_of(value) - payload_of(*before)};
+        more.tally += Tally()(key, value);
+        more.tally -= Tally()(key, *before);
         Node** slot = &root_;
         while (true) {
             unshare(slot);
@@ -372,6 +391,7 @@ class CowMap {
         node->totals.entries += more.entries;
         node->totals.weight += more.weight;
         node->totals.payload_bytes += more.payload_bytes;
+        node->totals.tally += more.tally;
     }
     template <typename Item>
     static uint64_t payload_of([[maybe_unused]] const Item& item) {
@@ -379,7 +399,9 @@ class CowMap {
         return 0;
     }
     static Totals totals_of(const Key& key, const Value& value) {
-        return {1, Weight()(value), payload_of(key) + payload_of(value)};
+        Totals totals{1, Weight()(value), payload_of(key) + payload_of(value)};
+        totals.tally += Tally()(key, value);
+        return totals;
     }
     static void recount(Leaf* leaf) {
         leaf->totals = {};
@@ -521,6 +543,7 @@ class CowMap {
         node->totals.entries -= erased.entries;
         node->totals.weight -= erased.weight;
         node->totals.payload_bytes -= erased.payload_bytes;
+        node->totals.tally -= erased.tally;
         return erased;
     }
 

@@ -20,6 +20,7 @@
 #include "actors/state/cow_map.h"
 #include "actors/state/outcome.h"
 #include "actors/table/packed_row.h"
+#include "actors/table/row_usage.h"
 #include "messages/fs.pb.h"
 
 namespace sandstore {
@@ -46,6 +47,12 @@ class RowTable {
     struct
         RowHash {  // Of all that it has, and its key. As its weight: that of a map is the sum, also of a part of one.
         uint64_t operator()(const PackedRow& row) const { return row.hash(); }
+    };
+    struct UsageTally {
+        using Sum = RowUsage;
+        Sum operator()(std::string_view key, const PackedRow& row) const {
+            return usage_of_row(key, row.unpack().value);
+        }
     };
     struct Change {  // One row of one version.
         std::string key;
@@ -77,7 +84,7 @@ class RowTable {
         uint64_t epoch = 0;  // Of a bucket: the lowest that may write. Both halves keep it; of two the higher stays.
     };
     struct Nothing {};
-    using Rows = CowMap<SharedBytes, PackedRow, std::less<std::string_view>, RowHash>;
+    using Rows = CowMap<SharedBytes, PackedRow, std::less<std::string_view>, RowHash, UsageTally>;
     using Changes = CowMap<ChangeKey, Change, std::less<>, ChangeBytes>;
     using Leases = CowMap<uint64_t, Lease>;
     using Groups = CowMap<uint32_t, Nothing>;
@@ -139,6 +146,10 @@ class RowTable {
     uint64_t rows_touched() const { return rows_touched_; }  // So far, for the measure of work. Not part of the state.
 
     uint64_t row_bytes() const { return rows_.payload_bytes(); }  // Of keys and values.
+    // Returns the quota usage of the rows before `end`, or of all rows if it is empty, in logarithmic time.
+    RowUsage usage_before(std::string_view end) const {
+        return end.empty() ? rows_.tally() : rows_.totals_before(SharedBytes(end)).tally;
+    }
     // Estimates, with leases and the watch history.
     uint64_t memory_bytes() const;
     uint64_t snapshot_bytes() const;
