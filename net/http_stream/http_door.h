@@ -47,6 +47,10 @@ class HttpExchange {
     static constexpr uint64_t kChunked = UINT64_MAX;
     Task<> send_chunk(std::string bytes);
     void detect_dead_client() const;  // Turns on TCP keepalive, so that demand_client() notices a vanished client.
+    // Begins a 200 response whose length is not known yet. An HTTP/1.0 client finds its end by the connection closing.
+    Task<> begin_stream(std::string_view headers);
+    // Sends more of that response, which must not be empty. Without `is_last` on one piece, the connection is closed.
+    Task<> send_streamed(std::string_view text, bool is_last);
     bool is_answered() const { return is_answered_; }
 
  private:
@@ -56,6 +60,7 @@ class HttpExchange {
     Task<> greet();
     Task<bool> read_head();
     Task<> linger();
+    std::string begin_head(int code, std::string_view headers);
     RequestParser::Result parse(std::string* body);
     Task<bool> receive();  // False: the other side has ended.
     Task<> write(Payload bytes);

@@ -21,7 +21,7 @@ class RequestParser::Reader final : public http::basic_parser<true> {
     void on_request_impl(http::verb, Text method, Text target, int version, Error&) override {
         head.method = method.to_string();
         head.target = target.to_string();
-        head.keep_alive = version == 11;
+        head.keep_alive = head.accepts_chunks = version == 11;
     }
 
     void on_field_impl(http::field, Text name, Text value, Error&) override {

@@ -21,6 +21,7 @@ struct RequestHead {
     std::optional<uint64_t> content_length;
     bool chunked = false;
     bool keep_alive = false;
+    bool accepts_chunks = false;  // The client speaks HTTP/1.1.
 };
 
 class RequestParser {
