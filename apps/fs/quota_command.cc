@@ -4,8 +4,10 @@
 #include <cinttypes>
 #include <cstdio>
 #include <map>
+#include <thread>
 
 #include "actors/fs/tree_usage.h"
+#include "actors/objects/object_keys.h"
 #include "apps/common/commands.h"
 #include "apps/common/subcommands.h"
 #include "apps/fs/fs_tools.h"
@@ -67,6 +69,8 @@ int quota_set(int argc, char** argv) {
     for (const std::string& path : parsed.positionals) {
         if (!FLAGS_quota_bytes.empty()) set_bound(client, path, TreeUsage::kBytesMax, bytes, errors);
         if (!FLAGS_quota_inodes.empty()) set_bound(client, path, TreeUsage::kInodesMax, inodes, errors);
+        if (tidy_path(path).starts_with(kBlobsDirectory))
+            std::this_thread::sleep_for(std::chrono::microseconds(kQuotaKnownEverywhereUs));
     }
     return errors.exit_status();
 }
@@ -104,6 +108,9 @@ int quota_show(int argc, char** argv) {
                 errors.say(path, quotas.status());
                 continue;
             }
+            if (tidy_path(path).starts_with(str_cat(kBlobsDirectory, "/")))
+                std::fputs("note: a bucket's quota counts objects, not these files; see `sandstore s3 quota`\n",
+                           stderr);
             std::map<uint64_t, std::string> names = names_above(client, tidy_path(path));
             for (const pb::Quota& quota : *quotas) {
                 std::string& name = names[quota.inode()];

@@ -5,42 +5,27 @@
 namespace sandstore::s3 {
 namespace {
 
-constexpr uint32_t kOnlyRoot = 0600;
 constexpr uint64_t kRenewalsPerDelay = 4;
 
 }  // namespace
 
 // --- Writing
 
-BlobWriter::BlobWriter(ObjectStore& store, BucketPointer bucket, std::string key, pb::Acknowledge acknowledge)
+BlobReservation::BlobReservation(ObjectStore& store, BucketPointer bucket, std::string key)
     : store_(store),
-      transfer_(store),
       bucket_(std::move(bucket)),
       key_(std::move(key)),
-      acknowledge_(acknowledge),
       id_(store.router().world().random(kBlobIdBytes)) {}
 
 // Also after a commit whose outcome is not known: whichever of the two comes second does nothing.
-BlobWriter::~BlobWriter() {
+BlobReservation::~BlobReservation() {
     if (!reserved_us_) return;
     pb::ChangeObject step;
     step.set_release(id_);
     store_.change_later(bucket_, key_, std::move(step));
 }
 
-Task<> BlobWriter::write(std::string_view bytes) {
-    if (reserved_us_) co_await keep_reserved();
-    while (!bytes.empty()) {
-        const size_t full = transfer_.piece_bytes();
-        if (piece_.size() >= full) co_await store_piece();
-        if (stored_ != 0) piece_.reserve(full);
-        const std::string_view taken = bytes.substr(0, full - piece_.size());
-        piece_ += taken;
-        bytes.remove_prefix(taken.size());
-    }
-}
-
-Task<> BlobWriter::keep_reserved() {
+Task<> BlobReservation::keep() {
     const uint64_t now_us = store_.router().now_us();
     if (reserved_us_ && now_us < *reserved_us_ + store_.options().abandon_delay_us / kRenewalsPerDelay) co_return;
     pb::ChangeObject step;
@@ -50,31 +35,103 @@ Task<> BlobWriter::keep_reserved() {
     demand(changed.refusal());
 }
 
-Task<> BlobWriter::store_piece() {
+BlobWriter::BlobWriter(ObjectStore& store, BucketPointer bucket, std::string key, pb::Acknowledge acknowledge)
+    : store_(store),
+      bucket_(std::move(bucket)),
+      key_(std::move(key)),
+      acknowledge_(acknowledge),
+      reservation_(store, bucket_, key_) {}
+
+Task<> BlobWriter::write(std::string_view bytes) {
+    if (reservation_.is_reserved()) co_await reservation_.keep();
+    while (!bytes.empty()) {
+        const size_t in_piece = std::max(grant_.bytes(), WriteMemory::kFreeBytes) - piece_.size();
+        const size_t in_chunk = chunk_begin_ + store_.write_memory().chunk_bytes() - size();
+        if (in_chunk == 0) {
+            co_await store_chunk();
+        } else if (in_piece == 0) {
+            co_await make_room();
+        } else {
+            const std::string_view taken = bytes.substr(0, std::min(in_piece, in_chunk));
+            piece_ += taken;
+            bytes.remove_prefix(taken.size());
+        }
+    }
+}
+
+// The piece is full, but its chunk is not.
+Task<> BlobWriter::make_room() {
+    if (stored_ == chunk_begin_ && grant_.bytes() == 0) {
+        uint64_t wanted = store_.write_memory().chunk_bytes();
+        if (expected_bytes_ > size()) wanted = std::min(wanted, expected_bytes_ - chunk_begin_);
+        grant_ = co_await store_.write_memory().grant_to_fill(wanted);
+        if (grant_.bytes() != 0) {
+            piece_.reserve(grant_.bytes());
+            co_return;
+        }
+    }
+    co_await store_piece();
+}
+
+// Stores the bytes from `chunk_begin_` on as one chunk, which replaces any temporary ones.
+Task<> BlobWriter::store_chunk() {
+    if (stored_ == chunk_begin_) {
+        co_await store_piece();
+        chunk_begin_ = stored_;
+        co_return;
+    }
     co_await await_stored();
-    co_await keep_reserved();
+    const WriteMemory::Grant grant = co_await store_.write_memory().grant_to_merge(size() - chunk_begin_);
+    co_await reservation_.keep();
+    Message request;
+    pb::ClientRead& wanted = *request->mutable_client_read();
+    wanted.mutable_at()->set_path(reservation_.path());
+    wanted.set_offset(chunk_begin_);
+    wanted.set_length(stored_ - chunk_begin_);
+    Message reply = co_await store_.router().ask_root(std::move(request), pb::STATUS_ENOENT);
+    if (reply.payload.size() != stored_ - chunk_begin_) co_await fail_without_file();
+    stored_ += piece_.size();
+    reply.payload.append(Payload(std::exchange(piece_, {})));
+    co_await write_at(chunk_begin_, std::move(reply.payload), WriteMemory::Grant());
+    chunk_begin_ = stored_;
+}
+
+Task<> BlobWriter::store_piece() {
+    const WriteMemory::Grant storing = store_.write_memory().note_storing(grant_);
+    co_await await_stored();
+    co_await reservation_.keep();
+    const uint64_t offset = std::exchange(stored_, size());
+    storing_.emplace(write_at(offset, Payload(std::exchange(piece_, {})), std::move(grant_)));
+}
+
+Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant grant) {
+    // A coroutine's parameters live until its task is destroyed, which a slow client can delay.
+    const WriteMemory::Grant held = std::move(grant);
+    const WriteMemory::Grant storing = store_.write_memory().note_storing(held);
     Message request;
     pb::ClientWrite& write = *request->mutable_client_write();
-    write.mutable_at()->set_path(blob_path(bucket_->table(), id_));
-    write.set_offset(stored_);
+    write.mutable_at()->set_path(reservation_.path());
+    write.set_offset(offset);
     write.set_acknowledge(acknowledge_);
-    if (stored_ == 0) {
+    if (!std::exchange(has_file_, true)) {
         write.set_create(true);
-        write.set_mode(kOnlyRoot);
+        write.set_mode(kBlobMode);
     }
-    stored_ += piece_.size();
-    request.payload = Payload(std::exchange(piece_, {}));
-    storing_.emplace(store_.router().ask_root(std::move(request), pb::STATUS_ENOENT));
+    request.payload = std::exchange(bytes, {});
+    const Message reply = co_await store_.router().ask_root(std::move(request), pb::STATUS_ENOENT);
+    if (status_of(reply).code() != pb::STATUS_OK) co_await fail_without_file();
 }
 
 Task<> BlobWriter::await_stored() {
     if (!storing_) co_return;
-    const Task<Message> storing = std::move(*storing_);
+    const Task<> storing = std::move(*storing_);
     storing_.reset();
-    const Message reply = co_await storing;
-    if (status_of(reply).code() == pb::STATUS_OK) co_return;
+    co_await storing;
+}
+
+Task<> BlobWriter::fail_without_file() {
     co_await store_.buckets().reread(bucket_);  // The likely reason.
-    fail(kInternalError, str_cat(blob_path(bucket_->table(), id_), " or its directory was removed"));
+    fail(kInternalError, str_cat(reservation_.path(), " or its directory was removed"));
 }
 
 Task<> BlobWriter::attach(pb::ChangeObject* step) {
@@ -92,8 +149,8 @@ Task<> BlobWriter::attach(pb::ChangeObject* step) {
 
 Task<> BlobWriter::store_as(pb::ObjectPart* part) {
     part->set_size(size());
-    part->set_blob(id_);
-    co_await store_piece();
+    part->set_blob(id());
+    co_await store_chunk();
     co_await await_stored();
 }
 

@@ -7,13 +7,39 @@
 
 namespace sandstore::s3 {
 
-// Takes bytes in any pieces, and stores one piece while the next one comes. What is not committed is given back.
+inline constexpr uint32_t kBlobMode = 0600;
+
+// The id of a new blob, and its reservation in the key's range. Destruction releases a blob that was not committed.
+class BlobReservation {
+ public:
+    BlobReservation(ObjectStore& store, BucketPointer bucket, std::string key);
+    BlobReservation(const BlobReservation&) = delete;
+    BlobReservation& operator=(const BlobReservation&) = delete;
+    ~BlobReservation();
+
+    const std::string& id() const { return id_; }
+    std::string path() const { return blob_path(bucket_->table(), id_); }
+    bool is_reserved() const { return reserved_us_.has_value(); }
+    // Reserves the blob, or renews the reservation when that is due. Must precede each write to the file. Throws Error.
+    Task<> keep();
+    void note_committed() { reserved_us_.reset(); }
+
+ private:
+    ObjectStore& store_;
+    const BucketPointer bucket_;
+    const std::string key_;
+    const std::string id_;
+    std::optional<uint64_t> reserved_us_;
+};
+
+// Takes bytes in any pieces, and stores one chunk while the next one comes. What is not committed is given back.
 class BlobWriter {
  public:
     BlobWriter(ObjectStore& store, BucketPointer bucket, std::string key, pb::Acknowledge acknowledge);
-    ~BlobWriter();
 
-    const std::string& id() const { return id_; }
+    const std::string& id() const { return reservation_.id(); }
+    // A hint at the final size, so that a short blob takes less memory than a whole chunk.
+    void expect_size(uint64_t bytes) { expected_bytes_ = bytes; }
     uint64_t size() const { return stored_ + piece_.size(); }
     Task<> write(std::string_view bytes);
     // A put or a put_part, which gets the content and its size here, once all of it is durable. Throws refusals too.
@@ -22,24 +48,29 @@ class BlobWriter {
     Task<> attach(pb::ChangeObject* step);
     // After REFUSAL_INLINE_FULL: moves the content that attach() put into `step` to a blob, unless it is tiny.
     Task<> move_to_blob(pb::ChangeObject* step);
-    void note_committed() { reserved_us_.reset(); }
+    void note_committed() { reservation_.note_committed(); }
 
  private:
     Task<> store_as(pb::ObjectPart* part);
-    Task<> keep_reserved();
+    Task<> make_room();
+    Task<> store_chunk();
     Task<> store_piece();
+    Task<> write_at(uint64_t offset, Payload bytes, WriteMemory::Grant grant);
     Task<> await_stored();
+    Task<> fail_without_file();
 
     ObjectStore& store_;
-    const ObjectStore::Transfer transfer_;
     const BucketPointer bucket_;
     const std::string key_;
     const pb::Acknowledge acknowledge_;
-    const std::string id_;
-    std::string piece_;
+    BlobReservation reservation_;
+    uint64_t expected_bytes_ = 0;
+    std::string piece_;         // The bytes from `stored_` on.
+    WriteMemory::Grant grant_;  // For `piece_`.
     uint64_t stored_ = 0;
-    std::optional<uint64_t> reserved_us_;
-    std::optional<Task<Message>> storing_;
+    uint64_t chunk_begin_ = 0;  // The bytes from here to `stored_` are in temporary chunks.
+    bool has_file_ = false;
+    std::optional<Task<>> storing_;
 };
 
 // A range of an object, piece by piece; the next one is on its way meanwhile.

@@ -36,7 +36,7 @@ void demand(const pb::Status& status) {
             fail(kEntityTooLarge, status.message());
         case pb::STATUS_ENOSPC:
         case pb::STATUS_EDQUOT:
-            fail({507, "InsufficientStorage"}, status.message());
+            fail(kInsufficientStorage, status.message());
         default:
             fail(kInternalError, status.message());
     }
@@ -65,6 +65,12 @@ void demand(pb::ObjectRefusal refusal) {
         case pb::REFUSAL_OTHER_RANGE:
             fail({409, "KeysInSeveralRanges"},
                  "This key is in a different key range from the lowest key of the batch. Send it in a separate batch.");
+        case pb::REFUSAL_OVER_QUOTA:
+            fail(kInsufficientStorage, "Bucket quota exceeded. See `sandstore s3 quota`.");
+        case pb::REFUSAL_QUOTA_HELD:
+            fail(kSlowDown, "Concurrent writes have reserved the rest of the bucket's quota. Try again.");
+        case pb::REFUSAL_OVERTAKEN:
+            fail(kSlowDown, "A concurrent request has written a newer version of the object. Try again.");
         default:
             fail(kSlowDown, "A concurrent request is deleting the bucket. Try again.");
     }

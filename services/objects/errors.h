@@ -23,6 +23,7 @@ inline constexpr ErrorCode kBadDigest{400, "BadDigest"};
 inline constexpr ErrorCode kEntityTooLarge{400, "EntityTooLarge"};
 inline constexpr ErrorCode kEntityTooSmall{400, "EntityTooSmall"};
 inline constexpr ErrorCode kIncompleteBody{400, "IncompleteBody"};
+inline constexpr ErrorCode kInsufficientStorage{507, "InsufficientStorage"};
 inline constexpr ErrorCode kInternalError{500, "InternalError"};
 inline constexpr ErrorCode kInvalidArgument{400, "InvalidArgument"};
 inline constexpr ErrorCode kInvalidPart{400, "InvalidPart"};

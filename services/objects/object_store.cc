@@ -46,7 +46,8 @@ pb::KeyRange rows_of(const pb::ReadObjects& question) {
 
 // Each has one piece on its way and one at the socket.
 size_t ObjectStore::Transfer::piece_bytes() const {
-    const size_t share = store_.options_.transfer_memory_bytes / (2 * store_.transfers_);
+    const size_t all = store_.options_.transfer_memory_bytes;
+    const size_t share = (all - std::min(all, store_.write_memory_.used_bytes())) / (2 * store_.transfers_);
     return std::clamp(std::bit_floor(share), kPieceBytesMin, kPieceBytesMax);
 }
 
@@ -67,13 +68,22 @@ Task<pb::ObjectChanged> ObjectStore::send(const Bucket& bucket, const pb::Change
     co_return reply->mutation_result().object();
 }
 
+Task<pb::ObjectChanged> ObjectStore::send_within_quota(BucketPointer bucket, const pb::ChangeObject& step) {
+    const pb::ObjectUsage limit = co_await quotas_.limit(bucket);
+    if (limit.bytes() == 0 && limit.objects() == 0) co_return co_await send(*bucket, step);
+    const BucketQuotas::Sender sender = [this, &bucket](const pb::ChangeObject& one) { return send(*bucket, one); };
+    co_return co_await quotas_.send_within(bucket, limit, step, sender);
+}
+
 Task<pb::ObjectChanged> ObjectStore::change(BucketPointer bucket, std::string key, pb::ChangeObject step) {
     step.set_key(std::move(key));
     if (changed_buckets_.size() < kChangedBucketsMax) changed_buckets_.insert(bucket->settings.name());
     for (int attempt = 1;; ++attempt) {
         bucket = co_await buckets_.renew(bucket);
         follow_settings(bucket->settings, router_.wall_us(), &step);
-        const pb::ObjectChanged changed = co_await send(*bucket, step);
+        const bool may_grow = step.has_put() || step.has_put_part() || step.has_batch();
+        const Task<pb::ObjectChanged> sending = may_grow ? send_within_quota(bucket, step) : send(*bucket, step);
+        const pb::ObjectChanged changed = co_await sending;
         if (changed.refusal() != pb::REFUSAL_SEALED || attempt == kAttempts) co_return changed;
         bucket = co_await buckets_.reread(bucket);
         if (bucket->settings.epoch() >= changed.epoch()) continue;
@@ -85,6 +95,37 @@ Task<pb::ObjectChanged> ObjectStore::change(BucketPointer bucket, std::string ke
 
 void ObjectStore::change_later(BucketPointer bucket, std::string key, pb::ChangeObject step) {
     errands_.add(without_result(change(std::move(bucket), std::move(key), std::move(step))));
+}
+
+Task<uint64_t> ObjectStore::name_version(BucketPointer bucket, std::string key) {
+    pb::ChangeObject step;
+    step.set_name_version(true);
+    try {
+        const pb::ObjectChanged changed = co_await change(std::move(bucket), std::move(key), std::move(step));
+        demand(changed.refusal());
+        co_return changed.version();
+    } catch (const Error& error) {
+        if (error.code != kInternalError) throw;  // An older range refuses the step with EINVAL.
+    }
+    co_return 0;
+}
+
+Task<> ObjectStore::demand_room(BucketPointer bucket, std::string key, uint64_t bytes, bool is_part) {
+    const pb::ObjectUsage limit = co_await quotas_.limit(bucket);
+    if (limit.bytes() == 0) co_return;
+    pb::ObjectUsage growth;
+    if (is_part) {
+        growth.set_part_bytes(bytes);  // It may replace another part, so only its own size is certain.
+        demand_quota(*bucket, pb::ObjectUsage(), growth, limit);
+        co_return;
+    }
+    const BucketQuotas::Usage usage = co_await quotas_.usage(bucket);
+    if (bucket->settings.versioning() != pb::VERSIONING_ENABLED) {
+        const pb::ObjectsRead replaced = co_await get(*bucket, std::move(key), kNullVersion, false);
+        bytes -= std::min(bytes, replaced.object().size());
+    }
+    growth.set_bytes(bytes);
+    demand_quota(*bucket, usage.used, growth, limit);
 }
 
 Task<> ObjectStore::delete_bucket(BucketPointer bucket) {
@@ -110,17 +151,11 @@ Task<> ObjectStore::delete_bucket(BucketPointer bucket) {
 }
 
 Task<> ObjectStore::demand_empty(BucketPointer bucket) {
-    static constexpr List::Kind kKinds[] = {List::VERSIONS, List::UPLOADS};
-    for (const List::Kind kind : kKinds) {
-        List any;
-        any.set_kind(kind);
-        any.set_limit(1);
-        const pb::ObjectsRead found = co_await list(bucket, "", any);
-        if (found.entries().empty()) continue;
-        fail({409, "BucketNotEmpty"}, kind == List::UPLOADS
-                                          ? "The bucket has multipart uploads in progress. Abort them first."
-                                          : "The bucket you tried to delete is not empty");
-    }
+    List any;
+    any.set_kind(List::VERSIONS);
+    any.set_limit(1);
+    const pb::ObjectsRead found = co_await list(bucket, "", any);
+    if (!found.entries().empty()) fail({409, "BucketNotEmpty"}, "The bucket you tried to delete is not empty");
 }
 
 // --- Reading

@@ -7,7 +7,9 @@
 
 #include "actors/objects/object_keys.h"
 #include "services/objects/blob_cache.h"
+#include "services/objects/bucket_quota.h"
 #include "services/objects/buckets.h"
+#include "services/objects/write_memory.h"
 
 namespace sandstore::s3 {
 
@@ -29,16 +31,25 @@ class ObjectStore {
         : options_(options),
           router_(std::move(world)),
           buckets_(router_),
+          quotas_(router_),
+          write_memory_(router_.world(), options.transfer_memory_bytes),
           cache_(options.cache_bytes, router_.world().dispatcher.metrics()) {}
 
     const StoreOptions& options() const { return options_; }
     Router& router() { return router_; }
     Buckets& buckets() { return buckets_; }
+    BucketQuotas& quotas() { return quotas_; }
+    WriteMemory& write_memory() { return write_memory_; }
     BlobCache& cache() { return cache_; }
 
-    // Epoch, versioning and default retention are filled in, as the bucket has them now.
+    // Epoch, versioning and default retention are filled in, as the bucket has them now. Throws
+    // InsufficientStorage if the step would exceed the bucket's quota.
     Task<pb::ObjectChanged> change(BucketPointer bucket, std::string key, pb::ChangeObject step);
     void change_later(BucketPointer bucket, std::string key, pb::ChangeObject step);  // Nobody hears how it ends.
+    // Returns an id for the key's next version (ChangeObject.Put.version), or 0 if its range is below feature level 11.
+    Task<uint64_t> name_version(BucketPointer bucket, std::string key);
+    // Throws InsufficientStorage if an object or part of this size cannot fit the quota, before its body is stored.
+    Task<> demand_room(BucketPointer bucket, std::string key, uint64_t bytes, bool is_part);
 
     Task<pb::ObjectsRead> get(const Bucket& bucket, std::string key, uint64_t version, bool with_data,
                               Reading* reading = nullptr);
@@ -56,14 +67,14 @@ class ObjectStore {
 
     void repair_soon();  // A read has met a copy that is damaged or missing.
 
-    // BucketNotEmpty while it has a version or an upload. Its ranges are sealed before they are looked into, and a
+    // BucketNotEmpty while it has a version; uploads in progress are deleted with it. Its ranges are sealed before they are looked into, and a
     // writer who meets a seal changes the bucket's row to get past it: so either that fails, or the deletion does.
     Task<> delete_bucket(BucketPointer bucket);
 
     // How much of a new object may stand in its row.
     uint64_t inline_bytes_max(const BucketPointer& bucket, const std::string& key);
 
-    // One of the long transfers under way. The more they are, the smaller their pieces: nobody waits for a slow one.
+    // A read in progress. Reads share the memory that uploads leave, so that none waits for a slow client.
     class Transfer {
      public:
         explicit Transfer(ObjectStore& store) : store_(store) { ++store_.transfers_; }
@@ -79,11 +90,14 @@ class ObjectStore {
     Task<pb::ObjectsRead> read(std::string table, pb::ReadObjects question, Reading* reading = nullptr);
     Task<> demand_same_rows(std::string table, pb::KeyRange rows);
     Task<pb::ObjectChanged> send(const Bucket& bucket, const pb::ChangeObject& step);
+    Task<pb::ObjectChanged> send_within_quota(BucketPointer bucket, const pb::ChangeObject& step);
     Task<> demand_empty(BucketPointer bucket);
 
     const StoreOptions options_;
     Router router_;
     Buckets buckets_;
+    BucketQuotas quotas_;
+    WriteMemory write_memory_;
     BlobCache cache_;
     std::set<std::string> changed_buckets_;
     uint64_t next_repair_us_ = 0;

@@ -128,6 +128,16 @@ void Router::expire_routes(const std::string& table) {
     if (const auto found = tables_.find(table); found != tables_.end()) found->second.is_stale = true;
 }
 
+std::vector<std::string> Router::known_split_rows(const std::string& table) const {
+    std::vector<std::string> rows;
+    const auto found = tables_.find(table);
+    if (found == tables_.end()) return rows;
+    for (const auto& [from, route] : found->second.ranges) {
+        if (!from.empty()) rows.push_back(from);
+    }
+    return rows;
+}
+
 Task<std::vector<pb::Group>> Router::groups(std::string table, bool stale) {
     Message question;
     question->mutable_query()->set_stale(stale);

@@ -55,6 +55,8 @@ class Router {
     Task<Message> ask_table(std::string table, std::string row, Message request, Reading* reading = nullptr);
     // Makes the next request to `table` look up its groups again.
     void expire_routes(const std::string& table);
+    // Returns the rows at which `table` was split when its groups were last looked up, in order.
+    std::vector<std::string> known_split_rows(const std::string& table) const;
     // Once, of any actor of any node. It throws nothing: the reply may be RequestFailed.
     Task<Message> ask_node(std::string node, pb::ActorKind actor, uint32_t group, Message request);
 

@@ -99,7 +99,22 @@ Task<> Call::answer(int code, uint64_t length, Payload first) {
     return exchange.answer(code, common_headers_ += headers_, length, std::move(first));
 }
 
+// Nothing may precede the XML declaration, so it is sent before the blanks.
+Task<> Call::keep_waiting() {
+    if (std::exchange(is_waiting_, true)) co_return co_await exchange.send_streamed(" ", false);
+    add_header("Content-Type", "application/xml");
+    tell_consistency();
+    co_await exchange.begin_stream(common_headers_ + headers_);
+    co_await exchange.send_streamed("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n", false);
+}
+
 Task<> Call::answer_document(std::string text, std::string_view type, int code) {
+    if (std::exchange(is_waiting_, false)) {
+        code_ = code;  // Metrics and the audit log record the outcome, not the early 200.
+        if (code == kOk) outcome_.Clear();
+        sent_bytes_ = text.size();
+        return exchange.send_streamed(std::string_view(text).substr(text.find('\n') + 1), true);
+    }
     add_header("Content-Type", type);
     const size_t length = text.size();
     return answer(code, length, Payload(std::move(text)));
@@ -109,7 +124,7 @@ Task<> Call::answer_document(std::string text, std::string_view type, int code) 
 Task<> Call::refuse(const Error& error) {
     outcome_ = outcome_of(error);
     code_ = error.code.http;
-    if (exchange.is_answered()) co_return;
+    if (exchange.is_answered() && !is_waiting_) co_return;
     const auto readable = [](const std::string& text) {
         const bool is_plain =
             is_utf8(text) && std::ranges::none_of(text, [](unsigned char c) { return c < ' ' && c != '\n'; });

@@ -66,6 +66,7 @@ class Call {
 
     // --- The body
     void expect_body(uint64_t bytes_max, ErrorCode beyond);
+    uint64_t announced_body_bytes() const { return decoder_->length().value_or(0); }
     Task<std::string> read();  // The next bytes; none when it is complete and proven.
     const Fields& trailers() const { return decoder_->trailers(); }
     Task<std::string> read_document(uint64_t bytes_max = kDocumentBytesMax);  // All of it, checksums compared.
@@ -79,6 +80,8 @@ class Call {
     Task<> answer(int code) { return answer(code, 0, Payload()); }
     Task<> answer(int code, uint64_t length, Payload first);
     Task<> answer_document(std::string text, std::string_view type = "application/xml", int code = kOk);
+    // Sends an early 200, or one more blank after it (long_operation.h). A document or an error then ends that body.
+    Task<> keep_waiting();
     Task<> refuse(const Error& error);
 
     int code() const { return code_; }
@@ -106,6 +109,7 @@ class Call {
     std::string common_headers_;  // Of errors too.
     std::string headers_;
     int code_ = 0;
+    bool is_waiting_ = false;  // Since an early 200.
     uint64_t received_bytes_ = 0;
     uint64_t sent_bytes_ = 0;
 };

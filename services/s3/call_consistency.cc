@@ -11,6 +11,7 @@ Task<> Call::find_bucket(bool is_needed, bool only_reads) {
     if (only_reads && (!claim_ || claim_->place != "REST-HEADER") && asked_ != pb::CONSISTENCY_QUORUM) asked_ = {};
     lost_partner_ = co_await store.router().lost_partner();
     if (!only_reads) begin_writing();
+    if (!only_reads && !request.key.empty() && request.method != "DELETE") store.quotas().read_ahead(request.bucket);
     // Nobody but root chooses to be judged by an old policy.
     if (only_reads && (!lost_partner_.empty() || (asked_ == pb::CONSISTENCY_ONE && user_ == kRootUser))) {
         settings_reading.level = pb::CONSISTENCY_ONE;

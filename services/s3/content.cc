@@ -11,6 +11,8 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr size_t kCopiedPerTurn = 512 << 10;
+// A longer body is compared with the bucket's quota before it is stored, and not only at the commit.
+constexpr uint64_t kUncheckedBodyBytesMax = 4 << 20;
 
 void check_encryption(const Call& call) {
     const std::string_view wanted = call.request.header("x-amz-server-side-encryption");
@@ -142,11 +144,18 @@ Task<> Intake::add(std::string bytes) {
     co_await writer_.write(bytes);
 }
 
+Task<> Intake::expect_size(uint64_t bytes) {
+    writer_.expect_size(bytes);
+    if (bytes <= kUncheckedBodyBytesMax) co_return;
+    co_await call_.store.demand_room(call_.bucket, call_.request.key, bytes, call_.request.query.contains("uploadId"));
+}
+
 Task<> Intake::add_body() {
     const RequestHead& head = call_.exchange.head();
     if (!head.content_length && !head.chunked)
         fail(kMissingContentLength, "You must provide the Content-Length HTTP header.");
     call_.expect_body(kPutBytesMax, kEntityTooLarge);
+    co_await expect_size(call_.announced_body_bytes());
     while (true) {
         std::string bytes = co_await call_.read();
         if (bytes.empty()) break;
@@ -156,8 +165,7 @@ Task<> Intake::add_body() {
 }
 
 Task<> Intake::add_copy(const CopySource& source, uint64_t offset, uint64_t length) {
-    if (length > kPutBytesMax)
-        fail(kInvalidRequest, "The copy source is larger than 5 GiB. Use a multipart copy (UploadPartCopy).");
+    co_await expect_size(length);
     const CustomerKey key = customer_key(call_, CustomerKey::kOfSource);
     BlobReader reader(call_.store, source.bucket, source.object, offset, length);
     while (true) {

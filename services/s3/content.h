@@ -47,6 +47,8 @@ class Intake {
     Task<pb::ObjectChanged> commit(pb::ChangeObject* step) { return finish(step).commit(*step); }  // and is taken.
 
  private:
+    Task<> expect_size(uint64_t bytes);
+
     Call& call_;
     const CustomerKey key_;
     ContentCheck check_;

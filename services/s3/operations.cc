@@ -81,6 +81,8 @@ constexpr Operation kOperations[] = {
 
     // Sandstore's own.
     {"Batch", "POST", kBucket, "batch", "s3:PutObject", batch, kItself},
+    {"GetBucketQuota", "GET", kBucket, "quota", "s3:ListBucket", get_bucket_quota, kItself},
+    {"PutBucketQuota", "PUT", kBucket, "quota", "cluster:SetQuota", put_bucket_quota, kItself},
     {"GetBucketConsistency", "GET", kBucket, "consistency", "s3:GetBucketConsistency", get_bucket_setting},
     {"PutBucketConsistency", "PUT", kBucket, "consistency", "s3:PutBucketConsistency", put_bucket_setting},
     {"DeleteBucketConsistency", "DELETE", kBucket, "consistency", "s3:PutBucketConsistency", delete_bucket_setting},

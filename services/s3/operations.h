@@ -52,6 +52,10 @@ Task<> post_object(Call& call);
 Task<> delete_object(Call& call);
 Task<> delete_objects(Call& call);
 
+// quota_operations.cc
+Task<> get_bucket_quota(Call& call);
+Task<> put_bucket_quota(Call& call);
+
 // batch_operations.cc
 Task<> batch(Call& call);
 

@@ -1,6 +1,8 @@
 // Multipart uploads. Each part is a blob; completing copies no byte, and is one entry.
 #include "runtime/json/base64.h"
 #include "services/s3/content.h"
+#include "services/s3/copy_content.h"
+#include "services/s3/long_operation.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/part_checks.h"
 #include "services/s3/protocol/request_rules.h"
@@ -10,6 +12,8 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr uint64_t kPartsListedMax = 1000;
+// The ETags of parts save UploadPartCopy a read of the source. More of them than this might not fit the object's row.
+constexpr size_t kPartEtagsKeptMax = 4096;
 
 uint64_t upload_of(const Call& call) {
     const std::optional<uint64_t> id = parse_id(call.request.parameter("uploadId"));
@@ -53,6 +57,17 @@ void choose_checksum(Call& call, pb::ObjectVersion* upload) {
     call.add_header("x-amz-checksum-type", checksum_type(*upload));
 }
 
+Task<std::string> make_part_copy(Call& call, const pb::ObjectVersion& upload, const CopySource& source, CopyRange range,
+                                 pb::ChangeObject* step) {
+    const pb::ObjectChanged changed = co_await copy_content(call, source, range, kept_kind(upload), step);
+    const pb::ObjectPart& part = step->put_part().part();
+    XmlWriter xml("CopyPartResult");
+    xml.add("LastModified", xml_time(changed.modified_us())).add("ETag", in_quotes(to_hex(part.etag())));
+    if (upload.checksum_kind() != pb::CHECKSUM_NONE)
+        xml.add(names_of(upload.checksum_kind()).element, base64_encode(part.checksum()));
+    co_return xml.finish();
+}
+
 Task<> copy_part(Call& call, const pb::ObjectVersion& upload, pb::ChangeObject* step) {
     const CopySource source = co_await open_copy_source(call);
     uint64_t offset = 0;
@@ -68,15 +83,8 @@ Task<> copy_part(Call& call, const pb::ObjectVersion& upload, pb::ChangeObject* 
         offset = *first;
         length = *last - *first + 1;
     }
-    Intake intake(call, {}, kept_kind(upload));
-    co_await intake.add_copy(source, offset, length);
-    const pb::ObjectChanged changed = co_await intake.commit(step);
-    const pb::ObjectPart& part = step->put_part().part();
-    XmlWriter xml("CopyPartResult");
-    xml.add("LastModified", xml_time(changed.modified_us())).add("ETag", in_quotes(to_hex(part.etag())));
-    if (upload.checksum_kind() != pb::CHECKSUM_NONE)
-        xml.add(names_of(upload.checksum_kind()).element, base64_encode(part.checksum()));
-    co_await call.answer_document(xml.finish());
+    const CopyRange copied{offset, length};
+    co_await answer_when_done(call, make_part_copy(call, upload, source, copied, step));
 }
 
 struct NamedPart {
@@ -118,7 +126,7 @@ pb::ObjectVersion assemble(pb::ObjectVersion object, const std::vector<NamedPart
             fail_invalid_part(*wanted.xml);
         check_listed_part(*wanted.xml, object.checksum_kind(), &*found);
         pb::ObjectPart& part = *object.add_parts() = *found;
-        part.clear_etag();
+        if (named.size() > kPartEtagsKeptMax) part.clear_etag();
         part.clear_modified_us();
         object.set_size(object.size() + part.size());
     }
@@ -150,6 +158,32 @@ XmlWriter about_upload(std::string_view root, const Call& call) {
     XmlWriter xml(root);
     xml.add("Bucket", call.request.bucket).add("Key", call.request.key);
     return xml;
+}
+
+// `step` is empty if the upload no longer exists.
+Task<std::string> finish_upload(Call& call, const std::vector<NamedPart>& named, pb::ChangeObject* step) {
+    pb::ObjectVersion object = step->put().object();
+    pb::ObjectChanged changed;
+    changed.set_refusal(pb::REFUSAL_NO_SUCH_UPLOAD);
+    if (step->has_put()) {
+        co_await name_new_version(call, step);
+        changed = co_await commit_long_operation(call, step);
+    }
+    if (changed.refusal() == pb::REFUSAL_NO_SUCH_UPLOAD) {  // Who has lost the answer gets it again.
+        const pb::ObjectsRead found = co_await call.store.get(*call.bucket, call.request.key, kCurrentVersion, false);
+        object = found.object();
+        if (object.upload() == upload_of(call) && object.etag() == etag_of_parts(named)) changed.clear_refusal();
+        changed.set_version(version_of(object));
+        changed.set_modified_us(object.modified_us());
+        // An early 200 must not have named another version than the one that a concurrent request has made.
+        const uint64_t announced = call.exchange.is_answered() ? step->put().version() : 0;
+        if (changed.refusal() == pb::REFUSAL_NONE && announced != 0) changed.set_refusal(pb::REFUSAL_OVERTAKEN);
+    }
+    demand(changed.refusal());
+    add_headers_of_new(call, &object, changed);
+    XmlWriter xml = about_upload("CompleteMultipartUploadResult", call);
+    add_checksum(object, &xml.add("Location", location_of(call)).add("ETag", in_quotes(etag_of(object))));
+    co_return xml.finish();
 }
 
 }  // namespace
@@ -241,27 +275,13 @@ Task<> complete_upload(Call& call) {
     const Element list = parse_request_document(document, "CompleteMultipartUpload");
     const std::vector<NamedPart> named = parts_in(list);
     pb::ObjectsRead found = co_await call.store.parts(*call.bucket, key, id, 0, kPartsMax);
-    pb::ObjectVersion object;
-    pb::ObjectChanged changed;
-    changed.set_refusal(found.refusal());
+    pb::ChangeObject step;
     if (found.has_object()) {
-        object = assemble(std::move(*found.mutable_object()), named);
+        pb::ObjectVersion object = assemble(std::move(*found.mutable_object()), named);
         check_whole(claims, object);
-        pb::ChangeObject step = put_step(call, object);
-        changed = co_await call.store.change(call.bucket, key, std::move(step));
+        step = put_step(call, std::move(object));
     }
-    if (changed.refusal() == pb::REFUSAL_NO_SUCH_UPLOAD) {  // Who has lost the answer gets it again.
-        found = co_await call.store.get(*call.bucket, key, kCurrentVersion, false);
-        object = found.object();
-        if (object.upload() == id && object.etag() == etag_of_parts(named)) changed.clear_refusal();
-        changed.set_version(version_of(object));
-        changed.set_modified_us(object.modified_us());
-    }
-    demand(changed.refusal());
-    add_headers_of_new(call, &object, changed);
-    XmlWriter xml = about_upload("CompleteMultipartUploadResult", call);
-    add_checksum(object, &xml.add("Location", location_of(call)).add("ETag", in_quotes(etag_of(object))));
-    co_await call.answer_document(xml.finish());
+    co_await answer_when_done(call, finish_upload(call, named, &step), &step);
 }
 
 Task<> abort_upload(Call& call) {

@@ -1,5 +1,7 @@
 // What makes and removes versions. Content is durable before the one entry that makes it visible.
 #include "services/s3/content.h"
+#include "services/s3/copy_content.h"
+#include "services/s3/long_operation.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/form.h"
@@ -114,6 +116,33 @@ std::vector<const Element*> objects_in(const Element& list) {
     return objects;
 }
 
+Task<std::string> remove_many(Call& call, const std::vector<const Element*>& objects, bool is_quiet) {
+    XmlWriter xml("DeleteResult");
+    for (size_t next = 0; next < objects.size();) {
+        if (next != 0) co_await call.store.router().world().sleep(0);  // Refusals wait for nothing.
+        std::vector<Task<std::string>> removals;
+        while (next < objects.size() && removals.size() < kDeletedAtOnce)
+            removals.push_back(remove_one_of_many(call, *objects[next++], is_quiet));
+        for (const Task<std::string>& removal : removals) {
+            const std::string element = co_await removal;
+            xml.add_raw(element);
+        }
+    }
+    co_return xml.finish();
+}
+
+Task<std::string> make_copy(Call& call, const CopySource& source, pb::ChecksumKind kind, pb::ChangeObject* step) {
+    pb::ObjectVersion& object = *step->mutable_put()->mutable_object();
+    object.set_size(source.object.size());  // An early x-amz-expiration header depends on it.
+    const CopyRange whole{0, source.object.size()};
+    const pb::ObjectChanged changed = co_await copy_content(call, source, whole, kind, step);
+    add_headers_of_new(call, &object, changed);
+    XmlWriter xml("CopyObjectResult");
+    add_checksum(object, &xml.add("LastModified", xml_time(whole_seconds(changed.modified_us())))
+                              .add("ETag", in_quotes(etag_of(object))));
+    co_return xml.finish();
+}
+
 }  // namespace
 
 Task<> put_object(Call& call) {
@@ -148,14 +177,8 @@ Task<> copy_object(Call& call) {
             fail(kInvalidRequest,
                  "An object cannot be copied to itself without changing its metadata, storage class or encryption.");
     }
-    Intake intake(call, {}, wanted != pb::CHECKSUM_NONE ? wanted : source.object.checksum_kind());
-    co_await intake.add_copy(source, 0, source.object.size());
-    const pb::ObjectChanged changed = co_await intake.commit(&step);
-    add_headers_of_new(call, &object, changed);
-    XmlWriter xml("CopyObjectResult");
-    add_checksum(object, &xml.add("LastModified", xml_time(whole_seconds(changed.modified_us())))
-                              .add("ETag", in_quotes(etag_of(object))));
-    co_await call.answer_document(xml.finish());
+    const pb::ChecksumKind kind = wanted != pb::CHECKSUM_NONE ? wanted : source.object.checksum_kind();
+    co_await answer_when_done(call, make_copy(call, source, kind, &step), &step);
 }
 
 Task<> post_object(Call& call) {
@@ -215,19 +238,7 @@ Task<> delete_objects(Call& call) {
     const std::string document = co_await call.read_document(bytes_max);
     const Element list = parse_request_document(document, "Delete");
     const std::vector<const Element*> objects = objects_in(list);
-    const bool is_quiet = list["Quiet"].is_true();
-    XmlWriter xml("DeleteResult");
-    for (size_t next = 0; next < objects.size();) {
-        if (next != 0) co_await call.store.router().world().sleep(0);  // Refusals wait for nothing.
-        std::vector<Task<std::string>> removals;
-        while (next < objects.size() && removals.size() < kDeletedAtOnce)
-            removals.push_back(remove_one_of_many(call, *objects[next++], is_quiet));
-        for (const Task<std::string>& removal : removals) {
-            const std::string element = co_await removal;
-            xml.add_raw(element);
-        }
-    }
-    co_await call.answer_document(xml.finish());
+    co_await answer_when_done(call, remove_many(call, objects, list["Quiet"].is_true()));
 }
 
 }  // namespace sandstore::s3

@@ -1,0 +1,219 @@
+#include "services/objects/bucket_quota.h"
+
+#include <algorithm>
+
+#include "actors/fs/tree_usage.h"
+#include "actors/objects/object_quota.h"
+#include "runtime/hex.h"
+#include "runtime/text.h"
+
+namespace sandstore::s3 {
+namespace {
+
+static_assert(kQuotaKnownEverywhereUs > Buckets::kFreshUs);
+
+constexpr size_t kKnownQuotasMax = 10'000;
+constexpr size_t kUsageReadsInFlightMax = 32;
+// Concurrent writers that fit one by one, but not together, release their holds and retry after a random pause.
+constexpr int kHoldAttempts = 9;
+constexpr uint64_t kHoldFirstPauseUs = 8'000;
+
+void merge_usage(const BucketQuotas::Usage& more, BucketQuotas::Usage* sum) {
+    sum->used = add_usage(sum->used, more.used);
+    sum->held = add_usage(sum->held, more.held);
+    sum->is_complete = sum->is_complete && more.is_complete;
+}
+
+}  // namespace
+
+// Releases a hold when its writer gives up or is cancelled.
+class BucketQuotas::Hold {
+ public:
+    Hold(BucketQuotas& quotas, const Bucket& bucket, const pb::ChangeObject& step)
+        : quotas_(quotas), table_(bucket.table()) {
+        release_.set_key(step.key());
+        release_.set_epoch(step.epoch());
+        release_.set_release(step.quota().hold());
+    }
+    Hold(const Hold&) = delete;
+    Hold& operator=(const Hold&) = delete;
+    ~Hold() {
+        if (is_held_) quotas_.errands_.add(release());
+    }
+
+    void set_held(bool is_held) { is_held_ = is_held; }
+    Task<> release() {
+        is_held_ = false;
+        return quotas_.release_hold(table_, release_);
+    }
+
+ private:
+    BucketQuotas& quotas_;
+    const std::string table_;
+    pb::ChangeObject release_;
+    bool is_held_ = false;
+};
+
+// --- Limits
+
+Task<> BucketQuotas::read(std::shared_ptr<Known> known) {
+    const uint64_t fresh_until_us = router_.now_us() + Buckets::kFreshUs;
+    Message question;
+    question->mutable_query()->mutable_stat_file_system()->mutable_at()->set_path(known->directory);
+    const Message reply = co_await router_.ask_root(std::move(question), pb::STATUS_ENOENT);
+    if (fresh_until_us < known->fresh_until_us) co_return;
+    const pb::QueryResult& result = reply->query_result();
+    const pb::Quota& quota = result.quotas().empty() ? pb::Quota::default_instance() : result.quotas(0);
+    known->limit.set_bytes(quota.bytes_max());
+    known->limit.set_part_bytes(quota.bytes_max());
+    known->limit.set_objects(quota.inodes_max());
+    known->fresh_until_us = fresh_until_us;
+}
+
+Task<> BucketQuotas::read_and_wake(std::shared_ptr<Known> known) {
+    known->is_reading_ahead = true;
+    bool has_succeeded = true;
+    try {
+        co_await read(known);
+    } catch (const Error&) {
+        has_succeeded = false;
+    }
+    known->is_reading_ahead = false;
+    for (const auto& wake : std::exchange(known->waiters, {})) wake(has_succeeded);
+}
+
+void BucketQuotas::read_ahead(const std::string& name) {
+    const auto found = known_.find(name);
+    if (found == known_.end() || found->second->is_reading_ahead) return;
+    if (router_.now_us() + Buckets::kFreshUs / 2 >= found->second->fresh_until_us)
+        errands_.add(read_and_wake(found->second));
+}
+
+Task<pb::ObjectUsage> BucketQuotas::limit(BucketPointer bucket) {
+    if (known_.size() >= kKnownQuotasMax) known_.clear();
+    std::shared_ptr<Known>& entry = known_[bucket->settings.name()];
+    if (!entry || !entry->directory.ends_with(bucket->settings.id())) {
+        entry = std::make_shared<Known>();
+        entry->directory = blob_directory(bucket->table());
+    }
+    const std::shared_ptr<Known> known = entry;
+    const uint64_t began_us = router_.now_us();
+    read_ahead(bucket->settings.name());
+    if (began_us >= known->fresh_until_us && known->is_reading_ahead) {
+        const Awaited<bool> woken;
+        known->waiters.emplace_back(woken.callback());
+        const bool has_succeeded = co_await woken;
+        if (!has_succeeded) fail(kUnavailable, "The bucket's quota cannot be read from the root Raft group.");
+    }
+    if (began_us >= known->fresh_until_us) co_await read(known);
+    co_return known->limit;
+}
+
+Task<> BucketQuotas::set_attribute(std::string directory, std::string_view name, uint64_t value) {
+    Message request;
+    pb::SetExtendedAttribute& set = *request->mutable_mutation()->mutable_set_extended_attribute();
+    set.mutable_at()->set_path(std::move(directory));
+    set.set_name(std::string(name));
+    if (value != 0) set.set_value(str_cat(value));
+    co_await router_.ask_root(std::move(request), pb::STATUS_ENODATA);
+}
+
+Task<> BucketQuotas::set_limit(BucketPointer bucket, std::optional<uint64_t> bytes, std::optional<uint64_t> objects) {
+    const std::string directory = blob_directory(bucket->table());
+    if (bytes) co_await set_attribute(directory, TreeUsage::kBytesMax, *bytes);
+    if (objects) co_await set_attribute(directory, TreeUsage::kInodesMax, *objects);
+    co_await router_.world().sleep(kQuotaKnownEverywhereUs);
+}
+
+// --- Usage
+
+// The span may have been split since the routes were read.
+Task<BucketQuotas::Usage> BucketQuotas::usage_between(std::string table, std::string from, std::string to) {
+    Usage sum;
+    do {
+        Message question;
+        pb::ReadObjects& wanted = *question->mutable_query()->mutable_read_objects();
+        wanted.set_key(from);
+        wanted.mutable_usage()->set_to(to);
+        const Message reply = co_await router_.ask_table(table, from, std::move(question));
+        const pb::ObjectsRead& found = reply->query_result().objects();
+        merge_usage({found.used(), found.held(), found.has_used()}, &sum);
+        from = found.next();
+    } while (!from.empty());
+    co_return sum;
+}
+
+Task<BucketQuotas::Usage> BucketQuotas::usage(BucketPointer bucket) {
+    const std::string table = bucket->table();
+    std::vector<std::string> bounds = router_.known_split_rows(table);
+    bounds.insert(bounds.begin(), "");
+    bounds.emplace_back();
+    Usage sum;
+    for (size_t next = 0; next + 1 < bounds.size();) {
+        std::vector<Task<Usage>> reads;
+        for (; next + 1 < bounds.size() && reads.size() < kUsageReadsInFlightMax; ++next)
+            reads.push_back(usage_between(table, bounds[next], bounds[next + 1]));
+        for (const Task<Usage>& one : reads) {
+            const Usage found = co_await one;
+            merge_usage(found, &sum);
+        }
+    }
+    co_return sum;
+}
+
+// --- Writes
+
+Task<> BucketQuotas::release_hold(std::string table, pb::ChangeObject release) {
+    std::string row = row_of(release.key());
+    Message request;
+    *request->mutable_mutation()->mutable_change_object() = std::move(release);
+    co_await router_.ask_table(std::move(table), std::move(row), std::move(request));
+}
+
+Task<pb::ObjectChanged> BucketQuotas::send_within(BucketPointer bucket, pb::ObjectUsage limit, pb::ChangeObject step,
+                                                  Sender send) {
+    pb::QuotaCheck& quota = *step.mutable_quota();
+    *quota.mutable_limit() = limit;
+    quota.set_hold(router_.world().random(kBlobIdBytes));
+    Hold hold(*this, *bucket, step);
+    for (int attempt = 0;; ++attempt) {
+        hold.set_held(true);  // Also if the response is lost.
+        const pb::ObjectChanged changed = co_await send(step);
+        hold.set_held(changed.refusal() == pb::REFUSAL_QUOTA_HELD);
+        if (changed.refusal() == pb::REFUSAL_OVER_QUOTA) demand_quota(*bucket, changed.used(), changed.growth(), limit);
+        if (changed.refusal() != pb::REFUSAL_QUOTA_HELD) co_return changed;
+        if (attempt == kHoldAttempts) demand(changed.refusal());
+
+        const Usage all = co_await usage(bucket);
+        // The holds include this step's own.
+        const pb::ObjectUsage total = add_usage(all.used, all.held);
+        const pb::ObjectUsage& growth = changed.growth();
+        const bool fits = (growth.bytes() == 0 || total.bytes() <= limit.bytes()) &&
+                          (growth.objects() == 0 || total.objects() <= limit.objects()) &&
+                          (growth.part_bytes() == 0 || total.part_bytes() <= limit.part_bytes());
+        *quota.mutable_granted() = fits ? growth : pb::ObjectUsage();
+        if (fits) continue;
+        co_await hold.release();
+        demand_quota(*bucket, all.used, growth, limit);
+        const uint64_t random = from_big_endian(router_.world().random(sizeof(uint64_t)));
+        co_await router_.world().sleep(random % (kHoldFirstPauseUs << attempt));
+    }
+}
+
+void demand_quota(const Bucket& bucket, const pb::ObjectUsage& used, const pb::ObjectUsage& growth,
+                  const pb::ObjectUsage& limit) {
+    if (fits_quota(used, growth, limit)) return;
+    std::string why;
+    const auto describe = [&why](uint64_t now, uint64_t more, uint64_t most, std::string_view unit) {
+        if (why.empty() && most != 0 && more > most - std::min(most, now))
+            why = str_cat("the limit is ", most, " ", unit, ", at least ", now, " are used, and the write adds ", more);
+    };
+    describe(used.bytes(), growth.bytes(), limit.bytes(), "bytes");
+    describe(used.objects(), growth.objects(), limit.objects(), "objects");
+    const char* remedy = why.empty() ? "Complete or abort multipart uploads" : "Delete objects or old versions";
+    describe(used.part_bytes(), growth.part_bytes(), limit.part_bytes(), "bytes of uploads in progress");
+    fail(kInsufficientStorage, str_cat("Bucket quota exceeded for ", bucket.settings.name(), ": ", why, ". ", remedy,
+                                       ", or raise the quota (`sandstore s3 quota`)."));
+}
+
+}  // namespace sandstore::s3

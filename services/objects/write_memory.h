@@ -1,0 +1,61 @@
+// The memory in which a gateway's uploads collect whole chunks. An upload that gets none writes small temporary chunks
+// and merges them afterwards (BlobWriter). So the memory is bounded, no upload waits for another upload's client, and
+// the chunks of an object do not depend on the load.
+#pragma once
+
+#include <utility>
+
+#include "services/objects/router.h"
+
+namespace sandstore::s3 {
+
+class WriteMemory {
+ public:
+    // An upload may buffer this much without a grant.
+    static constexpr size_t kFreeBytes = 128 << 10;
+
+    // A share of the memory, which is returned on destruction. The WriteMemory must outlive it.
+    class Grant {
+     public:
+        Grant() = default;
+        Grant(size_t* counter, size_t bytes) : counter_(counter), bytes_(bytes) { *counter_ += bytes_; }
+        Grant(Grant&& other) noexcept { *this = std::move(other); }
+        Grant& operator=(Grant&& other) noexcept {
+            std::swap(counter_, other.counter_);
+            std::swap(bytes_, other.bytes_);
+            return *this;
+        }
+        ~Grant() {
+            if (counter_ != nullptr) *counter_ -= bytes_;
+        }
+        size_t bytes() const { return bytes_; }
+
+     private:
+        size_t* counter_ = nullptr;
+        size_t bytes_ = 0;
+    };
+
+    WriteMemory(const World& world, size_t bytes_max);
+
+    // The length of each of a blob's chunks except the last. It depends only on `bytes_max`.
+    size_t chunk_bytes() const { return chunk_bytes_; }
+    size_t used_bytes() const { return filling_bytes_ + merging_bytes_; }
+
+    // Returns memory to collect a chunk from a client, or an empty grant. Waits briefly if memory is about to be freed.
+    Task<Grant> grant_to_fill(size_t bytes);
+    // Returns memory to merge a chunk. Waits only for other merges, whose speed no client controls.
+    Task<Grant> grant_to_merge(size_t bytes);
+    // Notes, for the lifetime of the result, that `grant` only waits for the cluster.
+    Grant note_storing(const Grant& grant) { return {&storing_bytes_, grant.bytes()}; }
+
+ private:
+    const World& world_;
+    const size_t chunk_bytes_;
+    const size_t merging_bytes_max_;
+    const size_t filling_bytes_max_;
+    size_t filling_bytes_ = 0;
+    size_t storing_bytes_ = 0;
+    size_t merging_bytes_ = 0;
+};
+
+}  // namespace sandstore::s3

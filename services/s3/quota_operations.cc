@@ -1,0 +1,58 @@
+// GET and PUT /BUCKET?quota, an extension (docs/s3.md).
+#include "services/s3/operations.h"
+
+namespace sandstore::s3 {
+namespace {
+
+constexpr uint64_t kQuotaLimitMax = 999'999'999'999'999'999;  // As for directories.
+
+// A quota restrains the bucket's own users. So the permission must come from a user policy that covers every bucket.
+bool has_cluster_permission(Call& call, std::string_view action) {
+    const std::string name = std::exchange(call.request.bucket, "");
+    const bool covers_all = call.has_right(action, nullptr, "");
+    call.request.bucket = name;
+    return call.has_right(action, nullptr, "") && covers_all;
+}
+
+std::optional<uint64_t> quota_limit_in(const Element& element) {
+    if (!element) return std::nullopt;
+    return number_argument(element.name, element.text, 0, kQuotaLimitMax);
+}
+
+Task<BucketQuotas::Usage> read_complete_usage(Call& call) {
+    const BucketQuotas::Usage usage = co_await call.store.quotas().usage(call.bucket);
+    if (!usage.is_complete) fail(kNotImplemented, "Bucket quotas are not available until all nodes are upgraded.");
+    co_return usage;
+}
+
+}  // namespace
+
+Task<> get_bucket_quota(Call& call) {
+    if (!has_cluster_permission(call, "cluster:GetQuota")) call.demand_right("s3:ListBucket");
+    const pb::ObjectUsage limit = co_await call.store.quotas().limit(call.bucket);
+    const BucketQuotas::Usage usage = co_await read_complete_usage(call);
+    XmlWriter xml("BucketQuota");
+    xml.add("MaxBytes", limit.bytes()).add("MaxObjects", limit.objects());
+    xml.add("Bytes", usage.used.bytes()).add("Objects", usage.used.objects());
+    xml.add("UploadBytes", usage.used.part_bytes());
+    co_await call.answer_document(xml.finish());
+}
+
+Task<> put_bucket_quota(Call& call) {
+    if (!has_cluster_permission(call, "cluster:SetQuota")) call.deny();
+    const std::string document = co_await call.read_document();
+    const Element quota = Element::parse(document, "BucketQuota");
+    quota.allow_only({"MaxBytes", "MaxObjects"});
+    const std::optional<uint64_t> bytes = quota_limit_in(quota["MaxBytes"]);
+    const std::optional<uint64_t> objects = quota_limit_in(quota["MaxObjects"]);
+    if (!bytes && !objects) fail(kMalformedXml, "A BucketQuota must contain MaxBytes or MaxObjects.");
+    if (bytes.value_or(0) != 0 || objects.value_or(0) != 0) {
+        const uint64_t version = co_await call.store.name_version(call.bucket, "quota");
+        if (version == 0)
+            fail(kNotImplemented, "Bucket quotas require feature level 11. Run `sandstore cluster raise-features`.");
+    }
+    co_await call.store.quotas().set_limit(call.bucket, bytes, objects);
+    co_await call.answer(kOk);
+}
+
+}  // namespace sandstore::s3
