@@ -9,6 +9,7 @@
 
 #include "apps/s3/s3_commands.h"
 #include "apps/s3/transfer.h"
+#include "apps/s3/verify.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
 #include "runtime/one_line.h"
@@ -18,6 +19,8 @@ DEFINE_bool(s3_recursive, false, "operate on everything below the prefix or dire
 DEFINE_bool(dryrun, false, "only show what would be done");
 DEFINE_bool(quiet, false, "print only errors");
 DEFINE_bool(s3_delete, false, "after copying, delete what exists only in the destination");
+DEFINE_bool(trust_times, false,
+            "skip a file of the same size whose time shows no change, without comparing its content; can miss changes");
 DEFINE_string(exclude, "", "skip paths that match these patterns, comma separated: '*.tmp,logs/*'");
 DEFINE_string(include, "", "do not skip paths that match these patterns, comma separated");
 DEFINE_string(content_type, "", "Content-Type of new objects; empty: guess from the file extension");
@@ -101,6 +104,12 @@ void demand_no_filter() {
     if (!FLAGS_exclude.empty()) throw std::invalid_argument("--exclude needs --recursive");
 }
 
+// Returns true if the destination has what the source has now.
+bool is_verified(const Place& from, const Place& to, const Transferred& done, size_t threads) {
+    const Entry copy{.size = done.source.size, .etag = done.etag};
+    return have_same_content(from, done.source, to, copy, threads);
+}
+
 std::string copy_one(const Place& from, const Place& to, bool moves, TransferOptions options) {
     options.durable = moves;
     for (const Place* end : {&from, &to}) {
@@ -111,7 +120,11 @@ std::string copy_one(const Place& from, const Place& to, bool moves, TransferOpt
     }
     if (!FLAGS_dryrun) {
         const Transferred done = transfer(from, to, options);
+        if (moves && !is_verified(from, to, done, options.threads))
+            throw std::runtime_error("the copy differs from its source, so the source was not deleted");
         if (moves) from.remove(&done.source);
+        if (!moves && from.endpoint == nullptr && from.has_changed(done.source))
+            throw std::runtime_error("the source changed during the upload; the object has its earlier content");
     }
     const char* verb = moves                      ? "move"
                        : from.endpoint == nullptr ? "upload"
@@ -175,17 +188,38 @@ void copy(bool moves, Endpoint& endpoint, const Arguments& given) {
              [&](const std::string&, const TransferOptions& options) { return copy_one(from, to, moves, options); });
 }
 
-// S3 tells whole seconds. Within the same one only the bytes can say.
-bool is_current(const Ends& ends, const std::string& name, const Entry& source, const Entry& target) {
-    if (source.size != target.size) return false;
-    if (source.etag == target.etag) return true;
+// S3 gives times in whole seconds, so within the same second only the content can decide.
+bool times_show_no_change(const Ends& ends, const Entry& source, const Entry& target) {
     const uint64_t changed = whole_seconds(source.modified_us);
-    if (ends.to.endpoint == nullptr) return changed == target.modified_us;  // As download() has set it.
-    if (changed != whole_seconds(target.modified_us)) return changed < target.modified_us;
+    if (changed == 0) return false;
+    // A download gives the file its object's time.
+    return ends.to.endpoint == nullptr ? changed == target.modified_us : changed < whole_seconds(target.modified_us);
+}
+
+bool is_current(const Ends& ends, const std::string& name, const Entry& source, const Entry& target) {
+    if (source.size != target.size || source.is_prefix || target.is_prefix) return false;
+    if (FLAGS_trust_times && times_show_no_change(ends, source, target)) return true;
     try {
-        return have_same_bytes(ends.from.below(name), ends.to.below(name), 1);
-    } catch (const std::runtime_error&) {
-        return false;
+        return have_same_content(ends.from.below(name), source, ends.to.below(name), target, 1);
+    } catch (const Refused& refused) {
+        if (refused.code == 0) throw;
+    } catch (const std::runtime_error&) {  // The copy will report it.
+    }
+    return false;
+}
+
+// Removes from `wanted` what is up to date, and from `there` all that the source has.
+void subtract_current(const Ends& ends, Entries* wanted, Entries* there) {
+    std::vector<Entries::node_type> in_both;
+    for (const auto& [name, entry] : *wanted) {
+        if (Entries::node_type found = there->extract(name)) in_both.push_back(std::move(found));
+    }
+    std::vector<char> are_current(in_both.size());
+    in_parallel(in_both.size(), FLAGS_parallel, [&](size_t i) {
+        are_current[i] = is_current(ends, in_both[i].key(), wanted->at(in_both[i].key()), in_both[i].mapped()) ? 1 : 0;
+    });
+    for (size_t i = 0; i < in_both.size(); ++i) {
+        if (are_current[i] != 0) wanted->erase(in_both[i].key());
     }
 }
 
@@ -197,10 +231,7 @@ void sync(Endpoint& endpoint, const Arguments& given) {
     if (FLAGS_s3_delete && wanted.empty() && !there.empty())
         throw std::runtime_error(
             "the source is empty, so --delete would delete everything in the destination; use `rm` if you intend that");
-    std::erase_if(wanted, [&](const auto& entry) {
-        const auto found = there.extract(entry.first);
-        return found && is_current(ends, entry.first, entry.second, found.mapped());
-    });
+    subtract_current(ends, &wanted, &there);
     ends.copy(wanted, false);
     std::erase_if(there, [](const auto& entry) { return entry.second.is_prefix; });
     if (FLAGS_s3_delete) remove_each(ends.to, std::move(there));
@@ -232,14 +263,6 @@ Entries prepare_target(const Place& to) {
     return {};
 }
 
-// Of a run that was killed.
-void abort_leftovers(const Place& object) {
-    try {
-        object.abort_uploads(false);
-    } catch (const Refused&) {  // It takes rights that copying does not.
-    }
-}
-
 // The two buckets are all the state that it has: so it goes on wherever it was stopped.
 void migrate(Endpoint& target, const Arguments&) {
     Endpoint source(source_from_flags());
@@ -251,7 +274,9 @@ void migrate(Endpoint& target, const Arguments&) {
     for_each(wanted, [&](const std::string& name, const TransferOptions& options) -> std::string {
         const Place from = ends.from.below(name), to = ends.to.below(name);
         const auto are_same = [&](const std::string& etag, const std::string& other) {
-            return (!etag.empty() && etag == other && !FLAGS_read_back) || have_same_bytes(from, to, options.threads);
+            const std::optional<HashEtag> hash = HashEtag::parse(etag);
+            return (hash && hash == HashEtag::parse(other) && !FLAGS_read_back) ||
+                   have_same_bytes(from, to, options.threads);
         };
         const Entry& entry = wanted.at(name);
         const auto found = there.find(name);
@@ -264,7 +289,6 @@ void migrate(Endpoint& target, const Arguments&) {
                 "the destination has a different object that is not older; use --overwrite to replace it");
         }
         if (!FLAGS_dryrun) {
-            if (entry.size > kPartBytes || entry.etag.find('-') != std::string::npos) abort_leftovers(to);
             const Transferred done = transfer(from, to, options);
             if (!are_same(done.source.etag, done.etag)) throw std::runtime_error("the copy differs from its source");
         }
@@ -315,15 +339,16 @@ int copy_command(int argc, char** argv) {
 
 int move_command(int argc, char** argv) {
     return run_filtered(
-        copy_spec_of("s3 mv", "Move files and objects: copy, then delete the source unless it has changed.",
+        copy_spec_of("s3 mv", "Move files and objects: copy, verify, then delete the source unless it has changed.",
                      "sandstore s3 mv FROM TO [flags]", "recursive=s3_recursive"),
         argc, argv, std::bind_front(copy, true));
 }
 
 int sync_command(int argc, char** argv) {
-    return run_filtered(copy_spec_of("s3 sync", "Copy files and objects that are missing or differ in size or time.",
-                                     "sandstore s3 sync FROM TO [flags]", "delete=s3_delete"),
-                        argc, argv, sync);
+    CommandSpec spec = copy_spec_of("s3 sync", "Copy files and objects that are missing or differ in content.",
+                                    "sandstore s3 sync FROM TO [flags]", "delete=s3_delete");
+    spec.groups.push_back({"Comparison", {"trust_times"}});
+    return run_filtered(std::move(spec), argc, argv, sync);
 }
 
 void remove_all(const Place& directory) {

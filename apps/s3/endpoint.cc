@@ -11,6 +11,7 @@
 #include <chrono>
 #include <thread>
 
+#include "apps/s3/retry.h"
 #include "net/http/http_words.h"
 #include "net/tls/pem_files.h"
 #include "runtime/json/base64.h"
@@ -22,8 +23,6 @@
 namespace sandstore::s3 {
 namespace {
 
-constexpr int kAttempts = 6;
-constexpr int kFirstPauseMs = 100;
 constexpr int kSilenceS = 60;
 constexpr int kHeadBytesMax = 64 << 10;
 
@@ -200,16 +199,20 @@ Reply Endpoint::call(const std::string& bucket, const std::string& key, const As
     Request request = request_of(bucket, key, ask);
     if (!options_.session_token.empty()) request.headers["x-amz-security-token"] = options_.session_token;
     if (!ask.body.empty()) request.headers["content-md5"] = base64_encode(Hash().add(ask.body).finish());
-    for (int failures = 0;; ++failures) {
+    // These operations may send their 200 before they know how they end.
+    const bool answers_early = ask.method == "POST" || ask.headers.contains("x-amz-copy-source");
+    Retries retries;
+    for (uint64_t successes = successes_;;) {
         Reply reply = attempt(request, ask.body);
-        // Of an upload that is completed, the head is sent before it is known how that ends.
-        if (ask.method == "POST" && reply.code == 200 && (trimmed(reply.body).empty() || reply.xml("").name == "Error"))
-            reply.code = 500;
-        if (reply.code / 100 == 2) return reply;
-        const bool may_pass = reply.code == 0 || why_of(reply).starts_with("RequestTimeout") || reply.code == 429 ||
-                              reply.code == 500 || (reply.code >= 502 && reply.code <= 504);
-        if (!may_pass || failures + 1 == kAttempts) throw Refused(reply.code, why_of(reply));
-        std::this_thread::sleep_for(std::chrono::milliseconds(kFirstPauseMs << failures));
+        if (answers_early && reply.code == 200) correct_early_status(&reply);
+        if (reply.code / 100 == 2) {
+            ++successes_;
+            return reply;
+        }
+        const uint64_t before = std::exchange(successes, successes_.load());
+        const std::optional<std::chrono::milliseconds> pause = retries.after(reply, successes != before);
+        if (!pause) throw Refused(reply.code, why_of(reply));
+        std::this_thread::sleep_for(*pause);
     }
 }
 

@@ -2,6 +2,7 @@
 // threads at once. Bodies are in memory: long objects go in parts (transfer.h). Buckets are named by the path.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -64,6 +65,7 @@ class Endpoint {
     uint16_t port_ = 0;
     std::vector<std::string> addresses_;
     std::shared_ptr<ssl_ctx_st> tls_;
+    std::atomic<uint64_t> successes_ = 0;
     std::mutex mutex_;
     size_t address_ = 0;  // That is tried next.
     std::vector<std::unique_ptr<Connection>> idle_;

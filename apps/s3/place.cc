@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "apps/s3/verify.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -99,27 +100,49 @@ Entry Place::look(Fields* headers) const {
     if (S_ISDIR(facts.st_mode))
         throw std::runtime_error("is a directory (see --recursive) or a link to one (see --exclude)");
     if (!S_ISREG(facts.st_mode)) return {};
-    return {static_cast<uint64_t>(facts.st_size),
-            static_cast<uint64_t>(facts.st_mtim.tv_sec * 1'000'000 + facts.st_mtim.tv_nsec / 1000)};
+    return {.size = static_cast<uint64_t>(facts.st_size),
+            .modified_us = static_cast<uint64_t>(facts.st_mtim.tv_sec * 1'000'000 + facts.st_mtim.tv_nsec / 1000),
+            .inode = facts.st_ino,
+            .links = facts.st_nlink,
+            .changed_ns = static_cast<uint64_t>(facts.st_ctim.tv_sec * 1'000'000'000 + facts.st_ctim.tv_nsec)};
+}
+
+bool Place::has_changed(const Entry& seen) const {
+    const Entry now = look();
+    // Moving another hard link of the file moves its change time too.
+    const bool was_written = now.changed_ns != seen.changed_ns && now.links == seen.links;
+    return now.size != seen.size || now.modified_us != seen.modified_us || now.etag != seen.etag ||
+           now.inode != seen.inode || was_written;
 }
 
 void Place::remove(const Entry* if_still) const {
-    if (endpoint != nullptr) {
-        call({"DELETE", {}, if_still != nullptr ? Fields{{"if-match", if_still->etag}} : Fields()});
-    } else if (if_still != nullptr && look().modified_us != if_still->modified_us) {
+    // Many services ignore If-Match on a DELETE, so it only closes the gap that this check leaves.
+    if (if_still != nullptr && has_changed(*if_still))
         throw std::runtime_error("changed during the operation, so it was not deleted");
+    if (endpoint != nullptr) {
+        Ask ask{"DELETE"};
+        if (if_still != nullptr && is_strong_etag(if_still->etag)) ask.headers["if-match"] = if_still->etag;
+        call(ask);
     } else if (::unlink(path.c_str()) != 0) {
         throw std::system_error(errno, std::generic_category());
     }
 }
 
-void Place::abort_uploads(bool of_prefix) const {
+bool Place::has_versions() const {
+    try {
+        const Element page = call_bucket({"GET", {{"versions", ""}, {"max-keys", "1"}}}).xml("");
+        return !page.all("Version").empty() || !page.all("DeleteMarker").empty() || !page.all("Contents").empty();
+    } catch (const Refused&) {  // The service has no versions, or the user may not list them.
+        return !walk().empty();
+    }
+}
+
+void Place::abort_all_uploads() const {
     for (bool has_more = true; has_more;) {
         const Element page = call_bucket({"GET", {{"uploads", ""}, {"encoding-type", "url"}, {"prefix", path}}})
                                  .xml("ListMultipartUploadsResult");
         for (const Element* upload : page.all("Upload")) {
             const std::string key = key_in(page, upload->needed("Key").text);
-            if (!of_prefix && key != path) return;
             endpoint->call(bucket, key, {"DELETE", {{"uploadId", upload->needed("UploadId").text}}});
         }
         has_more = page["IsTruncated"].is_true();

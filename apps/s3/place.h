@@ -13,6 +13,10 @@ struct Entry {
     uint64_t modified_us = 0;
     std::string etag = {};  // With its quotes. Of a file: none.
     bool is_prefix = false;
+    // Of a local file. The change time also moves when a writer restores the modification time.
+    uint64_t inode = 0;
+    uint64_t links = 0;
+    uint64_t changed_ns = 0;
 };
 using Entries = std::map<std::string, Entry>;
 
@@ -35,8 +39,10 @@ struct Place {
     void list(bool recursive, const std::function<void(const std::string& key, const Entry&)>& each) const;
     Entries walk() const;  // Of a directory, by what follows its name. A link to a directory is_prefix.
     Entry look(Fields* headers = nullptr) const;
+    bool has_changed(const Entry& seen) const;  // Since look() returned `seen`.
     void remove(const Entry* if_still = nullptr) const;
-    void abort_uploads(bool of_prefix) const;
+    bool has_versions() const;       // Of a bucket: any object, noncurrent version or delete marker.
+    void abort_all_uploads() const;  // Of a bucket, including those of other clients.
 };
 
 }  // namespace sandstore::s3

@@ -21,7 +21,7 @@ DEFINE_string(endpoint_url, "", "URL of the S3 service; empty: AWS_ENDPOINT_URL"
 DEFINE_string(region, "", "region for request signatures; empty: AWS_REGION, AWS_DEFAULT_REGION or us-east-1");
 DEFINE_string(ca_bundle, "", "PEM file of trusted CA certificates; empty: AWS_CA_BUNDLE");
 DEFINE_bool(no_sign_request, false, "send anonymous, unsigned requests");
-DEFINE_bool(s3_force, false, "first delete the bucket's objects and multipart uploads, but not noncurrent versions");
+DEFINE_bool(s3_force, false, "first delete the bucket's objects, but not noncurrent versions");
 DEFINE_bool(human_readable, false, "print sizes with units");
 DEFINE_bool(summarize, false, "print the total number and size of the objects");
 DEFINE_bool(s3_unset, false, "delete the setting");
@@ -68,11 +68,17 @@ int remove_bucket(int argc, char** argv) {
         spec_of("s3 rb", "Remove an empty bucket.", "sandstore s3 rb s3://BUCKET [flags]", {"force=s3_force"});
     return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
         const Place place = bucket_place(given[0], endpoint);
-        if (FLAGS_s3_force) {
-            remove_all(place);
-            place.abort_uploads(true);
+        if (FLAGS_s3_force) remove_all(place);
+        try {
+            place.call({"DELETE"});
+        } catch (const Refused& refused) {
+            // Some services keep a bucket that has uploads. These may belong to other clients, so they are aborted
+            // only when nothing else keeps the bucket.
+            const bool is_not_empty = std::string_view(refused.what()).starts_with("BucketNotEmpty");
+            if (!FLAGS_s3_force || !is_not_empty || place.has_versions()) throw;
+            place.abort_all_uploads();
+            place.call({"DELETE"});
         }
-        place.call({"DELETE"});
         std::printf("remove_bucket: %s\n", place.bucket.c_str());
     });
 }
@@ -202,6 +208,7 @@ constexpr Command kCommands[] = {
     {"policy", configure, "show or set a bucket policy"},
     {"cors", configure, "show or set a bucket's CORS rules"},
     {"lifecycle", configure, "show or set a bucket's lifecycle rules"},
+    {"quota", bucket_quota_command, "show or set a bucket's quota"},
     {"consistency", configure, "show or set a bucket's consistency level: one, quorum or all"},
 };
 
@@ -241,7 +248,7 @@ int run_command(CommandSpec spec, int argc, char** argv, const std::function<voi
          {"endpoint_url", "region", "access_key", "secret_key", "secret_key_file", "no_sign_request", "ca_bundle"}});
     spec.notes = "Exit status: 0 success, 1 partial or complete failure, 2 usage error.";
     // Set for `sandstore fs`, these would have a command delete what it was only to show.
-    spec.command_line_only = {"force", "delete", "recursive"};
+    spec.command_line_only = {"force", "delete", "recursive", "bytes", "objects"};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     signal(SIGPIPE, SIG_IGN);

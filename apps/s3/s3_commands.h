@@ -19,6 +19,9 @@ Place remote_place(const std::string& text, Endpoint& endpoint);
 Place object_place(const std::string& text, Endpoint& endpoint);  // With a key.
 void make_bucket(const Place& place);
 
+// bucket_quota_command.cc
+int bucket_quota_command(int argc, char** argv);
+
 // copy_commands.cc
 int copy_command(int argc, char** argv);
 int move_command(int argc, char** argv);

@@ -12,7 +12,10 @@
 
 #include "actors/objects/object_keys.h"
 #include "apps/common/local_target.h"
+#include "apps/s3/upload_journal.h"
+#include "apps/s3/verify.h"
 #include "runtime/hex.h"
+#include "services/objects/errors.h"
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
@@ -23,6 +26,10 @@ namespace {
 constexpr uint64_t kPartBytesMin = 5 << 20;
 constexpr uint64_t kPartsOfOneLength = 1000;  // Of a pipe: they grow, since there are only so many.
 constexpr uint64_t kMemoryBytes = 256 << 20;  // Of the parts that are under way, unless one is longer.
+
+constexpr uint64_t kServerCopyBytesMax = uint64_t{5} << 30;
+// A smaller multipart object is copied part by part, which keeps its ETag and so spares later comparisons a read.
+constexpr uint64_t kServerCopyMultipartBytesMin = (64 << 20) + 1;
 
 std::atomic<bool> interrupted = false;
 
@@ -47,7 +54,7 @@ std::string type_of(std::string_view path) {
 class Source {
  public:
     Source(const Place& place, size_t threads) : place_(place), entry_(place.look(&headers_)), threads_(threads) {
-        part_bytes_ = std::max(kPartBytes, entry_.size / kPartsMax + 1);
+        part_bytes_ = part_bytes_for(entry_.size);
         if (place.endpoint != nullptr) return;
         file_.reset(place.is_stream() ? fdopen(dup(STDIN_FILENO), "r") : std::fopen(place.path.c_str(), "re"));
         if (!file_) check(errno);
@@ -55,7 +62,7 @@ class Source {
 
     const Entry& entry() const { return entry_; }
     bool is_done() const { return is_done_; }
-    bool was_multipart() const { return entry_.etag.find('-') != std::string::npos; }
+    bool was_multipart() const { return HashEtag::parse(entry_.etag).value_or(HashEtag()).parts != 0; }
 
     void keep_its_parts() {
         if (!was_multipart()) return;
@@ -99,9 +106,7 @@ class Source {
             if (std::ferror(file_.get()) == 0) is_done_ = std::ungetc(std::fgetc(file_.get()), file_.get()) == EOF;
             if (std::ferror(file_.get()) != 0) check(errno);
         }
-        const Entry now = place_.look();
-        if (now.size != entry_.size || now.modified_us != entry_.modified_us)
-            throw std::runtime_error("the source changed while it was being read");
+        if (place_.has_changed(entry_)) throw std::runtime_error("the source changed while it was being read");
         // Ctrl-C has ended who writes to the pipe, too: that is no end of the content.
         if (interrupted) check(EINTR);
         return parts;
@@ -112,26 +117,37 @@ class Source {
         in_parallel(parts.size(), threads_, [&](size_t i) {
             const uint64_t from = offset_ + i * part_bytes_;
             const uint64_t length = std::min(part_bytes_, entry_.size - from);
-            Ask ask{"GET", {}, {{"if-match", entry_.etag}}};
+            Ask ask{"GET"};
+            if (is_strong_etag(entry_.etag)) ask.headers["if-match"] = entry_.etag;
             if (length != entry_.size) ask.headers["range"] = str_cat("bytes=", from, "-", from + length - 1);
             Reply reply = place_.call(ask);
+            if (is_of_other_version(reply)) throw std::runtime_error("the source changed while it was being read");
             if (reply.body.size() != length)
                 throw std::runtime_error("the endpoint returned a different range than requested");
             if (from == 0) has_tags_ = reply.headers.contains("x-amz-tagging-count");
             parts[i] = std::move(reply.body);
         });
-        const bool is_md5 = unquoted(entry_.etag).size() == 32 && !was_multipart() &&
-                            !value_in(headers_, "x-amz-server-side-encryption").starts_with("aws:kms");
+        const std::optional<HashEtag> etag = HashEtag::parse(entry_.etag);
+        const bool is_md5 =
+            etag && etag->parts == 0 && !value_in(headers_, "x-amz-server-side-encryption").starts_with("aws:kms");
         for (const std::string& part : parts) {
             offset_ += part.size();
             if (is_md5) md5_.add(part);
         }
         is_done_ = offset_ == entry_.size;
-        if (is_done_ && is_md5 &&
-            strcasecmp(to_hex(md5_.finish()).c_str(), std::string(unquoted(entry_.etag)).c_str()) != 0) {
+        if (is_done_ && is_md5 && md5_.finish() != etag->md5)
             throw std::runtime_error("the downloaded data does not match its ETag");
-        }
         return parts;
+    }
+
+    // If-Match cannot be sent without a strong ETag, and some services ignore it.
+    bool is_of_other_version(const Reply& reply) const {
+        const auto differs = [&](std::string_view name) {
+            const std::string_view now = value_in(reply.headers, name);
+            const std::string_view before = value_in(headers_, name);
+            return !now.empty() && !before.empty() && now != before;
+        };
+        return differs("etag") || (!HashEtag::parse(entry_.etag) && differs("last-modified"));
     }
 
     const Place& place_;
@@ -200,12 +216,18 @@ std::string upload(Source& source, const Place& to, const TransferOptions& optio
         options.progress(parts[0].size());
         return to.call({"PUT", {}, headers, parts[0]}).headers["etag"];
     }
+    abort_own_leftovers(to);
     const std::string id = to.call({"POST", {{"uploads", ""}}, headers}).xml("").needed("UploadId").text;
+    if (id.empty()) throw std::runtime_error("the endpoint returned an empty upload id");
+    UploadRecord record(to, id);
     try {
-        return upload_parts(source, std::move(parts), to, id, options);
+        std::string etag = upload_parts(source, std::move(parts), to, id, options);
+        record.forget();
+        return etag;
     } catch (const std::exception& why) {
         try {
             to.call({"DELETE", {{"uploadId", id}}});
+            record.forget();
         } catch (const Refused&) {
             throw std::runtime_error(str_cat(why.what(), "; uploaded parts may remain in multipart upload ", id));
         }
@@ -213,10 +235,36 @@ std::string upload(Source& source, const Place& to, const TransferOptions& optio
     }
 }
 
+// Returns the ETag of the copy, or nothing if the data has to pass through this process.
+std::optional<std::string> copy_on_server(const Source& source, const Place& from, const Place& to,
+                                          const TransferOptions& options) {
+    const Entry& entry = source.entry();
+    const bool is_possible = from.endpoint == to.endpoint && from.text() != to.text() && options.headers.empty() &&
+                             HashEtag::parse(entry.etag) && entry.size > kPartBytes &&
+                             entry.size <= kServerCopyBytesMax;
+    if (!is_possible || (source.was_multipart() && entry.size < kServerCopyMultipartBytesMin)) return std::nullopt;
+    const Fields headers = {{"x-amz-copy-source", str_cat("/", from.bucket, "/", url_encode(from.path, true))},
+                            {"x-amz-copy-source-if-match", entry.etag}};
+    try {
+        std::string etag = to.call({"PUT", {}, headers}).xml("CopyObjectResult")["ETag"].text;
+        options.progress(entry.size);
+        return etag;
+    } catch (const Refused& refused) {
+        // The service may lack CopyObject, or a policy may forbid it. Any other failure will occur again.
+        if (refused.code == 0 || refused.code == kPreconditionFailed.http) throw;
+        return std::nullopt;
+    }
+}
+
 }  // namespace
+
+uint64_t part_bytes_for(uint64_t size) {
+    return std::max(kPartBytes, size / kPartsMax + 1);
+}
 
 Transferred transfer(const Place& from, const Place& to, const TransferOptions& options) {
     Source source(from, options.threads);
+    if (const auto etag = copy_on_server(source, from, to, options)) return {source.entry(), *etag};
     if (to.endpoint != nullptr) return {source.entry(), upload(source, to, options)};
     to.is_stream() ? write_all(source, STDOUT_FILENO, options) : download(source, to.path, options);
     return {source.entry(), ""};

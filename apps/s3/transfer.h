@@ -1,5 +1,6 @@
 // A file or an object to another place: in parts when it is long, whole or not at all, and with its metadata and
 // tags when both are objects. Parts are as long as the source's first one, so that the ETag stays the same.
+// Within one endpoint the service makes the copy itself where it can.
 #pragma once
 
 #include "apps/s3/place.h"
@@ -7,6 +8,8 @@
 namespace sandstore::s3 {
 
 inline constexpr uint64_t kPartBytes = 8 << 20;
+// Returns the length of the parts in which a file of this size is uploaded.
+uint64_t part_bytes_for(uint64_t size);
 
 struct TransferOptions {
     size_t threads = 1;

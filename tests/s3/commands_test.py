@@ -76,7 +76,7 @@ class Commands(InShell):
         self.shell(f"{migrate} | grep '^4 objects'")
         self.s3.put("new/a//../b c+", b"ODD")
         self.s3.ok("DELETE", "new/parts")
-        self.s3.begin_upload("new/parts", [b"of a run that was killed"])
+        foreign, _ = self.s3.begin_upload("new/parts", [b"of another client"])
         self.shell(f"""fails 1 'not older' {migrate}; {migrate} --overwrite | grep '^1 objects.*3 already present'
                        {migrate} --read-back | grep '^0 objects'""")
         for key in source.keys("old"):
@@ -84,7 +84,7 @@ class Commands(InShell):
             self.assertTrue(old.body == new.body)
             for name in ["x-amz-meta-by", "x-amz-tagging-count", "content-type"] + ["etag"] * (key != "whole"):
                 self.assertEqual(old.headers[name], new.headers[name])
-        self.assertEqual(self.s3.get("new", "uploads").all("Upload"), [])
+        self.assertEqual(self.s3.get("new", "uploads").all("Upload/UploadId"), [foreign])
 
     def test_fs_shows_a_bucket_where_keys_allow_it(self):
         for key in ("empty/hidden", "deep//x", "../x", "deep/", "x" * 256):
