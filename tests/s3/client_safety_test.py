@@ -85,7 +85,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         parts = uploads.pop(self.query["uploadId"])
         if self.command == "DELETE":
             return self.reply(204)
-        self.server.objects[self.key] = b"".join(part for _, part in sorted(parts.items()))
+        self.server.objects[self.key] = self.server.stored(b"".join(part for _, part in sorted(parts.items())))
         return self.reply(body=xml(CompleteMultipartUploadResult={"Key": self.key}))
 
     def serve_object(self):

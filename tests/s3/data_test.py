@@ -8,8 +8,21 @@ import os
 import urllib.request
 
 from operations_test import customer_key
-from s3_kit import (KEY, MIB, S3, SECRET, Answer, OnOneCluster, S3Test, b64, blobs_of, etag_of, start_with_s3,
-                    wait_until, xml)
+from s3_kit import (
+    KEY,
+    MIB,
+    S3,
+    SECRET,
+    Answer,
+    OnOneCluster,
+    S3Test,
+    b64,
+    blobs_of,
+    etag_of,
+    start_with_s3,
+    wait_until,
+    xml,
+)
 
 # isort: split
 import harness
@@ -35,6 +48,11 @@ def copy_part(s3, path, upload, number, source, span=None):
 class Quotas(OnOneCluster):
     FLAGS = {"range-rows": 40}
 
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.nodes.await_feature_level(11)
+
     def command(self, *words):
         done = self.nodes.sandstore("s3", *words, f"--endpoint-url=http://127.0.0.1:{self.s3.port}",
                                     f"--access-key={KEY}", f"--secret-key={SECRET}")
@@ -42,7 +60,6 @@ class Quotas(OnOneCluster):
         return done.stdout.decode()
 
     def quota(self, *words):
-        self.nodes.await_feature_level(11)
         return self.command("quota", f"s3://{self.bucket}", *words)
 
     def used(self):
