@@ -18,8 +18,8 @@ namespace {
 
 constexpr std::string_view kExceeded = "directory quota exceeded; see `sandstore quota show`";
 
-// From this feature level on, the quota of a directory in /.objects is that of its bucket. The bucket's ranges enforce it
-// (actors/objects/object_quota.h), because the directory lacks inline objects and holds replaced content.
+// From this feature level on, the quota of a directory in /.objects is that of its bucket. The bucket's ranges enforce
+// it (actors/objects/object_quota.h), because the directory lacks inline objects and holds replaced content.
 constexpr uint32_t kRangesEnforceQuotaLevel = 11;
 
 bool is_bucket_directory(const auto& inodes, uint64_t directory) {

@@ -1,5 +1,5 @@
-// A record of a multipart upload that this user has begun on this machine. S3 cannot tell which client an upload belongs
-// to, so only these records allow a later run to abort the uploads of a killed one, and no others.
+// A record of a multipart upload that this user has begun on this machine. S3 cannot tell which client an upload
+// belongs to, so only these records allow a later run to abort the uploads of a killed one, and no others.
 //
 // Each record is a file in $XDG_STATE_HOME/sandstore/uploads (default ~/.local/state), locked while its process runs.
 // Where that directory cannot be written, nothing is recorded.

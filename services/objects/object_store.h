@@ -67,8 +67,9 @@ class ObjectStore {
 
     void repair_soon();  // A read has met a copy that is damaged or missing.
 
-    // BucketNotEmpty while it has a version; uploads in progress are deleted with it. Its ranges are sealed before they are looked into, and a
-    // writer who meets a seal changes the bucket's row to get past it: so either that fails, or the deletion does.
+    // BucketNotEmpty while it has a version; uploads in progress are deleted with it. Its ranges are sealed before they
+    // are looked into, and a writer who meets a seal changes the bucket's row to get past it: so either that fails, or
+    // the deletion does.
     Task<> delete_bucket(BucketPointer bucket);
 
     // How much of a new object may stand in its row.

@@ -101,7 +101,9 @@ Task<> Call::answer(int code, uint64_t length, Payload first) {
 
 // Nothing may precede the XML declaration, so it is sent before the blanks.
 Task<> Call::keep_waiting() {
-    if (std::exchange(is_waiting_, true)) co_return co_await exchange.send_streamed(" ", false);
+    // The AWS SDK for C++ aborts a transfer that averages less than one byte per second.
+    constexpr std::string_view kBlanks = "                ";
+    if (std::exchange(is_waiting_, true)) co_return co_await exchange.send_streamed(kBlanks, false);
     add_header("Content-Type", "application/xml");
     tell_consistency();
     co_await exchange.begin_stream(common_headers_ + headers_);

@@ -80,7 +80,7 @@ class Call {
     Task<> answer(int code) { return answer(code, 0, Payload()); }
     Task<> answer(int code, uint64_t length, Payload first);
     Task<> answer_document(std::string text, std::string_view type = "application/xml", int code = kOk);
-    // Sends an early 200, or one more blank after it (long_operation.h). A document or an error then ends that body.
+    // Sends an early 200, or more blanks after it (long_operation.h). A document or an error then ends that body.
     Task<> keep_waiting();
     Task<> refuse(const Error& error);
 

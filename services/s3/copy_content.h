@@ -1,6 +1,6 @@
 // The content of CopyObject and UploadPartCopy. The copy shares the source's chunks, and the source is read only if the
-// copy needs a digest that is not stored. Bytes are rewritten for SSE-C, whose ciphertext is bound to its blob, and when
-// the source's chunks are less or differently protected than the destination requires.
+// copy needs a digest that is not stored. Bytes are rewritten for SSE-C, whose ciphertext is bound to its blob, and
+// when the source's chunks are less or differently protected than the destination requires.
 #pragma once
 
 #include "services/s3/content.h"

@@ -1,5 +1,5 @@
 // Keeps a client waiting for an operation that may outlast its read timeout, as AWS does. After a second the client
-// receives "200 OK" and the XML declaration, then a blank every second, and finally the result or an <Error> element.
+// receives "200 OK" and the XML declaration, then blanks every second, and finally the result or an <Error> element.
 // An operation that ends sooner gets an ordinary response, with the status code of its error.
 #pragma once
 
