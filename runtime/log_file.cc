@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "runtime/check.h"
+#include "runtime/private_files.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -76,9 +77,9 @@ void LogFile::fail(std::string_view what, const std::string& path, int error) {
 
 bool LogFile::open() {
     const std::filesystem::path directory = std::filesystem::path(options_.path).parent_path();
-    std::error_code ignored;  // Opening says what is wrong.
-    if (!directory.empty()) std::filesystem::create_directories(directory, ignored);
-    file_ = ::open(options_.path.c_str(), O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+    if (!directory.empty()) (void)create_private_directory(directory);  // Opening says what is wrong.
+    restrict_rotated_to_owner(options_.path);
+    file_ = ::open(options_.path.c_str(), O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, kOwnerOnlyFileMode);
     struct stat facts {};
     if (file_ < 0 || fstat(file_, &facts) != 0) {
         fail("Log file cannot be opened", options_.path, errno);
@@ -122,7 +123,7 @@ std::string LogFile::numbered(uint32_t number) const {
 void LogFile::rotate(uint64_t now_us) {
     if (rotation_failing_ && !is_time(&last_rotation_try_us_, now_us)) return;
     const std::string fresh_path = options_.path + ".new";
-    const int fresh = ::open(fresh_path.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0644);
+    const int fresh = ::open(fresh_path.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, kOwnerOnlyFileMode);
     bool moved = fresh >= 0 && shift_names();
     if (moved && std::rename(fresh_path.c_str(), options_.path.c_str()) != 0) {
         moved = false;

@@ -7,6 +7,7 @@
 
 #include <cerrno>
 
+#include "runtime/private_files.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -50,7 +51,7 @@ int make_directories(const std::string& path) {
 
 int write_file_durably(const std::string& path, std::string_view bytes) {
     const std::string temporary = str_cat(path, ".tmp");
-    const int descriptor = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    const int descriptor = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kOwnerOnlyFileMode);
     if (descriptor < 0) return errno;
     int error = write_all(descriptor, bytes);
     if (error == 0 && fsync(descriptor) != 0) error = errno;

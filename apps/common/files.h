@@ -10,7 +10,7 @@ namespace sandstore {
 int write_all(int descriptor, std::string_view bytes);
 int sync_directory_of(const std::string& path);  // The directory that holds it.
 int make_directories(const std::string& path);   // As mkdir -p.
-// Written beside, synced and renamed.
+// Written beside, synced and renamed. Only its owner can read the file.
 int write_file_durably(const std::string& path, std::string_view bytes);
 bool exists(const std::string& path);
 

@@ -29,6 +29,7 @@
 #include "runtime/event_runtime.h"
 #include "runtime/flags.h"
 #include "runtime/hex.h"
+#include "runtime/private_files.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
 
@@ -322,7 +323,7 @@ std::string Demo::about_etcd_api() const {
 std::string Demo::make_directory() {
     std::error_code error;
     if (!FLAGS_dir.empty()) {
-        fs::create_directories(FLAGS_dir, error);
+        error = create_private_directory(FLAGS_dir);
         if (!error) directory_ = fs::canonical(FLAGS_dir, error);
         return error ? str_cat("cannot create the directory ", FLAGS_dir, ": ", error.message()) : "";
     }
@@ -395,6 +396,7 @@ std::string Demo::write_settings(const std::string& path, const DemoUser* user) 
     }
     text += s3_settings(user != nullptr ? *user : s3_user_);
     text += etcd_api_settings(user);
+    restrict_to_owner(path);
     const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     const int error = file < 0 ? errno : write_all(file, text);
     if (file >= 0) close(file);

@@ -17,6 +17,7 @@
 #include "runtime/disk/disk_io.h"
 #include "runtime/event_runtime.h"
 #include "runtime/logging.h"
+#include "runtime/private_files.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -35,7 +36,7 @@ void check(int error, const fs::path& path) {
 }
 
 FileDescriptor open_file(const fs::path& path, int flags) {
-    FileDescriptor file(::open(path.c_str(), flags | O_NOFOLLOW | O_CLOEXEC, 0640));
+    FileDescriptor file(::open(path.c_str(), flags | O_NOFOLLOW | O_CLOEXEC, kOwnerOnlyFileMode));
     check(file.open() ? 0 : errno, path);
     return file;
 }

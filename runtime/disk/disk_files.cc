@@ -29,8 +29,8 @@ namespace sandstore {
 
 namespace {
 
-constexpr mode_t kFileMode = 0640;
-constexpr mode_t kDirectoryMode = 0750;
+constexpr mode_t kFileMode = 0600;
+constexpr mode_t kDirectoryMode = 0700;
 constexpr size_t kPathBytesMax = 4096;
 constexpr size_t kNameBytesMax = 255;
 constexpr std::string_view kTemporaryPrefix = ".tmp-";  // Files being replaced; a crash may leave one. Never listed.

@@ -20,6 +20,7 @@
 
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
+#include "runtime/private_files.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -206,8 +207,7 @@ std::map<std::string, int>& locked_files() {
 }  // namespace
 
 std::optional<std::string> lock_directory(const std::string& directory) {
-    std::error_code problem;
-    std::filesystem::create_directories(directory, problem);
+    const std::error_code problem = create_private_directory(directory);
     if (problem) return str_cat("cannot create the data directory ", directory, ": ", problem.message());
     int error = 0;
     std::optional<std::string> refusal = lock_disk_directory(directory, &error);
@@ -217,11 +217,12 @@ std::optional<std::string> lock_directory(const std::string& directory) {
 
 std::optional<std::string> lock_disk_directory(const std::string& directory, int* error) {
     const std::string path = str_cat(directory, "/LOCK");
-    const int file = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640);
+    const int file = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, kOwnerOnlyFileMode);
     *error = file < 0 ? errno : 0;
     if (file < 0) return str_cat("cannot open ", path, ": ", std::generic_category().message(*error));
     if (flock(file, LOCK_EX | LOCK_NB) == 0) {
         locked_files()[directory] = file;
+        restrict_data_directory_to_owner(directory);
         return std::nullopt;
     }
     *error = errno;

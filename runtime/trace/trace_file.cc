@@ -10,6 +10,7 @@
 #include <cstring>
 
 #include "messages/trace.pb.h"
+#include "runtime/private_files.h"
 #include "runtime/text.h"
 #include "runtime/trace/trace_writer.h"
 
@@ -17,7 +18,6 @@ namespace sandstore {
 
 namespace {
 
-constexpr mode_t kFileMode = 0640;
 constexpr size_t kSpareBuffersMax = 4;
 
 }  // namespace
@@ -36,7 +36,8 @@ std::optional<std::string> keep_earlier_trace(const std::string& path, std::stri
 }
 
 std::unique_ptr<TraceFile> TraceFile::create(const std::string& path, bool in_background, std::string* error) {
-    const int number = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kFileMode);
+    restrict_rotated_to_owner(path);
+    const int number = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kOwnerOnlyFileMode);
     if (number < 0) {
         *error = str_cat("cannot write the trace file ", path, ": ", std::strerror(errno));
         return nullptr;

@@ -1,5 +1,8 @@
 #include "services/access/audit_log.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <cerrno>
 #include <chrono>
 #include <cstring>
@@ -8,6 +11,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "runtime/private_files.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -51,10 +55,13 @@ AuditLog::~AuditLog() = default;
 
 void AuditLog::resume() {
     const std::string& path = options_.file.path;
-    if (!std::ofstream(path, std::ios::app)) {
+    const int descriptor = ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, kOwnerOnlyFileMode);
+    if (descriptor < 0) {
         throw std::runtime_error(str_cat("cannot write the audit log ", path, ": ", std::strerror(errno)));
     }
+    ::close(descriptor);
     std::string last = last_line_of(path);
+    restrict_rotated_to_owner(path);
     if (last.empty()) last = last_line_of(path + ".1");
     if (const std::string problem = last.empty() ? "" : chain_.follow(last); !problem.empty()) {
         news_.problem =
