@@ -1,37 +1,10 @@
 #include "client/security.h"
 
-#include <algorithm>
-#include <map>
-#include <string>
-#include <vector>
-
+#include "net/refusal_counter.h"
 #include "net/transport_options.h"
 
 namespace sandstore {
 namespace {
-
-// A node that shuts down can break off one handshake, which looks like a refusal.
-constexpr int kRefusalsBeforeGivingUp = 3;
-
-// Decides when retrying is pointless: all configured servers keep refusing the client. A single node with an expired
-// certificate must not fail calls that another node can serve.
-class RefusalCounter {
- public:
-    explicit RefusalCounter(const std::vector<std::string>& servers) {
-        for (const std::string& server : servers) consecutive_[server] = 0;
-    }
-
-    bool operator()(const std::string& address, bool refused) {
-        if (const auto server = consecutive_.find(address); server != consecutive_.end()) {
-            server->second = refused ? std::min(server->second + 1, kRefusalsBeforeGivingUp) : 0;
-        }
-        const auto keeps_refusing = [](const auto& server) { return server.second == kRefusalsBeforeGivingUp; };
-        return refused && std::ranges::all_of(consecutive_, keeps_refusing);
-    }
-
- private:
-    std::map<std::string, int> consecutive_;
-};
 
 ClientStatus check_settings_complete(const ClientTls& tls, const ClientCredentials& credentials) {
     if (tls.certificate_file.empty() != tls.key_file.empty()) {
@@ -52,8 +25,7 @@ ClientStatus check_settings_complete(const ClientTls& tls, const ClientCredentia
 ClientStatus configure_security(const ClientOptions& options, TransportOptions* transport) {
     if (ClientStatus status = check_settings_complete(options.tls, options.credentials); !status.ok()) return status;
     const bool has_tls = !options.tls.ca_file.empty();
-    // With TLS flags a command keeps trying until its --timeout: a port forwarder drops handshakes while a node starts.
-    if (has_tls || transport->security == nullptr) transport->give_up_after_dial = RefusalCounter(options.servers);
+    transport->give_up_after_dial = RefusalCounter(options.servers);
     if (!has_tls && options.credentials.access_key.empty()) return {};
     return load_security(options, transport);
 }

@@ -10,6 +10,12 @@
 namespace sandstore {
 namespace {
 
+// Whether the error of a failed TLS connection is about a certificate, or about a server without TLS.
+bool names_tls_mismatch(std::string_view error) {
+    return error.find("certificate") != std::string_view::npos || error.find("alert") != std::string_view::npos ||
+           error.find("does not use TLS") != std::string_view::npos;
+}
+
 std::string_view kind_name(pb::Hello::Kind kind) {
     switch (kind) {
         case pb::Hello::PEER_CONTROL:
@@ -84,7 +90,9 @@ void Link::on_dialed(Dialer::Result result) {
             give_back(std::move(message), "not_connected", pb::STATUS_EACCES, result.reply.status().message());
         }
     }
-    const bool refused = result.tls_failed || result.reply.status().code() == pb::STATUS_EACCES;
+    // Commands with TLS flags wait out a handshake that is merely dropped, as by a port forwarder while a node starts.
+    const bool is_final = options_.security != program_security() || names_tls_mismatch(result.error);
+    const bool refused = (result.tls_failed && is_final) || result.reply.status().code() == pb::STATUS_EACCES;
     if (options_.give_up_after_dial && options_.give_up_after_dial(address_, refused)) {
         for (Message& message : std::exchange(pending_, {})) {
             give_back(std::move(message), "not_connected", pb::STATUS_EACCES, result.error);

@@ -125,8 +125,8 @@ class BenchProgress {
     const bool enabled_ = isatty(STDERR_FILENO) == 1;
 };
 
-// False when the workload could not be prepared.
-bool measure(Client& client, BenchWorkload& workload, size_t clients, uint64_t duration_us) {
+// Returns the error if the workload could not be prepared.
+pb::StatusCode measure(Client& client, BenchWorkload& workload, size_t clients, uint64_t duration_us) {
     Result<BenchRun> run = ClientStatus(pb::STATUS_INTERNAL);
     {
         BenchProgress progress(str_cat(workload.name(), " ", workload.kinds().front(), ", ", clients, " clients"),
@@ -136,14 +136,14 @@ bool measure(Client& client, BenchWorkload& workload, size_t clients, uint64_t d
     }
     if (!run.ok()) {
         std::fprintf(stderr, "sandstore: bench %s: %s\n", workload.name().c_str(), run.text().c_str());
-        return false;
+        return run.code();
     }
     std::fputs((FLAGS_json ? bench_json(*run) : bench_table_lines(*run)).c_str(), stdout);
     std::fflush(stdout);
     if (!run->first_error.empty()) {
         std::fprintf(stderr, "sandstore: bench: first error: %s\n", run->first_error.c_str());
     }
-    return true;
+    return pb::STATUS_OK;
 }
 
 }  // namespace
@@ -175,7 +175,9 @@ int bench_command(int argc, char** argv) {
     bool measured = true;
     for (const auto& [number, clients] : runs) {
         const std::unique_ptr<BenchWorkload> workload = std::move(workloads_named(name, size)[number]);
-        measured &= measure(client, *workload, clients, duration_us);
+        const pb::StatusCode code = measure(client, *workload, clients, duration_us);
+        if (code == pb::STATUS_EACCES) return 1;
+        measured &= code == pb::STATUS_OK;
     }
     return measured ? 0 : 1;
 }

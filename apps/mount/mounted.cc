@@ -14,6 +14,7 @@
 #include "client/result.h"
 #include "net/event_handle.h"
 #include "net/fuse/kernel_door.h"
+#include "net/refusal_counter.h"
 #include "net/transport.h"
 #include "runtime/event_runtime.h"
 #include "runtime/library_log.h"
@@ -60,6 +61,7 @@ class Mounted {
         }
         const EventPointer on_terminate = watch_signal(SIGTERM, door);
         const EventPointer on_interrupt = watch_signal(SIGINT, door);
+        was_admitted_ = true;
         ready();
         runtime_.run_until([this] { return unmounted_; }, UINT64_MAX);
         if (const auto reason = runtime_.dispatcher().stop_reason()) {
@@ -93,9 +95,14 @@ class Mounted {
         Dispatcher& dispatcher = runtime_.dispatcher();
         dispatcher.add_actor({LocalAddress{pb::ACTOR_CLIENT}, [] { return std::make_unique<ClientActor>(); }});
         dispatcher.add_actor({LocalAddress{pb::ACTOR_MOUNT}, [] { return std::make_unique<MountActor>(); }});
-        runtime_.own_port(
-            LocalAddress{pb::PORT_TRANSPORT},
-            std::make_unique<Transport>(runtime_.base(), dispatcher, TransportOptions::of_client(pb::Hello::CLIENT)));
+        TransportOptions transport = TransportOptions::of_client(pb::Hello::CLIENT);
+        // Once mounted it keeps retrying, so that a renewed certificate loses no buffered write.
+        transport.give_up_after_dial = [this, counter = RefusalCounter(settings_.servers)](const std::string& address,
+                                                                                           bool refused) mutable {
+            return !was_admitted_ && counter(address, refused);
+        };
+        runtime_.own_port(LocalAddress{pb::PORT_TRANSPORT},
+                          std::make_unique<Transport>(runtime_.base(), dispatcher, std::move(transport)));
         add_bucket_view(runtime_, settings_.timeout_us);
         pb::StartClient start;
         for (const std::string& server : settings_.servers) start.add_servers(server);
@@ -153,6 +160,7 @@ class Mounted {
     std::unique_ptr<Recording> recording_;
     EventRuntime runtime_{{.node_id = "mount"}, logger_, metrics_};
     std::unique_ptr<HttpServer> http_;
+    bool was_admitted_ = false;
     bool unmounted_ = false;
 };
 

@@ -118,7 +118,7 @@ std::string ClusterOperator::look_with_leader() {
             calls_.use_next_server();  // This one may be partitioned, or not a member yet.
         }
         last_problem_ = problem;
-        if (time_is_over()) return problem;
+        if (time_is_over() || is_denied(problem)) return problem;
         calls_.pause(kPauseUs);
     }
 }

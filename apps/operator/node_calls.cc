@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "net/refusal_counter.h"
 #include "net/transport.h"
 #include "runtime/event_runtime.h"
 #include "runtime/message_of.h"
@@ -16,10 +17,11 @@ constexpr uint64_t kStatusAttemptUs = 4'000'000;  // A node asks the others for 
 }  // namespace
 
 struct NodeCalls::Inside {
-    Inside() : runtime({.node_id = ""}, logger, metrics) {
+    explicit Inside(const std::vector<std::string>& servers) : runtime({.node_id = ""}, logger, metrics) {
+        TransportOptions options = TransportOptions::of_client(pb::Hello::OPERATOR);
+        options.give_up_after_dial = RefusalCounter(servers);
         runtime.own_port({pb::PORT_TRANSPORT},
-                         std::make_unique<Transport>(runtime.base(), runtime.dispatcher(),
-                                                     TransportOptions::of_client(pb::Hello::OPERATOR)));
+                         std::make_unique<Transport>(runtime.base(), runtime.dispatcher(), std::move(options)));
     }
     Logger logger;
     MetricsRegistry metrics;
@@ -28,7 +30,7 @@ struct NodeCalls::Inside {
 };
 
 NodeCalls::NodeCalls(std::vector<std::string> servers)
-    : servers_(std::move(servers)), inside_(std::make_unique<Inside>()) {}
+    : servers_(std::move(servers)), inside_(std::make_unique<Inside>(servers_)) {}
 NodeCalls::~NodeCalls() = default;
 
 uint64_t NodeCalls::now_us() const {
@@ -109,8 +111,12 @@ void NodeCalls::learn(const pb::ClusterStatus& status) {
     }
 }
 
+bool is_denied(const std::string& error) {
+    return error.starts_with(kDenied);
+}
+
 std::string why_no_status(const std::string& error) {
-    return error.starts_with(kDenied)
+    return is_denied(error)
                ? error
                : str_cat("cannot get the cluster status from any node (", error, "); check --servers and --timeout");
 }

@@ -15,6 +15,8 @@ namespace sandstore {
 
 // For a person, of the `error` of NodeCalls::cluster_status().
 std::string why_no_status(const std::string& error);
+// Whether either of these texts says that the cluster refused the caller, so that retrying is pointless.
+bool is_denied(const std::string& error);
 
 class NodeCalls {
  public:

@@ -79,6 +79,7 @@ LeaderFound await_leader(Client& client, const std::string& log_directory, uint6
             // The last request fails because the time is over, which says nothing about the nodes.
             if (!status.ok() && !result.how.empty() && clock.monotonic_us() >= until_us) break;
             result.how = status.ok() ? "the nodes respond but know no leader" : status.text();
+            if (status.code() == pb::STATUS_EACCES) break;
         }
         client.run_until([] { return false; }, kLookIntervalUs);
     }
