@@ -12,6 +12,7 @@
 #include "client/calls.h"
 #include "client/client.h"
 #include "client/file_lease.h"
+#include "client/paced_transfer.h"
 #include "client/piece_reader.h"
 #include "client/settings.h"
 #include "client/zeros.h"
@@ -97,6 +98,10 @@ class RangeDelivery {
     uint64_t done_ = 0;
 };
 
+ClientStatus truncated_during_read() {
+    return ClientStatus(pb::STATUS_ESTALE, "the file was truncated during the read; read it again");
+}
+
 ClientStatus given_up() {
     return ClientStatus(pb::STATUS_ESTALE, str_cat(kNothingChanged, kUploadGivenUp));
 }
@@ -151,7 +156,12 @@ Result<pb::Attributes> Client::write_sparse_file(std::string_view path, const By
     if (!first.ok()) return first.status();
     // A single write cannot leave a hole at the end.
     const bool is_short = first->is_last && first->data_end() == first->end;
-    if (is_short) return write_short_file(path, std::move(first).take(), mode, acknowledge);
+    if (is_short) {
+        Result<pb::Attributes> written = write_short_file(path, *first, mode, acknowledge);
+        const bool is_too_slow = !written.ok() && written.status().message.starts_with(kNothingChanged) &&
+                                 PacedTransfer::can_help(written.status(), first->bytes.size());
+        if (!is_too_slow) return written;
+    }
     return write_long_file(path, std::move(first).take(), reader, progress, mode, acknowledge);
 }
 
@@ -216,47 +226,65 @@ ClientStatus Client::write_pieces(FileLease& upload, FilePiece first, PieceReade
         size_t under_way = 0;
         uint64_t done_bytes = 0;
         ClientStatus failure;
+        std::deque<FilePiece> too_slow;  // For the PacedTransfer.
     };
     const auto shared = std::make_shared<Shared>();
     const auto meanwhile = [this, &upload] {
         upload.keep();
         run_until([] { return false; }, kPatienceUs);
     };
-    uint64_t submitted_end = 0;
+    uint64_t read_end = 0;  // Of the pieces that the source has given, holes included.
     uint64_t data_end = 0;
-    FilePiece piece = std::move(first);
-    while (!piece.bytes.empty() && shared->failure.ok()) {
-        const uint64_t length = piece.end - std::exchange(submitted_end, piece.end);
-        data_end = piece.data_end();
+    std::optional<FilePiece> piece = std::move(first);
+    // Passes the piece and its length with holes to `use`, then reads the next one.
+    const auto advance = [&](const auto& use) {
+        data_end = std::max(data_end, piece->data_end());
+        const uint64_t length = piece->end - std::exchange(read_end, piece->end);
+        if (!piece->bytes.empty()) use(*piece, length);
+        const bool is_last = piece->is_last;
+        piece.reset();
+        if (is_last || !shared->failure.ok()) return;
+        Result<FilePiece> next = source.next(meanwhile);
+        if (next.ok()) piece = std::move(next).take();
+        if (!next.ok() && shared->failure.ok()) shared->failure = next.status();
+    };
+    const auto send = [&](const FilePiece& sent, uint64_t length) {
         pb::ClientWrite write;
         write.mutable_at()->set_inode(upload.inode());
-        piece.fill_place(&write);
+        sent.fill_place(&write);
         write.set_acknowledge(acknowledge);
         ++shared->under_way;
-        submit(message_of(std::move(write), std::move(piece.bytes)), [shared, length](const Message& reply) {
+        submit(message_of(std::move(write), sent.bytes), [shared, sent, length](const Message& reply) {
             --shared->under_way;
             const ClientStatus status(status_of_reply(reply));
+            if (PacedTransfer::can_help(status, sent.bytes.size())) return shared->too_slow.push_back(sent);
             if (status.ok()) shared->done_bytes += length;
             if (!status.ok() && shared->failure.ok()) shared->failure = status;
         });
         const auto room = [&shared] { return shared->under_way < kPiecesInFlight || !shared->failure.ok(); };
-        if (!upload.run_until(room)) return no_answer();
+        if (!upload.run_until(room)) shared->failure = no_answer();
         if (progress) progress(shared->done_bytes);
-        if (piece.is_last) break;
-        Result<FilePiece> next = source.next(meanwhile);
-        if (!next.ok() && shared->failure.ok()) shared->failure = next.status();
-        piece = next.ok() ? std::move(next).take() : FilePiece();
-    }
+    };
+    while (piece && shared->failure.ok() && shared->too_slow.empty()) advance(send);
     while (shared->under_way > 0) {
         const size_t before = shared->under_way;
         const bool ended = upload.run_until([&shared, before] { return shared->under_way < before; });
         if (progress) progress(shared->done_bytes);
         if (!ended) return no_answer();
     }
-    if (!shared->failure.ok() || piece.end == data_end) return shared->failure;
+    PacedTransfer paced(*this, upload);
+    const auto on_step = [&](uint64_t bytes) {
+        if (progress) progress(shared->done_bytes += bytes);
+    };
+    const auto send_slowly = [&](const FilePiece& sent, uint64_t /*length*/) {
+        if (shared->failure.ok()) shared->failure = paced.write(sent, acknowledge, on_step);
+    };
+    for (const FilePiece& again : shared->too_slow) send_slowly(again, 0);
+    while (piece && shared->failure.ok()) advance(send_slowly);
+    if (!shared->failure.ok() || read_end == data_end) return shared->failure;
     pb::SetAttributes final_hole;
     final_hole.mutable_at()->set_inode(upload.inode());
-    final_hole.set_size(piece.end);
+    final_hole.set_size(read_end);
     return set_attributes(std::move(final_hole)).status();
 }
 
@@ -278,7 +306,10 @@ Result<pb::Attributes> Client::read_sparse_file(std::string_view path, const Byt
     read.mutable_at()->set_path(std::string(path));
     read.set_length(piece_bytes());
     const Message reply = call(message_of(std::move(read)));
-    if (const ClientStatus status(status_of_reply(reply)); !status.ok()) return status;
+    if (const ClientStatus status(status_of_reply(reply)); !status.ok()) {
+        if (PacedTransfer::can_help(status, found->size())) return read_long_file(path, sink, holes, progress);
+        return status;
+    }
     const pb::Attributes& attributes = reply->client_read_reply().attributes();
     // Another file by now, or a longer one.
     if (attributes.size() > reply.payload.size()) return read_long_file(path, sink, holes, progress);
@@ -349,17 +380,21 @@ Result<pb::Attributes> Client::read_long_file(std::string_view path, const ByteS
     };
     std::deque<std::shared_ptr<Piece>> pieces;
     uint64_t asked = 0;
+    const auto read_at = [&opened](uint64_t offset, uint64_t length) {
+        pb::ClientRead read;
+        read.mutable_at()->set_inode(opened->attributes.inode());
+        read.set_content(opened->content);
+        read.set_offset(offset);
+        read.set_length(length);
+        return read;
+    };
     auto range = ranges->begin();  // The first one that has not been requested completely.
     while (range != ranges->end() || !pieces.empty()) {
         while (range != ranges->end() && pieces.size() < kPiecesInFlight) {
             const auto piece = std::make_shared<Piece>();
             piece->offset = asked = std::max(asked, range->offset());
             piece->length = std::min(piece_bytes(), size - asked);
-            pb::ClientRead read;
-            read.mutable_at()->set_inode(opened->attributes.inode());
-            read.set_content(opened->content);
-            read.set_offset(asked);
-            read.set_length(piece->length);
+            pb::ClientRead read = read_at(asked, piece->length);
             asked += piece->length;
             while (range != ranges->end() && range->offset() + range->length() <= asked) ++range;
             pieces.push_back(piece);
@@ -375,13 +410,27 @@ Result<pb::Attributes> Client::read_long_file(std::string_view path, const ByteS
         const std::shared_ptr<Piece> piece = pieces.front();
         pieces.pop_front();
         if (!lease.run_until([&piece] { return piece->reply.has_value(); })) return no_answer();
-        if (const ClientStatus status(status_of_reply(*piece->reply)); !status.ok()) return status;
-        const Payload& bytes = piece->reply->payload;
-        if (bytes.size() < piece->length) {
-            return ClientStatus(pb::STATUS_ESTALE, "the file was truncated during the read; read it again");
+        if (const ClientStatus status(status_of_reply(*piece->reply)); !status.ok()) {
+            if (!PacedTransfer::can_help(status, size)) return status;
+            break;
         }
+        const Payload& bytes = piece->reply->payload;
+        if (bytes.size() < piece->length) return truncated_during_read();
         if (const int error = delivery.deliver(piece->offset, bytes, meanwhile); error != 0) return local_error(error);
         if (progress) progress(delivery.done());
+    }
+    PacedTransfer paced(*this, lease);  // For what the loop above has left.
+    for (const pb::FileRange& rest : *ranges) {
+        const uint64_t end = rest.offset() + rest.length();
+        while (delivery.done() < end) {
+            const uint64_t offset = std::max(delivery.done(), rest.offset());
+            const Message reply = paced.read_step(read_at(offset, end - offset));
+            if (const ClientStatus status(status_of_reply(reply)); !status.ok()) return status;
+            if (reply.payload.empty()) return truncated_during_read();
+            if (const int error = delivery.deliver(offset, reply.payload, meanwhile); error != 0)
+                return local_error(error);
+            if (progress) progress(delivery.done());
+        }
     }
     if (const int error = delivery.skip_to(size); error != 0) return local_error(error);
     return opened->attributes;
