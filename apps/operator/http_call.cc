@@ -46,6 +46,7 @@ std::string parse_url(std::string_view url, Place* place) {
     const size_t slash = url.find('/');
     if (slash != std::string_view::npos) place->path = url.substr(slash);
     std::string_view host = url.substr(0, slash);
+    if (host.find('@') != std::string_view::npos) return "a user name or password in the URL is not supported";
     place->host_and_port = host;
     const size_t colon = host.rfind(':');
     const bool has_port = colon != std::string_view::npos && host.find(']', colon) == std::string_view::npos;
@@ -133,7 +134,8 @@ HttpAnswer ask(const addrinfo& address, const Place& place, std::string_view jso
 
 HttpAnswer http_call(const std::string& url, std::string_view json_body, uint64_t timeout_ms) {
     Place place;
-    if (std::string problem = parse_url(url, &place); !problem.empty()) return {0, str_cat(url, ": ", problem), ""};
+    // The error is logged, so it leaves out the URL, which may contain a password or a token.
+    if (std::string problem = parse_url(url, &place); !problem.empty()) return {0, str_cat("bad URL: ", problem), ""};
     addrinfo hints{};
     hints.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
