@@ -93,6 +93,7 @@ Task<> HttpExchange::serve() {
             idle_since_us_ = door_.net_.host.now_us();
             patience_us_ = door_.options_.patience_us;
             co_await door_.handler_(*this);
+            pacer_ = nullptr;
             goes_on = is_answered_ && unsent_ == 0 && head().keep_alive;
         }
         co_await linger();
@@ -146,6 +147,7 @@ Task<std::string> HttpExchange::read() {
     std::string body;
     while (true) {
         if (parse(&body) != RequestParser::Result::kGood) throw ConnectionLost("malformed chunked request body");
+        if (pacer_ && !body.empty()) co_await pace(body.size());
         if (!body.empty() || parser_->is_done()) co_return body;
         const bool has_more = co_await receive();
         if (!has_more) throw ConnectionLost("the request body is truncated");
@@ -182,16 +184,42 @@ Task<> HttpExchange::answer(int code, std::string_view headers, uint64_t length,
     if (length == kChunked) text += "Transfer-Encoding: chunked\r\n";
     if (has_length && length != kChunked) str_append(&text, "Content-Length: ", length, "\r\n");
     Payload bytes(std::move(text += "\r\n"));
-    if (has_length && head().method != "HEAD") {
-        unsent_ = length - first.size();
-        bytes.append(std::move(first));
-    }
-    return write(std::move(bytes));
+    if (!has_length || head().method == "HEAD") return write(std::move(bytes));
+    unsent_ = length - first.size();
+    return write_body(std::move(bytes), std::move(first));
 }
 
 Task<> HttpExchange::send(Payload more) {
     unsent_ -= more.size();
-    return write(std::move(more));
+    return write_body(Payload(), std::move(more));
+}
+
+Task<> HttpExchange::pace(uint64_t bytes) {
+    while (pacer_ && bytes > 0) {
+        const Slice slice = pacer_(bytes);
+        bytes -= slice.bytes;
+        if (slice.delay_us != 0) co_await sleep_on(door_.net_.base, slice.delay_us);
+    }
+}
+
+Task<> HttpExchange::write_body(Payload head, Payload body) {
+    if (pacer_ && !body.empty()) {
+        const Slice slice = pacer_(body.size());
+        if (slice.bytes < body.size() || slice.delay_us != 0)
+            return write_paced(std::move(head), std::move(body), slice);
+    }
+    head.append(std::move(body));
+    return write(std::move(head));
+}
+
+Task<> HttpExchange::write_paced(Payload head, Payload body, Slice first) {
+    co_await write(std::move(head));
+    for (Slice slice = first;; slice = pacer_(body.size())) {
+        if (slice.delay_us != 0) co_await sleep_on(door_.net_.base, slice.delay_us);
+        co_await write(body.slice(0, slice.bytes));
+        if (slice.bytes == body.size()) break;
+        body = body.slice(slice.bytes, body.size() - slice.bytes);
+    }
 }
 
 // A socket that is closed while more comes resets the connection, and the client loses the answer with it.

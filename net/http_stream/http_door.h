@@ -37,6 +37,16 @@ class HttpExchange {
     void welcome() { idle_since_us_ = 0; }
     void demand_client() const;  // For long work that neither reads nor sends: it still waits.
 
+    // Limits the rate of this request's body and of its response's body. The pacer is offered a number of bytes, and
+    // returns how many of them (at least one) may move after what delay. It is dropped when the handler ends.
+    struct Slice {
+        uint64_t bytes = 0;
+        uint64_t delay_us = 0;
+    };
+    using Pacer = std::function<Slice(uint64_t bytes)>;
+    void set_pacer(Pacer pacer) { pacer_ = std::move(pacer); }
+    Task<> pace(uint64_t bytes);  // Waits as if `bytes` moved: for work on the client's behalf, such as a copy.
+
     // The next bytes of the body; none: it is complete. A client that waits for "100 Continue" gets it now.
     Task<std::string> read();
     // `headers`: lines, each with its end. The body has `length` bytes, which begin with `first`; it is left out where
@@ -64,6 +74,8 @@ class HttpExchange {
     RequestParser::Result parse(std::string* body);
     Task<bool> receive();  // False: the other side has ended.
     Task<> write(Payload bytes);
+    Task<> write_body(Payload head, Payload body);
+    Task<> write_paced(Payload head, Payload body, Slice first);
     Task<> wait(short events);
     void note_moved(size_t bytes);
     void wake(bool in_time);
@@ -79,6 +91,7 @@ class HttpExchange {
     std::function<void(bool)> on_wake_;
     std::optional<RequestParser> parser_;
     std::string input_;
+    Pacer pacer_;
     uint64_t patience_us_ = 0;  // Waiting for the client uses it up; bytes that move give it back.
     size_t bytes_in_turn_ = 0;
     uint64_t idle_since_us_ = 0;  // 0: a request is being served.

@@ -47,7 +47,8 @@ std::map<uint64_t, std::string, std::greater<>> files_of(const std::string& path
 }  // namespace
 
 size_t AuditEvent::bytes() const {
-    return sizeof(AuditEvent) + access_key.size() + operation.size() + resource.size() + subject.size() + why.size();
+    return sizeof(AuditEvent) + access_key.size() + operation.size() + resource.size() + subject.size() + why.size() +
+           route.size();
 }
 
 std::string iso_time(uint64_t wall_us) {
@@ -70,6 +71,7 @@ std::string AuditChain::add(std::string_view node, const AuditEvent& event) {
                                                                     {"user", event.user},
                                                                     {"access_key", event.access_key},
                                                                     {"source", event.source},
+                                                                    {"route", event.route},
                                                                     {"operation", event.operation},
                                                                     {"action", event.action},
                                                                     {"resource", event.resource},

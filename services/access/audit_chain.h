@@ -23,6 +23,7 @@ struct AuditEvent {
     std::string result;   // "OK", "EACCES", "UNKNOWN"
     std::string why;
     uint64_t wall_us = 0;
+    std::string route = {};  // How the request came: "native", "http GET /status", "s3 PUT /bucket/key"
 
     size_t bytes() const;  // That it takes in memory, about.
 };

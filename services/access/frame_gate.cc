@@ -6,6 +6,7 @@
 #include "net/message_policy.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "services/access/audit_subject.h"
 
 namespace sandstore {
 namespace {
@@ -13,6 +14,7 @@ namespace {
 constexpr LocalAddress kSelf{pb::PORT_TRANSPORT, 0};
 constexpr uint64_t kOpenMaxUs = 600'000'000;
 constexpr uint64_t kLateUs = 10'000'000;
+constexpr std::string_view kNativeRoute = "native";
 constexpr size_t kOpenMax = 65'536;
 constexpr size_t kWaitingBytesMax = 64 << 20;
 
@@ -20,6 +22,7 @@ Guest guest_of(const Visitor& visitor) {
     Guest guest(visitor.remote, visitor.secure);
     guest.access_key = visitor.access_key;
     guest.certified = visitor.certified;
+    guest.route = kNativeRoute;
     return guest;
 }
 
@@ -66,7 +69,9 @@ void FrameGate::log_in(uint64_t connection, Visitor visitor, std::function<void(
 }
 
 void FrameGate::note_refused(const Visitor& visitor, std::string_view why) {
-    keeper_->note(Guest(visitor.remote, visitor.secure), "connect", make_status(pb::STATUS_EACCES, why));
+    Guest guest(visitor.remote, visitor.secure);
+    guest.route = kNativeRoute;
+    keeper_->note(guest, "connect", make_status(pb::STATUS_EACCES, why));
 }
 
 void FrameGate::take_request(uint64_t connection, Message request) {
@@ -77,7 +82,10 @@ void FrameGate::take_request(uint64_t connection, Message request) {
     if (request->to_instance() != 0 && request->to_actor() != pb::ACTOR_FILES) problem = "no such actor";
     if (!problem.empty()) {
         const pb::Status status = make_status(pb::STATUS_INVALID_ARGUMENT, problem);
-        keeper_->note(guest, body_name(request.envelope()), status);
+        AuditEvent event;
+        event.operation = body_name(request.envelope());
+        event.subject = audit_subject_of(request.envelope());
+        keeper_->note(guest, std::move(event), status);
         return refuse(reply_to(request), status);
     }
     if (request->has_access_call()) {
@@ -116,7 +124,7 @@ void FrameGate::decide(uint64_t connection, Message request, Need need, bool kno
                            std::min<uint64_t>(request->chunk_get().length(), kChunkBytesStored);
     Pass pass = keeper_->admit(guests_.at(connection), need, bytes, known);
     pass.event.operation = operation_name(request.envelope());
-    pass.event.subject = subject_of(request.envelope());
+    pass.event.subject = audit_subject_of(request.envelope());
     pass.event.request = str_cat(request->request_id());
     const std::pair key(connection, request->request_id());
     if (pass.ok() && open_.contains(key))

@@ -129,9 +129,6 @@ std::vector<std::string> Gatekeeper::accepted_secrets(const Guest& guest) const 
 }
 
 std::string Gatekeeper::problem_with_login(const Guest& guest, const Proof& proof) const {
-    if (failures_.is_barred(guest.source, guest.access_key, dispatcher_.now_us())) {
-        return "too many failed logins with this key from your address: try again in 10 seconds";
-    }
     if (!guest.access_key.empty() && std::ranges::none_of(accepted_secrets(guest), proof))
         return std::string(kWrongKey);
     std::string why;
@@ -144,7 +141,8 @@ void Gatekeeper::log_in(const Guest& guest, Proof proof, std::function<void(pb::
     const auto decide = [this, guest, proof = std::move(proof), done = std::move(done)](bool known) {
         const std::string problem = problem_with_login(guest, proof);
         if (problem.empty()) return done({});
-        const uint64_t delay_us = known ? failures_.note(guest.source, guest.access_key, dispatcher_.now_us()) : 0;
+        const bool is_guess = known && problem == kWrongKey;
+        const uint64_t delay_us = is_guess ? failures_.note(guest.source, dispatcher_.now_us()) : 0;
         const pb::Status status =
             known ? make_status(pb::STATUS_EPERM, problem) : make_status(pb::STATUS_UNAVAILABLE, kCutOff);
         if (known) {
@@ -171,6 +169,12 @@ Pass Gatekeeper::admit(const Guest& guest, const Need& need, uint64_t bytes, boo
     Pass pass;
     pass.event.access_key = guest.access_key;
     pass.event.source = guest.remote;
+    pass.event.route = guest.route;
+    // For the lines of requests whose permissions are never checked.
+    if (audit_ && !need.rights.empty()) {
+        pass.event.action = need.rights.front().action;
+        pass.event.resource = need.rights.front().resource.substr(0, kResourceBytesMax);
+    }
     if (is_stranger(guest)) {
         pass.changes = need.changes;
         return pass;
@@ -197,6 +201,7 @@ Pass Gatekeeper::admit_anonymous(const Guest& guest, const Need& need) {
     if (!cache_.is_fresh() && !cache_.is_cut_off()) cache_.renew([](bool) {});  // For those who come next.
     Pass pass;
     pass.event.source = guest.remote;
+    pass.event.route = guest.route;
     apply_limits(guest, need, 0, &pass);
     return pass;
 }
@@ -217,6 +222,12 @@ void Gatekeeper::apply_limits(const Guest& guest, const Need& need, uint64_t byt
     if (admission.exceeded.empty()) return;
     pass->status = make_status(pb::STATUS_RESOURCE_EXHAUSTED, str_cat("rate limit exceeded for ", admission.exceeded));
     pass->status.set_retry_after_ms(static_cast<uint32_t>(admission.retry_after_us / 1000 + 1));
+}
+
+Limiter::Grant Gatekeeper::pace(std::string_view user, std::string_view source, std::string_view api, uint64_t bytes) {
+    if (user == kRootUser) return {bytes, 0};
+    if (!cache_.is_fresh() && !cache_.is_cut_off()) cache_.renew([](bool) {});  // The limits may have changed.
+    return limiter_.pace(cache_.directory(), user, source, api, bytes, dispatcher_.now_us());
 }
 
 // Leaves in `event` the right that decided.
@@ -253,16 +264,22 @@ void Gatekeeper::finish(Pass pass, const pb::Status& outcome, uint64_t answer_by
 }
 
 void Gatekeeper::note(const Guest& guest, std::string_view operation, const pb::Status& outcome) {
-    if (++noted_ > kNotedMax) return;
     AuditEvent event;
+    event.operation = operation;
+    event.subject = guest.subject;
+    note(guest, std::move(event), outcome);
+}
+
+void Gatekeeper::note(const Guest& guest, AuditEvent event, const pb::Status& outcome) {
+    if (++noted_ > kNotedMax) return;
     const Directory::Record* key = cache_.directory().find("keys", guest.access_key);
     // What is no key may be a secret, typed into the wrong field.
-    if (key != nullptr || root_key(guest) != nullptr) event.access_key = guest.access_key;
+    event.access_key = key != nullptr || root_key(guest) != nullptr ? guest.access_key : "";
     event.user = is_root(guest)   ? std::string(kRootUser)
                  : key != nullptr ? key->fields["user"].asString()
                                   : guest.certified;
     event.source = guest.remote;
-    event.operation = operation;
+    event.route = guest.route;
     record(std::move(event), outcome);
 }
 

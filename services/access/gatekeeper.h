@@ -42,6 +42,8 @@ struct Guest {
     bool secure;
     std::string access_key;  // It goes before
     std::string certified;   // the name in their certificate.
+    std::string route;       // AuditEvent::route of all lines about this guest.
+    std::string subject;     // AuditEvent::subject of the lines that note() writes, such as for a failed login.
 };
 
 // Where from, how and when: what conditions of policies may ask at every door.
@@ -74,6 +76,9 @@ class Gatekeeper {
     // `done` is called once, now or later: OK, EPERM or UNAVAILABLE.
     void log_in(const Guest& guest, Proof proof, std::function<void(pb::Status)> done);
 
+    // Whether log_in() would succeed at once.
+    bool accepts(const Guest& guest, const Proof& proof) const { return problem_with_login(guest, proof).empty(); }
+
     // For doors whose requests are signed one by one. Nothing: there is no such access key.
     std::optional<std::string> secret_of(const Guest& guest) const;
     // Returns secret_of() followed by its legacy forms (AccessKey::legacy_secrets). Empty: there is no such access key.
@@ -89,8 +94,11 @@ class Gatekeeper {
     // The second check of a request that was admitted and then waited: for a body, a watch or another node. It counts
     // towards no limit. recheck() requires can_decide(), and returns OK, EPERM or EACCES.
     pb::Status recheck(const Guest& guest, const Need& need) const;
+    // Charges part of a running transfer to the byte limits as they are now. `user` is empty for an anonymous caller.
+    Limiter::Grant pace(std::string_view user, std::string_view source, std::string_view api, uint64_t bytes);
     void finish(Pass pass, const pb::Status& outcome, uint64_t answer_bytes = 0);
     void note(const Guest& guest, std::string_view operation, const pb::Status& outcome);  // Straight to the audit log.
+    void note(const Guest& guest, AuditEvent event, const pb::Status& outcome);
 
     // A call of access_api.h, from admit() to finish(). A change is answered when it holds on every node.
     void call(const Guest& guest, pb::AccessCall call, std::string request_id, CallDone done);

@@ -11,14 +11,18 @@ constexpr double kSecondUs = 1e6;
 constexpr uint64_t kForgetEveryUs = 10'000'000;
 constexpr double kInFlightWaitS = 0.005;
 constexpr double kWaitMaxS = 60;
+constexpr double kSliceS = 1.0 / 16;
+constexpr double kPacedQueueMaxS = 10;
+constexpr uint64_t kRoundingUs = 1'000;
 
 constexpr uint64_t kFirstDelayUs = 31'250;
 constexpr uint32_t kDoublingsMax = 5;
 constexpr size_t kCountsMax = 4096;
-constexpr size_t kKeyBytesNoted = 128;
 
-std::string guess_of(const std::string& source, std::string_view access_key) {
-    return str_cat(source, " ", access_key.substr(0, kKeyBytesNoted));
+// A limit for one user, source or API overrides the default for its kind. Null: there is neither.
+const Directory::Record* limit_for(const Directory& directory, std::string_view kind, const std::string& name) {
+    const Directory::Record* limit = directory.find("limits", name);
+    return limit != nullptr ? limit : directory.find("limits", kind);
 }
 
 }  // namespace
@@ -30,6 +34,14 @@ void Limiter::Bucket::refill(uint64_t now_us) {
     as_of_us = now_us;
 }
 
+Limiter::Bucket& Limiter::bucket_for(const std::string& name, const Directory::Record& limit, uint64_t now_us) {
+    Bucket& bucket = buckets_[name];
+    bucket.refill(now_us);
+    bucket.requests_per_s = limit.fields["requests"].asDouble();
+    bucket.bytes_per_s = limit.fields["bytes"].asDouble();
+    return bucket;
+}
+
 Limiter::Admission Limiter::admit(const Directory& directory, std::string_view user, std::string_view source,
                                   std::string_view api, uint64_t bytes, uint64_t now_us) {
     if (now_us >= forgotten_us_ + kForgetEveryUs) forget_full(now_us);
@@ -37,17 +49,16 @@ Limiter::Admission Limiter::admit(const Directory& directory, std::string_view u
     const std::pair<std::string_view, std::string_view> subjects[] = {{"user", user}, {"source", source}, {"api", api}};
     for (const auto& [kind, who] : subjects) {
         std::string name = str_cat(kind, ":", who);
-        const Directory::Record* limit = directory.find("limits", name);
-        if (limit == nullptr) limit = directory.find("limits", kind);
+        const Directory::Record* limit = limit_for(directory, kind, name);
         if (limit == nullptr) continue;
-        Bucket& bucket = buckets_[name];
-        bucket.refill(now_us);
-        bucket.requests_per_s = limit->fields["requests"].asDouble();
-        bucket.bytes_per_s = limit->fields["bytes"].asDouble();
+        const Bucket& bucket = bucket_for(name, *limit, now_us);
         const uint64_t in_flight_max = limit->fields["in_flight"].asUInt64();
         double wait_s = in_flight_max != 0 && bucket.in_flight >= in_flight_max ? kInFlightWaitS : 0;
         if (bucket.requests_per_s != 0) wait_s = std::max(wait_s, (bucket.requests + 1) / bucket.requests_per_s - 1);
-        if (bucket.bytes_per_s != 0) wait_s = std::max(wait_s, bucket.bytes / bucket.bytes_per_s - 1);
+        if (bucket.bytes_per_s != 0) {
+            const double queue_s = static_cast<double>(std::max(bucket.paced_until_us, now_us) - now_us) / kSecondUs;
+            wait_s = std::max(wait_s, bucket.bytes / bucket.bytes_per_s - 1 - std::min(queue_s, kPacedQueueMaxS));
+        }
         if (wait_s > 0)
             return {{}, std::move(name), static_cast<uint64_t>(std::min(wait_s, kWaitMaxS) * kSecondUs) + 1};
         admission.buckets.push_back(std::move(name));
@@ -59,6 +70,30 @@ Limiter::Admission Limiter::admit(const Directory& directory, std::string_view u
         bucket.in_flight++;
     }
     return admission;
+}
+
+Limiter::Grant Limiter::pace(const Directory& directory, std::string_view user, std::string_view source,
+                             std::string_view api, uint64_t bytes, uint64_t now_us) {
+    Grant grant{bytes, 0};
+    std::vector<Bucket*> limited;
+    const std::pair<std::string_view, std::string_view> subjects[] = {{"user", user}, {"source", source}, {"api", api}};
+    for (const auto& [kind, who] : subjects) {
+        const std::string name = str_cat(kind, ":", who);
+        const Directory::Record* limit = limit_for(directory, kind, name);
+        if (limit == nullptr) continue;
+        Bucket& bucket = bucket_for(name, *limit, now_us);
+        if (bucket.bytes_per_s == 0) continue;
+        grant.bytes = std::min(grant.bytes, static_cast<uint64_t>(std::max(1.0, bucket.bytes_per_s * kSliceS)));
+        limited.push_back(&bucket);
+    }
+    for (Bucket* bucket : limited) {
+        bucket->bytes += static_cast<double>(grant.bytes);
+        const double wait_s = std::max(0.0, bucket->bytes / bucket->bytes_per_s - 1);
+        const auto wait_us = static_cast<uint64_t>(wait_s * kSecondUs);
+        bucket->paced_until_us = now_us + wait_us + kRoundingUs;
+        grant.wait_us = std::max(grant.wait_us, wait_us);
+    }
+    return grant;
 }
 
 void Limiter::finish(const std::vector<std::string>& buckets, uint64_t bytes) {
@@ -77,29 +112,18 @@ void Limiter::forget_full(uint64_t now_us) {
     });
 }
 
-uint32_t LoginFailures::count(const std::string& name, uint64_t now_us) {
-    if (counts_.size() >= kCountsMax && !counts_.contains(name)) {
+uint64_t LoginFailures::note(const std::string& source, uint64_t now_us) {
+    if (counts_.size() >= kCountsMax && !counts_.contains(source)) {
         // Whoever fills the table to be forgotten pushes out those who failed least.
         const auto weight = [now_us](const auto& entry) {
             return entry.second.until_us <= now_us ? 0 : entry.second.failures;
         };
         counts_.erase(std::ranges::min_element(counts_, {}, weight));
     }
-    Count& known = counts_[name];
-    known.failures = known.until_us <= now_us ? 1 : std::min(known.failures + 1, kGuessesMax);
+    Count& known = counts_[source];
+    known.failures = known.until_us <= now_us ? 1 : std::min(known.failures + 1, kDoublingsMax + 1);
     known.until_us = now_us + kForgottenAfterUs;
-    return known.failures;
-}
-
-uint64_t LoginFailures::note(const std::string& source, std::string_view access_key, uint64_t now_us) {
-    // A bar is not prolonged: a client that keeps trying gets in once its key is good again.
-    if (!access_key.empty() && !is_barred(source, access_key, now_us)) count(guess_of(source, access_key), now_us);
-    return kFirstDelayUs << std::min(count(source, now_us) - 1, kDoublingsMax);
-}
-
-bool LoginFailures::is_barred(const std::string& source, std::string_view access_key, uint64_t now_us) const {
-    const auto found = counts_.find(guess_of(source, access_key));
-    return found != counts_.end() && found->second.failures >= kGuessesMax && now_us < found->second.until_us;
+    return kFirstDelayUs << (known.failures - 1);
 }
 
 }  // namespace sandstore

@@ -20,10 +20,20 @@ class Limiter {
         uint64_t retry_after_us = 0;
     };
 
+    struct Grant {
+        uint64_t bytes = 0;    // At least one, unless none were requested.
+        uint64_t wait_us = 0;  // Before they may move.
+    };
+
     // By the limits that the directory has now. A request larger than a second's bytes passes when the bucket is not in
     // debt, and those after it wait the longer.
     Admission admit(const Directory& directory, std::string_view user, std::string_view source, std::string_view api,
                     uint64_t bytes, uint64_t now_us);
+    // Charges up to `bytes` of a running transfer. Under a byte limit it grants a small slice, so that concurrent
+    // transfers take turns. Slices that wait for their turn do not make admit() refuse other requests, unless the queue
+    // is many seconds long.
+    Grant pace(const Directory& directory, std::string_view user, std::string_view source, std::string_view api,
+               uint64_t bytes, uint64_t now_us);
     // Once for each that went on. `bytes`: of its answer.
     void finish(const std::vector<std::string>& buckets, uint64_t bytes);
     size_t size() const { return buckets_.size(); }
@@ -37,32 +47,32 @@ class Limiter {
         double bytes_per_s = 0;
         uint64_t in_flight = 0;
         uint64_t as_of_us = 0;
+        uint64_t paced_until_us = 0;  // When the last slice that pace() has granted may move.
 
         void refill(uint64_t now_us);
     };
+    // Returns the refilled bucket `name`, with the rates of `limit`.
+    Bucket& bucket_for(const std::string& name, const Directory::Record& limit, uint64_t now_us);
     void forget_full(uint64_t now_us);
 
     std::map<std::string, Bucket> buckets_;
     uint64_t forgotten_us_ = 0;
 };
 
+// Failures only delay the response to later failures. They never bar a key or an address, because anyone who shares the
+// address could then lock out the key's owner.
 class LoginFailures {
  public:
     static constexpr uint64_t kForgottenAfterUs = 10'000'000;
-    static constexpr uint32_t kGuessesMax = 20;
 
     // How long the answer is to wait: twice as long with each failure of the source, up to a second.
-    uint64_t note(const std::string& source, std::string_view access_key, uint64_t now_us);
-    // Waiting does not stop whoever guesses on many connections: after so many failures with one key, it is not even
-    // looked at. Others at the same address go on with theirs.
-    bool is_barred(const std::string& source, std::string_view access_key, uint64_t now_us) const;
+    uint64_t note(const std::string& source, uint64_t now_us);
 
  private:
     struct Count {
         uint32_t failures = 0;
         uint64_t until_us = 0;
     };
-    uint32_t count(const std::string& name, uint64_t now_us);
 
     std::map<std::string, Count> counts_;
 };

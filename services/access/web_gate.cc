@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "net/http/browsers.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 
@@ -27,6 +28,10 @@ HttpAnswerText refusal_of(const pb::Status& status) {
         answer.headers = str_cat("Retry-After: ", status.retry_after_ms() / 1000 + 1, "\r\n");
     }
     return answer;
+}
+
+HttpAnswerText crowded_answer() {
+    return refusal_of(make_status(pb::STATUS_UNAVAILABLE, "too many concurrent requests"));
 }
 
 bool only_reads(const WebRequest& request) {
@@ -80,6 +85,8 @@ std::string WebGate::cookie_in(std::string_view header) const {
 
 void WebGate::take(WebRequest asked, WebDone done) {
     Guest guest(asked.remote, asked.secure);
+    guest.subject = asked.path.substr(0, kPathBytesNoted);
+    guest.route = str_cat("http ", asked.head.first, " ", guest.subject);
     const auto visit = std::make_shared<Visit>(Visit{std::move(asked), std::move(done), std::move(guest)});
     const WebRequest& request = visit->request;
     if (request.path == "/session" && request.head.first == "POST") {
@@ -97,7 +104,9 @@ void WebGate::take(WebRequest asked, WebDone done) {
         const std::string both = request.head.authorization.substr(kBearer.size());
         return log_in(visit, {both.substr(0, both.find(':')), both.substr(both.find(':') + 1)});
     }
-    const auto session = sessions_.find(blind_.sign(cookie_in(request.head.cookie)));
+    // SameSite does not keep the cookie from pages on other ports of this host, such as uploaded ones.
+    const bool is_foreign = is_cross_origin_fetch(request.head.fetch_site);
+    const auto session = is_foreign ? sessions_.end() : sessions_.find(blind_.sign(cookie_in(request.head.cookie)));
     if (session != sessions_.end() && keeper_->dispatcher().now_us() < session->second.until_us) {
         visit->session = session->first;
         visit->guest.access_key = session->second.access_key;
@@ -114,6 +123,8 @@ void WebGate::take(WebRequest asked, WebDone done) {
             pb::STATUS_EPERM, "authentication required: log in at /, or send Authorization: Bearer KEY:SECRET");
         keeper_->note(visit->guest, request.head.first, nobody);
         return visit->done(refusal_of(nobody));
+    } else if (request.is_crowded) {
+        return visit->done(crowded_answer());
     }
     serve(visit);
 }
@@ -122,6 +133,7 @@ void WebGate::log_in(const std::shared_ptr<Visit>& visit, AccessKey shown) {
     if (shown.id.empty()) return visit->done(refusal_of(make_status(pb::STATUS_EPERM, "the access key is missing")));
     visit->guest.access_key = shown.id;
     const auto proof = [shown](const std::string& secret) { return same_secret(secret, shown.secret); };
+    if (visit->request.is_crowded && !keeper_->accepts(visit->guest, proof)) return visit->done(crowded_answer());
     keeper_->log_in(visit->guest, proof, [this, visit](const pb::Status& status) {
         if (status.code() != pb::STATUS_OK) return visit->done(refusal_of(status));
         serve(visit);
@@ -145,7 +157,7 @@ void WebGate::serve(const std::shared_ptr<Visit>& visit) {
     const auto decide = [this, visit, need, id, is_session](bool known) {
         Pass pass = keeper_->admit(visit->guest, need, visit->request.body.size(), known);
         pass.event.operation = visit->request.head.first;
-        pass.event.subject = visit->request.path.substr(0, kPathBytesNoted);
+        pass.event.subject = visit->guest.subject;
         pass.event.request = id;
         if (pass.ok() && visit->request.work) {
             return visit->request.work->run(

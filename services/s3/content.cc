@@ -175,6 +175,7 @@ Task<> Intake::add_copy(const CopySource& source, uint64_t offset, uint64_t leng
         for (size_t at = 0; at < piece.bytes.size(); at += kCopiedPerTurn) {
             if (at != 0) co_await call_.store.router().world().sleep(0);
             std::string bytes = piece.bytes.slice(at, kCopiedPerTurn).to_string();
+            co_await call_.exchange.pace(bytes.size());
             key.apply(piece.blob, piece.offset + at, &bytes);
             co_await add(std::move(bytes));
         }

@@ -57,20 +57,46 @@ TEST_F(Limits, what_one_limit_refuses_counts_for_no_other_and_idle_buckets_go) {
     EXPECT_EQ(limiter.size(), 1u);
 }
 
-TEST(LoginFailures, each_waits_longer_and_many_bar_one_key_at_one_source_for_a_while) {
-    LoginFailures failures;
-    const uint64_t first_us = failures.note("a", "key", 1);
-    EXPECT_EQ(failures.note("a", "other", 1), 2 * first_us);
-    EXPECT_EQ(failures.note("b", "key", 1), first_us);
-    for (uint32_t i = 1; i < LoginFailures::kGuessesMax; i++) {
-        EXPECT_FALSE(failures.is_barred("a", "key", 1));
-        EXPECT_LE(failures.note("a", "key", 1), 1'000'000u);
+TEST_F(Limits, a_transfer_gets_one_second_at_once_and_then_the_rate) {
+    const auto pace = [this](uint64_t bytes) {
+        return limiter.pace(directory, "ada", "10.0.0.7", "s3", bytes, now_us);
+    };
+    EXPECT_EQ(pace(1 << 30).bytes, 1u << 30);
+    call("PUT", "limits/user", R"({"bytes": 64000})");
+    call("PUT", "limits/api:s3", R"({"bytes": 16000})");
+    const uint64_t began_us = now_us;
+    for (uint64_t left = 80'000; left > 0;) {
+        const Limiter::Grant grant = pace(left);
+        EXPECT_LE(grant.bytes, 1000u);
+        left -= grant.bytes;
+        now_us += grant.wait_us;
     }
-    for (int i = 0; i < 4200; i++) failures.note("a", std::to_string(i), 1);
-    EXPECT_TRUE(failures.is_barred("a", "key", 1));
-    EXPECT_FALSE(failures.is_barred("a", "other", 1));
-    EXPECT_FALSE(failures.is_barred("b", "key", 1));
-    EXPECT_FALSE(failures.is_barred("a", "key", 1 + LoginFailures::kForgottenAfterUs));
+    EXPECT_NEAR(now_us - began_us, 4'000'000, 1000);
+}
+
+TEST_F(Limits, paced_transfers_take_turns_and_refuse_new_requests_only_behind_a_long_queue) {
+    call("PUT", "limits/user", R"({"bytes": 16000})");
+    const auto queue_up = [this](int transfers) {
+        uint64_t wait_us = 0;
+        for (int i = 0; i < transfers; ++i) wait_us = limiter.pace(directory, "ada", "", "s3", 1 << 20, now_us).wait_us;
+        return wait_us;
+    };
+    EXPECT_NEAR(queue_up(48), 2'000'000, 2);
+    EXPECT_TRUE(passes("ada", 0, "s3"));
+    EXPECT_NEAR(queue_up(160), 12'000'000, 2);
+    EXPECT_FALSE(passes("ada", 0, "s3"));
+    EXPECT_TRUE(passes("bob", 0, "s3"));
+}
+
+TEST(LoginFailures, each_failure_of_a_source_waits_longer_up_to_a_second_and_is_forgotten) {
+    LoginFailures failures;
+    const uint64_t first_us = failures.note("a", 1);
+    EXPECT_EQ(failures.note("a", 1), 2 * first_us);
+    EXPECT_EQ(failures.note("b", 1), first_us);
+    for (int i = 0; i < 50; i++) EXPECT_LE(failures.note("a", 1), 1'000'000u);
+    for (int i = 0; i < 4200; i++) failures.note(std::to_string(i), 1);
+    EXPECT_EQ(failures.note("a", 1), 1'000'000u);
+    EXPECT_EQ(failures.note("a", 1 + LoginFailures::kForgottenAfterUs), first_us);
 }
 
 }  // namespace

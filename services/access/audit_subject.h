@@ -1,0 +1,14 @@
+// Names the object of a native request for the audit log.
+#pragma once
+
+#include <string>
+
+#include "messages/envelope.pb.h"
+
+namespace sandstore {
+
+// Returns the paths, row keys, nodes, chunk, job or lease that the request is about. Never includes content or a row's
+// value. Returns an empty string for a request about the whole cluster.
+std::string audit_subject_of(const pb::Envelope& request);
+
+}  // namespace sandstore
