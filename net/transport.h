@@ -57,6 +57,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     void handle(Message message) override;
 
     const std::map<std::string, std::string>& members() const { return members_; }  // Their addresses by id.
+    const std::string& founding() const { return names_.founding; }  // The cluster incarnation. Empty: not known yet.
     bool is_connected(const std::string& node) const {
         const auto found = peers_.find(node);
         return found != peers_.end() && found->second.control->up();

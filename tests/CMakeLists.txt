@@ -336,6 +336,9 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         foreach(name api backup clients client_safety cluster commands consistency data memory operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()
+        sandstore_process_test(s3_origins s3/origins_test.py)
+        sandstore_process_test(s3_records s3/records_test.py)
+        add_dependencies(programs sandstore_http-etcd)  # For origins_test.py.
         sandstore_process_test(s3_model s3/model_test.py)
         sandstore_process_test(s3_requests s3/requests_test.py)
         add_test(NAME workers COMMAND ${CMAKE_SOURCE_DIR}/scripts/test-workers)

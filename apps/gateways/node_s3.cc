@@ -6,6 +6,7 @@
 #include "apps/gateways/node_gates.h"
 #include "apps/terminal/units.h"
 #include "client/client_actor.h"
+#include "net/http/browsers.h"
 #include "net/transport.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
@@ -72,6 +73,22 @@ s3::StoreOptions store_options() {
             .day_us = parse_duration_us(FLAGS_s3_day).value()};
 }
 
+std::vector<std::string> browser_hosts(const NodeDoors& node) {
+    std::vector<std::string> hosts = node.http.hosts();
+    hosts.emplace_back(host_name_in(FLAGS_s3_advertise));
+    if (!FLAGS_s3_domain.empty()) hosts.insert(hosts.end(), {FLAGS_s3_domain, "." + FLAGS_s3_domain});
+    return hosts;
+}
+
+// All nodes need the same key, because --s3-advertise may name a load balancer. Without a cluster key the random
+// incarnation serves: programs can read it from /status, but pages of other origins cannot.
+std::function<std::string()> console_key_of(const NodeDoors& node) {
+    if (node.keeper) return [key = Signer(node.keeper->options().key.for_tickets()).sign("console")] { return key; };
+    return [&transport = node.transport, fallback = random_bytes(kKeyBytes)] {
+        return transport.founding().empty() ? fallback : transport.founding();
+    };
+}
+
 s3::GatewayOptions gateway_options(const NodeDoors& node) {
     const std::shared_ptr<Security> security = program_security();
     return {.region = FLAGS_s3_region,
@@ -80,7 +97,11 @@ s3::GatewayOptions gateway_options(const NodeDoors& node) {
             .root = root_key_from_flags(),
             .needs_tls = security && security->use() == Security::Use::kRequired,
             .encrypts_disks = !FLAGS_encryption_key_file.empty() || !FLAGS_encryption_key_command.empty() ||
-                              !FLAGS_encryption_key.empty()};
+                              !FLAGS_encryption_key.empty(),
+            .hosts = browser_hosts(node),
+            // --s3-advertise means that ports are forwarded, so another program may have the console's port number.
+            .console_port = FLAGS_s3_advertise.empty() ? node.http.port() : uint16_t{0},
+            .console_key = console_key_of(node)};
 }
 
 HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
@@ -90,8 +111,8 @@ HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
 }
 
 struct S3Service {
-    S3Service(const NodeDoors& node, s3::ObjectStore& store)
-        : gateway(store, gateway_options(node)),
+    S3Service(const NodeDoors& node, s3::ObjectStore& store, const s3::GatewayOptions& options)
+        : gateway(store, options),
           door(node.runtime.base(), node.runtime.dispatcher(), door_options(node.descriptors),
                std::bind_front(&s3::Gateway::serve, &gateway)),
           sweeper(s3::keep_sweeping(store)) {}
@@ -103,15 +124,16 @@ struct S3Service {
 
 struct Doors {
     explicit Doors(const NodeDoors& node) : store(world_of(node), store_options()) {
+        const s3::GatewayOptions options = gateway_options(node);
         std::string address;
         if (!FLAGS_s3_listen.empty()) {
-            Listener& listener = objects.emplace(node, store).door.listener();
+            Listener& listener = objects.emplace(node, store, options).door.listener();
             const std::string problem = listener.listen(FLAGS_s3_listen);
             if (!problem.empty())
                 throw std::runtime_error(str_cat(problem, " (use --s3-listen to choose another address)"));
             address = FLAGS_s3_advertise.empty() ? str_cat(":", listener.port()) : FLAGS_s3_advertise;
         }
-        node.http.set_api(&api.emplace(store, gateway_options(node), address));
+        node.http.set_api(&api.emplace(store, options, address));
         etcd_api = open_etcd_api(node, store.router());
     }
 

@@ -66,7 +66,8 @@ DEFINE_string(log_dir, "", "also write the log to <node-id>.log in this director
 DEFINE_string(log_file_size, "64MiB", "rotate the log file in --log-dir at this size; 0: never rotate");
 DEFINE_uint32(log_files, 5, "number of log files to keep in --log-dir, including the current one");
 DEFINE_bool(insecure, false, "confirm that this node may accept unauthenticated clients from other machines");
-DEFINE_string(http_hosts, "", "domain names (with dots) that browsers may use to reach the HTTP port, comma separated");
+DEFINE_string(http_hosts, "",
+              "domain names (with dots) that browsers may use to reach the HTTP and S3 ports, comma separated");
 DEFINE_bool(debug_faults, false,
             "for tests only: let anyone who can reach the HTTP port inject disk and clock faults (POST /debug/faults)");
 

@@ -127,6 +127,11 @@ bool HttpHeadParser::read_header() {
         head_.if_none_match = value;
     } else if (name == "origin") {
         head_.has_origin = true;
+        head_.origin = value;
+    } else if (name == "sec-fetch-site") {
+        head_.fetch_site = value;
+    } else if (name == "user-agent") {
+        head_.user_agent = value;
     } else if (name == "host") {
         if (!head_.host.empty()) return false;
         head_.host = value;

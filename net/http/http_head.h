@@ -23,6 +23,9 @@ struct HttpHead {
     std::string authorization;
     std::string cookie;
     std::string csrf_token;  // X-CSRF-Token
+    std::string origin;
+    std::string fetch_site;  // Sec-Fetch-Site
+    std::string user_agent;
     // If-Match, If-None-Match, If-Modified-Since or If-Unmodified-Since is present, even if empty.
     bool is_conditional = false;
     bool has_origin = false;  // A browser has sent it.

@@ -149,6 +149,8 @@ Next HttpWire::check_request() {
     if (head.third != "HTTP/1.1") return fail("http_version", "505 HTTP Version Not Supported");
     if (head.second != kEnvelopesPath) return fail("http_path", "404 Not Found");
     if (head.first != "POST") return fail("http_method", "405 Method Not Allowed");
+    // Browsers send a POST to any origin without a preflight, and always with an Origin header.
+    if (head.has_origin || !head.fetch_site.empty()) return fail("http_browser", "403 Forbidden");
     if (!head.chunked && !head.content_length) return fail("http_length", "411 Length Required");
     output_ += str_cat("HTTP/1.1 200 OK\r\nContent-Type: ", kMediaType,
                        "\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n");

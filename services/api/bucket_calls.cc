@@ -71,7 +71,14 @@ Answer presign(Call& call) {
     const std::string origin = call.api.s3_origin(call.request);
     if (origin.empty()) s3::fail(kConflict, "S3 is not enabled on this node: set --s3-listen");
     const s3::Credential who = credential_of(call);
-    const s3::UrlWish wish = s3::url_wish_in(call.request.body, origin.substr(origin.find("//") + 2));
+    s3::UrlWish wish = s3::url_wish_in(call.request.body, origin.substr(origin.find("//") + 2));
+    // Only the console's own page gets this far with an Origin header, because the call needs X-CSRF-Token.
+    const auto from_page = wish.request.query.find(s3::kFromPage);
+    if (from_page != wish.request.query.end()) {
+        const HttpHead& head = call.request.head;
+        const std::string own = str_cat(call.request.secure ? "https://" : "http://", head.host);
+        from_page->second = s3::console_token(call.api.options, head.origin.starts_with("http") ? head.origin : own);
+    }
     Json::Value json;
     json["url"] = origin + s3::presign(wish.request, wish.expires_s, who, call.router.wall_us());
     co_return json;

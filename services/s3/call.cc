@@ -15,6 +15,7 @@ Call::Call(Gateway& gateway, HttpExchange& on, std::string id)
       guest_(on.remote(), on.is_secure()),
       common_headers_(str_cat("Server: Sandstore\r\nx-amz-request-id: ", id_, "\r\n")) {
     outcome_.set_code(pb::STATUS_UNAVAILABLE);  // Until there is an answer.
+    if (options.keeper) note_route();
 }
 
 uint64_t Call::version() const {
@@ -65,21 +66,6 @@ Task<std::string> Call::read_document(uint64_t bytes_max) {
 
 // --- The answer
 
-void Call::allow_origin() {
-    if (bucket->settings.cors().empty() || request.query.contains(kFromPage)) return;
-    common_headers_ += "Vary: Origin, Access-Control-Request-Headers, Access-Control-Request-Method\r\n";
-    if (request.headers.contains("origin"))
-        common_headers_ += cors_headers(bucket->settings, request.header("origin"), request.method, "");
-}
-
-// Version 2 signs no such parameter, and without a signature any site could use what is open to its visitor's address.
-void Call::allow_page() {
-    if (request.method != "OPTIONS" && (!claim_ || claim_->scope.empty())) deny();
-    common_headers_ +=
-        "Access-Control-Allow-Origin: *\r\nAccess-Control-Allow-Methods: GET, PUT, DELETE\r\n"
-        "Access-Control-Allow-Headers: content-type\r\n";
-}
-
 void Call::add_header(std::string_view name, const TextPiece& value) {
     headers_.append(name).append(": ").append(value.text()).append("\r\n");
 }
@@ -94,6 +80,7 @@ Task<> Call::answer(int code, uint64_t length, Payload first) {
     constexpr int kFirstError = 400;
     code_ = code;
     tell_consistency();
+    if (code < kFirstError && (request.method == "GET" || request.method == "HEAD")) isolate_content();
     if (code < kFirstError) outcome_.Clear();
     if (request.method != "HEAD") sent_bytes_ = length;
     return exchange.answer(code, common_headers_ += headers_, length, std::move(first));

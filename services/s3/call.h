@@ -71,9 +71,16 @@ class Call {
     const Fields& trailers() const { return decoder_->trailers(); }
     Task<std::string> read_document(uint64_t bytes_max = kDocumentBytesMax);  // All of it, checksums compared.
 
+    // --- Browsers (call_browsers.cc)
+    bool admit_console();  // Whether the web console sent the request. If so, adds CORS headers for it.
+    void allow_origin();   // Adds the headers of the bucket's CORS rules, for errors too.
+    bool is_from_foreign_page() const;
+    Task<> check_origin();  // Refuses what such a page must not do. Needs `bucket`, if the request has one.
+
+    // --- Byte limits and the audit log (call_records.cc). Only with a Gatekeeper.
+    void pace_transfers();  // From now on the bodies of request and response move within the caller's byte limits.
+
     // --- The answer
-    void allow_origin();  // CORS, for errors too.
-    void allow_page();    // Likewise, for a URL that was signed with kFromPage.
     void add_header(std::string_view name, const TextPiece& value);
     void add_headers(std::string_view lines) { headers_ += lines; }
     void add_version(uint64_t version);  // Where the bucket has versions.
@@ -90,6 +97,9 @@ class Call {
 
  private:
     void add_facts(const pb::ObjectVersion* existing, RequestContext* context) const;
+    void isolate_content();
+    void note_route();
+    void describe_in(AuditEvent* event) const;
     void tell_consistency();
     void demand_partner() const;
 
@@ -108,6 +118,7 @@ class Call {
     ErrorCode beyond_ = kEntityTooLarge;
     std::string common_headers_;  // Of errors too.
     std::string headers_;
+    bool is_from_console_ = false;
     int code_ = 0;
     bool is_waiting_ = false;  // Since an early 200.
     uint64_t received_bytes_ = 0;

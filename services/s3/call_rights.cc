@@ -46,7 +46,7 @@ Task<> Call::log_in(std::optional<Claim> claim) {
                 fail(kUnavailable,
                      "This node cannot reach a majority, so it cannot check permissions. Try another node.");
         }
-        key_ = gateway_.prove(guest_, *claim_);
+        key_ = gateway_.prove(guest_, *claim_, request);
         exchange.welcome();
     }
     if (keeper == nullptr) {
@@ -64,15 +64,13 @@ Call::~Call() {
     if (!options.keeper) return;
     if (!pass_.ok()) outcome_ = pass_.status;
     pass_.changes = request.method == "PUT" || request.method == "POST" || request.method == "DELETE";
+    describe_in(&pass_.event);
     // Strangers must not be able to push the past out of the log.
     if (user_.empty() && outcome_.code() != pb::STATUS_OK) {
-        options.keeper->note(guest_, operation, std::exchange(outcome_, {}));
+        options.keeper->note(guest_, pass_.event, std::exchange(outcome_, {}));
         pass_.changes = false;
     }
-    pass_.event.operation = operation;
-    pass_.event.subject = str_cat(request.bucket, "/", request.key);
-    pass_.event.request = id_;
-    options.keeper->finish(std::move(pass_), outcome_, received_bytes_ + sent_bytes_);
+    options.keeper->finish(std::move(pass_), outcome_);  // pace_transfers() has charged the bytes.
 }
 
 void Call::audit_key(std::string_view key, const Error* failure) {
@@ -89,6 +87,7 @@ void Call::audit_key(std::string_view key, const Error* failure) {
                  id_,
                  "",
                  ""};
+    one.event.route = guest_.route;
     options.keeper->finish(std::move(one), failure != nullptr ? outcome_of(*failure) : pb::Status());
 }
 

@@ -5,6 +5,7 @@
 #include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/request_rules.h"
+#include "services/s3/protocol/redaction.h"
 #include "services/s3/protocol/settings.h"
 #include "services/s3/request_checks.h"
 
@@ -55,10 +56,8 @@ Task<> Gateway::dispatch(Call& call) {
     // A browser asks ahead with the URL that was signed for the request to come.
     if (request.method != "OPTIONS") claim = claim_of(&request, options_.region, dispatcher_.wall_us());
     co_await call.log_in(std::move(claim));
-    if (request.query.contains(kFromPage)) {
-        call.allow_page();
-        if (request.method == "OPTIONS") co_return co_await call.answer(kOk);
-    }
+    if (options_.keeper) call.pace_transfers();
+    if (call.admit_console() && request.method == "OPTIONS") co_return co_await call.answer(kOk);
     const Operation& operation = operation_of(request);
     call.operation = operation.name;
     check_conditions(request, operation.name);
@@ -69,6 +68,7 @@ Task<> Gateway::dispatch(Call& call) {
     if (needs_bucket) call.allow_origin();
     check_expected_owner(request);
     if (has_plus_signs(request)) co_await resolve_plus_signs(call);
+    if (call.is_from_foreign_page()) co_await call.check_origin();
     if (operation.check == Operation::kOnVersion) {
         const bool with_data = operation.run == get_object && request.method == "GET";
         call.object = co_await call.open(call.bucket, request.key, call.version(), operation.action, with_data);
@@ -83,8 +83,7 @@ Task<> Gateway::dispatch(Call& call) {
     co_await operation.run(call);
 }
 
-// Wrong signatures bar nobody, as failed logins do: whoever was given a presigned URL could lock its key out.
-std::shared_ptr<SigningKey> Gateway::prove(const Guest& guest, const Claim& claim) {
+std::shared_ptr<SigningKey> Gateway::prove(const Guest& guest, const Claim& claim, const Request& request) {
     std::vector<std::string> secrets;
     if (options_.keeper) secrets = options_.keeper->accepted_secrets(guest);
     if (!options_.keeper && options_.root && options_.root->id == claim.access_key)
@@ -101,8 +100,10 @@ std::shared_ptr<SigningKey> Gateway::prove(const Guest& guest, const Claim& clai
     }
     XmlWriter details;
     details.add_raw(error_field("AWSAccessKeyId", claim.access_key));
-    if (dispatcher_.logger().enabled(LogLevel::kDebug))
-        details.add("StringToSign", claim.texts[0]).add("CanonicalRequest", claim.canonical);
+    if (dispatcher_.logger().enabled(LogLevel::kDebug)) {
+        details.add("StringToSign", without_credentials(claim.texts[0], request))
+            .add("CanonicalRequest", without_credentials(claim.canonical, request));
+    }
     fail(kSignatureDoesNotMatch,
          "The request signature we calculated does not match the signature you provided. Check your key and signing "
          "method.",

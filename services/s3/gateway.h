@@ -15,7 +15,8 @@ namespace sandstore::s3 {
 
 class Call;
 
-// A parameter of URLs that our page uses: their answers may be read from any origin, whatever the bucket says.
+// A parameter of the URLs that the web console uses. With console_token() as its value, the console's origin needs no
+// CORS rule.
 inline constexpr const char* kFromPage = "x-sandstore-page";
 
 struct GatewayOptions {
@@ -25,7 +26,13 @@ struct GatewayOptions {
     std::optional<AccessKey> root;       // and this is the only key.
     bool needs_tls = false;
     bool encrypts_disks = false;
+    std::vector<std::string> hosts = {};  // Names that browsers may use without TLS, as is_own_host() takes them.
+    uint16_t console_port = 0;            // Where browsers reach the web console on this host. 0: unknown.
+    std::function<std::string()> console_key = {};  // A secret of the cluster that no web page can learn.
 };
+
+// Returns the value of kFromPage that proves that `origin` is a web console of this cluster.
+std::string console_token(const GatewayOptions& options, std::string_view origin);
 
 class Gateway {
  public:
@@ -37,7 +44,7 @@ class Gateway {
     const GatewayOptions& options() const { return options_; }
     const Directory& directory() const { return options_.keeper ? options_.keeper->cache().directory() : only_root_; }
     // Throws InvalidAccessKeyId and SignatureDoesNotMatch.
-    std::shared_ptr<SigningKey> prove(const Guest& guest, const Claim& claim);
+    std::shared_ptr<SigningKey> prove(const Guest& guest, const Claim& claim, const Request& request);
 
  private:
     Task<> dispatch(Call& call);

@@ -28,6 +28,8 @@ struct WebRequest {
     std::string remote;  // "10.0.0.7:41234"
     bool secure = false;
     std::optional<WebWork> work = {};
+    // Many requests already wait for the guard, which must answer this one at once unless its credentials are valid.
+    bool is_crowded = false;
 };
 
 class HttpApi {

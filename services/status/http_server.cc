@@ -1,13 +1,13 @@
 #include "services/status/http_server.h"
 
 #include <event2/http.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
 #include <map>
 
+#include "net/http/browsers.h"
 #include "net/http/http_session.h"
 #include "net/http/http_words.h"
 #include "net/listener.h"
@@ -21,8 +21,8 @@ namespace {
 
 constexpr uint64_t kEvictAfterUs = 100'000;  // So long a request has to come when others wait for the slot.
 constexpr size_t kGuardedBodyBytesMax = 32 << 10;
-constexpr int kOk = 200, kNotModified = 304, kBadRequest = 400, kNotFound = 404, kMethodNotAllowed = 405,
-              kMisdirected = 421, kUnknownMethod = 501, kUnavailable = 503;
+constexpr int kOk = 200, kNotModified = 304, kBadRequest = 400, kForbidden = 403, kNotFound = 404,
+              kMethodNotAllowed = 405, kMisdirected = 421, kUnknownMethod = 501, kUnavailable = 503;
 constexpr std::string_view kMethods[] = {"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"};
 constexpr std::string_view kPrometheus = "text/plain; version=0.0.4; charset=utf-8";
 // The page is made of files of this node; it asks this node alone, and nobody may frame it.
@@ -48,14 +48,6 @@ QueryParameters query_of(std::string_view rest) {
         if (!part.empty()) parameters.emplace(decoded(part.substr(0, equals)), decoded(value));
     }
     return parameters;
-}
-
-// A page of another site can have its own name lead here, but only one that the public DNS has.
-bool is_own_host(std::string_view header, const std::vector<std::string>& hosts) {
-    const std::string name(header.substr(0, header.find(':')));
-    if (name.find('.') == std::string::npos || name.find_first_not_of("0123456789.") == std::string::npos) return true;
-    return std::ranges::any_of(hosts,
-                               [&](const std::string& host) { return strcasecmp(host.c_str(), name.c_str()) == 0; });
 }
 
 std::string_view path_of(const HttpSession& session) {
@@ -94,6 +86,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     void close_listener() { listener_.close(); }
     void add_handler(std::string path, HttpHandler handler) { handlers_[std::move(path)] = std::move(handler); }
     void set_api(HttpApi* api) { api_ = api; }
+    const std::vector<std::string>& hosts() const { return options_.hosts; }
 
  private:
     struct Question {
@@ -167,12 +160,17 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
         }
         const std::string_view path = path_of(session);
         const bool is_probe = path == "/livez" || path == "/readyz" || path == "/healthz" || path == "/health";
-        if (is_probe || (path == "/metrics" && options_.open_metrics)) return serve(session);
+        const bool is_open = is_probe || (path == "/metrics" && options_.open_metrics);
+        // Scrapers and probes may use any name.
+        const bool is_browser = is_browser_agent(session.head().user_agent) || session.head().has_origin ||
+                                !session.head().fetch_site.empty();
+        if (is_probe || (is_open && !is_browser)) return serve(session);
         if (!is_own_host(session.head().host, options_.hosts)) {
             return send(
                 session,
                 error_answer(kMisdirected, "the Host header is not a known name of this node: add it to --http-hosts"));
         }
+        if (is_open) return serve(session);
         WebRequest request = request_of(session);
         if (api_ != nullptr) request.work = api_->work_of(request);
         if (request.work || (options_.guard && find_page_file(path) == nullptr))
@@ -182,11 +180,13 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     }
 
     // Failed logins are answered late: they must leave room for probes, and those of one source for other sources.
+    // A part of the remaining room is for callers with valid credentials, so that failed logins cannot lock them out.
     void ask_guard(HttpSession& session, WebRequest request) {
         const std::string source = session.remote().substr(0, session.remote().rfind(':'));
         const auto same = static_cast<size_t>(
             std::ranges::count_if(guarded_, [&](const auto& entry) { return entry.second == source; }));
-        if (2 * (guarded_.size() + same) >= options_.connections_max) {
+        request.is_crowded = 2 * (guarded_.size() + same) >= options_.connections_max;
+        if (request.is_crowded && (!options_.guard || 4 * guarded_.size() >= 3 * options_.connections_max)) {
             return send(session, error_answer(kUnavailable, "too many concurrent requests"), "Retry-After: 1\r\n");
         }
         guarded_[session.number()] = source;
@@ -237,6 +237,10 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
             return send(session, error_answer(kMethodNotAllowed, "method not allowed; use GET or POST"),
                         "Allow: GET, POST\r\n");
         }
+        // No form or script of another origin can send this header.
+        if (post && session.head().has_origin && session.head().csrf_token.empty())
+            return send(session,
+                        error_answer(kForbidden, "requests from a browser must include an X-CSRF-Token header"));
         send(session, handler(post, session.body()));
     }
 
@@ -331,6 +335,10 @@ std::string HttpServer::listen(std::string_view address) {
 
 uint16_t HttpServer::port() const {
     return server_->port();
+}
+
+const std::vector<std::string>& HttpServer::hosts() const {
+    return server_->hosts();
 }
 
 void HttpServer::add_handler(std::string path, HttpHandler handler) {

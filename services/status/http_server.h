@@ -54,6 +54,7 @@ class HttpServer {
 
     [[nodiscard]] std::string listen(std::string_view address);  // Empty, or a sentence that names the address.
     uint16_t port() const;
+    const std::vector<std::string>& hosts() const;  // HttpServerOptions::hosts
     void close_listener();
     // Before the first request. `handler` runs on the loop and must not wait.
     void add_handler(std::string path, HttpHandler handler);

@@ -15,7 +15,7 @@ ARGUMENTS = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "-
 
 
 class Browser:
-    def __init__(self, width=1280, height=1000):
+    def __init__(self, width=1280, height=1000, flags=()):
         for program in ("chromedriver", "chromium"):
             if shutil.which(program) is None:
                 raise AssertionError(f"{program} is not installed: scripts/setup does it")
@@ -26,7 +26,7 @@ class Browser:
             self.driver = spawn(["chromedriver", f"--port={self.url.rsplit(':', 1)[1]}"], stdout=log,
                                 stderr=subprocess.STDOUT, env=clean_environment(HOME=self.folder))
         wait_until("chromedriver is ready", lambda: self._call("GET", "/status")["ready"])
-        arguments = [*ARGUMENTS, f"--user-data-dir={self.folder}/profile", f"--window-size={width},{height}"]
+        arguments = [*ARGUMENTS, *flags, f"--user-data-dir={self.folder}/profile", f"--window-size={width},{height}"]
         self.session = self._call("POST", "/session", {"capabilities": {"alwaysMatch": {
             "browserName": "chrome",
             "goog:chromeOptions": {"args": arguments},
