@@ -1,6 +1,6 @@
 // Keeps files with user data, keys, traces or audit records private to their owner (docs/security.md).
 //
-// The functions that change modes fail silently: some file systems have no modes, and only a file's owner may change it.
+// Mode changes fail silently: some file systems have no modes, and only a file's owner may change its mode.
 #pragma once
 
 #include <sys/types.h>
