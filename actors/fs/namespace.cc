@@ -200,7 +200,7 @@ Outcome Namespace::make_missing_directories(const pb::MakeDirectory& request, co
     if (inodes_.size() + (path.parts.size() - known) > kInodesMax) return pb::STATUS_ENOSPC;
     const uint64_t missing = path.parts.size() - known;
     if (missing > 0 && is_removed(current)) return pb::STATUS_ENOENT;
-    if (Outcome outcome = check_changeable(missing == 0 ? 0 : current); !outcome.ok()) return outcome;
+    if (Outcome outcome = check_takes_names(missing == 0 ? 0 : current, when); !outcome.ok()) return outcome;
     if (Outcome outcome = check_room(current, {0, missing}, {}, when); !outcome.ok()) return outcome;
     // Counted all at once: each by itself would cost as many steps as there are directories above it.
     count_above(current, {0, missing});
@@ -220,7 +220,7 @@ Outcome Namespace::make_directory(const pb::MakeDirectory& request, const Occasi
         Located place;
         if (Outcome outcome = locate(request.at(), &place); !outcome.ok()) return outcome;
         if (place.inode != 0) return pb::STATUS_EEXIST;
-        if (Outcome outcome = check_changeable(place.parent); !outcome.ok()) return outcome;
+        if (Outcome outcome = check_takes_names(place.parent, when); !outcome.ok()) return outcome;
         if (inodes_.size() >= kInodesMax) return pb::STATUS_ENOSPC;
         if (Outcome outcome = check_room(place.parent, {0, 1}, {}, when); !outcome.ok()) return outcome;
         made = add_child(place.parent, place.name, InodeKind::kDirectory, request.mode(), when);
@@ -240,7 +240,7 @@ Outcome Namespace::create_file(const pb::CreateFile& request, const Occasion& wh
         if (request.exclusive()) return pb::STATUS_EEXIST;
         if (Outcome outcome = check_is_file(inodes_.at(id)); !outcome.ok()) return outcome;
     } else {
-        if (Outcome outcome = check_changeable(place.parent); !outcome.ok()) return outcome;
+        if (Outcome outcome = check_takes_names(place.parent, when); !outcome.ok()) return outcome;
         if (inodes_.size() >= kInodesMax) return pb::STATUS_ENOSPC;
         if (Outcome outcome = check_room(place.parent, {0, 1}, {}, when); !outcome.ok()) return outcome;
         id = add_child(place.parent, place.name, InodeKind::kFile, request.mode(), when);
@@ -265,7 +265,8 @@ void Namespace::remove_child(uint64_t parent, std::string_view name, uint64_t ch
     if (edit->links > 0) return;
     edit->is_named = false;
     open_files_.add_removed(child, index_);
-    if (!when.has_caller) return;
+    // Permissions and quotas continue to apply to the open file.
+    if (!when.has_caller && (when.level < kReservedNamesLevel || !usage_.has_bounds())) return;
     constexpr size_t kWayBytesMax = 128;
     StateEncoder way;
     way.number(parent);
@@ -296,9 +297,8 @@ Outcome Namespace::remove_file(const pb::RemoveFile& request, const Occasion& wh
     if (request.inode() != 0 && request.inode() != place.inode) {
         return {pb::STATUS_ESTALE, "the name now refers to a different file; nothing was removed"};
     }
-    if (!keep_in_trash(place.parent, place.name, place.inode, request.keep_us(), when)) {
-        remove_child(place.parent, place.name, place.inode, when);
-    }
+    const Outcome removed = remove_or_trash(place.parent, place.name, place.inode, request.keep_us(), when);
+    if (!removed.ok()) return removed;
     tell_directory(place.parent, when, result);
     return {};
 }
@@ -321,9 +321,9 @@ Outcome Namespace::remove_directory(const pb::RemoveDirectory& request, const Oc
         return pb::STATUS_ENOTEMPTY;
     }
     // Unlike remove_tree(), this keeps a directory only for the sake of the trash in it.
-    if (inode.entries == 0 || !keep_in_trash(place.parent, place.name, place.inode, request.keep_us(), when)) {
-        remove_for_good(place.parent, place.name, place.inode, when);
-    }
+    const uint64_t keep_us = inode.entries == 0 ? 0 : request.keep_us();
+    const Outcome removed = remove_or_trash(place.parent, place.name, place.inode, keep_us, when);
+    if (!removed.ok()) return removed;
     tell_directory(place.parent, when, result);
     return {};
 }
@@ -387,6 +387,9 @@ Outcome Namespace::rename(const pb::Rename& request, const Occasion& when, pb::M
     if (Outcome outcome = locate(request.to(), &to); !outcome.ok()) return outcome;
     if (Outcome outcome = check_rename(from, to, request); !outcome.ok()) return outcome;
     if (to.inode != from.inode) {
+        if (Outcome outcome = check_takes_names(to.parent, when); !outcome.ok()) return outcome;
+        if (Outcome outcome = check_takes_names(request.exchange() ? from.parent : 0, when); !outcome.ok())
+            return outcome;
         if (Outcome room = check_room_to_move(from, to, request.exchange(), when); !room.ok()) return room;
         if (request.exchange()) {
             exchange(from, to, when);

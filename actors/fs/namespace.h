@@ -35,6 +35,7 @@
 namespace sandstore {
 
 inline constexpr std::string_view kSnapshots = ".snapshots";
+inline constexpr std::string_view kObjectData = ".objects";  // In the root: the content of S3 objects.
 inline constexpr std::string_view kHasSnapshots = "the directory contains snapshots; remove them first";
 
 class Namespace {
@@ -265,9 +266,17 @@ class Namespace {
     bool is_apart(uint64_t directory) const;
     uint64_t trash_of(uint64_t directory) const;  // 0: there is none.
     bool is_empty(uint64_t directory) const;
-    bool keep_in_trash(uint64_t parent, std::string_view name, uint64_t child, uint64_t keep_us, const Occasion& when);
+    Outcome remove_or_trash(uint64_t parent, std::string_view name, uint64_t child, uint64_t keep_us,
+                            const Occasion& when);
     void drop_if_empty(uint64_t trash);
     void remove_for_good(uint64_t parent, std::string_view name, uint64_t child, const Occasion& when);
+    // Places that no quota counts (namespace_reserved.cc).
+    bool is_trash(uint64_t directory) const;
+    TreeAmount trashed_with(uint64_t directory) const;
+    void count_trashed(uint64_t directory, TreeAmount more);
+    Outcome check_takes_names(uint64_t directory, const Occasion& when) const;  // Before any new directory entry.
+    Outcome check_uncounted_size(uint64_t id, uint64_t size) const;
+    Outcome check_trash_has_room(uint64_t directory) const;
 
     Outcome check_room_to_copy(uint64_t from, uint64_t to_parent, const Occasion& when) const;
     uint64_t memory_to_copy(const Inode& top, uint64_t names_below) const;

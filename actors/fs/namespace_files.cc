@@ -292,6 +292,7 @@ Outcome Namespace::commit_extents(const pb::CommitExtents& request, const Occasi
     // Older logs let `create` write into a snapshot, to a file that was named by its inode.
     if (Outcome outcome = check_changeable(place.inode); !outcome.ok() && when.level >= kIdentitiesLevel)
         return outcome;
+    if (Outcome outcome = check_takes_names(place.inode == 0 ? place.parent : 0, when); !outcome.ok()) return outcome;
     const Inode inode = place.inode == 0 ? Inode() : inodes_.at(place.inode);
     const uint64_t old_size = request.truncate() ? 0 : inode.size;
     const uint64_t base = request.append() ? old_size : request.offset();

@@ -158,7 +158,7 @@ Outcome Namespace::publish_file(const pb::PublishFile& request, const Occasion& 
         if (owner.is_directory()) return pb::STATUS_EISDIR;
         if (place.parent == 0) return {pb::STATUS_EINVAL, "publishing a file requires a parent directory and a name"};
     }
-    if (Outcome outcome = check_changeable(place.parent); !outcome.ok()) return outcome;
+    if (Outcome outcome = check_takes_names(place.parent, when); !outcome.ok()) return outcome;
     const TreeAmount replaced = place.inode == 0 ? TreeAmount() : amount_at(place.inode, place.parent);
     const TreeAmount published{inodes_.at(id).size, 1};
     if (Outcome room = check_room(place.parent, published, replaced, when); !room.ok()) return room;

@@ -39,7 +39,7 @@ Outcome Namespace::make_node(const pb::MakeNode& request, const Occasion& when, 
     if (Outcome outcome = locate(request.at(), &place); !outcome.ok()) return outcome;
     if (place.inode != 0) return pb::STATUS_EEXIST;
     if (place.wants_directory) return pb::STATUS_ENOENT;
-    if (Outcome outcome = check_changeable(place.parent); !outcome.ok()) return outcome;
+    if (Outcome outcome = check_takes_names(place.parent, when); !outcome.ok()) return outcome;
     if (inodes_.size() >= kInodesMax) return pb::STATUS_ENOSPC;
     if (attributes_.bytes() + request.target().size() > kAttributeBytesMax) {
         return {pb::STATUS_ENOSPC, kAttributesFull};
@@ -71,8 +71,13 @@ Outcome Namespace::link_file(const pb::LinkFile& request, const Occasion& when, 
     if (inode.is_directory()) return pb::STATUS_EPERM;
     if (from.wants_directory) return pb::STATUS_ENOTDIR;
     if (Outcome outcome = check_changeable(from.inode); !outcome.ok()) return outcome;
-    if (Outcome outcome = check_changeable(to.parent); !outcome.ok()) return outcome;
+    if (Outcome outcome = check_takes_names(to.parent, when); !outcome.ok()) return outcome;
     if (inode.links == 0) return pb::STATUS_ENOENT;  // Removed, or an upload that is not complete.
+    if (when.level >= kReservedNamesLevel && is_apart(home_of(from.inode)) &&
+        (from.parent == 0 ? inode.links == 1 : is_apart(from.parent))) {
+        // Its bytes would stay accounted to the trash.
+        return {pb::STATUS_EXDEV, "a file in the trash cannot be linked; restore or copy it"};
+    }
     if (inode.links >= kFileLinksMax) return pb::STATUS_EMLINK;
     if (Outcome room = check_room_to_link(from.inode, to.parent, when); !room.ok()) return room;
     add_name(to.parent, to.name, from.inode, when);

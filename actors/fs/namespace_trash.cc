@@ -7,6 +7,14 @@
 
 namespace sandstore {
 
+namespace {
+
+constexpr std::string_view kTrashNameTaken =
+    "the directory has an ordinary entry named .trash, so nothing was removed; rename that entry, or remove without "
+    "--trash";
+
+}  // namespace
+
 // In a trash, a snapshot or a removed tree.
 bool Namespace::is_apart(uint64_t directory) const {
     while (directory != kRootInode) {
@@ -28,18 +36,28 @@ bool Namespace::is_empty(uint64_t directory) const {
     return entries == 0 || (entries == 1 && trash_of(directory) != 0);
 }
 
-// False: nothing would be lost, or it cannot be kept. Then it is to be removed for good.
-bool Namespace::keep_in_trash(uint64_t parent, std::string_view name, uint64_t child, uint64_t keep_us,
-                              const Occasion& when) {
+// With `keep_us`, data that would be lost moves to the trash. If the trash cannot take it, nothing is removed.
+Outcome Namespace::remove_or_trash(uint64_t parent, std::string_view name, uint64_t child, uint64_t keep_us,
+                                   const Occasion& when) {
     const Inode& removed = inodes_.at(child);
     constexpr uint32_t kEmptyTreesKeptLevel = 10;
     const bool is_lost =
         removed.is_directory() ? removed.entries > 0 || when.level >= kEmptyTreesKeptLevel : removed.links == 1;
-    if (keep_us == 0 || !is_lost || removed.is_apart() || is_apart(parent) || inodes_.size() >= kInodesMax)
-        return false;
+    if (keep_us == 0 || !is_lost || removed.is_apart() || is_apart(parent)) {
+        remove_for_good(parent, name, child, when);
+        return {};
+    }
     uint64_t trash = trash_of(parent);
+    const bool is_name_taken = trash == 0 && inodes_.find_entry(parent, kTrash) != 0;
+    if (is_name_taken || inodes_.size() >= kInodesMax) {
+        if (when.level < kReservedNamesLevel) {  // Earlier logs delete it permanently.
+            remove_for_good(parent, name, child, when);
+            return {};
+        }
+        if (is_name_taken) return {pb::STATUS_EPERM, kTrashNameTaken};
+        if (trash == 0) return {pb::STATUS_ENOSPC, "no inode is left for the trash; remove without --trash"};
+    }
     if (trash == 0) {
-        if (inodes_.find_entry(parent, kTrash) != 0) return false;  // Somebody's own.
         const Inode above = inodes_.at(parent);
         trash = add_apart(parent, kTrash, above.mode & kModeMask, when.time_us);
         auto edit = inodes_.edit(trash);
@@ -53,7 +71,7 @@ bool Namespace::keep_in_trash(uint64_t parent, std::string_view name, uint64_t c
     auto edit = inodes_.edit(child);
     edit->touch(when.time_us);
     if (edit->is_directory()) edit->parent = trash;
-    return true;
+    return {};
 }
 
 // A directory whose last entry is its trash does not keep that.

@@ -66,12 +66,9 @@ Outcome Namespace::remove_tree(const pb::RemoveTree& request, const Occasion& wh
     if (Outcome outcome = check_changeable(parent); !outcome.ok() && !is_snapshot) return outcome;
     if (inode.is_directory() && usage_.below(place.inode).snapshotted > 0) return {pb::STATUS_ENOTEMPTY, kHasSnapshots};
     const Occasion unnoticed;
-    if (is_snapshot) {
-        remove_for_good(parent, place.name, place.inode, unnoticed);
-    } else if (!keep_in_trash(parent, place.name, place.inode, request.keep_us(), when)) {
-        remove_for_good(parent, place.name, place.inode, when);
-    }
-    if (is_snapshot && inodes_.at(parent).entries == 0) {
+    if (!is_snapshot) return remove_or_trash(parent, place.name, place.inode, request.keep_us(), when);
+    remove_for_good(parent, place.name, place.inode, unnoticed);
+    if (inodes_.at(parent).entries == 0) {
         remove_child(inodes_.at(parent).parent, kSnapshots, parent, unnoticed);
     }
     return {};
@@ -156,7 +153,7 @@ Outcome Namespace::copy_tree(const pb::CopyTree& request, const Occasion& when, 
     const bool directory = inodes_.at(from.inode).is_directory();
     if (!directory && from.wants_directory) return pb::STATUS_ENOTDIR;
     if (!directory && to.wants_directory) return pb::STATUS_ENOENT;
-    if (Outcome outcome = check_changeable(to.parent); !outcome.ok()) return outcome;
+    if (Outcome outcome = check_takes_names(to.parent, when); !outcome.ok()) return outcome;
     if (Outcome room = check_room_to_copy(from.inode, to.parent, when); !room.ok()) return room;
     TreeCopy copy;
     copy.parent = to.parent;
@@ -171,7 +168,7 @@ Outcome Namespace::snapshot_directory(const pb::SnapshotDirectory& request, cons
     uint64_t id = 0;
     if (Outcome outcome = locate_existing(request.at(), &id); !outcome.ok()) return outcome;
     if (!inodes_.at(id).is_directory()) return pb::STATUS_ENOTDIR;
-    if (Outcome outcome = check_changeable(id); !outcome.ok()) return outcome;
+    if (Outcome outcome = check_takes_names(id, when); !outcome.ok()) return outcome;
     uint64_t snapshots = inodes_.find_entry(id, kSnapshots);
     if (snapshots != 0 && !inodes_.at(snapshots).is_apart()) {
         return {pb::STATUS_EEXIST, "an entry named .snapshots exists there and is owned by another user; rename it"};

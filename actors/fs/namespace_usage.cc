@@ -88,6 +88,7 @@ void Namespace::count_above(uint64_t directory, TreeAmount more) {
     while (true) {
         usage_.add(directory, more);
         const Inode& inode = inodes_.at(directory);
+        if (inode.is_apart() && is_trash(directory)) count_trashed(inode.parent, more);
         if (directory == kRootInode || inode.is_apart()) return;
         directory = inode.parent;
     }
@@ -115,7 +116,10 @@ TreeAmount Namespace::amount_at(uint64_t id, uint64_t directory) const {
 
 void Namespace::count_name(uint64_t directory, uint64_t child) {
     const Inode& inode = inodes_.at(child);
-    if (inode.is_directory()) return count_above(directory, amount_at(child, directory));
+    if (inode.is_directory()) {
+        count_trashed(directory, trashed_with(child));
+        return count_above(directory, amount_at(child, directory));
+    }
     const uint64_t size = size_of(inode);
     const uint64_t before = home_of(child);
     add_home(child, directory);
@@ -126,6 +130,8 @@ void Namespace::count_name(uint64_t directory, uint64_t child) {
 void Namespace::uncount_name(uint64_t directory, uint64_t child) {
     const Inode& inode = inodes_.at(child);
     if (inode.is_directory()) {
+        const TreeAmount trashed = trashed_with(child);
+        count_trashed(directory, {0 - trashed.bytes, 0 - trashed.names});
         const TreeAmount amount = amount_at(child, directory);
         return count_above(directory, {0 - amount.bytes, 0 - amount.names, 0 - amount.snapshotted});
     }
@@ -184,6 +190,7 @@ bool Namespace::sum_usage() {
         const uint64_t parent = inodes_.at(directory).parent;
         if (const Inode* found = inodes_.find(parent); found == nullptr || !found->is_directory()) return false;
         if (!inodes_.at(directory).is_apart()) usage_.add(parent, usage_.below(directory));
+        if (parent != removed_trees_) usage_.add_trashed(parent, trashed_with(directory));
         const auto above = unsummed.find(parent);
         if (above == unsummed.end()) return false;
         if (--above->second > 0) continue;
@@ -249,7 +256,9 @@ Outcome Namespace::check_room(uint64_t directory, TreeAmount more, TreeAmount le
 
 Outcome Namespace::check_size(uint64_t id, uint64_t size, const Occasion& when) const {
     const uint64_t before = inodes_.at(id).size;
-    const uint64_t home = size <= before || !usage_.has_bounds() ? 0 : home_of(id);
+    if (size <= before || !usage_.has_bounds()) return {};
+    const uint64_t home = home_of(id);
+    if (when.level >= kReservedNamesLevel && (home == 0 || is_apart(home))) return check_uncounted_size(id, size);
     return home == 0 ? Outcome() : check_room(home, {size - before, 0}, {}, when);
 }
 
@@ -309,6 +318,7 @@ Outcome Namespace::fill_quotas(const pb::At& at, pb::QueryResult* result) const 
 
 void Namespace::check_usage() const {
     std::map<uint64_t, TreeAmount> below;
+    std::map<uint64_t, TreeAmount> trashed;
     std::map<uint64_t, uint64_t> homes;
     for (auto at = inodes_.entries().begin(); at.valid(); at.next()) {
         const Inode& inode = inodes_.at(at.value());
@@ -320,6 +330,11 @@ void Namespace::check_usage() const {
                 !inode.is_apart() || inode.is_frozen();
             if (directory == kRootInode || inodes_.at(directory).is_apart()) break;
             directory = inodes_.at(directory).parent;
+        }
+        if (!is_trash(directory)) continue;
+        while (directory != kRootInode && (directory = inodes_.at(directory).parent) != removed_trees_) {
+            trashed[directory].bytes += is_home ? size_of(inode) : 0;
+            trashed[directory].names += !inode.is_apart();
         }
     }
     for (auto at = inodes_.inodes().begin(); at.valid(); at.next()) {
@@ -334,6 +349,9 @@ void Namespace::check_usage() const {
         const bool same = counted.bytes == below[id].bytes && counted.names == below[id].names &&
                           counted.snapshotted == below[id].snapshotted;
         SANDSTORE_CHECK(same, "below ", id, " names=", counted.names, " walked=", below[id].names);
+        const TreeAmount in_trash = usage_.trashed_below(id);
+        SANDSTORE_CHECK(in_trash.bytes == trashed[id].bytes && in_trash.names == trashed[id].names, "trash below ", id,
+                        " names=", in_trash.names, " walked=", trashed[id].names);
     }
 }
 

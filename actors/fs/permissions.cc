@@ -48,13 +48,41 @@ Permissions::Reached Permissions::below(const Reached& directory, uint64_t id) c
     const auto own = exports_.find(id);
     Reached reached{id, own == exports_.end() ? directory.rule : own->second};
     const bool is_shown = reached.rule != nullptr || above_exports_.contains(id);
+    // Objects are guarded by S3 policies and object lock, which uid 0 must not get around.
+    reached.is_object_data = protects_reserved_ && (directory.is_object_data || is_object_data(directory.id, id));
+    if (reached.is_object_data) reached.rule = nullptr;
     reached.is_reachable = is_shown && (id == kRootInode || (directory.is_reachable && has_rights(directory, kSearch)));
     // Where a removed tree was, and so who was let into it, is not known any more.
-    if (id != 0 && id == files_.removed_trees_) reached.is_reachable = false;
+    if (directory.is_object_data || (id != 0 && id == files_.removed_trees_)) reached.is_reachable = false;
     // Snapshots have what is exported below, too, but not its rule.
     if (id != 0 && above_squashed_.contains(directory.id) && inode_of(reached).is_frozen())
         reached.is_reachable = false;
     return reached;
+}
+
+bool Permissions::is_object_data(uint64_t directory, uint64_t id) const {
+    if (directory == 0 || id == 0) return false;
+    if (directory != kRootInode) {  // Only a snapshot of the root has a copy.
+        const Inode& inode = files_.inodes_.at(directory);
+        if (!inode.is_frozen()) return false;
+        const Inode& above = files_.inodes_.at(inode.parent);
+        if (!above.is_apart() || above.parent != kRootInode) return false;
+    }
+    return files_.inodes_.find_entry(directory, kObjectData) == id && files_.inodes_.at(id).uid == 0;
+}
+
+// True for the root, its snapshots and the directory that lists them, once the cluster has had a bucket.
+bool Permissions::holds_object_data(uint64_t id) const {
+    const Inode& inode = files_.inodes_.at(id);
+    if (inode.is_apart() && inode.is_frozen() && inode.parent == kRootInode) id = kRootInode;
+    return is_object_data(id, files_.inodes_.find_entry(id, kObjectData));
+}
+
+// An ordinary entry with such a name disables the directory's trash or snapshots, so only its owner may create one.
+bool Permissions::is_reserved(const Reached& directory, std::string_view name) const {
+    if (!protects_reserved_) return false;
+    if (name == kObjectData) return directory.id == kRootInode;
+    return (name == kTrash || name == kSnapshots) && !owns(directory);
 }
 
 Permissions::Reached Permissions::reach_directory(uint64_t id) {
@@ -122,6 +150,7 @@ Outcome Permissions::find(const pb::At& at, AtEnd at_end, Place* place) {
     if (!found.ok()) return last.id != 0 && last.rule == nullptr ? Outcome(pb::STATUS_EACCES, kNotExported) : found;
     if (located.parent != 0) place->directory = reach_directory(located.parent);
     place->target = located.parent != 0 ? below(place->directory, located.inode) : reach(located.inode);
+    if (located.parent != 0) place->directory.reserves_name = is_reserved(place->directory, located.name);
     if (place->target.is_reachable) return {};
     return {pb::STATUS_EACCES, place->target.rule == nullptr ? kNotExported : ""};
 }

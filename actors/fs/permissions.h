@@ -42,7 +42,9 @@ class Permissions {
         uint64_t id = 0;                   // 0: there is none.
         const pb::Export* rule = nullptr;  // The nearest one above. Null: none.
         bool is_reachable = false;
-        bool is_upload = false;  // Of this session.
+        bool is_upload = false;       // Of this session.
+        bool is_object_data = false;  // /.objects, or its copy in a snapshot. No export covers it.
+        bool reserves_name = false;   // Of Place::directory: the caller may not create the name that was looked up.
     };
     struct Place {
         Reached directory;  // Not there when the inode was named by its number.
@@ -52,6 +54,9 @@ class Permissions {
     // Who is where, and with which rights (permissions.cc).
     void add_export(const pb::Export& rule);
     Reached below(const Reached& directory, uint64_t id) const;
+    bool is_object_data(uint64_t directory, uint64_t id) const;
+    bool holds_object_data(uint64_t id) const;
+    bool is_reserved(const Reached& directory, std::string_view name) const;
     Reached reach_directory(uint64_t id);
     Reached reach(uint64_t id);
     Reached reach_removed(uint64_t id);
@@ -80,7 +85,8 @@ class Permissions {
     Outcome may_make_directories(const pb::At& at);
     Outcome may_make_node(const pb::MakeNode& request);
     Outcome may_take_away(const Place& place) const;
-    Outcome may_remove(const pb::At& at);
+    Outcome may_trash(const Place& place, uint64_t keep_us) const;
+    Outcome may_remove(const pb::At& at, uint64_t keep_us);
     Outcome may_rename(const pb::Rename& request);
     Outcome may_link(const pb::LinkFile& request);
     Outcome may_write(const Place& place);
@@ -94,7 +100,7 @@ class Permissions {
     Outcome may_publish(const pb::PublishFile& request);
     Outcome may_set_attribute(const pb::SetExtendedAttribute& request);
     Outcome may_lock(const pb::LockFile& request);
-    Outcome may_remove_tree(const pb::At& at);
+    Outcome may_remove_tree(const pb::At& at, uint64_t keep_us);
     Outcome may_copy_tree(const pb::CopyTree& request);
     Outcome may_snapshot(const pb::At& at);
     template <typename Check>
@@ -111,6 +117,7 @@ class Permissions {
     uint32_t gid_ = 0;
     uint64_t loses_set_id_ = 0;
     bool publishes_in_place_ = false;  // kPublishInPlaceLevel
+    bool protects_reserved_ = true;  // False for log entries below kReservedNamesLevel.
 };
 
 }  // namespace sandstore

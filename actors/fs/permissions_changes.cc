@@ -1,6 +1,7 @@
 // What a caller needs for each change of the namespace. The rules are those of Linux, with protected_hardlinks.
 #include <vector>
 
+#include "actors/fs/limits.h"
 #include "actors/fs/path.h"
 #include "actors/fs/permissions.h"
 
@@ -13,10 +14,14 @@ constexpr std::string_view kOwnerOnly = "only the owner may do this";
 constexpr std::string_view kRootOnly = "this requires root permissions";
 constexpr std::string_view kOtherGroup = "you are not a member of that group";
 constexpr std::string_view kHoldsExport = "the path is or contains one of your exports";
+constexpr std::string_view kReservedName =
+    "the name is reserved: only a directory's owner may create .trash or .snapshots, and /.objects belongs to S3";
+constexpr std::string_view kHoldsObjects = "the path is or contains /.objects, which only administrators may access";
 
 }  // namespace
 
 Outcome Permissions::check(const pb::Mutation& mutation, Occasion* when) {
+    protects_reserved_ = when->level >= kReservedNamesLevel;
     uid_ = caller_.trusted_host() ? mutation.uid() : caller_.uid();
     gid_ = caller_.trusted_host() ? mutation.gid() : caller_.gid();
     if (caller_.root_squash() && uid_ == 0) uid_ = kNobody;
@@ -40,9 +45,9 @@ Outcome Permissions::check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kMakeNode:
             return may_make_node(mutation.make_node());
         case pb::Mutation::kRemoveFile:
-            return may_remove(mutation.remove_file().at());
+            return may_remove(mutation.remove_file().at(), mutation.remove_file().keep_us());
         case pb::Mutation::kRemoveDirectory:
-            return may_remove(mutation.remove_directory().at());
+            return may_remove(mutation.remove_directory().at(), 0);
         case pb::Mutation::kRename:
             return may_rename(mutation.rename());
         case pb::Mutation::kLinkFile:
@@ -69,7 +74,7 @@ Outcome Permissions::check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kLockFile:
             return may_lock(mutation.lock_file());
         case pb::Mutation::kRemoveTree:
-            return may_remove_tree(mutation.remove_tree().at());
+            return may_remove_tree(mutation.remove_tree().at(), mutation.remove_tree().keep_us());
         case pb::Mutation::kCopyTree:
             return may_copy_tree(mutation.copy_tree());
         case pb::Mutation::kSnapshotDirectory:
@@ -90,6 +95,7 @@ void Permissions::choose_owner(const Reached& where) {
 
 Outcome Permissions::may_add(const Reached& directory, uint32_t file_mode) {
     if (Outcome outcome = may(directory, kWrite | kSearch); !outcome.ok()) return outcome;
+    if (directory.reserves_name) return {pb::STATUS_EPERM, kReservedName};
     choose_owner(directory);
     // Else anybody could make a program that runs as the directory's group.
     const Inode& above = inode_of(directory);
@@ -134,6 +140,7 @@ Outcome Permissions::may_make_node(const pb::MakeNode& request) {
 Outcome Permissions::may_take_away(const Place& place) const {
     if (place.directory.id == 0 || place.target.id == 0) return {};
     if (Outcome outcome = may(place.directory, kWrite | kSearch); !outcome.ok()) return outcome;
+    if (place.target.is_object_data) return {pb::STATUS_EPERM, kHoldsObjects};
     // Under another name it would have the rule of the export around it.
     if (exports_.contains(place.target.id) || above_exports_.contains(place.target.id)) {
         return {pb::STATUS_EPERM, kHoldsExport};
@@ -143,10 +150,16 @@ Outcome Permissions::may_take_away(const Place& place) const {
     return !is_sticky || owns(directory) || owns(place.target) ? Outcome() : Outcome(pb::STATUS_EPERM, kOwnerOnly);
 }
 
-Outcome Permissions::may_remove(const pb::At& at) {
+Outcome Permissions::may_trash(const Place& place, uint64_t keep_us) const {
+    if (!protects_reserved_ || keep_us == 0 || place.directory.id == 0 || place.target.id == 0) return {};
+    return inode_of(place.target).is_apart() ? Outcome() : files_.check_trash_has_room(place.directory.id);
+}
+
+Outcome Permissions::may_remove(const pb::At& at, uint64_t keep_us) {
     Place place;
-    const Outcome found = find(at, AtEnd::kStay, &place);
-    return found.ok() ? may_take_away(place) : found;
+    if (Outcome outcome = find(at, AtEnd::kStay, &place); !outcome.ok()) return outcome;
+    if (Outcome outcome = may_take_away(place); !outcome.ok()) return outcome;
+    return may_trash(place, keep_us);
 }
 
 Outcome Permissions::may_rename(const pb::Rename& request) {
@@ -343,7 +356,7 @@ Outcome Permissions::check_all_below(const Reached& top, Check check) const {
     return outcome;
 }
 
-Outcome Permissions::may_remove_tree(const pb::At& at) {
+Outcome Permissions::may_remove_tree(const pb::At& at, uint64_t keep_us) {
     Place place;
     const Outcome found = find(at, AtEnd::kStay, &place);
     if (!found.ok() || place.target.id == 0 || place.directory.id == 0) return found;
@@ -355,6 +368,7 @@ Outcome Permissions::may_remove_tree(const pb::At& at) {
         return may_snapshot(directory);
     }
     if (Outcome outcome = may_take_away(place); !outcome.ok()) return outcome;
+    if (Outcome outcome = may_trash(place, keep_us); !outcome.ok()) return outcome;
     return check_all_below(place.target, [this](const Place& entry) { return may_take_away(entry); });
 }
 
@@ -366,6 +380,7 @@ Outcome Permissions::may_copy_tree(const pb::CopyTree& request) {
     if (from.target.id == 0 || to.target.id != 0) return {};
     if (Outcome outcome = may_add(to.directory); !outcome.ok()) return outcome;
     if (above_exports_.contains(from.target.id)) return {pb::STATUS_EPERM, kHoldsExport};
+    if (protects_reserved_ && holds_object_data(from.target.id)) return {pb::STATUS_EPERM, kHoldsObjects};
     if (is_squashed(from.target) != is_squashed(to.directory)) return pb::STATUS_EXDEV;
     const auto may_copy = [this](const Place& entry) {
         return owns(entry.target)

@@ -4,15 +4,27 @@
 
 namespace sandstore {
 
-void TreeUsage::add(uint64_t directory, TreeAmount more) {
-    if (TreeAmount* amount = below_.edit(directory); amount != nullptr) {
+namespace {
+
+void add_amount(uint64_t directory, TreeAmount more, CowMap<uint64_t, TreeAmount>* amounts) {
+    if (TreeAmount* amount = amounts->edit(directory); amount != nullptr) {
         amount->bytes += more.bytes;
         amount->names += more.names;
         amount->snapshotted += more.snapshotted;
-        if (amount->is_nothing()) below_.erase(directory);
+        if (amount->is_nothing()) amounts->erase(directory);
     } else if (!more.is_nothing()) {
-        below_.insert(directory, more);
+        amounts->insert(directory, more);
     }
+}
+
+}  // namespace
+
+void TreeUsage::add(uint64_t directory, TreeAmount more) {
+    add_amount(directory, more, &below_);
+}
+
+void TreeUsage::add_trashed(uint64_t directory, TreeAmount more) {
+    add_amount(directory, more, &trashed_);
 }
 
 void TreeUsage::set_bounds(uint64_t directory, TreeAmount bounds) {
@@ -22,6 +34,7 @@ void TreeUsage::set_bounds(uint64_t directory, TreeAmount bounds) {
 
 void TreeUsage::forget(uint64_t directory) {
     below_.erase(directory);
+    trashed_.erase(directory);
     bounds_.erase(directory);
 }
 

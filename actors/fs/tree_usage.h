@@ -36,6 +36,13 @@ class TreeUsage {
     }
     void add(uint64_t directory, TreeAmount more);  // Less, when it has wrapped around.
 
+    // What all the trash directories below hold. It is not part of below().
+    TreeAmount trashed_below(uint64_t directory) const {
+        const TreeAmount* amount = trashed_.find(directory);
+        return amount == nullptr ? TreeAmount() : *amount;
+    }
+    void add_trashed(uint64_t directory, TreeAmount more);  // As add().
+
     // 0: there is no bound.
     TreeAmount bounds_of(uint64_t directory) const {
         const TreeAmount* bounds = bounds_.find(directory);
@@ -55,8 +62,12 @@ class TreeUsage {
     };
     Home first_home(uint64_t inode, uint64_t from = 0) const;  // That was made first, of those from `from` on.
 
-    uint64_t memory_bytes() const { return below_.memory_bytes() + bounds_.memory_bytes() + names_.memory_bytes(); }
-    bool discard(size_t* nodes) { return below_.discard(nodes) && bounds_.discard(nodes) && names_.discard(nodes); }
+    uint64_t memory_bytes() const {
+        return below_.memory_bytes() + trashed_.memory_bytes() + bounds_.memory_bytes() + names_.memory_bytes();
+    }
+    bool discard(size_t* nodes) {
+        return below_.discard(nodes) && trashed_.discard(nodes) && bounds_.discard(nodes) && names_.discard(nodes);
+    }
 
  private:
     struct Place {
@@ -65,8 +76,9 @@ class TreeUsage {
         auto operator<=>(const Place&) const = default;
     };
 
-    CowMap<uint64_t, TreeAmount> below_;   // By directory, without those that are empty.
-    CowMap<uint64_t, TreeAmount> bounds_;  // By directory.
+    CowMap<uint64_t, TreeAmount> below_;    // By directory, without those that are empty.
+    CowMap<uint64_t, TreeAmount> trashed_;  // Likewise.
+    CowMap<uint64_t, TreeAmount> bounds_;   // By directory.
     CowMap<Place, uint32_t> names_;
 };
 

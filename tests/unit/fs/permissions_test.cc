@@ -50,7 +50,7 @@ class Rights : public testing::Test {
     pb::StatusCode apply(const pb::Mutation& mutation) {
         pb::Command command;
         command.set_time_us(kStartUs);
-        command.set_level(kIdentitiesLevel);
+        command.set_level(level_);
         *command.mutable_mutation() = mutation;
         EXPECT_TRUE(
             result_.ParseFromString(apply_whole(state_, state_.applied_index() + 1, command.SerializeAsString())));
@@ -121,6 +121,7 @@ class Rights : public testing::Test {
     pb::MutationResult result_;
     pb::QueryResult answer_;
     uint64_t sequence_ = 0;
+    uint32_t level_ = kIdentitiesLevel;
 };
 
 TEST_F(Rights, the_uid_that_a_client_names_is_not_believed) {
@@ -333,6 +334,128 @@ TEST_F(Rights, a_trash_is_as_sticky_as_its_directory_and_whatever_is_done_in_it_
     expect_snapshot_restores();
     keep_house(state_);
     expect_snapshot_restores();
+}
+
+class ReservedNames : public Rights {
+ protected:
+    static constexpr std::string_view kKeep = "keep_us: 3600000000";
+
+    ReservedNames() { level_ = kReservedNamesLevel; }
+
+    void set_quota(std::string_view path, std::string_view name, std::string_view value) {
+        EXPECT_EQ(change(kRoot, "set_extended_attribute", path, str_cat("name: '", name, "' value: '", value, "'")),
+                  kOk);
+    }
+    std::string first_in(const std::string& trash) {
+        EXPECT_EQ(ask(kRoot, "list_directory", trash), kOk);
+        return str_cat(trash, "/", answer_.entries().empty() ? "" : answer_.entries(0).name());
+    }
+};
+
+TEST_F(ReservedNames, only_a_directory_s_owner_creates_them) {
+    file("/tmp/f", "uid: 2");
+    for (const char* path : {"/tmp/.trash", "/tmp/.snapshots"}) {
+        EXPECT_EQ(change(kBob, "make_directory", path), kPerm);
+        EXPECT_EQ(change(kBob, "make_directory", str_cat(path, "/a"), "parents: true"), kPerm);
+        EXPECT_EQ(change(kBob, "create_file", path), kPerm);
+        EXPECT_EQ(change(kBob, "make_node", path, "type: FILE_TYPE_SYMBOLIC_LINK target: 'f'"), kPerm);
+        EXPECT_EQ(write(kBob, path), kPerm);
+        EXPECT_EQ(upload(kBob, path), kPerm);
+        for (const char* what : {"rename", "link_file", "copy_tree"})
+            EXPECT_EQ(between(kBob, what, "/tmp/f", path), kPerm);
+    }
+    EXPECT_EQ(change(kAda, "make_directory", "/ada/.trash"), kOk);
+}
+
+TEST_F(ReservedNames, a_removal_that_the_trash_cannot_take_removes_nothing) {
+    directory("/ada/d", "uid: 1");
+    file("/ada/d/f", "uid: 1");
+    file("/ada/f", "uid: 1");
+    file("/ada/.trash", "uid: 1");
+    for (const Who& who : {kAda, kRoot}) {
+        EXPECT_EQ(change(who, "remove_file", "/ada/f", kKeep), kPerm);
+        EXPECT_EQ(change(who, "remove_tree", "/ada/d", kKeep), kPerm);
+    }
+    ASSERT_EQ(change(kAda, "remove_file", "/ada/d/f", kKeep), kOk);
+    EXPECT_EQ(change(kAda, "remove_directory", "/ada/d", kKeep), kPerm);
+    EXPECT_EQ(read(kAda, first_in("/ada/d/.trash")), kOk);
+    level_ = kReservedNamesLevel - 1;
+    EXPECT_EQ(change(kAda, "remove_file", "/ada/f", kKeep), kOk) << "as earlier logs did it";
+}
+
+TEST_F(ReservedNames, the_trash_takes_nothing_new) {
+    directory("/ada/d", "uid: 1");
+    file("/ada/d/old", "uid: 1");
+    file("/ada/f", "uid: 1");
+    ASSERT_EQ(change(kAda, "remove_tree", "/ada/d", kKeep), kOk);
+    const std::string tree = first_in("/ada/.trash");
+    for (const std::string& path : {std::string("/ada/.trash/new"), tree + "/new"}) {
+        EXPECT_EQ(change(kAda, "make_directory", path), kPerm);
+        EXPECT_EQ(change(kAda, "make_directory", path + "/a", "parents: true"), kPerm);
+        EXPECT_EQ(change(kAda, "create_file", path), kPerm);
+        EXPECT_EQ(change(kAda, "make_node", path, "type: FILE_TYPE_SYMBOLIC_LINK target: 'f'"), kPerm);
+        EXPECT_EQ(write(kAda, path), kPerm);
+        EXPECT_EQ(upload(kAda, path), kPerm);
+        for (const char* what : {"rename", "link_file", "copy_tree"})
+            EXPECT_EQ(between(kAda, what, "/ada/f", path), kPerm);
+    }
+    EXPECT_EQ(upload(kAda, tree + "/old"), kPerm);
+    EXPECT_EQ(apply(by(kAda, str_cat("rename {", place(tree, "from"), place("/ada/f", "to"), "exchange: true }"))),
+              kPerm);
+    EXPECT_EQ(change(kAda, "snapshot_directory", tree, "name: 's'"), kPerm);
+    EXPECT_EQ(between(kAda, "link_file", tree + "/old", "/ada/link"), pb::STATUS_EXDEV);
+    EXPECT_EQ(between(kAda, "rename", tree, "/ada/d"), kOk);
+}
+
+TEST_F(ReservedNames, a_removed_file_grows_only_within_the_quota) {
+    set_quota("/ada", TreeUsage::kBytesMax, "100");
+    const std::string trashed = file("/ada/trashed", "uid: 1");
+    ASSERT_EQ(change(kAda, "remove_file", "/ada/trashed", kKeep), kOk);
+    const std::string open = file("/ada/open", "uid: 1");
+    ASSERT_EQ(apply(by(kAda, "keep_files {}")), kOk);
+    ASSERT_EQ(change(kAda, "remove_file", "/ada/open"), kOk);
+    file("/ada/live", "uid: 1 size: 40");
+    for (const std::string& removed : {trashed, open}) {
+        EXPECT_EQ(set(kAda, removed, "size: 61"), pb::STATUS_EDQUOT);
+        EXPECT_EQ(write(kAda, removed, "offset: 60"), pb::STATUS_EDQUOT);
+        EXPECT_EQ(set(kAda, removed, "size: 60"), kOk);
+    }
+    file("/ada/more", "uid: 1 size: 10");
+    EXPECT_EQ(between(kAda, "rename", first_in("/ada/.trash"), "/ada/restored"), pb::STATUS_EDQUOT);
+}
+
+TEST_F(ReservedNames, the_trash_below_a_quota_is_bounded_by_it) {
+    set_quota("/ada", TreeUsage::kBytesMax, "100");
+    for (const char* name : {"/ada/a", "/ada/b"}) {
+        directory(name, "uid: 1");
+        file(str_cat(name, "/f"), "uid: 1 size: 60");
+        EXPECT_EQ(change(kAda, "remove_file", str_cat(name, "/f"), kKeep), kOk);
+    }
+    file("/ada/f", "uid: 1");
+    EXPECT_EQ(change(kAda, "remove_file", "/ada/f", kKeep), pb::STATUS_EDQUOT);
+    EXPECT_EQ(change(kAda, "remove_tree", "/ada/a", kKeep), pb::STATUS_EDQUOT);
+    expect_snapshot_restores();
+    EXPECT_EQ(change(kAda, "remove_tree", "/ada/a/.trash", kKeep), kOk);
+    EXPECT_EQ(change(kAda, "remove_file", "/ada/f", kKeep), kOk);
+}
+
+TEST_F(ReservedNames, uid_0_cannot_reach_the_content_of_objects) {
+    const Who superuser{2, "uid: 0" + kAll};
+    EXPECT_EQ(change(superuser, "make_directory", "/.objects"), kPerm);
+    directory("/.objects", "mode: 0700");
+    const std::string blob = file("/.objects/blob", "mode: 0600");
+    ASSERT_EQ(change(kRoot, "snapshot_directory", "/", "name: 's'"), kOk);
+    for (const std::string& path : {blob, std::string("/.objects/blob"), std::string("/.snapshots/s/.objects/blob")}) {
+        EXPECT_EQ(read(superuser, path), kAccess) << path;
+        EXPECT_EQ(write(superuser, path), kAccess) << path;
+    }
+    EXPECT_EQ(ask(superuser, "stat", "/.objects"), kOk);
+    EXPECT_EQ(set(superuser, "/.objects", "uid: 1"), kAccess);
+    EXPECT_EQ(change(superuser, "remove_tree", "/.objects"), kPerm);
+    EXPECT_EQ(between(superuser, "rename", "/.objects", "/moved"), kPerm);
+    for (const char* from : {"/", "/.objects", "/.snapshots", "/.snapshots/s", "/.snapshots/s/.objects"})
+        EXPECT_NE(between(superuser, "copy_tree", from, "/copy"), kOk) << from;
+    EXPECT_EQ(between(superuser, "copy_tree", "/.snapshots/s/ada", "/copy"), kOk);
 }
 
 TEST_F(Rights, who_watches_learns_no_names_that_they_could_not_list) {
