@@ -13,6 +13,7 @@
 #include "runtime/text.h"
 #include "services/policy/decision.h"
 #include "services/policy/policy.h"
+#include "services/policy/vocabulary.h"
 
 DEFINE_string(policy_action, "", "action to evaluate, such as s3:GetObject; empty: only validate the document");
 DEFINE_string(policy_resource, "*", "resource of the request, such as arn:aws:s3:::photos/a.jpg");
@@ -90,8 +91,12 @@ int policy_check(int argc, char** argv) {
     if (!text) return usage_error(check_spec(), str_cat("cannot read ", path, ": ", error));
     Json::Value json;
     const std::optional<Policy> policy = parse_policy(*text, PolicyKind::kEither, &error);
-    json["valid"] = policy.has_value();
-    if (!policy) {
+    if (policy) error = problem_with_vocabulary(*policy);
+    // A stored policy may have such a statement and still works, so requests can be evaluated against it.
+    const bool is_valid = policy && (error.empty() || !FLAGS_policy_action.empty());
+    if (is_valid && !error.empty()) std::fprintf(stderr, "sandstore policy check: warning: %s\n", error.c_str());
+    json["valid"] = is_valid;
+    if (!is_valid) {
         json["error"] = error;
         return tell(json, str_cat("sandstore policy check: ", path, ": ", error), kBadInput);
     }

@@ -125,6 +125,8 @@ std::optional<Condition> Condition::parse(std::string_view name, std::string_vie
         std::optional<Operand> operand = condition.read_value(*text, variables, error);
         if (!operand) return std::nullopt;
         condition.operands_.push_back(std::move(*operand));
+        if (condition.key_ == "aws:username" || condition.key_ == "aws:principalarn")
+            condition.user_values_.push_back(*text);
     }
     return condition;
 }
@@ -189,7 +191,21 @@ std::optional<Condition::Operand> Condition::read_value(const std::string& value
     return patterns;
 }
 
-bool Condition::holds(const RequestContext& context) const {
+bool Condition::is_negated() const {
+    return operator_->negated;
+}
+
+void Condition::add_keys(std::vector<std::string>* keys) const {
+    keys->push_back(key_);
+    for (const Operand& operand : operands_) {
+        if (const auto* pattern = std::get_if<TextPattern>(&operand)) pattern->add_required_keys(keys);
+        if (const auto* parts = std::get_if<std::vector<TextPattern>>(&operand)) {
+            for (const TextPattern& part : *parts) part.add_required_keys(keys);
+        }
+    }
+}
+
+bool Condition::holds(const RequestContext& context, bool in_deny) const {
     const RequestContext::Values* values = context.find(key_);
     if (operator_->compares == Compares::kPresence) return holds_for(values == nullptr ? "true" : "false", context);
     const auto fits = [&](const std::string& value) { return holds_for(value, context); };
@@ -198,7 +214,7 @@ bool Condition::holds(const RequestContext& context) const {
                std::ranges::all_of(*values, &std::string::empty);
     }
     if (values == nullptr) return which_ == Which::kOnly && (if_exists_ || operator_->negated);
-    if (which_ == Which::kAny) return std::ranges::any_of(*values, fits);
+    if (which_ == Which::kAny || in_deny) return std::ranges::any_of(*values, fits);
     return values->size() == 1 && fits(values->front());
 }
 

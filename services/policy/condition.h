@@ -4,7 +4,8 @@
 //
 // One of the policy's values is enough. When the request lacks the key, operators that say Not hold and the others do
 // not; with IfExists all hold. A key with several values is asked for with ForAllValues: (each of them; also when there
-// is none) or ForAnyValue: (at least one, whatever IfExists says); without them no condition holds for it.
+// is none) or ForAnyValue: (at least one, whatever IfExists says); without them no condition of an Allow holds for
+// it, and a condition of a Deny holds if any value fits, so that an added value never gets around the Deny.
 #pragma once
 
 #include <json/value.h>
@@ -31,7 +32,14 @@ class Condition {
     static std::optional<Condition> parse(std::string_view name, std::string_view key, const Json::Value& values,
                                           bool variables, std::string* error);
 
-    bool holds(const RequestContext& context) const;
+    bool holds(const RequestContext& context, bool in_deny = false) const;
+
+    const std::string& key() const { return key_; }  // In lower case.
+    bool is_negated() const;                         // The operator has "Not" in its name.
+    // The policy's values if the key is aws:username or aws:PrincipalArn; otherwise empty.
+    const std::vector<std::string>& user_values() const { return user_values_; }
+    // Appends key() and the keys of the variables that its values require.
+    void add_keys(std::vector<std::string>* keys) const;
 
  private:
     enum class Which : uint8_t { kOnly, kAll, kAny };
@@ -47,6 +55,7 @@ class Condition {
     bool if_exists_ = false;
     std::string key_;  // In lower case.
     std::vector<Operand> operands_;
+    std::vector<std::string> user_values_;
 };
 
 }  // namespace sandstore

@@ -6,6 +6,7 @@
 #include "runtime/text.h"
 #include "services/policy/arn.h"
 #include "services/policy/principal.h"
+#include "services/policy/roles.h"
 
 namespace sandstore {
 
@@ -28,11 +29,21 @@ bool concerns(const PolicyStatement& statement, const std::string& principal, bo
            }) != statement.not_principals;
 }
 
+bool is_internal(std::string_view action) {
+    return action.size() == kInternalAction.size() && lower_case(action) == lower_case(kInternalAction);
+}
+
+bool covers_action(const PolicyStatement& statement, const AccessRequest& request) {
+    if (!covers(statement.actions, request.action, request.context)) return false;
+    if (statement.denies || !is_internal(request.action)) return true;
+    return !statement.actions.negated && std::ranges::any_of(statement.actions.texts, is_internal);
+}
+
 bool applies(const PolicyStatement& statement, const AccessRequest& request) {
-    return covers(statement.actions, request.action, request.context) &&
-           covers(statement.resources, request.resource, request.context) &&
-           std::ranges::all_of(statement.conditions,
-                               [&](const Condition& condition) { return condition.holds(request.context); });
+    return covers_action(statement, request) && covers(statement.resources, request.resource, request.context) &&
+           std::ranges::all_of(statement.conditions, [&](const Condition& condition) {
+               return condition.holds(request.context, statement.denies);
+           });
 }
 
 // Changes the decision if a statement of this policy does.
@@ -42,6 +53,23 @@ void ask(const Policy& policy, const AccessRequest& request, bool is_resource_po
         if (decision->result == Decision::kAllow && !statement.denies) continue;
         if (!concerns(statement, request.principal, is_resource_policy) || !applies(statement, request)) continue;
         *decision = {statement.denies ? Decision::kExplicitDeny : Decision::kAllow, &policy, &statement};
+    }
+}
+
+// As ask(), for decide_for_prefix().
+void ask_for_prefix(const Policy& policy, const AccessRequest& request, bool is_resource_policy,
+                    Decision::Result* result) {
+    const auto can_match = [&](const TextPattern& pattern) { return pattern.can_match_prefix(request.resource); };
+    const auto covers_all = [&](const TextPattern& pattern) { return pattern.covers_prefix(request.resource); };
+    for (const PolicyStatement& statement : policy.statements) {
+        if (*result == Decision::kExplicitDeny) return;
+        if (!concerns(statement, request.principal, is_resource_policy) || !covers_action(statement, request)) continue;
+        const PatternList& list = statement.resources;
+        if (!statement.denies) {
+            if (list.negated || std::ranges::any_of(list.patterns, can_match)) *result = Decision::kAllow;
+        } else if (statement.conditions.empty() && !list.negated && std::ranges::any_of(list.patterns, covers_all)) {
+            *result = Decision::kExplicitDeny;
+        }
     }
 }
 
@@ -68,6 +96,14 @@ Decision decide(const AccessRequest& request, std::span<const Policy* const> ide
     for (const Policy* policy : identity_policies) ask(*policy, request, false, &decision);
     if (resource_policy != nullptr) ask(*resource_policy, request, true, &decision);
     return decision;
+}
+
+Decision::Result decide_for_prefix(const AccessRequest& request, std::span<const Policy* const> identity_policies,
+                                   const Policy* resource_policy) {
+    Decision::Result result = Decision::kDefaultDeny;
+    for (const Policy* policy : identity_policies) ask_for_prefix(*policy, request, false, &result);
+    if (resource_policy != nullptr) ask_for_prefix(*resource_policy, request, true, &result);
+    return result;
 }
 
 }  // namespace sandstore

@@ -4,6 +4,8 @@
 //   1. A statement that applies and denies: denied, whatever else there is.
 //   2. Otherwise one that applies and allows, be it in a policy of the principal or of the resource: allowed.
 //   3. Otherwise: denied.
+//
+// A wildcard can deny the internal action (roles.h), but cannot allow it.
 #pragma once
 
 #include <cstdint>
@@ -41,5 +43,11 @@ struct Decision {
 // The policies of the principal (its own, its groups' and its role's), and that of the resource if it has one.
 Decision decide(const AccessRequest& request, std::span<const Policy* const> identity_policies,
                 const Policy* resource_policy = nullptr);
+
+// A test that needs neither the conditions' values nor the full resource, for use before a request's body is parsed.
+// Returns kAllow if the action may be allowed on some resource that starts with `request.resource`, kExplicitDeny if it
+// is denied on all of them, and kDefaultDeny if no statement can allow it.
+Decision::Result decide_for_prefix(const AccessRequest& request, std::span<const Policy* const> identity_policies,
+                                   const Policy* resource_policy);
 
 }  // namespace sandstore

@@ -152,6 +152,7 @@ class StatementReader {
             if (!pattern) return false;
             list->patterns.push_back(std::move(*pattern));
         }
+        list->texts = std::move(texts);
         return true;
     }
 

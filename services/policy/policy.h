@@ -25,6 +25,7 @@ inline constexpr size_t kPolicyBytesMax = 20 << 10;
 // Patterns of a statement: any of them, or with Not... none.
 struct PatternList {
     std::vector<TextPattern> patterns;
+    std::vector<std::string> texts;  // The same, as the document has them.
     bool negated = false;
 };
 

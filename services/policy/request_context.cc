@@ -15,6 +15,13 @@ void RequestContext::add(std::string_view key, std::string value) {
     values_[lower_case(key)].push_back(std::move(value));
 }
 
+void RequestContext::add_all(const RequestContext& other) {
+    for (const auto& [key, values] : other.values_) {
+        Values& own = values_[key];
+        own.insert(own.end(), values.begin(), values.end());
+    }
+}
+
 const RequestContext::Values* RequestContext::find(std::string_view key) const {
     const auto found = values_.find(key);
     return found == values_.end() ? nullptr : &found->second;

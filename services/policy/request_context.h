@@ -17,6 +17,7 @@ class RequestContext {
     // One more value of the key, which may be written in any case. Most keys have one: conditions without ForAllValues
     // or ForAnyValue never hold for a key that has several.
     void add(std::string_view key, std::string value);
+    void add_all(const RequestContext& other);
     // Null when the request has no such key. The key is in lower case here, as policies keep it.
     const Values* find(std::string_view key) const;
 

@@ -50,7 +50,7 @@ constexpr ClusterRole kRoles[] = {
   "Version": "2012-10-17",
   "Id": "admin",
   "Statement": [
-    {"Sid": "All", "Effect": "Allow", "Action": "cluster:*", "Resource": "*"}
+    {"Sid": "All", "Effect": "Allow", "Action": ["cluster:*", "cluster:Internal"], "Resource": "*"}
   ]
 })"},
 };

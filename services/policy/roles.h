@@ -11,6 +11,10 @@
 
 namespace sandstore {
 
+// Guards direct access to the tables of buckets, and every request that has no action of its own. It bypasses S3
+// policies and object lock, so only a statement that spells it out allows it: no wildcard and no NotAction does.
+inline constexpr std::string_view kInternalAction = "cluster:Internal";
+
 // An operation on the cluster; its resource is "*", or what it is about: arn:aws:cluster:::node/node-1.
 struct ClusterAction {
     std::string_view name;     // "cluster:AddNode"

@@ -124,6 +124,26 @@ std::optional<TextPattern> TextPattern::parse(std::string_view text, const Rules
     return pattern;
 }
 
+bool TextPattern::can_match_prefix(std::string_view prefix) const {
+    if (pieces_.empty()) return prefix.empty();
+    if (pieces_.front().kind != Piece::kText) return true;
+    const std::string_view lead = pieces_.front().text;
+    if (pieces_.size() == 1 && lead.size() < prefix.size()) return false;
+    const size_t shared = std::min(lead.size(), prefix.size());
+    return same(lead.substr(0, shared), prefix.substr(0, shared), any_case_);
+}
+
+bool TextPattern::covers_prefix(std::string_view prefix) const {
+    return !pieces_.empty() && pieces_.back().kind == Piece::kMany &&
+           std::ranges::count(pieces_, Piece::kVariable, &Piece::kind) == 0 && matches(prefix, {});
+}
+
+void TextPattern::add_required_keys(std::vector<std::string>* keys) const {
+    for (const Piece& piece : pieces_) {
+        if (piece.kind == Piece::kVariable && !piece.has_fallback) keys->push_back(piece.text);
+    }
+}
+
 void TextPattern::add_text(std::string_view text) {
     if (pieces_.empty() || pieces_.back().kind != Piece::kText) pieces_.emplace_back();
     pieces_.back().text += text;

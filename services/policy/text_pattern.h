@@ -34,6 +34,13 @@ class TextPattern {
     // At most one step for each byte of the text and each 64 bytes of the pattern. *steps grows by those taken.
     bool matches(std::string_view text, const RequestContext& context, size_t* steps = nullptr) const;
 
+    // Returns false only if no text that starts with `prefix` can match.
+    bool can_match_prefix(std::string_view prefix) const;
+    // Returns true only if every text that starts with `prefix` matches.
+    bool covers_prefix(std::string_view prefix) const;
+    // Appends the keys, in lower case, of the variables that have no default.
+    void add_required_keys(std::vector<std::string>* keys) const;
+
  private:
     struct Piece {
         enum Kind : uint8_t { kText, kOne, kMany, kVariable };

@@ -6,6 +6,7 @@
 #include "runtime/check.h"
 #include "runtime/json/strict_json.h"
 #include "services/objects/errors.h"
+#include "services/policy/vocabulary.h"
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/words.h"
@@ -165,6 +166,7 @@ void read_policy(const Element& document, pb::Bucket* bucket) {
             if (!can_be_action(lower_case(action.asString()))) fail(kMalformedPolicy, "Policy has invalid action");
         }
     }
+    if (const std::string problem = problem_with_vocabulary(*policy); !problem.empty()) fail(kMalformedPolicy, problem);
     if (bucket->block_public_policy() && is_public(*policy))
         fail(kAccessDenied, "The policy is public, and BlockPublicPolicy is enabled on the bucket.");
 }

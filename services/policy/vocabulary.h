@@ -1,0 +1,18 @@
+// The actions, resource forms and condition keys that Sandstore or AWS knows. A statement that uses anything else can
+// never match, so a misspelled Deny would leave open what its author believes closed.
+//
+// Call this wherever a policy is written, but not where a stored one is read: stored policies must keep working.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "services/policy/policy.h"
+
+namespace sandstore {
+
+// Returns a sentence that names the first statement with an unknown action, resource form, principal form, condition
+// key or variable, or whose actions apply to none of its resources. Returns an empty string if there is none.
+std::string problem_with_vocabulary(const Policy& policy);
+
+}  // namespace sandstore
