@@ -41,10 +41,11 @@ std::shared_ptr<const Credentials> program_credentials();
 struct Visitor {
     std::string remote;  // "10.0.0.7:41234"
     bool secure = false;
-    std::string certified = {};   // The name in a client's certificate. Empty: none.
-    std::string access_key = {};  // Empty: none. Else it is to be believed when
-    std::string transcript = {};  // its secret makes of this
-    std::string proof = {};       // that.
+    std::string certified = {};    // The name in a client's certificate. Empty: none.
+    std::string access_key = {};   // Empty: none. Else it is to be believed when
+    std::string transcript = {};   // its secret makes of this
+    std::string proof = {};        // that.
+    int64_t certified_from_s = 0;  // The start of the certificate's validity, in Unix time.
 };
 
 // On the loop. Connections are known by their numbers, which never come again.
@@ -59,8 +60,9 @@ class Gate {
     virtual void note_refused(const Visitor& visitor, std::string_view why) = 0;  // By the transport itself.
     // A client's request, with from_node set: the gate delivers it, or answers it.
     virtual void take_request(uint64_t connection, Message request) = 0;
-    // On its way back, whether the client is still there or not.
-    virtual void pass_reply(uint64_t connection, Message& reply) = 0;
+    // On its way back, whether the client is still there or not. Returns false if the gate has taken the reply, and
+    // will itself send it or a refusal.
+    virtual bool pass_reply(uint64_t connection, Message& reply) = 0;
 };
 
 }  // namespace sandstore

@@ -224,7 +224,7 @@ void Transport::send_to_client(Message message) {
     std::string node = std::move(*message->mutable_to_node());
     uint64_t number = 0;
     std::from_chars(node.data() + 1, node.data() + node.size(), number);
-    if (options_.gate) options_.gate->pass_reply(number, message);
+    if (options_.gate && !options_.gate->pass_reply(number, message)) return;
     const auto found = inbound_.find(number);
     if (found == inbound_.end() || !found->second->is_client()) {
         return undeliverable(message, "client_gone", pb::STATUS_UNAVAILABLE, "the client disconnected");

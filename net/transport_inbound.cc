@@ -33,7 +33,8 @@ Visitor visitor_of(const Inbound& inbound) {
             shown.nodes.empty() ? shown.name : "",
             inbound.hello().access_key(),
             inbound.transcript(Prover::kCaller),
-            inbound.hello().proof()};
+            inbound.hello().proof(),
+            shown.valid_from_s};
 }
 
 }  // namespace

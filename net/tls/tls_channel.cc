@@ -201,6 +201,8 @@ void TlsChannel::note_peer() {
     if (certificate == nullptr) return;
     peer_.name = common_name(certificate);
     peer_.nodes = dns_names(certificate);
+    tm from{};
+    if (ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &from) == 1) peer_.valid_from_s = timegm(&from);
 }
 
 // --- Reading

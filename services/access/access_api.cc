@@ -6,6 +6,8 @@
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/access/records.h"
+#include "services/access/user_epochs.h"
+#include "services/policy/vocabulary.h"
 
 namespace sandstore {
 namespace {
@@ -82,7 +84,7 @@ AccessPlan list(const Target& target, const Directory& directory) {
 }
 
 // Nothing is left that a later record of the same name would inherit.
-AccessPlan remove(const Target& target, const Directory& directory) {
+AccessPlan remove(const Target& target, const Directory& directory, uint64_t wall_us) {
     AccessPlan plan = answer(kOk, shown(target.name, {}));
     plan.subject = target.path();
     add_record(target.path(), "", &plan);
@@ -97,7 +99,18 @@ AccessPlan remove(const Target& target, const Directory& directory) {
         const bool goes_along = record.fields["user"] == name || path == str_cat("limits/user:", target.name);
         if (collection == "users" && goes_along) add_record(path, "", &plan);
     }
+    if (collection == "users") note_user_removed(directory, target.name, wall_us, &plan.change);
+    if (collection == "policies") note_policy_changed(directory, target.name, true, &plan.change);
     return plan;
+}
+
+// For a record that problem_with_record() accepts. That function also judges stored records, so it cannot be as strict.
+std::string problem_with_new_policy(const Json::Value& record) {
+    if (!record.isMember("document")) return "";
+    std::string error;
+    const std::optional<Policy> policy = parse_policy(json_line(record["document"]), PolicyKind::kIdentity, &error);
+    if (policy) error = problem_with_vocabulary(*policy);
+    return error.empty() ? "" : "document: " + error;
 }
 
 std::string problem_with_references(const Target& target, const Json::Value& record, const Directory& directory) {
@@ -127,6 +140,7 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
     }
     problem = problem_with_record(*target.kind, record);
     if (problem.empty()) problem = problem_with_references(target, record, directory);
+    if (problem.empty()) problem = problem_with_new_policy(record);
     if (!problem.empty()) return refusal(kBadRequest, problem);
     Json::Value told = record;
     Json::Value kept = record;
@@ -143,10 +157,12 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
     AccessPlan plan = answer(before == nullptr ? kCreated : kOk, shown(target.name, std::move(told)));
     plan.subject = str_cat(target.path(), " ", json_line(record));
     add_record(target.path(), json_line(kept), &plan);
+    if (target.kind->collection == "users" && before == nullptr) note_user_added(directory, target.name, &plan.change);
+    if (target.kind->collection == "policies") note_policy_changed(directory, target.name, false, &plan.change);
     return plan;
 }
 
-AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const ClusterKey& key) {
+AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const ClusterKey& key, uint64_t wall_us) {
     const Target target = target_of(call.path());
     if (target.kind == nullptr)
         return refusal(kNotFound, "unknown resource; expected whoami, users, groups, keys, policies or limits");
@@ -165,7 +181,7 @@ AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const Cl
     if (record != nullptr && method == "POST")
         return refusal(kConflict, str_cat(target.kind->noun, " ", target.name, " already exists"));
     if (method == "GET") return answer(kOk, shown(target.name, record->fields));
-    if (method == "DELETE") return remove(target, directory);
+    if (method == "DELETE") return remove(target, directory, wall_us);
     if (method == "POST" || method == "PUT" || method == "PATCH") return put(call, target, directory, key);
     return refusal(kMethodNotAllowed, "method not allowed; use GET, POST, PUT, PATCH or DELETE");
 }
@@ -195,8 +211,9 @@ Need need_of(const pb::AccessCall& call, const Directory& directory) {
 }
 
 AccessPlan plan_access_call(const pb::AccessCall& call, const Account& caller, const Directory& directory,
-                            const ClusterKey& key) {
-    AccessPlan made = call.path() == "whoami" && call.method() == "GET" ? who_is(caller) : plan(call, directory, key);
+                            const ClusterKey& key, uint64_t wall_us) {
+    AccessPlan made =
+        call.path() == "whoami" && call.method() == "GET" ? who_is(caller) : plan(call, directory, key, wall_us);
     made.change.set_version(directory.version());
     return made;
 }

@@ -27,8 +27,9 @@ struct AccessPlan {
     pb::ChangeIdentities change;  // this is in the log. Without records: at once.
     std::string subject = {};     // For the audit log: what is changed, and to what. No secret.
 };
+// `wall_us` dates the removal of a user (user_epochs.h).
 AccessPlan plan_access_call(const pb::AccessCall& call, const Account& caller, const Directory& directory,
-                            const ClusterKey& key);
+                            const ClusterKey& key, uint64_t wall_us = 0);
 
 pb::AccessReply access_error(uint32_t code, std::string_view why);
 

@@ -5,6 +5,8 @@
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/access/records.h"
+#include "services/access/user_epochs.h"
+#include "services/policy/named_users.h"
 #include "services/policy/roles.h"
 
 namespace sandstore {
@@ -41,6 +43,7 @@ Directory::Record read_record(const std::string& path, const std::string& text) 
     std::string error;
     std::optional<Json::Value> fields = parse_json(text, &error);
     const RecordKind* kind = find_record_kind(path.substr(0, path.find('/')));
+    if (path.starts_with("retired") && fields && fields->isObject()) record.retired = *fields;
     if (kind == nullptr || !fields || !fields->isObject()) return record;
     record.sealed = json_string(*fields, "sealed").value_or("");
     fields->removeMember("sealed");
@@ -135,6 +138,8 @@ Account Directory::make_account(std::string_view name, const Json::Value& user) 
     if (caller.exports_size() > kCallerListMax)
         account.problem = "has more than 64 exports, including those of its groups";
     if (user["disabled"].asBool()) account.problem = "is disabled";
+    account.epoch = epoch_of_user(*this, name);
+    account.caller_hash = std::hash<std::string>()(caller.SerializeAsString());
     return account;
 }
 
@@ -152,6 +157,11 @@ void Directory::add_rights(const Json::Value& holder, Account* account) const {
         const Record* record = find("policies", named.asString());
         if (record != nullptr && record->policy) {
             account->policies.push_back(record->policy.get());
+            if (const std::string& user = account->caller.name(); names_earlier_user(*this, named.asString(), user)) {
+                account->edited_policies.push_back(
+                    std::make_shared<const Policy>(for_later_user(*record->policy, user)));
+                account->policies.back() = account->edited_policies.back().get();
+            }
             account->has_own_policies = true;
         } else {
             account->problem = kUnreadable;  // It may deny something.

@@ -23,6 +23,9 @@ struct Account {
     std::vector<const Policy*> policies;
     bool has_own_policies = false;  // Beside those of roles.
     std::string problem;            // Why they are let in for nothing. Empty: they are.
+    uint64_t epoch = 0;             // Tells this user from earlier ones of the same name (user_epochs.h).
+    size_t caller_hash = 0;         // Changes when `caller` does.
+    std::vector<std::shared_ptr<const Policy>> edited_policies;  // Owns those in `policies` that named an earlier user.
 
     bool is_root() const;
 };
@@ -37,6 +40,7 @@ class Directory {
         Json::Value fields;  // Null: this version cannot read it, and lets nobody in who depends on it.
         std::string sealed;  // Of a key: its secret.
         std::shared_ptr<const Policy> policy;
+        Json::Value retired;  // The content of a record of user_epochs.h.
     };
     using Records = std::map<std::string, Record, std::less<>>;
 

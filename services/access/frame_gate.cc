@@ -23,6 +23,7 @@ Guest guest_of(const Visitor& visitor) {
     guest.access_key = visitor.access_key;
     guest.certified = visitor.certified;
     guest.route = kNativeRoute;
+    guest.certified_from_s = visitor.certified_from_s;
     return guest;
 }
 
@@ -143,10 +144,16 @@ void FrameGate::decide(uint64_t connection, Message request, Need need, bool kno
     }
     if (request->has_mutation()) name_caller(pass, request->mutable_mutation());
     if (request->has_query()) name_caller(pass, request->mutable_query());
+    std::optional<Recheck> recheck;
+    if (request->has_query() && pass.account != nullptr && !pass.account->is_root()) {
+        constexpr uint64_t kMarginUs = DirectoryCache::kKnownEverywhereUs - DirectoryCache::kFreshUs;
+        recheck =
+            Recheck{std::move(need), reply_to(request), dispatcher_.now_us() + kMarginUs, pass.account->caller_hash};
+    }
     pass.account = nullptr;
     const uint64_t latest_us = dispatcher_.now_us() + kOpenMaxUs;
     const uint64_t deadline_us = request->deadline_us() == 0 ? latest_us : std::min(request->deadline_us(), latest_us);
-    open_.emplace(key, Open{std::move(pass), deadline_us + kLateUs});
+    open_.emplace(key, Open{std::move(pass), deadline_us + kLateUs, std::move(recheck)});
     dispatcher_.deliver(std::move(request));
 }
 
@@ -167,11 +174,39 @@ void FrameGate::refuse(const ReplyTo& asker, pb::Status status) {
     dispatcher_.reply(asker, kSelf, message_of(std::move(failed)));
 }
 
-void FrameGate::pass_reply(uint64_t connection, Message& reply) {
+// Sends the reply through pass_reply() once more if its caller may still have it, and otherwise a refusal.
+void FrameGate::recheck_reply(uint64_t connection, Recheck recheck, Message reply) {
+    const Guest guest = guests_.at(connection);
+    const auto decide = [this, connection, guest, recheck,
+                         kept = std::make_shared<Message>(std::move(reply))](pb::Status status) {
+        std::string ignored;
+        const Account* account = keeper_->account_of(guest, &ignored);
+        if (status.code() == pb::STATUS_OK && account != nullptr && account->caller_hash != recheck.caller_hash)
+            status =
+                make_status(pb::STATUS_UNAVAILABLE, "the user's permissions changed during the request; try again");
+        if (status.code() == pb::STATUS_OK) {
+            const LocalAddress from{(*kept)->from_actor(), (*kept)->from_instance()};
+            return dispatcher_.reply(recheck.asker, from, std::move(*kept));
+        }
+        if (auto found = open_.extract({connection, recheck.asker.request_id}); !found.empty())
+            keeper_->finish(std::move(found.mapped().pass), status);
+        refuse(recheck.asker, std::move(status));
+    };
+    keeper_->confirm(guest, recheck.need, 0, decide);
+}
+
+bool FrameGate::pass_reply(uint64_t connection, Message& reply) {
     // Our own answer to a request with the id of another must not stand in the books for that one's.
-    if (reply->from_actor() == kSelf.actor) return;
-    auto found = open_.extract({connection, reply->reply_to()});
-    if (found.empty()) return;
+    if (reply->from_actor() == kSelf.actor) return true;
+    const auto open = open_.find({connection, reply->reply_to()});
+    if (open == open_.end()) return true;
+    std::optional<Recheck> recheck = std::exchange(open->second.recheck, std::nullopt);
+    if (recheck && dispatcher_.now_us() >= recheck->from_us && guests_.contains(connection) &&
+        outcome_of(reply.envelope()).code() == pb::STATUS_OK) {
+        recheck_reply(connection, std::move(*recheck), std::move(reply));
+        return false;
+    }
+    auto found = open_.extract(open);
     Pass& pass = found.mapped().pass;
     tickets_.sign_with_legacy_key(keeper_->uses_legacy_key());
     if (!pass.event.user.empty()) tickets_.add(pass.event.user, dispatcher_.wall_us(), &reply.envelope());
@@ -181,6 +216,7 @@ void FrameGate::pass_reply(uint64_t connection, Message& reply) {
     const bool is_counted = pass.buckets.empty() || reply->has_chunk_get_reply();
     keeper_->finish(std::move(pass), outcome_of(reply.envelope()),
                     is_counted ? 0 : reply->ByteSizeLong() + reply.payload.size());
+    return true;
 }
 
 void FrameGate::give_up_on_overdue() {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "net/gate.h"
@@ -22,15 +23,24 @@ class FrameGate final : public Gate {
     void leave(uint64_t connection) override { guests_.erase(connection); }
     void note_refused(const Visitor& visitor, std::string_view why) override;
     void take_request(uint64_t connection, Message request) override;
-    void pass_reply(uint64_t connection, Message& reply) override;
+    bool pass_reply(uint64_t connection, Message& reply) override;
 
  private:
+    // A query can wait, as a watch does, so its caller is checked again when the response arrives.
+    struct Recheck {
+        Need need;
+        ReplyTo asker;
+        uint64_t from_us = 0;    // An earlier response precedes the end of any change of permissions.
+        size_t caller_hash = 0;  // Account::caller_hash, by which the state judged the query.
+    };
     struct Open {
         Pass pass;
         uint64_t until_us = 0;  // By then nobody will answer any more.
+        std::optional<Recheck> recheck = {};
     };
 
     void decide(uint64_t connection, Message request, Need need, bool known);
+    void recheck_reply(uint64_t connection, Recheck recheck, Message reply);
     void take_tickets(Pass* pass, Message& request);
     void refuse(const ReplyTo& asker, pb::Status status);
     void give_up_on_overdue();

@@ -14,6 +14,7 @@ constexpr uint64_t kNotedMax = 10;  // In that time: strangers must not be able 
 constexpr uint32_t kNormalizedKeysLevel = 10;  // actors/raft/feature_level.h
 constexpr uint64_t kLevelCheckUs = 1'000'000;
 constexpr uint64_t kLevelUnknownRetryUs = 50'000;
+constexpr uint64_t kConfirmPauseUs = 100'000;
 constexpr size_t kDueMax = 4096;
 constexpr size_t kResourceBytesMax = 512;  // Longer than any that is there; matching takes time by the byte.
 
@@ -25,6 +26,13 @@ constexpr std::string_view kCutOff =
 Counter& refusals(Dispatcher& dispatcher, const char* reason) {
     return dispatcher.metrics().counter("sandstore_access_refused_total", "Logins and requests that were denied.",
                                         {{"reason", reason}});
+}
+
+// A certificate names its user by text alone. `sandstore cert` dates it back by five minutes, for clocks that differ.
+bool predates(const Guest& guest, const Account& account) {
+    constexpr int64_t kBackdatedS = 300;
+    return account.epoch != 0 &&
+           guest.certified_from_s + kBackdatedS <= static_cast<int64_t>(account.epoch / 1'000'000);
 }
 
 bool is_denial(pb::StatusCode code) {
@@ -106,6 +114,11 @@ const Account* Gatekeeper::account_of(const Guest& guest, std::string* why) cons
         name = key->fields["user"].asString();
     }
     const Account* account = directory.account(name);
+    if (account != nullptr && guest.access_key.empty() && predates(guest, *account)) {
+        *why =
+            str_cat("the certificate was issued to an earlier user named ", name, ", who was removed: issue a new one");
+        return nullptr;
+    }
     if (account != nullptr && account->problem.empty()) return account;
     if (name.empty()) {
         *why = "authentication required: set --access-key and --secret-key, or use a user certificate";
@@ -215,6 +228,19 @@ pb::Status Gatekeeper::recheck(const Guest& guest, const Need& need) const {
     return check_rights(guest, *account, need, &unused);
 }
 
+void Gatekeeper::confirm(const Guest& guest, const Need& need, uint64_t patience_us,
+                         std::function<void(pb::Status)> done) {
+    if (can_decide(guest, need)) return done(recheck(guest, need));
+    const uint64_t until_us = dispatcher_.now_us() + patience_us;
+    cache_.renew([this, guest, need, until_us, done = std::move(done)](bool known) {
+        if (known || need.only_looks_at_cluster() || is_stranger(guest)) return done(recheck(guest, need));
+        const uint64_t retry_us = dispatcher_.now_us() + kConfirmPauseUs;
+        if (retry_us >= until_us || due_.size() >= kDueMax) return done(make_status(pb::STATUS_UNAVAILABLE, kCutOff));
+        after(kConfirmPauseUs,
+              [this, guest, need, left_us = until_us - retry_us, done] { confirm(guest, need, left_us, done); });
+    });
+}
+
 void Gatekeeper::apply_limits(const Guest& guest, const Need& need, uint64_t bytes, Pass* pass) {
     Limiter::Admission admission =
         limiter_.admit(cache_.directory(), pass->event.user, guest.source, need.api(), bytes, dispatcher_.now_us());
@@ -246,6 +272,16 @@ pb::Status Gatekeeper::check_rights(const Guest& guest, const Account& account, 
         request.resource = event->resource = right.resource;
         decision = decide(request, account.policies);
         if (decision.is_allowed() == need.one_is_enough) break;
+    }
+    for (const Need::Right& right : need.not_denied) {
+        if (!decision.is_allowed() || !account.has_own_policies) break;
+        request.action = right.action;
+        request.resource = right.resource;
+        const Decision other = decide(request, account.policies);
+        if (other.result != Decision::kExplicitDeny) continue;
+        decision = other;
+        event->action = right.action;
+        event->resource = right.resource;
     }
     if (decision.is_allowed()) return {};
     return make_status(pb::STATUS_EACCES,

@@ -1,6 +1,7 @@
 // Who somebody is and what they may do, for every door of a node: frame_gate.h and web_gate.h ask here.
 //
 //   log_in()  once: is it who they say?           admit()  each request: still so? allowed? within the limits?
+//                                                 confirm() again before a commit or a late response
 //                                                 finish() its end: for the limits and the audit log
 //
 // Which files somebody may use is not decided here but in the state, where they are (actors/fs/permissions.h).
@@ -44,6 +45,7 @@ struct Guest {
     std::string certified;   // the name in their certificate.
     std::string route;       // AuditEvent::route of all lines about this guest.
     std::string subject;     // AuditEvent::subject of the lines that note() writes, such as for a failed login.
+    int64_t certified_from_s = 0;  // The start of that certificate's validity, in Unix time.
 };
 
 // Where from, how and when: what conditions of policies may ask at every door.
@@ -94,6 +96,10 @@ class Gatekeeper {
     // The second check of a request that was admitted and then waited: for a body, a watch or another node. It counts
     // towards no limit. recheck() requires can_decide(), and returns OK, EPERM or EACCES.
     pb::Status recheck(const Guest& guest, const Need& need) const;
+    // As recheck(), but first renews the directory if necessary, and retries that for `patience_us`. Calls `done` once,
+    // now or later; with UNAVAILABLE if the directory could not be renewed.
+    void confirm(const Guest& guest, const Need& need, uint64_t patience_us, std::function<void(pb::Status)> done);
+    const Account* account_of(const Guest& guest, std::string* why) const;  // Null, and why: not a valid user.
     // Charges part of a running transfer to the byte limits as they are now. `user` is empty for an anonymous caller.
     Limiter::Grant pace(std::string_view user, std::string_view source, std::string_view api, uint64_t bytes);
     void finish(Pass pass, const pb::Status& outcome, uint64_t answer_bytes = 0);
@@ -110,7 +116,6 @@ class Gatekeeper {
 
     bool is_stranger(const Guest& guest) const;
     const AccessKey* root_key(const Guest& guest) const;
-    const Account* account_of(const Guest& guest, std::string* why) const;
     std::string problem_with_login(const Guest& guest, const Proof& proof) const;
     pb::Status check_rights(const Guest& guest, const Account& account, const Need& need, AuditEvent* event) const;
     void apply_limits(const Guest& guest, const Need& need, uint64_t bytes, Pass* pass);

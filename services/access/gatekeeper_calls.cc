@@ -81,8 +81,8 @@ void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
                                : check_rights(call->guest, *account, need_of(call->call, directory), &call->pass.event);
         if (allowed.code() != pb::STATUS_OK)
             return end_call(*call, allowed, access_error(kForbidden, allowed.message()));
-        call->plan =
-            plan_access_call(call->call, *account, directory, uses_legacy_key_ ? options_.key.legacy() : options_.key);
+        call->plan = plan_access_call(call->call, *account, directory,
+                                      uses_legacy_key_ ? options_.key.legacy() : options_.key, dispatcher_.wall_us());
     }
     const AccessPlan& plan = *call->plan;
     if (plan.change.records().empty()) {

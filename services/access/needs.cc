@@ -1,9 +1,11 @@
 #include "services/access/needs.h"
 
 #include "actors/fs/limits.h"
+#include "actors/objects/bucket_name.h"
 #include "actors/objects/object_keys.h"
 #include "runtime/message.h"
 #include "runtime/text.h"
+#include "services/policy/roles.h"
 
 namespace sandstore {
 namespace {
@@ -19,7 +21,7 @@ Need changes(std::string action, std::string resource = "*") {
 }
 
 Need unnamed() {
-    return changes("cluster:Internal");
+    return changes(std::string(kInternalAction));
 }
 
 std::string table_arn(std::string_view name) {
@@ -30,9 +32,25 @@ std::string node_arn(std::string_view id) {
     return id.empty() ? "*" : str_cat("arn:aws:cluster:::node/", id);
 }
 
+// Direct access to a bucket's table must not get around a Deny of the same access by its usual name.
+Need need_in_object_table(std::string_view table, const char* kv_action) {
+    Need need = unnamed();
+    need.not_denied = {{kv_action, table_arn(table)}};
+    if (!is_bucket_table(table)) return need;
+    const std::string objects = str_cat("arn:aws:s3:::", bucket_of_table(table), "/*");
+    if (std::string_view(kv_action) == "kv:Read") {
+        need.not_denied.push_back({"s3:GetObject", objects});
+    } else {
+        for (const char* action : {"s3:PutObject", "s3:DeleteObject", "s3:DeleteObjectVersion"})
+            need.not_denied.push_back({action, objects});
+    }
+    return need;
+}
+
 Need need_in_table(const pb::Envelope& request, const std::string& table) {
     if (request.query().has_export_state()) return looks("cluster:Backup");
-    if (is_object_table(table) || request.mutation().has_change_object()) return unnamed();  // Only through S3.
+    if (is_object_table(table)) return need_in_object_table(table, request.has_query() ? "kv:Read" : "kv:Write");
+    if (request.mutation().has_change_object()) return unnamed();  // Only through S3.
     if (request.mutation().has_change_keyspace()) return unnamed();  // Only through the etcd gateway.
     if (request.has_query()) return looks("kv:Read", table_arn(table));
     const pb::Mutation& mutation = request.mutation();
@@ -44,8 +62,10 @@ Need need_in_table(const pb::Envelope& request, const std::string& table) {
 }
 
 Need need_of(const pb::Mutation& mutation) {
-    if (is_object_table(mutation.make_table().name()) || is_object_table(mutation.remove_table().name()))
-        return unnamed();
+    if (is_object_table(mutation.make_table().name()))
+        return need_in_object_table(mutation.make_table().name(), "kv:CreateTable");
+    if (is_object_table(mutation.remove_table().name()))
+        return need_in_object_table(mutation.remove_table().name(), "kv:DeleteTable");
     switch (mutation.operation_case()) {
         case pb::Mutation::kOpenSession:
         case pb::Mutation::kCloseSession:

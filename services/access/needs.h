@@ -14,10 +14,11 @@ struct Need {
         std::string action;  // "kv:Write"
         std::string resource = "*";
     };
-    std::vector<Right> rights;     // All of them. None: it is enough to be known.
-    bool changes = false;          // Something that people care about: it goes into the audit log.
-    bool one_is_enough = false;    // Of the rights.
-    std::string_view door = "fs";  // The api() when there are none.
+    std::vector<Right> rights;           // All of them. None: it is enough to be known.
+    bool changes = false;                // Something that people care about: it goes into the audit log.
+    bool one_is_enough = false;          // Of the rights.
+    std::string_view door = "fs";        // The api() when there are none.
+    std::vector<Right> not_denied = {};  // No Allow is needed for these, but a Deny of any of them refuses the request.
 
     std::string_view api() const;  // "fs", "kv", "s3", "cluster" or "iam": what limits count by.
     bool only_looks_at_cluster() const;

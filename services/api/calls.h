@@ -9,12 +9,23 @@ namespace sandstore::api {
 inline constexpr s3::ErrorCode kNotFound{404, "NotFound"}, kConflict{409, "Conflict"};
 inline constexpr int kAccepted = 202;
 
+// The permission by which a call was admitted.
+struct Permit {
+    std::shared_ptr<Gatekeeper> keeper;  // Null: authentication is off.
+    Guest guest;
+    Need need;
+
+    // Throws AccessDenied if the key or permission was removed since. Call it before a change that follows a wait.
+    Task<> confirm() const;
+};
+
 struct Call {
     ClusterApi& api;
     s3::Router& router;
     WebRequest request;
     std::string name;  // What the path has in the place of {}.
     std::string access_key;
+    Permit permit;
     int code = 200;
 };
 using Answer = Task<Json::Value>;

@@ -66,6 +66,15 @@ void check_change(const Route& route, const Call& call) {
 
 }  // namespace
 
+Task<> Permit::confirm() const {
+    if (!keeper) co_return;
+    const Awaited<pb::Status> confirmed;
+    keeper->confirm(guest, need, 0, confirmed.callback());
+    const pb::Status status = co_await confirmed;
+    if (status.code() == pb::STATUS_EPERM) s3::fail(s3::kAccessDenied, status.message());
+    s3::demand(status);
+}
+
 std::optional<WebWork> ClusterApi::work_of(const WebRequest& request) {
     if (!request.path.starts_with("/cluster/")) return std::nullopt;
     const std::string method = request.head.first == "HEAD" ? "GET" : request.head.first;
@@ -75,11 +84,16 @@ std::optional<WebWork> ClusterApi::work_of(const WebRequest& request) {
         if (!name) continue;
         str_append(&allowed, allowed.empty() ? "" : ", ", route.method);
         if (route.method != method) continue;
-        return WebWork{
-            std::string(route.action), route.action.ends_with("Node") ? "arn:aws:cluster:::node/" + *name : "*",
-            [this, &route, request, name](std::string access_key, WebDone done) {
-                errands_.add(serve(route, {*this, store.router(), request, *name, access_key}, std::move(done)));
-            }};
+        const std::string resource = route.action.ends_with("Node") ? "arn:aws:cluster:::node/" + *name : "*";
+        return WebWork{std::string(route.action), resource,
+                       [this, &route, request, name, resource](std::string access_key, WebDone done) {
+                           Permit permit{options.keeper, Guest(request.remote, request.secure), {}};
+                           permit.guest.access_key = access_key;
+                           if (!route.action.empty())
+                               permit.need.rights.push_back({std::string(route.action), resource});
+                           errands_.add(serve(route, {*this, store.router(), request, *name, access_key, permit},
+                                              std::move(done)));
+                       }};
     }
     HttpAnswerText refusal = error_answer(allowed.empty() ? kNotFound.http : s3::kMethodNotAllowed.http,
                                           "no such endpoint or method: see /openapi.json");
@@ -98,6 +112,7 @@ Task<> ClusterApi::serve(const Route& route, Call call, WebDone done) {
         }
         if (route.method != "GET") check_change(route, call);
         const Json::Value json = co_await route.run(call);
+        if (route.method == "GET") co_await call.permit.confirm();
         answer = {call.code, kJsonType, json_line(json) + "\n"};
     } catch (const s3::Error& error) {
         answer = error_answer(error.code.http, error.what());

@@ -68,6 +68,7 @@ Answer start_job(Call& call) {
 
 Answer end_job(Call& call) {
     const Json::Value before = co_await get_job(call);
+    co_await call.permit.confirm();
     co_await end(call.router, before["job"]["id"].asUInt64());
     co_return co_await get_job(call);
 }

@@ -50,7 +50,8 @@ Task<pb::ClusterStatus> look_at(s3::Router& router, std::string node) {
     co_return status;
 }
 
-Task<> change(s3::Router& router, Change::Kind kind, std::string node) {
+Task<> change(s3::Router& router, const Permit& permit, Change::Kind kind, std::string node) {
+    co_await permit.confirm();
     Message request;
     Change* step = request->mutable_change_membership()->add_changes();
     step->set_kind(kind);
@@ -65,18 +66,18 @@ Task<> change(s3::Router& router, Change::Kind kind, std::string node) {
 }
 
 // A node that is down tells of no replicas: the first group knows.
-Task<> remove(s3::Router& router, std::string node) {
+Task<> remove(s3::Router& router, const Permit& permit, std::string node) {
     const std::vector<pb::Group> groups = co_await router.groups("");
     for (const pb::Group& group : groups) {
         if (group.gone_at_us() == 0 && std::ranges::count(group.replicas(), node, &pb::GroupReplica::node) > 0) {
             s3::fail(s3::kUnavailable, str_cat("Raft group ", group.id(), " has not removed the node yet"));
         }
     }
-    co_await change(router, Change::REMOVE, node);
+    co_await change(router, permit, Change::REMOVE, node);
 }
 
-// It ends, too, when anybody takes the draining back.
-Task<> remove_when_drained(s3::Router& router, std::string node) {
+// It ends, too, when anybody takes the draining back, or when its caller has lost the permission.
+Task<> remove_when_drained(s3::Router& router, Permit permit, std::string node) {
     std::string said;
     while (true) {
         co_await router.world().sleep(kLookEveryUs);
@@ -84,10 +85,16 @@ Task<> remove_when_drained(s3::Router& router, std::string node) {
             const pb::ClusterStatus status = co_await look_at(router, node);
             if (!is_leaving(*best_informed(status), node)) co_return;
             if (!what_keeps(status, node).empty()) continue;
-            co_await remove(router, node);
+            co_await remove(router, permit, node);
             co_return;
         } catch (const s3::Error& error) {
             if (error.code == kNotFound) co_return;
+            if (error.code == s3::kAccessDenied) {
+                router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "api",
+                                                         "Decommission was cancelled",
+                                                         {{"of", node}, {"reason", error.what()}});
+                co_return;
+            }
             if (std::exchange(said, error.what()) == error.what()) continue;
             router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "api",
                                                      "Decommission is waiting", {{"of", node}, {"reason", said}});
@@ -147,7 +154,7 @@ Answer drain(Call& call) {
     if (!is_leaving(*best_informed(status), call.name)) {
         if (std::ssize(members_of(members)) <= members.leaving_size() + 1)
             s3::fail(kConflict, "no other node can store chunks; add a node first");
-        co_await change(call.router, Change::LEAVE, call.name);
+        co_await change(call.router, call.permit, Change::LEAVE, call.name);
     }
     call.code = kAccepted;
     co_return co_await get_node(call);
@@ -156,14 +163,15 @@ Answer drain(Call& call) {
 Answer undrain(Call& call) {
     call.api.removals.erase(call.name);
     const pb::ClusterStatus status = co_await look_at(call.router, call.name);
-    if (is_leaving(*best_informed(status), call.name)) co_await change(call.router, Change::STAY, call.name);
+    if (is_leaving(*best_informed(status), call.name))
+        co_await change(call.router, call.permit, Change::STAY, call.name);
     co_return co_await get_node(call);
 }
 
 Answer decommission(Call& call) {
     const Json::Value node = co_await drain(call);
     call.api.removals.erase(call.name);
-    call.api.removals.emplace(call.name, remove_when_drained(call.router, call.name));
+    call.api.removals.emplace(call.name, remove_when_drained(call.router, call.permit, call.name));
     co_return node;
 }
 
@@ -173,7 +181,7 @@ Answer remove_node(Call& call) {
         s3::fail(kConflict,
                  str_cat(why, ": POST ", call.request.path, "/decommission drains the node and then removes it"));
     }
-    co_await remove(call.router, call.name);
+    co_await remove(call.router, call.permit, call.name);
     co_return Json::objectValue;
 }
 

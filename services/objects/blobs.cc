@@ -190,6 +190,7 @@ Task<BlobReader::Piece> BlobReader::next() {
     const Task<Piece> asked = std::move(*ahead_);
     ahead_.reset();
     Piece piece = co_await asked;
+    co_await bucket_.confirm();
     if (left_ != 0) ahead_.emplace(fetch());
     co_return piece;
 }

@@ -40,8 +40,9 @@ BucketPointer listed_bucket(const pb::TableRow& row) {
     return named;
 }
 
-BucketPointer demand_same(BucketPointer found, const Bucket& before) {
-    if (!found || found->settings.deleted() || found->settings.id() != before.settings.id()) fail_without_bucket();
+BucketPointer demand_same(BucketPointer found, const BucketPointer& before) {
+    if (!found || found->settings.deleted() || found->settings.id() != before->settings.id()) fail_without_bucket();
+    found.set_guard(before.guard());
     return found;
 }
 
@@ -151,12 +152,12 @@ Task<BucketPointer> Buckets::find(std::string name, Reading* reading) {
 
 Task<BucketPointer> Buckets::renew(BucketPointer bucket) {
     const BucketPointer found = co_await find(bucket->settings.name());
-    co_return demand_same(found, *bucket);
+    co_return demand_same(found, bucket);
 }
 
 Task<BucketPointer> Buckets::reread(BucketPointer bucket) {
     const BucketPointer found = co_await read(bucket->settings.name());
-    co_return demand_same(found, *bucket);
+    co_return demand_same(found, bucket);
 }
 
 Task<std::vector<BucketPointer>> Buckets::list(Reading* reading) {
@@ -218,6 +219,7 @@ Task<bool> Buckets::replace(const Bucket& before, const pb::Bucket& settings) {
 Task<> Buckets::change(BucketPointer bucket, std::function<void(pb::Bucket*)> edit) {
     for (bool is_changed = false; !is_changed;) {
         bucket = co_await reread(bucket);
+        co_await bucket.confirm();
         pb::Bucket settings = bucket->settings;
         edit(&settings);
         is_changed = co_await replace(*bucket, settings);

@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "messages/buckets.pb.h"
+#include "services/objects/bucket_pointer.h"
 #include "services/objects/router.h"
 #include "services/policy/policy.h"
 
@@ -24,7 +25,6 @@ struct Bucket {
     std::string table() const;
     std::string_view document(const std::string& name) const;  // Empty: it has none.
 };
-using BucketPointer = std::shared_ptr<const Bucket>;
 
 class Buckets {
  public:

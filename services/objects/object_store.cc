@@ -79,6 +79,7 @@ Task<pb::ObjectChanged> ObjectStore::change(BucketPointer bucket, std::string ke
     step.set_key(std::move(key));
     if (changed_buckets_.size() < kChangedBucketsMax) changed_buckets_.insert(bucket->settings.name());
     for (int attempt = 1;; ++attempt) {
+        if (!step.has_release()) co_await bucket.confirm(step.key());
         bucket = co_await buckets_.renew(bucket);
         follow_settings(bucket->settings, router_.wall_us(), &step);
         const bool may_grow = step.has_put() || step.has_put_part() || step.has_batch();
@@ -94,6 +95,7 @@ Task<pb::ObjectChanged> ObjectStore::change(BucketPointer bucket, std::string ke
 }
 
 void ObjectStore::change_later(BucketPointer bucket, std::string key, pb::ChangeObject step) {
+    bucket.set_guard({});
     errands_.add(without_result(change(std::move(bucket), std::move(key), std::move(step))));
 }
 
@@ -140,6 +142,7 @@ Task<> ObjectStore::delete_bucket(BucketPointer bucket) {
             seal.set_key(sealed.next());
         } while (!seal.key().empty());
         co_await demand_empty(bucket);
+        co_await bucket.confirm();
         pb::Bucket deleted = bucket->settings;
         deleted.set_deleted(true);
         const bool is_deleted = co_await buckets_.replace(*bucket, deleted);
@@ -213,6 +216,7 @@ Task<pb::ObjectsRead> ObjectStore::list(BucketPointer bucket, std::string from, 
         if (all.entries().empty()) all.mutable_entries()->Swap(part.mutable_entries());
         for (pb::ObjectEntry& entry : *part.mutable_entries()) *all.add_entries() = std::move(entry);
     } while (!all.next().empty() && static_cast<uint32_t>(all.entries_size()) < list.limit());
+    co_await bucket.confirm();
     co_return all;
 }
 

@@ -11,6 +11,26 @@
 namespace sandstore::s3 {
 namespace {
 
+// Parsing costs far more per value than per byte, and no key is authorized yet. This one pass over the text refuses a
+// document with more values than a valid batch can have.
+void check_value_count(std::string_view document) {
+    constexpr int kPunctuationMax = 16 * kBatchKeysMax;
+    int punctuation = 0;
+    bool in_string = false;
+    for (size_t i = 0; i < document.size(); ++i) {
+        const char c = document[i];
+        if (in_string && c == '\\') {
+            ++i;
+        } else if (c == '"') {
+            in_string = !in_string;
+        } else if (!in_string && (c == ',' || c == ':' || c == '[' || c == '{' || c == '/')) {
+            // The parser skips comments in some places, and a quotation mark in one would hide values from this count.
+            if (c == '/' || ++punctuation > kPunctuationMax)
+                fail(kInvalidArgument, "A batch must be a JSON array of 1 to 100 items.");
+        }
+    }
+}
+
 Json::Value result_of(const std::string& key, const pb::ObjectVersion& object, uint64_t version) {
     Json::Value json;
     json["key"] = key;
@@ -48,6 +68,7 @@ Task<Json::Value> read_all(Call& call, const std::vector<BatchItem>& items) {
             fail(kEntityTooLarge, "The objects in a batch must not exceed 1 MiB in total.");
         reads.push_back(read_one(call, keys[reads.size()], entry));
     }
+    co_await call.confirm_rights();
     demand(found.refusal());
     Json::Value results;
     for (const Task<Json::Value>& read : reads) {
@@ -123,6 +144,7 @@ Task<> batch(Call& call) {
         fail(kInvalidArgument, "A batch does not support SSE-C keys, version ids or copy sources.");
     }
     const std::string document = co_await call.read_document(kJsonBytesMax);
+    check_value_count(document);
     const std::vector<BatchItem> items = batch_in(document);
     const Task<Json::Value> work = items[0].verb == "get" ? read_all(call, items) : change_all(call, items);
     const Json::Value results = co_await work;

@@ -19,6 +19,7 @@ pb::Bucket describe_bucket(Call& call) {
     pb::Bucket bucket;
     bucket.set_name(request.bucket);
     bucket.set_creator(call.user());
+    bucket.set_creator_epoch(call.user_epoch());
     bucket.set_acl(acl_in(request.headers));
     if (bucket.acl() != pb::ACL_PRIVATE) call.demand_right("s3:PutBucketAcl");
     if (const std::string_view ownership = request.header("x-amz-object-ownership"); !ownership.empty()) {
@@ -79,6 +80,7 @@ Task<> list_buckets(Call& call) {
     if (left == 0) fail(kInvalidArgument, "max-buckets must be at least 1.");
     std::string_view last = request.parameter("continuation-token");
     const std::vector<BucketPointer> buckets = co_await call.store.buckets().list(&call.settings_reading);
+    co_await call.confirm_rights();
     XmlWriter xml("ListAllMyBucketsResult");
     add_owner(&xml);
     if (request.query.contains("prefix")) xml.add("Prefix", request.parameter("prefix"));
@@ -110,7 +112,7 @@ Task<> create_bucket(Call& call) {
     if (!document.empty())
         apply_bucket_configuration(call, parse_request_document(document, "CreateBucketConfiguration"), &bucket);
     const BucketPointer other = co_await call.store.buckets().create(bucket);
-    if (other && other->settings.creator() != call.user())
+    if (other && (other->settings.creator() != call.user() || other->settings.creator_epoch() < call.user_epoch()))
         fail({409, "BucketAlreadyExists"}, "The requested bucket name is not available.");
     if (other && (call.options.region != kFirstRegion || !has_settings_of(*other, bucket))) {
         fail({409, "BucketAlreadyOwnedByYou"}, "The bucket already exists and you own it.");
@@ -152,9 +154,11 @@ Task<> put_bucket_setting(Call& call) {
     if (name == "encryption") demand_encrypted_disks(call);
     const std::string document = co_await call.read_document();
     if (name == "encryption" && blocks_customer_keys(document)) co_await demand_api_level(call, "Blocking SSE-C");
+    if (name == "policy") co_await call.renew_users();
     const bool varies = call.request.header(kTransitionMinimumHeader) == kTransitionMinimumVaries;
     const auto edit = [&](pb::Bucket* bucket) {
         put_setting(name, document, bucket);
+        if (name == "policy") call.bind_policy_users(bucket);
         if (name == "lifecycle") bucket->set_transition_minimum_varies(varies);
     };
     co_await call.store.buckets().change(call.bucket, edit);

@@ -37,6 +37,7 @@ Task<std::string> Call::read() {
     while (true) {
         std::string bytes = co_await exchange.read();
         received_bytes_ += bytes.size();
+        co_await confirm_rights();
         if (bytes.empty()) {
             decoder_->finish();
             co_return bytes;
@@ -49,7 +50,7 @@ Task<std::string> Call::read() {
 }
 
 Task<std::string> Call::read_document(uint64_t bytes_max) {
-    expect_body(bytes_max, {400, "MaxMessageLengthExceeded"});
+    expect_body(authorize_document(bytes_max), {400, "MaxMessageLengthExceeded"});
     ContentCheck check(request.headers, pb::CHECKSUM_NONE);
     std::string document;
     while (true) {

@@ -2,6 +2,7 @@
 // Whatever fails throws Error. Its end, however it comes, is told to the limits and the audit log.
 #pragma once
 
+#include "services/s3/authorization.h"
 #include "services/s3/gateway.h"
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/body_decoder.h"
@@ -44,14 +45,21 @@ class Call {
     Task<> log_in(std::optional<Claim> claim);         // Once more by a form.
     const std::string& user() const { return user_; }  // Empty: anonymous.
     bool is_private() const;                           // Nobody on the way can listen.
+    // A permission that this grants is checked again whenever the request commits or reads through `bucket`.
     bool has_right(std::string_view action, const Bucket* in, std::string_view key,
                    const pb::ObjectVersion* existing = nullptr);
+    // As has_right() on `object`, for a response header that is left out without the permission.
+    bool may_show(std::string_view action) const;
     [[noreturn]] void deny() const;              // The one that was asked for last.
     void demand_right(std::string_view action);  // On what the request names.
     // A version that is there and no marker, if they may do this with it. Who may not list is not told what is missing.
     Task<pb::ObjectVersion> open(BucketPointer in, std::string key, uint64_t version, std::string_view action,
                                  bool with_data);
     bool bypasses_governance(std::string_view key);
+    Task<> confirm_rights() { return authorization_->confirm(""); }  // The second check, where there is no bucket.
+    uint64_t user_epoch() const;  // To be stored with user() (services/access/user_epochs.h).
+    Task<> renew_users();         // Before bind_policy_users(), which root needs a current directory for too.
+    void bind_policy_users(pb::Bucket* settings) const;          // After its policy was replaced.
     void audit_key(std::string_view key, const Error* failure);  // A line of its own, for one of many.
 
     // Whether Signature Version 4 covers the path with spaces for its plus signs. Nothing: there is no such signature.
@@ -96,16 +104,20 @@ class Call {
     uint64_t sent_bytes() const { return sent_bytes_; }
 
  private:
-    void add_facts(const pb::ObjectVersion* existing, RequestContext* context) const;
     void isolate_content();
     void note_route();
     void describe_in(AuditEvent* event) const;
+    Authorization::Permission permission_for(std::string_view action, std::string resource,
+                                             const pb::ObjectVersion* existing) const;
+    uint64_t authorize_document(uint64_t bytes_max);
     void tell_consistency();
     void demand_partner() const;
 
     Gateway& gateway_;
     const std::string id_;
     Guest guest_;
+    const std::shared_ptr<Authorization> authorization_ = std::make_shared<Authorization>(gateway_, guest_);
+    bool has_demanded_right_ = false;
     std::optional<Claim> claim_;
     std::shared_ptr<SigningKey> key_;
     std::string user_;

@@ -17,6 +17,9 @@ Task<> Call::find_bucket(bool is_needed, bool only_reads) {
         settings_reading.level = pb::CONSISTENCY_ONE;
     }
     if (is_needed) bucket = co_await store.buckets().find(request.bucket, &settings_reading);
+    bucket.set_guard(authorization_);
+    authorization_->set_stale_settings(settings_reading.level == pb::CONSISTENCY_ONE);
+    if (operation == "DeleteObjects") authorization_->set_independent_keys();
     if (!only_reads) co_return;
     const pb::Consistency level = asked_ == pb::CONSISTENCY_DEFAULT && bucket ? bucket->settings.reads() : asked_;
     reading.level = level == pb::CONSISTENCY_DEFAULT ? settings_reading.level : level;
@@ -32,6 +35,7 @@ void Call::demand_partner() const {
 
 void Call::begin_writing() {
     reading = settings_reading = {};
+    authorization_->set_stale_settings(false);
     demand_partner();
 }
 

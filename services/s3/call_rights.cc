@@ -1,12 +1,15 @@
-// Who may do what: a Deny of any policy wins, then an Allow of the user's policies or the bucket's, then a canned ACL.
-// To have made a bucket gives no right to it, as within one account of AWS.
+// The login of a request, and its permission checks. authorization.h decides them.
 #include "services/access/records.h"
-#include "services/policy/decision.h"
+#include "services/access/user_epochs.h"
 #include "services/s3/call.h"
+#include "services/s3/condition_keys.h"
+#include "services/s3/operations.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
 namespace {
+
+constexpr uint64_t kUnauthorizedListBytesMax = 128 << 10;  // Enough for a batch of the longest keys.
 
 // Of a request that names a version: s3:GetObjectTagging becomes s3:GetObjectVersionTagging.
 std::string action_on(std::string_view action, uint64_t version) {
@@ -18,15 +21,8 @@ std::string action_on(std::string_view action, uint64_t version) {
     return text;
 }
 
-bool is_granted(std::string_view action, const pb::Bucket& bucket, const pb::ObjectVersion* object, bool is_user) {
-    if (bucket.acls_disabled() || bucket.ignore_public_acls()) return false;
-    const auto lets_read = [is_user](pb::CannedAcl acl) {
-        return acl == pb::ACL_AUTHENTICATED_READ ? is_user : acl != pb::ACL_PRIVATE;
-    };
-    if (action == "s3:GetObject" || action == "s3:GetObjectVersion")
-        return object != nullptr && lets_read(object->acl());
-    if (action.starts_with("s3:ListBucket")) return lets_read(bucket.acl());
-    return (action == "s3:PutObject" || action == "s3:DeleteObject") && bucket.acl() == pb::ACL_PUBLIC_READ_WRITE;
+std::string resource_of(std::string_view bucket, std::string_view key) {
+    return str_cat("arn:aws:s3:::", bucket.empty() ? "*" : bucket, key.empty() ? "" : "/", key);
 }
 
 }  // namespace
@@ -51,12 +47,14 @@ Task<> Call::log_in(std::optional<Claim> claim) {
     }
     if (keeper == nullptr) {
         if (claim_) user_ = kRootUser;
+        authorization_->set_user(user_);
         co_return;
     }
     keeper->finish(std::move(pass_), {});
     pass_ = claim_ ? keeper->admit(guest_, need, 0, true) : keeper->admit_anonymous(guest_, need);
     if (pass_.status.code() == pb::STATUS_EPERM) fail({403, "InvalidAccessKeyId"}, pass_.status.message());
     user_ = pass_.event.user;
+    authorization_->set_user(user_);
     demand(pass_.status);
 }
 
@@ -95,65 +93,67 @@ bool Call::is_private() const {
     return guest_.secure || guest_.source.starts_with("127.") || guest_.source == "::1";
 }
 
-// Of the connection, and of what the operation really goes by: no header of a client's choice becomes a fact.
-void Call::add_facts(const pb::ObjectVersion* existing, RequestContext* context) const {
-    add_circumstances(guest_, wall_us(), context);
-    if (claim_) {
-        context->add("s3:authType", std::string(claim_->place));
-        context->add("s3:signatureversion", std::string(claim_->scope.empty() ? "AWS" : kAlgorithm));
-    }
-    const auto add = [context](const Fields& fields, std::string_view name, std::string_view key) {
-        if (const auto found = fields.find(name); found != fields.end()) context->add(key, found->second);
-    };
-    add(request.headers, "referer", "aws:Referer");
-    add(request.headers, "user-agent", "aws:UserAgent");
-    add(request.query, "versionId", "s3:VersionId");
-    for (const char* name : {"prefix", "delimiter", "max-keys"}) {
-        if (operation.starts_with("ListObject") || operation == "ListMultipartUploads")
-            add(request.query, name, str_cat("s3:", name));
-    }
-    for (const char* name :
-         {"if-match", "if-none-match", "x-amz-content-sha256", "x-amz-metadata-directive", "x-amz-object-ownership"}) {
-        add(request.headers, name, str_cat("s3:", name));
-    }
-    for (const std::string_view name : kFactsOfNewObjects) {
-        add(request.headers, name,
-            str_cat("s3:", name.substr(name.starts_with("x-amz-object-lock") ? name.find("object") : 0)));
-    }
-    if (const auto until_us = parse_xml_time(request.header("x-amz-object-lock-retain-until-date"))) {
-        constexpr uint64_t kDayUs = 86'400 * kSecondUs;
-        context->add("s3:object-lock-remaining-retention-days",
-                     str_cat((*until_us - std::min(*until_us, wall_us()) + kDayUs - 1) / kDayUs));
-    }
-    if (std::string_view named = request.header("x-amz-copy-source"); !named.empty()) {
-        const std::string path = url_decode(take_until(&named, "?versionId="));
-        context->add("s3:x-amz-copy-source", path.substr(path.starts_with('/')));
-    }
-    for (const pb::NamedValue& tag : tags_in(request.header("x-amz-tagging"))) {
-        context->add("s3:RequestObjectTag/" + tag.name(), tag.value());
-        context->add("s3:RequestObjectTagKeys", tag.name());
-    }
-    if (existing == nullptr) return;
-    for (const pb::NamedValue& tag : existing->tags()) context->add("s3:ExistingObjectTag/" + tag.name(), tag.value());
+Authorization::Permission Call::permission_for(std::string_view action, std::string resource,
+                                               const pb::ObjectVersion* existing) const {
+    const Claim* claim = claim_ ? &*claim_ : nullptr;
+    return {std::string(action), std::move(resource),
+            condition_values_of({request, operation, action, claim, existing, wall_us()}),
+            existing == nullptr ? std::nullopt : std::optional(existing->acl())};
 }
 
 bool Call::has_right(std::string_view action, const Bucket* in, std::string_view key,
                      const pb::ObjectVersion* existing) {
-    static const Account kNobody;
-    const Account* account = user_.empty() ? &kNobody : gateway_.directory().account(user_);
-    const std::string& name = in != nullptr ? in->settings.name() : request.bucket;
     pass_.event.action = action;
-    pass_.event.resource = str_cat("arn:aws:s3:::", name.empty() ? "*" : name, key.empty() ? "" : "/", key);
-    if (account == nullptr || !account->problem.empty()) return false;
-    const Policy* policy = in != nullptr && in->policy ? &*in->policy : nullptr;
-    // A policy that shuts everybody out can be taken back.
-    if (account->is_root() && (policy == nullptr || action.ends_with("BucketPolicy"))) return true;
-    AccessRequest asked = access_request(account->principal, action, pass_.event.resource);
-    if (policy != nullptr || account->has_own_policies) add_facts(existing, &asked.context);
-    const Decision decision = decide(asked, account->policies, policy);
-    if (decision.result == Decision::kExplicitDeny || in == nullptr) return decision.is_allowed();
-    return (decision.is_allowed() && !(user_.empty() && in->settings.restrict_public())) ||
-           is_granted(action, in->settings, existing, !user_.empty());
+    pass_.event.resource = resource_of(in != nullptr ? in->settings.name() : request.bucket, key);
+    if (authorization_->is_unrestricted(action, in)) return true;
+    Authorization::Permission permission = permission_for(action, pass_.event.resource, existing);
+    if (!authorization_->allows(permission, in)) return false;
+    authorization_->remember(std::move(permission), in, key);
+    return true;
+}
+
+bool Call::may_show(std::string_view action) const {
+    if (authorization_->is_unrestricted(action, bucket.get())) return true;
+    const std::string resource = resource_of(request.bucket, request.key);
+    return authorization_->allows(permission_for(action_on(action, version()), resource, &object), bucket.get());
+}
+
+// Some operations learn only from their body what they need permission for. Before that body is read, this refuses a
+// caller whom no body could help. Returns how many bytes may be read.
+uint64_t Call::authorize_document(uint64_t bytes_max) {
+    if (has_demanded_right_ || !bucket) return bytes_max;
+    const bool names_keys = operation == "Batch" || operation == "DeleteObjects";
+    const std::string resource = resource_of(request.bucket, request.key) + (names_keys ? "/" : "");
+    const auto may_allow = [&](std::string_view action) {
+        return authorization_->may_allow(action, resource, *bucket);
+    };
+    std::string action(operation_of(request).action);
+    if (!request.key.empty()) action = action_on(action, version());
+    if (may_allow(action)) return bytes_max;
+    if (operation == "Batch" && (may_allow("s3:GetObject") || may_allow("s3:DeleteObject"))) return bytes_max;
+    if (operation == "DeleteObjects" && may_allow("s3:DeleteObjectVersion")) return bytes_max;
+    // A short list is still answered key by key: an object's ACL can allow a read, and DeleteObjects lists denials.
+    if (names_keys && exchange.head().content_length.value_or(0) <= kUnauthorizedListBytesMax)
+        return std::min(bytes_max, kUnauthorizedListBytesMax);
+    pass_.event.action = action;
+    pass_.event.resource = resource + (names_keys ? "*" : "");
+    deny();
+}
+
+uint64_t Call::user_epoch() const {
+    return epoch_of_user(gateway_.directory(), user_);
+}
+
+// If this fails, the epochs are at worst too low, which grants nothing.
+Task<> Call::renew_users() {
+    if (!options.keeper || options.keeper->cache().is_fresh()) co_return;
+    const Awaited<bool> renewed;
+    options.keeper->cache().renew(renewed.callback());
+    co_await renewed;
+}
+
+void Call::bind_policy_users(pb::Bucket* settings) const {
+    s3::bind_policy_users(gateway_.directory(), bucket->policy ? &*bucket->policy : nullptr, settings);
 }
 
 void Call::deny() const {
@@ -164,6 +164,7 @@ void Call::deny() const {
 
 void Call::demand_right(std::string_view action) {
     if (!has_right(action, bucket.get(), request.key)) deny();
+    has_demanded_right_ = true;
     exchange.welcome();
 }
 
@@ -173,6 +174,7 @@ Task<pb::ObjectVersion> Call::open(BucketPointer in, std::string key, uint64_t v
     const bool is_there = found.has_object() && !found.object().marker();
     if (!has_right(action_on(action, version), in.get(), key, &found.object())) deny();
     if (!is_there && !has_right("s3:ListBucket", in.get(), "")) deny();
+    co_await confirm_rights();  // The read may have waited, and has_right() goes by what was known before it.
     exchange.welcome();
     demand(found.refusal());
     if (is_there) co_return std::move(*found.mutable_object());

@@ -66,9 +66,9 @@ Task<> Gateway::dispatch(Call& call) {
         request.method == "GET" || request.method == "HEAD" || operation.run == preflight || operation.run == batch;
     co_await call.find_bucket(needs_bucket, only_reads);
     if (needs_bucket) call.allow_origin();
+    if (call.is_from_foreign_page()) co_await call.check_origin();
     check_expected_owner(request);
     if (has_plus_signs(request)) co_await resolve_plus_signs(call);
-    if (call.is_from_foreign_page()) co_await call.check_origin();
     if (operation.check == Operation::kOnVersion) {
         const bool with_data = operation.run == get_object && request.method == "GET";
         call.object = co_await call.open(call.bucket, request.key, call.version(), operation.action, with_data);

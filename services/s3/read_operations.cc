@@ -65,9 +65,7 @@ void add_metadata(Call& call) {
 
 void add_attributes(Call& call) {
     const pb::ObjectVersion& object = call.object;
-    const auto may = [&](std::string_view action) {
-        return call.has_right(action, call.bucket.get(), call.request.key, &object);
-    };
+    const auto may = [&call](std::string_view action) { return call.may_show(action); };
     if (!object.storage_class().empty()) call.add_header("x-amz-storage-class", object.storage_class());
     if (!object.tags().empty() && may("s3:GetObjectTagging"))
         call.add_header("x-amz-tagging-count", object.tags_size());

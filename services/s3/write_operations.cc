@@ -13,6 +13,7 @@ namespace {
 
 constexpr int kCreated = 201, kSeeOther = 303;
 constexpr size_t kDeletedMax = 1000;
+constexpr ptrdiff_t kDeleteTagsMax = 20 * kDeletedMax;
 constexpr size_t kDeletedAtOnce = 125;
 
 Task<> commit_put(Call& call, Intake& intake, pb::ChangeObject* step) {
@@ -89,6 +90,7 @@ Task<std::string> remove_one_of_many(Call& call, const Element& named, bool is_q
         if (!id.empty()) call.request.query["versionId"] = id;
         std::optional<std::string> if_match;
         if (named["ETag"]) if_match = named["ETag"].text;
+        call.request.headers["if-match"] = if_match.value_or("");  // Likewise.
         const pb::ObjectChanged changed = co_await remove_version(call, key, version, if_match);
         call.audit_key(key, nullptr);
         if (is_quiet) co_return "";
@@ -236,6 +238,9 @@ Task<> delete_objects(Call& call) {
     }
     const uint64_t bytes_max = is_stranger ? kDocumentBytesMax : kListBytesMax;
     const std::string document = co_await call.read_document(bytes_max);
+    // No key is authorized yet, so the parser gets no more than a valid list can have.
+    if (std::ranges::count(document, '<') > kDeleteTagsMax)
+        fail(kMalformedXml, "A Delete request must list 1 to 1000 objects.");
     const Element list = parse_request_document(document, "Delete");
     const std::vector<const Element*> objects = objects_in(list);
     co_await answer_when_done(call, remove_many(call, objects, list["Quiet"].is_true()));

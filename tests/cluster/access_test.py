@@ -215,6 +215,12 @@ class Access(AccessTest):
             self.refused("authentication required", nobody, "whoami")
         self.ok(self.root, "user", "set", "ada", "--disabled")
         self.refused("user ada is disabled", ada, "whoami")
+        self.ok(self.root, "user", "remove", "ada")
+        self.ok(self.root, "user", "add", "ada")
+        self.refused("issued to an earlier user", ada, "whoami")
+        self.ok({}, "cert", "client", f"--dir={folder}", "--name=ada", f"--out={folder}/new")
+        ada.update(SANDSTORE_TLS_CERT=f"{folder}/new.crt", SANDSTORE_TLS_KEY=f"{folder}/new.key")
+        self.assertEqual(json.loads(self.ok(ada, "whoami", "--json"))["name"], "ada")
         login = urllib.request.Request(f"https://127.0.0.1:{node.http_port}/session",
                                        json.dumps(self.login_of(self.root)).encode(), {"X-CSRF-Token": "none"})
         with urllib.request.urlopen(login, context=ssl.create_default_context(cafile=f"{folder}/ca.crt")) as answer:
