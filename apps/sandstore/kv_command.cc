@@ -11,6 +11,7 @@
 #include "apps/common/subcommands.h"
 #include "apps/common/table_errors.h"
 #include "apps/fs/fs_tools.h"
+#include "apps/sandstore/bucket_table_guard.h"
 #include "apps/terminal/units.h"
 #include "client/table.h"
 #include "runtime/text.h"
@@ -27,6 +28,7 @@ DEFINE_bool(kv_prefix, false, "treat KEY as a prefix");
 DEFINE_bool(kv_keys_only, false, "print keys without their values");
 DEFINE_uint64(kv_since, 0, "start with the changes after this version; 0: new changes only");
 DEFINE_string(kv_ttl, "60s", "time to live of the lease unless it is renewed; 0s revokes the lease");
+DEFINE_bool(kv_force, false, "change the table even if it holds a healthy S3 bucket, which can destroy its objects");
 
 namespace sandstore {
 
@@ -97,6 +99,14 @@ Result<pb::RowsChanged> change(Table& table, const pb::ChangeRows& changes) {
     return table.change(changes);
 }
 
+// Reports why not.
+bool may_change(const std::string& table, FsErrors& errors) {
+    const ClientStatus status =
+        FLAGS_kv_force ? ClientStatus() : check_is_no_healthy_bucket(fs_client_options(), table);
+    if (!status.ok()) errors.say(str_cat("table ", table), status);
+    return status.ok();
+}
+
 CommandSpec kv_spec(FsSpec spec) {
     spec.flags.push_back("table=kv_table");
     return command_spec(spec);
@@ -119,12 +129,14 @@ int kv_put(int argc, char** argv) {
         {.name = "kv put",
          .summary = "Set the value of a key, optionally with compare-and-swap.",
          .usage = "sandstore kv put [--table=NAME] [--if=VALUE|--if-absent|--if-version=N] [--lease=ID] KEY VALUE",
-         .flags = {"if=kv_if", "if_absent=kv_if_absent", "if_version=kv_if_version", "lease=kv_lease"},
+         .flags = {"if=kv_if", "if_absent=kv_if_absent", "if_version=kv_if_version", "lease=kv_lease",
+                   "force=kv_force"},
          .positionals_min = 2,
          .positionals_max = 2,
          .positionals_name = "KEY VALUE",
          .notes = "If a condition is not met, nothing is changed and the exit status is 1.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+        if (!may_change(FLAGS_kv_table, errors)) return;
         Table table(client, FLAGS_kv_table);
         pb::ChangeRows changes;
         add_conditions(words[0], &changes);
@@ -159,7 +171,7 @@ int kv_delete(int argc, char** argv) {
         kv_spec({.name = "kv del",
                  .summary = "Delete a key or a range of keys.",
                  .usage = "sandstore kv del [--table=NAME] [--prefix] [--if=VALUE|--if-version=N] KEY [END]",
-                 .flags = {"prefix=kv_prefix", "if=kv_if", "if_version=kv_if_version"},
+                 .flags = {"prefix=kv_prefix", "if=kv_if", "if_version=kv_if_version", "force=kv_force"},
                  .positionals_min = 1,
                  .positionals_max = 2,
                  .positionals_name = "KEY [END]",
@@ -169,6 +181,7 @@ int kv_delete(int argc, char** argv) {
                           "is deleted and the exit\n"
                           "status is 1.\n"});
     return run_on_range(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+        if (!may_change(FLAGS_kv_table, errors)) return;
         Table table(client, FLAGS_kv_table);
         const pb::KeyRange range = range_of(words);
         pb::KeyRange rest = range;
@@ -250,13 +263,14 @@ int kv_lease(int argc, char** argv) {
     const CommandSpec spec = kv_spec({.name = "kv lease",
                                       .summary = "Create, renew or revoke a lease, and print its ID.",
                                       .usage = "sandstore kv lease [--table=NAME] [--ttl=60s] [ID]",
-                                      .flags = {"ttl=kv_ttl"},
+                                      .flags = {"ttl=kv_ttl", "force=kv_force"},
                                       .positionals_max = 1,
                                       .positionals_name = "[ID]",
                                       .notes = "Without ID, creates a lease. With ID, renews that lease, or revokes it "
                                                "if --ttl=0s. Rows written with --lease=ID\n"
                                                "are deleted when the lease expires or is revoked.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+        if (!may_change(FLAGS_kv_table, errors)) return;
         Table table(client, FLAGS_kv_table);
         const std::optional<uint64_t> lifetime_us = parse_duration_us(FLAGS_kv_ttl);
         if (!lifetime_us) return errors.say("--ttl", "expected a duration such as 60s");
@@ -293,12 +307,17 @@ int kv_tables(int argc, char** argv) {
 int kv_drop(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "kv drop",
                                            .summary = "Delete tables and all their rows.",
-                                           .usage = "sandstore kv drop TABLE...",
+                                           .usage = "sandstore kv drop [--force] TABLE...",
+                                           .flags = {"force=kv_force"},
                                            .positionals_min = 1,
                                            .positionals_max = kAnyNumber,
-                                           .positionals_name = "TABLE"});
+                                           .positionals_name = "TABLE",
+                                           .notes = "A table that holds an S3 bucket, or the list of buckets, is "
+                                                    "dropped only with --force or if one of its ranges\n"
+                                                    "does not respond.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& names, FsErrors& errors) {
         for (const std::string& name : names) {
+            if (!may_change(name, errors)) continue;
             const ClientStatus status = Table(client, name).remove();
             if (!status.ok()) report_failure(name, name, status, errors);
         }

@@ -74,7 +74,7 @@ class BucketBackups(S3Test):
         s3.ok("DELETE", "other/key")
         s3.ok("DELETE", "other")
         table = "s3." + os.path.basename(self.directory_of(cluster, "photos"))
-        self.assertEqual(cluster.sandstore("kv", "drop", table).returncode, 0)
+        self.assertEqual(cluster.sandstore("kv", "drop", "--force", table).returncode, 0)
         self.restore(cluster, directory, "--only=tables")
         self.assertEqual(s3.get("other/key").body, old)
         self.assertEqual(s3.get("photos/key").body, new)
