@@ -34,9 +34,10 @@ ClientStatus check_bucket_list(Client& client) {
     names.set_from("0");  // Only the mark of an interrupted restore sorts before the names of buckets.
     const Result<pb::RowsRead> rows = Table(client, kBucketsTable).read(names, 1, true);
     if (!rows.ok() || rows->rows().empty()) return rows.status();
-    return {pb::STATUS_EPERM,
-            "this table lists the S3 buckets and is healthy; changing it can make their objects unreachable. Use "
-            "`sandstore s3` to manage buckets, or --force to change the table anyway"};
+    return ClientStatus(
+        pb::STATUS_EPERM,
+        "this table lists the S3 buckets and is healthy; changing it can make their objects unreachable. Use "
+        "`sandstore s3` to manage buckets, or --force to change the table anyway");
 }
 
 ClientStatus check_bucket_table(Client& client, const std::string& name) {
@@ -52,10 +53,11 @@ ClientStatus check_bucket_table(Client& client, const std::string& name) {
     }
     Table table(client, name);
     if (ClientStatus status = probe_ranges(table); !status.ok()) return status;
-    return {pb::STATUS_EPERM,
-            str_cat("this table holds the objects of bucket ", bucket,
-                    " and is healthy; changing it can destroy them, including locked ones. Use `sandstore s3` to "
-                    "delete objects or the bucket, or --force to change the table anyway")};
+    return ClientStatus(
+        pb::STATUS_EPERM,
+        str_cat("this table holds the objects of bucket ", bucket,
+                " and is healthy; changing it can destroy them, including locked ones. Use `sandstore s3` to "
+                "delete objects or the bucket, or --force to change the table anyway"));
 }
 
 }  // namespace

@@ -8,10 +8,14 @@
 namespace sandstore {
 namespace {
 
+Policy any_policy(std::string_view document) {
+    return policy_of(document, PolicyKind::kEither);
+}
+
 std::string vocabulary_problem(std::string_view action, std::string_view resource, std::string_view more = "",
                                std::string_view effect = "Deny") {
-    return problem_with_vocabulary(policy_of(document_of(str_cat(R"({"Effect": ")", effect, R"(", "Action": ")", action,
-                                                                 R"(", "Resource": ")", resource, "\"", more, "}"))));
+    return problem_with_vocabulary(any_policy(document_of(str_cat(
+        R"({"Effect": ")", effect, R"(", "Action": ")", action, R"(", "Resource": ")", resource, "\"", more, "}"))));
 }
 
 std::string key_problem(std::string_view key, std::string_view value = "a") {
@@ -31,9 +35,9 @@ TEST(Vocabulary, actions_must_be_known_to_sandstore_or_aws) {
             << action;
     }
     EXPECT_NE(problem_with_vocabulary(
-                  policy_of(document_of(R"({"Effect": "Allow", "NotAction": "kv:Put", "Resource": "*"})"))),
+                  any_policy(document_of(R"({"Effect": "Allow", "NotAction": "kv:Put", "Resource": "*"})"))),
               "");
-    for (const ClusterRole& role : cluster_roles()) EXPECT_EQ(problem_with_vocabulary(policy_of(role.document)), "");
+    for (const ClusterRole& role : cluster_roles()) EXPECT_EQ(problem_with_vocabulary(any_policy(role.document)), "");
 }
 
 TEST(Vocabulary, resources_must_have_a_known_form) {
@@ -84,14 +88,14 @@ TEST(InternalAction, only_its_full_name_allows_it) {
         EXPECT_FALSE(applies(str_cat(actions, R"(, "Resource": "*")"), kInternalAction, "*")) << actions;
     }
     EXPECT_TRUE(applies(R"("Action": "cluster:internal", "Resource": "*")", kInternalAction, "*"));
-    const Policy policy = policy_of(document_of(R"({"Effect": "Allow", "Action": "cluster:Internal", "Resource": "*"},
+    const Policy policy = any_policy(document_of(R"({"Effect": "Allow", "Action": "cluster:Internal", "Resource": "*"},
                                                    {"Effect": "Deny", "Action": "cluster:*", "Resource": "*"})"));
     const Policy* const policies[] = {&policy};
     EXPECT_EQ(decide(access_request(kAda, kInternalAction, "*"), policies).result, Decision::kExplicitDeny);
 }
 
 TEST(Deny, a_second_value_of_a_key_does_not_avoid_it) {
-    const Policy policy = policy_of(document_of(R"({"Effect": "Deny", "Action": "*", "Resource": "*",
+    const Policy policy = any_policy(document_of(R"({"Effect": "Deny", "Action": "*", "Resource": "*",
         "Condition": {"StringEquals": {"s3:RequestObjectTag/level": "public"}}})"));
     const Policy* const policies[] = {&policy};
     AccessRequest request = access_request(kAda, "s3:PutObject", "arn:aws:s3:::a/b");
@@ -100,7 +104,7 @@ TEST(Deny, a_second_value_of_a_key_does_not_avoid_it) {
 }
 
 TEST(DecideForPrefix, refuses_only_what_no_resource_or_condition_could_allow) {
-    const Policy policy = policy_of(document_of(R"(
+    const Policy policy = any_policy(document_of(R"(
         {"Effect": "Allow", "Action": "s3:*", "Resource": ["arn:aws:s3:::home/${aws:username}/*", "arn:aws:s3:::logs"],
          "Condition": {"Bool": {"aws:SecureTransport": true}}},
         {"Effect": "Deny", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::home/ada/locked/*"},
@@ -131,12 +135,12 @@ TEST(LaterUser, loses_the_grants_and_exemptions_of_the_name) {
           str_cat(for_all, R"({"Effect": "Deny", "Principal": "*",
                   "Condition": {"ArnNotEquals": {"aws:PrincipalArn": "arn:aws:iam:::user/ada"}})",
                   rest)}) {
-        const Policy policy = policy_of(document_of(statements));
+        const Policy policy = any_policy(document_of(statements));
         EXPECT_EQ(users_named_in(policy), std::set<std::string>{"ada"}) << statements;
         EXPECT_TRUE(allows(for_later_user(policy, "bob"))) << statements;
         EXPECT_FALSE(allows(for_later_user(policy, "ada"))) << statements;
     }
-    const Policy denied = policy_of(document_of(str_cat(for_all, R"({"Effect": "Deny", "Principal": )", ada, rest)));
+    const Policy denied = any_policy(document_of(str_cat(for_all, R"({"Effect": "Deny", "Principal": )", ada, rest)));
     EXPECT_FALSE(allows(for_later_user(denied, "ada")));
 }
 
