@@ -22,7 +22,7 @@ inline constexpr uint32_t kQuotaLevel = 5;
 inline constexpr uint32_t kRecoveryLevel = 6;  // Groups of tables go on without a majority.
 inline constexpr uint32_t kTreesLevel = 5;     // Directories as a whole: copied, kept as snapshots, removed.
 inline constexpr uint32_t kIdentitiesLevel = 7;
-inline constexpr uint32_t kFencingLevel = 11;  // Clients that have lost their locks are refused.
+inline constexpr uint32_t kFencingLevel = 11;        // Clients that have lost their locks are refused.
 inline constexpr uint32_t kReservedNamesLevel = 11;  // The trash, snapshots and object data are protected.
 inline constexpr int kCallerListMax = 64;            // Of its groups, and of its exports.
 

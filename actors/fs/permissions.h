@@ -117,7 +117,7 @@ class Permissions {
     uint32_t gid_ = 0;
     uint64_t loses_set_id_ = 0;
     bool publishes_in_place_ = false;  // kPublishInPlaceLevel
-    bool protects_reserved_ = true;  // False for log entries below kReservedNamesLevel.
+    bool protects_reserved_ = true;    // False for log entries below kReservedNamesLevel.
 };
 
 }  // namespace sandstore

@@ -24,9 +24,18 @@ void HttpExchange::detect_dead_client() const {
     setsockopt(socket_, IPPROTO_TCP, TCP_KEEPCNT, &kKeepAliveProbes, sizeof(kKeepAliveProbes));
 }
 
-Task<> HttpExchange::send_chunk(std::string bytes) {
-    if (bytes.empty()) unsent_ = 0;
-    return write(Payload(str_cat(str_format("%zx\r\n", bytes.size()), bytes, "\r\n")));
+Task<> HttpExchange::begin_stream(std::string_view headers) {
+    constexpr int kStreamCode = 200;
+    unsent_ = 1;
+    const char* framing = head().accepts_chunks ? "Transfer-Encoding: chunked\r\n\r\n" : "\r\n";
+    return write(Payload(begin_head(kStreamCode, headers) + framing));
+}
+
+Task<> HttpExchange::send_streamed(std::string_view text, bool is_last) {
+    if (is_last) unsent_ = 0;
+    if (!head().accepts_chunks) return write(Payload::copy_of(text));
+    if (text.empty()) return write(Payload::copy_of("0\r\n\r\n"));
+    return write(Payload(str_cat(str_format("%zx\r\n", text.size()), text, is_last ? "\r\n0\r\n\r\n" : "\r\n")));
 }
 
 }  // namespace sandstore

@@ -165,24 +165,10 @@ std::string HttpExchange::begin_head(int code, std::string_view headers) {
                    "\r\n", headers, head().keep_alive ? "" : "Connection: close\r\n");
 }
 
-Task<> HttpExchange::begin_stream(std::string_view headers) {
-    constexpr int kStreamCode = 200;
-    unsent_ = 1;
-    const char* framing = head().accepts_chunks ? "Transfer-Encoding: chunked\r\n\r\n" : "\r\n";
-    return write(Payload(begin_head(kStreamCode, headers) + framing));
-}
-
-Task<> HttpExchange::send_streamed(std::string_view text, bool is_last) {
-    if (is_last) unsent_ = 0;
-    if (!head().accepts_chunks) return write(Payload::copy_of(text));
-    return write(Payload(str_cat(str_format("%zx\r\n", text.size()), text, is_last ? "\r\n0\r\n\r\n" : "\r\n")));
-}
-
 Task<> HttpExchange::answer(int code, std::string_view headers, uint64_t length, Payload first) {
     std::string text = begin_head(code, headers);
     const bool has_length = code != kNoContent && code != kNotModified;
-    if (length == kChunked) text += "Transfer-Encoding: chunked\r\n";
-    if (has_length && length != kChunked) str_append(&text, "Content-Length: ", length, "\r\n");
+    if (has_length) str_append(&text, "Content-Length: ", length, "\r\n");
     Payload bytes(std::move(text += "\r\n"));
     if (!has_length || head().method == "HEAD") return write(std::move(bytes));
     unsent_ = length - first.size();

@@ -53,13 +53,10 @@ class HttpExchange {
     // HTTP has none. One that stays shorter ends the connection, so that the client knows.
     Task<> answer(int code, std::string_view headers, uint64_t length, Payload first);
     Task<> send(Payload more);
-    // A `length` for answer(), with an empty `first`: the body follows through send_chunk(). An empty chunk ends it.
-    static constexpr uint64_t kChunked = UINT64_MAX;
-    Task<> send_chunk(std::string bytes);
     void detect_dead_client() const;  // Turns on TCP keepalive, so that demand_client() notices a vanished client.
     // Begins a 200 response whose length is not known yet. An HTTP/1.0 client finds its end by the connection closing.
     Task<> begin_stream(std::string_view headers);
-    // Sends more of that response, which must not be empty. Without `is_last` on one piece, the connection is closed.
+    // Sends more of that response, which may be empty only if it is the last. Without `is_last` on one piece, the connection is closed.
     Task<> send_streamed(std::string_view text, bool is_last);
     bool is_answered() const { return is_answered_; }
 

@@ -41,10 +41,10 @@ struct Guest {
     std::string remote;  // "10.0.0.7:41234",
     std::string source;  // and "10.0.0.7".
     bool secure;
-    std::string access_key;  // It goes before
-    std::string certified;   // the name in their certificate.
-    std::string route;       // AuditEvent::route of all lines about this guest.
-    std::string subject;     // AuditEvent::subject of the lines that note() writes, such as for a failed login.
+    std::string access_key;        // It goes before
+    std::string certified;         // the name in their certificate.
+    std::string route;             // AuditEvent::route of all lines about this guest.
+    std::string subject;           // AuditEvent::subject of the lines that note() writes, such as for a failed login.
     int64_t certified_from_s = 0;  // The start of that certificate's validity, in Unix time.
 };
 

@@ -50,7 +50,7 @@ Need need_in_object_table(std::string_view table, const char* kv_action) {
 Need need_in_table(const pb::Envelope& request, const std::string& table) {
     if (request.query().has_export_state()) return looks("cluster:Backup");
     if (is_object_table(table)) return need_in_object_table(table, request.has_query() ? "kv:Read" : "kv:Write");
-    if (request.mutation().has_change_object()) return unnamed();  // Only through S3.
+    if (request.mutation().has_change_object()) return unnamed();    // Only through S3.
     if (request.mutation().has_change_keyspace()) return unnamed();  // Only through the etcd gateway.
     if (request.has_query()) return looks("kv:Read", table_arn(table));
     const pb::Mutation& mutation = request.mutation();

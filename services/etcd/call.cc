@@ -9,6 +9,7 @@ namespace {
 
 constexpr size_t kBodyBytesMax = (size_t{2} << 20) + (size_t{256} << 10);  // 1.5 MiB in base64, and the JSON around it.
 constexpr size_t kPublicBodyBytesMax = 4096;
+constexpr size_t kAuditedPathBytesMax = 256;
 constexpr size_t kBufferedBytesMax = size_t{256} << 20;  // Of all calls together.
 constexpr size_t kSmallCallBytes = 16 << 10;  // Always granted, so that keepalives pass when large calls use the rest.
 constexpr uint64_t kClientCheckAfterUs = 1'000'000;
@@ -22,7 +23,11 @@ Call::Call(Shared& gateway, HttpExchange& connection, uint64_t number)
       number_(number),
       since_us_(gateway.dispatcher.now_us()),
       keeper_(gateway.options.keeper.get()),
-      guest_(connection.remote(), connection.is_secure()) {}
+      guest_(connection.remote(), connection.is_secure()) {
+    const std::string_view target = exchange.head().target;
+    guest_.route = str_cat("etcd ", exchange.head().method, " ",
+                           target.substr(0, std::min(target.find('?'), kAuditedPathBytesMax)));
+}
 
 Call::~Call() {
     release(held_bytes_);
@@ -104,14 +109,14 @@ Task<> Call::send(std::string json) {
     hold(bytes);
     if (is_settled_) co_await charge_stream();
     uncharged_bytes_ += bytes;
-    if (!exchange.is_answered()) co_await exchange.answer(kOk, kJsonHeaders, HttpExchange::kChunked, Payload());
-    co_await exchange.send_chunk(std::move(json));
+    if (!exchange.is_answered()) co_await exchange.begin_stream(kJsonHeaders);
+    co_await exchange.send_streamed(json, false);
     release(bytes);
 }
 
 Task<> Call::end_stream() {
     if (!exchange.is_answered()) return reply("");
-    return exchange.send_chunk("");
+    return exchange.send_streamed("", true);
 }
 
 Task<> Call::refuse(Error error) {
@@ -123,8 +128,8 @@ Task<> Call::refuse(Error error) {
         const std::string json = error.json();
         co_await exchange.answer(http_status_, headers, json.size(), Payload::copy_of(json));
     } else if (is_message_stream) {
-        co_await exchange.send_chunk(error.stream_json());
-        co_await exchange.send_chunk("");
+        const std::string json = error.stream_json();
+        co_await exchange.send_streamed(json, true);
     }
 }
 

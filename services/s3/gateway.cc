@@ -4,8 +4,8 @@
 #include "services/s3/operations.h"
 #include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/error_fields.h"
-#include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/redaction.h"
+#include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/settings.h"
 #include "services/s3/request_checks.h"
 
