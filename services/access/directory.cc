@@ -89,12 +89,14 @@ void Directory::update(const pb::Identities& identities) {
     accounts_.clear();
     Records before;
     before.swap(records_);
+    before.merge(retired_);
     for (const pb::IdentityRecord& record : identities.records()) {
+        Records& kept = record.path().starts_with("retired") ? retired_ : records_;
         auto known = before.extract(record.path());
         if (!known.empty() && known.mapped().text == record.json()) {
-            records_.insert(std::move(known));
+            kept.insert(std::move(known));
         } else {
-            records_.emplace(record.path(), read_record(record.path(), record.json()));
+            kept.emplace(record.path(), read_record(record.path(), record.json()));
         }
     }
 }

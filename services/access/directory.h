@@ -50,6 +50,7 @@ class Directory {
 
     uint64_t version() const { return version_; }
     const Records& records() const { return records_; }
+    const Records& retired() const { return retired_; }  // Those of user_epochs.h, which records() leaves out.
     const Record* find(std::string_view collection, std::string_view name) const;  // Null: there is none,
     const Account* account(std::string_view user) const;                           // here too,
     const std::string* table_of(uint32_t group) const;                             // and here.
@@ -61,6 +62,7 @@ class Directory {
     uint64_t version_ = 0;
     uint64_t groups_version_ = 0;
     Records records_;
+    Records retired_;
     std::map<uint32_t, std::string> tables_;
     mutable std::map<std::string, Account, std::less<>> accounts_;  // Of those who have come since the last change.
 };

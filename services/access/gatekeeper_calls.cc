@@ -18,8 +18,9 @@ constexpr uint32_t kCallBadRequest = 400, kUnavailable = 503, kOutcomeUnknown = 
 
 bool has_happened(const pb::ChangeIdentities& change, const Directory& directory) {
     return std::ranges::all_of(change.records(), [&](const pb::IdentityRecord& record) {
-        const auto found = directory.records().find(record.path());
-        return found == directory.records().end() ? record.json().empty() : found->second.text == record.json();
+        const auto& records = directory.retired().contains(record.path()) ? directory.retired() : directory.records();
+        const auto found = records.find(record.path());
+        return found == records.end() ? record.json().empty() : found->second.text == record.json();
     });
 }
 

@@ -15,9 +15,14 @@ constexpr size_t kListedPoliciesMax =
     256;  // Beyond this, "*" stands for all, so that the record stays within its limit.
 
 auto records_in(const Directory& directory, std::string_view collection) {
-    const Directory::Records& records = directory.records();
+    const Directory::Records& records = collection == kRetired ? directory.retired() : directory.records();
     return std::ranges::subrange(records.lower_bound(str_cat(collection, "/")),
                                  records.lower_bound(str_cat(collection, "0")));  // '0' follows '/'.
+}
+
+const Directory::Record* find_retired(const Directory& directory, std::string_view name) {
+    const auto found = directory.retired().find(str_cat(kRetired, "/", name));
+    return found == directory.retired().end() ? nullptr : &found->second;
 }
 
 std::string_view name_in_path(std::string_view path) {
@@ -30,8 +35,8 @@ uint64_t epoch_in(const Directory::Record& record) {
 }
 
 uint64_t forgotten_epoch(const Directory& directory) {
-    const auto found = directory.records().find(kRetired);
-    return found == directory.records().end() ? 0 : epoch_in(found->second);
+    const auto found = directory.retired().find(kRetired);
+    return found == directory.retired().end() ? 0 : epoch_in(found->second);
 }
 
 void put_retired(std::string path, uint64_t epoch, const Json::Value& policies, pb::ChangeIdentities* change) {
@@ -71,12 +76,12 @@ void forget_oldest_name(const Directory& directory, pb::ChangeIdentities* change
 }  // namespace
 
 uint64_t epoch_of_user(const Directory& directory, std::string_view name) {
-    if (const Directory::Record* record = directory.find(kRetired, name)) return epoch_in(*record);
+    if (const Directory::Record* record = find_retired(directory, name)) return epoch_in(*record);
     return name == "root" || directory.find("users", name) != nullptr ? 0 : forgotten_epoch(directory);
 }
 
 bool names_earlier_user(const Directory& directory, std::string_view policy, std::string_view name) {
-    const Directory::Record* record = directory.find(kRetired, name);
+    const Directory::Record* record = find_retired(directory, name);
     if (record == nullptr) return false;
     const Json::Value& policies = record->retired["policies"];
     return std::any_of(policies.begin(), policies.end(),
@@ -85,7 +90,7 @@ bool names_earlier_user(const Directory& directory, std::string_view policy, std
 
 void note_user_added(const Directory& directory, std::string_view name, pb::ChangeIdentities* change) {
     const uint64_t epoch = forgotten_epoch(directory);
-    if (epoch != 0 && directory.find(kRetired, name) == nullptr)
+    if (epoch != 0 && find_retired(directory, name) == nullptr)
         put_retired(str_cat(kRetired, "/", name), epoch, {}, change);
 }
 

@@ -368,7 +368,7 @@ TEST_F(ReservedNames, only_a_directory_s_owner_creates_them) {
 }
 
 TEST_F(ReservedNames, a_removal_that_the_trash_cannot_take_removes_nothing) {
-    directory("/ada/d", "uid: 1");
+    directory("/ada/d", "uid: 1 mode: 0700");
     file("/ada/d/f", "uid: 1");
     file("/ada/f", "uid: 1");
     file("/ada/.trash", "uid: 1");
@@ -384,7 +384,7 @@ TEST_F(ReservedNames, a_removal_that_the_trash_cannot_take_removes_nothing) {
 }
 
 TEST_F(ReservedNames, the_trash_takes_nothing_new) {
-    directory("/ada/d", "uid: 1");
+    directory("/ada/d", "uid: 1 mode: 0700");
     file("/ada/d/old", "uid: 1");
     file("/ada/f", "uid: 1");
     ASSERT_EQ(change(kAda, "remove_tree", "/ada/d", kKeep), kOk);
@@ -414,21 +414,21 @@ TEST_F(ReservedNames, a_removed_file_grows_only_within_the_quota) {
     const std::string open = file("/ada/open", "uid: 1");
     ASSERT_EQ(apply(by(kAda, "keep_files {}")), kOk);
     ASSERT_EQ(change(kAda, "remove_file", "/ada/open"), kOk);
-    file("/ada/live", "uid: 1 size: 40");
+    EXPECT_EQ(set(kAda, file("/ada/live", "uid: 1"), "size: 40"), kOk);
     for (const std::string& removed : {trashed, open}) {
         EXPECT_EQ(set(kAda, removed, "size: 61"), pb::STATUS_EDQUOT);
         EXPECT_EQ(write(kAda, removed, "offset: 60"), pb::STATUS_EDQUOT);
         EXPECT_EQ(set(kAda, removed, "size: 60"), kOk);
     }
-    file("/ada/more", "uid: 1 size: 10");
+    EXPECT_EQ(set(kAda, file("/ada/more", "uid: 1"), "size: 10"), kOk);
     EXPECT_EQ(between(kAda, "rename", first_in("/ada/.trash"), "/ada/restored"), pb::STATUS_EDQUOT);
 }
 
 TEST_F(ReservedNames, the_trash_below_a_quota_is_bounded_by_it) {
     set_quota("/ada", TreeUsage::kBytesMax, "100");
     for (const char* name : {"/ada/a", "/ada/b"}) {
-        directory(name, "uid: 1");
-        file(str_cat(name, "/f"), "uid: 1 size: 60");
+        directory(name, "uid: 1 mode: 0700");
+        EXPECT_EQ(set(kAda, file(str_cat(name, "/f"), "uid: 1"), "size: 60"), kOk);
         EXPECT_EQ(change(kAda, "remove_file", str_cat(name, "/f"), kKeep), kOk);
     }
     file("/ada/f", "uid: 1");

@@ -48,7 +48,7 @@ TEST(UserEpochs, a_forgotten_name_keeps_its_epoch_and_others_are_unaffected) {
     ASSERT_EQ(kit.call("PUT", "users/sam"), 201u);
     ASSERT_EQ(kit.call("DELETE", "users/sam"), 200u);
     EXPECT_EQ(epoch_of_user(kit.directory, "sam"), 101 + kRetiredNamesMax);
-    EXPECT_EQ(kit.directory.find("retired", "user1"), nullptr);
+    EXPECT_FALSE(kit.directory.retired().contains("retired/user1"));
     ASSERT_EQ(kit.call("PUT", "users/user1"), 201u);
     EXPECT_EQ(kit.directory.account("user1")->epoch, 101u);
     EXPECT_EQ(kit.directory.account("ada")->epoch, 0u);
