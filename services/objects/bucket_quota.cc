@@ -119,6 +119,7 @@ Task<> BucketQuotas::set_attribute(std::string directory, std::string_view name,
 }
 
 Task<> BucketQuotas::set_limit(BucketPointer bucket, std::optional<uint64_t> bytes, std::optional<uint64_t> objects) {
+    co_await bucket.confirm();
     const std::string directory = blob_directory(bucket->table());
     if (bytes) co_await set_attribute(directory, TreeUsage::kBytesMax, *bytes);
     if (objects) co_await set_attribute(directory, TreeUsage::kInodesMax, *objects);
