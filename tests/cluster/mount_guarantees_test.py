@@ -174,7 +174,8 @@ class Guarantees(MountTest):
             os.rename(f"{one}/link.new", f"{one}/link")
             return f"{one}/link/file"
 
-        for turn, change in enumerate(each for each in (grow, rotate, switch_directory, switch_link) for _ in range(15)):
+        changes = [change for change in (grow, rotate, switch_directory, switch_link) for _ in range(15)]
+        for turn, change in enumerate(changes):
             content = b"%d " % turn * (turn + 1)
             missing = f"{two}/missing.{turn}"
             self.assertFalse(os.path.exists(missing))
