@@ -207,11 +207,13 @@ class MountActor final : public Actor {
     void write(const Call& call, const pb::WriteFile& request, const Payload& bytes, Context& context);
     bool try_write(const HeldWrite& write, Context& context);  // False: there is no room in the buffer.
     pb::Status refusal_of(const HeldWrite& write, Handle& handle, File& file);
+    void await_rest_of_append(uint64_t inode, uint64_t call, Context& context);
+    void end_append(uint64_t inode, Context& context);
     void admit_held_writes(Context& context);
     void flush(const Call& call, const pb::FlushFile& request, Context& context);
     void sync(const Call& call, uint64_t handle, Context& context);
     void write_back_pages(const Call& call, Context& context);
-    // Records a writeback error and drops what is not in flight.
+    // Records a writeback error and drops the bytes that are not in flight.
     void fail_writes(uint64_t inode, const pb::Status& status, Context& context);
     pb::Status unreported_loss() const;
 
@@ -226,6 +228,7 @@ class MountActor final : public Actor {
     void send_store(uint64_t inode, uint64_t id, Context& context);
     void on_stored(uint64_t inode, uint64_t id, RecentChanges::Moment known, const Message& reply, Context& context);
     void end_store(File& file, uint64_t id);
+    void drop_store(uint64_t inode, uint64_t id, Context& context);
     void retry_stores(uint64_t inode, Context& context);
     void continue_storing(uint64_t inode, Context& context);
     bool has_store_slot() const { return store_count_ < kStoresMax && storing_bytes_ < kStoringBytesMax; }
@@ -306,7 +309,8 @@ class MountActor final : public Actor {
     uint64_t next_store_ = 1;   // Also numbers streams.
     uint64_t progress_us_ = 0;  // When a store last succeeded.
     bool storing_soon_ = false;
-    bool takes_attributes_ = false;                        // The cluster takes them together with bytes.
+    bool takes_attributes_ = false;  // The cluster takes them together with bytes.
+    bool may_set_owner_ = false;     // The cluster has let this client give a file to another user.
     std::map<uint64_t, WritebackError> errors_of_closed_;  // That no fsync has returned.
     bool has_forgotten_loss_ = false;                      // One that was never reported has left that table.
 

@@ -1,6 +1,7 @@
 // Changes of names and attributes, and what is known of them without asking.
 #include <algorithm>
 
+#include "actors/fs/limits.h"
 #include "actors/mount/mount_actor.h"
 #include "runtime/message_of.h"
 
@@ -27,6 +28,11 @@ uint64_t inode_changed_by(const pb::Mutation& mutation) {
 bool is_plain(const pb::SetAttributes& set) {
     return !set.has_size() && !set.has_copies() && !set.has_coding() && !set.access_time_now() &&
            !set.modify_time_now() && !set.was_read() && !set.drop_set_id();
+}
+
+bool is_allowed_to_owner(const pb::SetAttributes& set, const pb::Attributes& attributes) {
+    return (!set.has_uid() || set.uid() == attributes.uid()) && (!set.has_gid() || set.gid() == attributes.gid()) &&
+           (set.mode() & (kSetUserBit | kSetGroupBit)) == 0;
 }
 
 void apply(const pb::SetAttributes& set, pb::Attributes* attributes) {
@@ -149,6 +155,10 @@ void MountActor::on_changed(const Call& call, const pb::Mutation& mutation, cons
     }
     if (status.code() != pb::STATUS_OK) return;
     takes_attributes_ = takes_attributes_ || result.has_directory();
+    if (const pb::Attributes* before = cached_attributes(inode, context)) {
+        may_set_owner_ = may_set_owner_ || (result.has_attributes() && before->uid() != result.attributes().uid() &&
+                                            mutation.set_attributes().has_uid());
+    }
     if (mutation.has_rename()) note_rename(call, mutation.rename(), result.attributes().inode(), context);
     if (mutation.has_remove_file() || mutation.has_remove_directory()) note_unlinked(entries.front());
     if (result.has_directory()) note_own_change(result.directory(), call.known, context);
@@ -199,7 +209,6 @@ void MountActor::note_resized(const pb::Mutation& mutation, const pb::Attributes
     forget_ahead(*file);
     if (is_emptied) file->error.is_synced = file->error.is_reported = true;
     file->stored_size = attributes.size();
-    file->kernel_size_min = std::min(file->kernel_size_min, attributes.size());
 }
 
 // --- Cached attributes ----------------------------------------------------------------------------------------------
@@ -242,6 +251,8 @@ bool MountActor::put_off(const Call& call, const pb::SetAttributes& set, Context
     if (std::ranges::any_of(file->stores, [](const auto& store) { return store.second.is_alone; })) return false;
     const pb::Attributes* cached = cached_attributes(inode, context);
     if (cached == nullptr || cached->extended()) return false;
+    // The cluster may give this client fewer permissions than the kernel does, and a refusal would take the bytes along.
+    if (!may_set_owner_ && !(file->is_new && is_allowed_to_owner(set, *cached))) return false;
     if (!file->then) {
         file->then.emplace();
         file->then_number = file->written.reserve();

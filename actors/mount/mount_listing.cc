@@ -28,16 +28,19 @@ void MountActor::list(const Call& call, const pb::ListEntries& request, Context&
     }
     // A cookie of an earlier open of the directory: entries are counted until it is reached.
     if (request.after() > listing.names.size()) {
-        const std::string last = listing.cookies.empty() ? "" : listing.cookies.rbegin()->first;
+        const std::string last = listing.page.empty() ? "" : listing.page.back().name();
         if (!listing.has_page || !listing.is_last_page) return fetch_page(call, request, last, context);
         return give_entries(call, request, listing, listing.page.size(), context);
     }
     const std::string after = request.after() == 0 ? "" : *listing.names[request.after() - 1];
-    const auto first = std::ranges::upper_bound(listing.page, after, {}, &pb::DirectoryEntry::name);
-    const bool is_in_page =
-        listing.has_page && after >= listing.page_after && (first != listing.page.end() || listing.is_last_page);
-    if (!is_in_page) return fetch_page(call, request, after, context);
-    give_entries(call, request, listing, static_cast<size_t>(first - listing.page.begin()), context);
+    // Below /.buckets, entries are in the order of their keys, which is not that of their names.
+    const auto last = std::ranges::find(listing.page, after, &pb::DirectoryEntry::name);
+    const size_t first = last == listing.page.end() ? 0 : static_cast<size_t>(last - listing.page.begin()) + 1;
+    const bool starts_in_page = listing.has_page && (first != 0 || after == listing.page_after);
+    if (!starts_in_page || (first == listing.page.size() && !listing.is_last_page)) {
+        return fetch_page(call, request, after, context);
+    }
+    give_entries(call, request, listing, first, context);
 }
 
 void MountActor::fetch_page(const Call& call, const pb::ListEntries& request, const std::string& after,

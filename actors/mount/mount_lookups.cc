@@ -132,7 +132,6 @@ void MountActor::give_attributes(const Call& call, const pb::Attributes& attribu
     bool is_current = changes_.is_unchanged(attributes.inode(), call.known);
     if (File* file = find_file(attributes.inode())) {
         given.set_size(std::max(given.size(), file->written_end));
-        file->kernel_size_min = std::min(file->kernel_size_min, given.size());
         is_current = is_current && file->is_clean();
     }
     const bool is_cacheable = is_current && (name == nullptr || changes_.is_unchanged(*name, call.known));

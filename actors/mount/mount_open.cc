@@ -127,12 +127,7 @@ void MountActor::on_open_stat(const Call& call, uint64_t handle, const pb::OpenF
         return fail_open(call, handle, make_status(pb::STATUS_EROFS), context);
     }
     if (request.truncate()) return truncate_opened(call, handle, std::nullopt, context);
-    if (changes_.is_unchanged(attributes.inode(), call.known)) {
-        cache_attributes(attributes, context);
-        if (!kernel_.has_stale_attributes(attributes.inode())) {
-            files_.at(attributes.inode()).kernel_size_min = attributes.size();
-        }
-    }
+    if (changes_.is_unchanged(attributes.inode(), call.known)) cache_attributes(attributes, context);
     finish_open(call, handle, attributes, std::nullopt, context);
 }
 

@@ -9,11 +9,12 @@ namespace sandstore {
 
 namespace {
 
-// The timeout of a store doubles with each attempt, up to this many times, so that a slow link gets through.
-constexpr uint32_t kTimeoutDoublingsMax = 6;
+// A store that is sent again starts over, so it gets time for a slow link or a low byte limit.
+constexpr uint64_t kStoreTimeoutUs = 600'000'000;
 
 bool has_next_piece(OpenFile& file) {
     if (!file.ready.empty()) return true;
+    if (file.open_append != 0) return false;
     std::optional<WriteBuffer::Piece> piece = file.written.take(file.stores_all || !file.waiters.empty());
     if (!piece) return false;
     if (piece->append) piece->offset = file.append_offset;
@@ -176,9 +177,8 @@ void MountActor::send_store(uint64_t inode, uint64_t id, Context& context) {
         request = message_of(std::move(mutation));
     }
     // An append must not be applied twice, so the client library repeats it under one sequence number for any time.
-    const bool is_repeatable = !store.request.append() || planted("append-repeated");
-    const uint64_t timeout_us =
-        is_repeatable ? settings_.timeout_us() << std::min(store.attempts++, kTimeoutDoublingsMax) : kNoTimeoutUs;
+    uint64_t timeout_us = store.request.append() ? kNoTimeoutUs : kStoreTimeoutUs;
+    if (planted("append-repeated") || planted("outage-drops-writes")) timeout_us = settings_.timeout_us();
     const auto stored = [this, inode, id, known = changes_.now()](const Message& reply, Context& turn) {
         on_stored(inode, id, known, reply, turn);
     };
@@ -214,7 +214,7 @@ void MountActor::on_stored(uint64_t inode, uint64_t id, RecentChanges::Moment kn
     } else if (may_retry && store.errors_before == file.error.count) {
         note_own_change(inode);
     } else if (may_retry) {  // The failure of another store has been reported for this one too.
-        end_store(file, id);
+        drop_store(inode, id, context);
     } else {
         const bool is_lock_lost = was_fenced && status.code() == pb::STATUS_ENOLCK;
         fail_writes(inode, is_lock_lost ? lost_lock_status() : status, context);
@@ -238,6 +238,24 @@ void MountActor::end_store(File& file, uint64_t id) {
     storing_bytes_ -= store.bytes.size();
     --store_count_;
     file.stores.erase(id);
+}
+
+// The attributes that were to go with the bytes are set by themselves: the mode may protect what is written later.
+void MountActor::drop_store(uint64_t inode, uint64_t id, Context& context) {
+    File& file = files_.at(inode);
+    const File::Store& store = file.stores.at(id);
+    if (store.request.has_then() && !store.bytes.empty()) {
+        pb::SetAttributes attributes = store.request.then();
+        if (file.then) {
+            attributes.MergeFrom(*file.then);
+        } else {
+            file.then_number = file.written.reserve();
+        }
+        file.then = std::move(attributes);
+        file.stores_all = true;
+        note_dirty(inode, context);
+    }
+    end_store(file, id);
 }
 
 // All stores of the file are sent again in their order, as a new stream.

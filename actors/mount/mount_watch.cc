@@ -194,7 +194,6 @@ void MountActor::invalidate(uint64_t inode, Context& context) {
     if (file == nullptr) return;
     forget_ahead(*file);
     file->changed_us = context.now_us();
-    file->kernel_size_min = 0;
 }
 
 void MountActor::invalidate(const EntryName& name, Context& context) {
@@ -212,7 +211,6 @@ void MountActor::invalidate_everything(Context& context) {
     for (auto& [inode, file] : files_) {
         forget_ahead(file);
         file.changed_us = context.now_us();
-        file.kernel_size_min = 0;
     }
 }
 

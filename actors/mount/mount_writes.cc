@@ -8,11 +8,26 @@
 
 namespace sandstore {
 
+namespace {
+
+constexpr uint64_t kPageBytesMin = 4096;
+constexpr uint64_t kPageBytesMax = 65'536;
+constexpr uint64_t kRestOfAppendUs = 1'000'000;
+
+// The kernel ends a request at the end of a page that it has not read, and sends the rest of the write(2) after it.
+bool may_be_first_part(uint64_t offset, uint64_t length) {
+    return offset % kPageBytesMin != 0 && (offset + length) % kPageBytesMin == 0 && length < kPageBytesMax;
+}
+
+}  // namespace
+
 // --- Accepting writes ------------------------------------------------------------------------------------------------
 
 void MountActor::write(const Call& call, const pb::WriteFile& request, const Payload& bytes, Context& context) {
     HeldWrite write{call, request, bytes};
-    if (held_writes_.empty() && try_write(write, context)) return;
+    const auto handle = handles_.find(request.handle());
+    const bool ends_append = handle != handles_.end() && files_.at(handle->second.inode).open_append != 0;
+    if ((held_writes_.empty() || ends_append) && try_write(write, context)) return;
     // The kernel drops a page whose writeback fails, so such a write has no timeout.
     if (!request.mapped()) stall(call, context);
     held_writes_.push_back(std::move(write));
@@ -57,16 +72,16 @@ bool MountActor::try_write(const HeldWrite& write, Context& context) {
         answer(call, refusal, context);
         return true;
     }
-    // An offset inside the file with O_APPEND comes from pwritev2(RWF_NOAPPEND).
-    const bool appends = request.append() && ((!request.mapped() && request.offset() >= file.kernel_size_min) ||
-                                              planted("mapped-page-appended"));
+    const bool appends = request.append() && (!request.mapped() || planted("mapped-page-appended"));
     if (!file.written.takes(appends)) {
         const auto again = [this, write](Context& turn) { this->write(write.call, write.request, write.bytes, turn); };
         if (!request.mapped()) stall(call, context);
         after_stored(inode, again, context);
         return true;
     }
-    if (written_bytes_ >= settings_.write_bytes_max() || file.written.piece_count() >= kPiecesPerFileMax) return false;
+    const bool is_full =
+        written_bytes_ >= settings_.write_bytes_max() || file.written.piece_count() >= kPiecesPerFileMax;
+    if (is_full && file.open_append == 0) return false;
     forget_ahead(file);
     if (file.then) {  // Its time is now that of this write.
         file.then->clear_modify_time_us();
@@ -77,7 +92,8 @@ bool MountActor::try_write(const HeldWrite& write, Context& context) {
     const std::string_view view = flat.flat_view();
     written_bytes_ += appends ? file.written.append(view) : file.written.write(request.offset(), view);
     file.written_end = std::max(file.written_end, request.offset() + view.size());
-    file.kernel_size_min = std::max(file.kernel_size_min, request.offset() + view.size());
+    file.open_append = 0;
+    if (appends && may_be_first_part(request.offset(), view.size())) await_rest_of_append(inode, call.number, context);
     note_dirty(inode, context);
     if (!request.mapped()) {
         store(inode, context);
@@ -96,6 +112,22 @@ bool MountActor::try_write(const HeldWrite& write, Context& context) {
     return true;
 }
 
+// Another mount's append must not come between the parts, so nothing is stored until the next write, fsync or close.
+void MountActor::await_rest_of_append(uint64_t inode, uint64_t call, Context& context) {
+    files_.at(inode).open_append = call;
+    const auto give_up = [this, inode, call](Context& turn) {
+        File* file = find_file(inode);
+        if (file == nullptr || file->open_append != call) return;
+        file->stores_all = true;
+        end_append(inode, turn);
+    };
+    after(kRestOfAppendUs, give_up, context);
+}
+
+void MountActor::end_append(uint64_t inode, Context& context) {
+    if (std::exchange(files_.at(inode).open_append, 0) != 0) store(inode, context);
+}
+
 // Invalidating a file's pages makes the kernel write the dirty ones first.
 void MountActor::write_back_pages(const Call& call, Context& context) {
     for (const auto& [number, handle] : handles_) {
@@ -111,16 +143,16 @@ void MountActor::fail_writes(uint64_t inode, const pb::Status& status, Context& 
     File& file = files_.at(inode);
     file.error = {status, file.error.count + 1, false, false};
     file.stream = 0;
+    file.open_append = 0;
     file.written_end = 0;
     written_bytes_ -= file.written.clear();
     for (const WriteBuffer::Piece& piece : std::exchange(file.ready, {})) {
         written_bytes_ -= piece.bytes.size();
         file.written.stored(piece.number);
     }
-    if (std::exchange(file.then, std::nullopt)) file.written.stored(file.then_number);
     for (auto at = file.stores.begin(); at != file.stores.end();) {
         const auto& [id, store] = *at++;
-        if (!store.is_sent) end_store(file, id);
+        if (!store.is_sent) drop_store(inode, id, context);
     }
     invalidate(inode, context);  // The kernel has cached the lost bytes.
     send_invalidations(context);
@@ -141,6 +173,7 @@ void MountActor::sync(const Call& call, uint64_t handle, Context& context) {
         error.is_synced = error.is_reported = true;
         answer(call, error.status, turn);
     };
+    end_append(found->inode, context);  // The kernel does not let fsync overlap a write.
     after_stored(found->inode, call, stored, context);
 }
 
@@ -165,6 +198,7 @@ void MountActor::flush(const Call& call, const pb::FlushFile& request, Context& 
         report(turn);
     };
     files_.at(inode).is_new = false;
+    if (handle->writes) end_append(inode, context);  // The kernel does not let close overlap a write.
     if (locks_.contains(inode)) stall(call, context);
     unlock_all(inode, {request.lock_owner(), false}, 0, unlocked, context);
 }

@@ -56,10 +56,9 @@ struct OpenFile {
         Payload bytes;  // Empty: only request.then is set.
         std::vector<Range> ranges;
         uint64_t errors_before = 0;  // error.count when it was formed.
-        uint32_t attempts = 0;
-        bool is_sent = false;   // Otherwise it waits for a retry.
-        bool is_alone = false;  // No other store of the file is in flight with it.
-        bool extends = false;   // It may grow the file, so it must not commit after an earlier one has failed.
+        bool is_sent = false;        // Otherwise it waits for a retry.
+        bool is_alone = false;       // No other store of the file is in flight with it.
+        bool extends = false;        // It may grow the file, so it must not commit after an earlier one has failed.
     };
     struct Read {
         MountCall call;
@@ -80,13 +79,13 @@ struct OpenFile {
     uint64_t then_number = 0;               // and is reserved in `written` under this number.
     std::map<uint64_t, Store> stores;       // In the order of forming.
     std::vector<Waiter> waiters;
-    uint64_t stream = 0;           // ClientWrite.stream of the stores that extend the file. 0: none yet.
-    bool stores_all = false;       // Also pieces that could still grow are due.
-    bool waits_for_slot = false;   // It is in the mount's queue of files with something due.
-    uint64_t stored_size = 0;      // As last seen in the cluster.
-    uint64_t written_end = 0;      // Of the writes that are not stored; 0 when the file is clean.
-    uint64_t kernel_size_min = 0;  // The kernel's idea of the size is at least this.
-    uint64_t append_offset = 0;    // Where the kernel has put the appended bytes that are still in `written`.
+    uint64_t stream = 0;          // ClientWrite.stream of the stores that extend the file. 0: none yet.
+    bool stores_all = false;      // Also pieces that could still grow are due.
+    bool waits_for_slot = false;  // It is in the mount's queue of files with something due.
+    uint64_t stored_size = 0;     // As last seen in the cluster.
+    uint64_t written_end = 0;     // Of the writes that are not stored; 0 when the file is clean.
+    uint64_t append_offset = 0;   // Where the kernel has put the appended bytes that are still in `written`.
+    uint64_t open_append = 0;     // The call that appended last, while the rest of its write(2) may still come.
     WritebackError error;
 
     uint64_t changed_us = 0;  // Locations of bytes that were fetched before this time are out of date.

@@ -19,7 +19,8 @@ namespace sandstore {
 
 class Invalidator {
  public:
-    // The session must outlive this object. `directory` is the mount point. Throws std::runtime_error if it cannot start.
+    // The session must outlive this object. `directory` is the mount point.
+    // Throws std::runtime_error if it cannot start.
     Invalidator(event_base* base, fuse_session* session, std::string directory);
     ~Invalidator();  // Waits for the invalidation in progress; `done` is no longer called.
     Invalidator(const Invalidator&) = delete;

@@ -94,6 +94,7 @@ void forget_multi(fuse_req_t request, size_t count, fuse_forget_data* forgotten)
         pb::ReleaseInodes::Inode& released = *call.mutable_release_inodes()->add_inodes();
         released.set_inode(one.ino);
         released.set_lookups(one.nlookup);
+        door_of(request).append_offsets().erase(one.ino);
     }
     if (count > 0) door_of(request).tell(std::move(call));
     fuse_reply_none(request);
@@ -227,10 +228,12 @@ void open(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
     pb::KernelCall call = call_of(request);
     call.mutable_open()->set_inode(inode);
     fill_open(info->flags, call.mutable_open());
-    ask(request, std::move(call), [inode](fuse_req_t asked, const Message& answer) {
-        if (answer->kernel_reply().forget_attributes()) door_of(asked).invalidate_attributes(inode);
-        reply_open(asked, answer);
-    });
+    ask(request, std::move(call),
+        [inode, appends = (info->flags & O_APPEND) != 0](fuse_req_t asked, const Message& answer) {
+            if (appends) door_of(asked).append_offsets()[inode] = answer->kernel_reply().attributes().size();
+            if (answer->kernel_reply().forget_attributes()) door_of(asked).invalidate_attributes(inode);
+            reply_open(asked, answer);
+        });
 }
 
 void create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
@@ -251,11 +254,20 @@ void read(fuse_req_t request, fuse_ino_t, size_t size, off_t offset, fuse_file_i
     ask(request, std::move(call), reply_bytes);
 }
 
-void write(fuse_req_t request, fuse_ino_t, const char* bytes, size_t size, off_t offset, fuse_file_info* info) {
+// The request has the descriptor's flags, which pwritev2(2) can override for one write.
+bool is_append(fuse_req_t request, fuse_ino_t inode, uint64_t offset, size_t size, const fuse_file_info& info) {
+    if ((info.flags & O_APPEND) == 0 || info.writepage != 0) return false;
+    uint64_t& expected = door_of(request).append_offsets()[inode];
+    if (offset < expected && overrides_append(fuse_req_ctx(request)->pid)) return false;
+    expected = offset + size;
+    return true;
+}
+
+void write(fuse_req_t request, fuse_ino_t inode, const char* bytes, size_t size, off_t offset, fuse_file_info* info) {
     pb::KernelCall call;
     call.mutable_write()->set_handle(info->fh);
     call.mutable_write()->set_offset(static_cast<uint64_t>(offset));
-    call.mutable_write()->set_append((info->flags & O_APPEND) != 0);
+    call.mutable_write()->set_append(is_append(request, inode, static_cast<uint64_t>(offset), size, *info));
     call.mutable_write()->set_mapped(info->writepage != 0);
     const auto written = [size](fuse_req_t asked, const Message&) { fuse_reply_write(asked, size); };
     ask(request, std::move(call), written, Payload::copy_of({bytes, size}));

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "messages/mount.pb.h"
@@ -38,8 +39,8 @@ class KernelDoor final : public Port {
     KernelDoor& operator=(const KernelDoor&) = delete;
 
     void handle(Message message) override;
-    // Makes the kernel write back dirty mapped pages, unmounts, and calls on_unmounted(). Files that are still open fail
-    // with ENOTCONN from then on. A second call stops waiting for the pages.
+    // Makes the kernel write back dirty mapped pages, unmounts, and calls on_unmounted(). Files that are still open
+    // fail with ENOTCONN from then on. A second call stops waiting for the pages.
     void unmount();
     // Whether unmount() gave up before the kernel had written all dirty pages.
     bool has_dropped_pages() const { return has_dropped_pages_; }
@@ -49,6 +50,8 @@ class KernelDoor final : public Port {
     // Returns the call's number. The MountActor answers every call, and applies the timeouts.
     uint64_t ask(pb::KernelCall call, Payload bytes, Answer answer);
     void tell(pb::KernelCall call);  // For calls without an answer.
+    // Where the next append to each inode is expected. Only a hint: it saves asking the kernel about most appends.
+    std::unordered_map<uint64_t, uint64_t>& append_offsets() { return append_offsets_; }
     // Does not block, unlike the invalidation of pages.
     void invalidate_attributes(uint64_t inode);
 
@@ -66,6 +69,7 @@ class KernelDoor final : public Port {
     EventPointer readable_;
     uint64_t next_call_ = 1;
     std::unique_ptr<Invalidator> invalidator_;
+    std::unordered_map<uint64_t, uint64_t> append_offsets_;
     bool is_unmounting_ = false;
     bool is_detaching_ = false;
     bool has_dropped_pages_ = false;

@@ -2,10 +2,10 @@
 
 #include <sys/syscall.h>
 
+#include <array>
 #include <chrono>
+#include <cstdint>
 #include <fstream>
-#include <set>
-#include <string>
 #include <thread>
 
 #include "runtime/text.h"
@@ -16,34 +16,59 @@ namespace {
 
 constexpr int kProcReadsMax = 20;
 constexpr std::chrono::microseconds kProcReadPause(250);
+constexpr uint64_t kNoAppendFlag = 0x20;  // RWF_NOAPPEND, which older headers lack.
 
-const std::set<std::string>& repeating_calls() {
-    static const std::set<std::string> kNumbers = [] {
-        std::set<std::string> numbers;
-        for (const int number : {SYS_openat, SYS_openat2, SYS_newfstatat, SYS_statx, SYS_faccessat, SYS_faccessat2,
-                                 SYS_execve, SYS_execveat, SYS_chdir, SYS_readlinkat, SYS_truncate}) {
-            numbers.insert(std::to_string(number));
+struct SystemCall {
+    long number = -1;
+    std::array<uint64_t, 6> arguments{};
+};
+
+SystemCall system_call_of(pid_t thread) {
+    for (int attempt = 0; attempt < kProcReadsMax; ++attempt) {
+        std::ifstream file(str_cat("/proc/", thread, "/syscall"));
+        if (file.peek() != 'r') {
+            SystemCall call;
+            file >> call.number >> std::hex;
+            for (uint64_t& argument : call.arguments) file >> argument;
+            return file ? call : SystemCall();
         }
-#ifdef SYS_open
-        for (const int number : {SYS_open, SYS_creat, SYS_stat, SYS_lstat, SYS_access, SYS_readlink}) {
-            numbers.insert(std::to_string(number));
-        }
-#endif
-        return numbers;
-    }();
-    return kNumbers;
+        std::this_thread::sleep_for(kProcReadPause);  // "running": the thread has not gone to sleep yet.
+    }
+    return {};
 }
 
 }  // namespace
 
 bool repeats_path_walk(pid_t thread) {
-    for (int attempt = 0; attempt < kProcReadsMax; ++attempt) {
-        std::string number;
-        std::ifstream(str_cat("/proc/", thread, "/syscall")) >> number;
-        if (number != "running") return repeating_calls().contains(number);
-        std::this_thread::sleep_for(kProcReadPause);  // The thread has not gone to sleep yet.
+    switch (system_call_of(thread).number) {
+#ifdef SYS_open
+        case SYS_open:
+        case SYS_creat:
+        case SYS_stat:
+        case SYS_lstat:
+        case SYS_access:
+        case SYS_readlink:
+#endif
+        case SYS_openat:
+        case SYS_openat2:
+        case SYS_newfstatat:
+        case SYS_statx:
+        case SYS_faccessat:
+        case SYS_faccessat2:
+        case SYS_execve:
+        case SYS_execveat:
+        case SYS_chdir:
+        case SYS_readlinkat:
+        case SYS_truncate:
+            return true;
+        default:
+            return false;
     }
-    return false;
+}
+
+bool overrides_append(pid_t thread) {
+    const SystemCall call = system_call_of(thread);
+    return call.number == SYS_pwritev2 && (call.arguments.back() & kNoAppendFlag) != 0;
 }
 
 }  // namespace sandstore

@@ -1,4 +1,5 @@
-// What a FUSE request does not say: which system call its thread is in.
+// What a FUSE request does not say: which system call its thread is in. The functions return false if /proc does not
+// tell, because the thread is in another PID namespace or this process may not trace it. They block for at most 5 ms.
 #pragma once
 
 #include <sys/types.h>
@@ -6,8 +7,10 @@
 namespace sandstore {
 
 // Returns true if the thread is in a system call that walks its path again when a lookup fails with ESTALE. Calls that
-// create a name, such as mkdir(2), return that error to the program instead. Returns false if /proc does not tell:
-// the thread is in another PID namespace, or this process may not trace it. Blocks for at most 5 ms.
+// create a name, such as mkdir(2), return that error to the program instead.
 bool repeats_path_walk(pid_t thread);
+
+// Returns true if the thread is in pwritev2(2) with RWF_NOAPPEND.
+bool overrides_append(pid_t thread);
 
 }  // namespace sandstore

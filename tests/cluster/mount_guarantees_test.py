@@ -20,6 +20,7 @@ from harness import SANDSTORE, clean_environment, free_port, main, run, spawn, w
 from mount_test import MountTest
 
 MIB = 1 << 20
+RWF_NOAPPEND = 0x20
 
 
 def put(path, content):
@@ -72,8 +73,8 @@ class Guarantees(MountTest):
             os.close(descriptor)
 
     def test_writes(self):
-        self.check_all(self.errors_stick, self.flags_count_per_write, self.fragments_are_read, self.old_times_are_kept,
-                       self.sigterm_stores_mapped_pages)
+        self.check_all(self.errors_stick, self.flags_count_per_write, self.appends_are_atomic,
+                       self.fragments_are_read, self.old_times_are_kept, self.sigterm_stores_mapped_pages)
 
     def test_coherence(self):
         self.check_all(self.close_to_open, self.create_checks_permissions, self.replaced_files_open,
@@ -118,6 +119,21 @@ class Guarantees(MountTest):
         os.fsync(descriptor)
         for mount in (one, two):
             self.assertEqual(get(f"{mount}/file"), b"mp" + b"." * 8190 + b"21")
+
+    def appends_are_atomic(self, one, two):
+        script = 'for n in $(seq 80); do printf "%s %0900d\\n" "$1" "$n" >>"$0/log"; done'
+        writers = [spawn(["bash", "-c", script, mount, name]) for mount, name in ((one, "one"), (two, "two"))]
+        self.assertEqual([writer.wait(120) for writer in writers], [0, 0])
+        expected = [b"%s %0900d" % (name, number) for name in (b"one", b"two") for number in range(1, 81)]
+        self.assertEqual(sorted(get(f"{one}/log").splitlines()), expected)
+        descriptor = self.opened(f"{one}/log", os.O_WRONLY | os.O_APPEND)
+        try:
+            os.pwritev(descriptor, [b"ONE"], 0, RWF_NOAPPEND)
+        except OSError as error:  # Linux before 6.9.
+            self.assertEqual(error.errno, errno.EOPNOTSUPP)
+        else:
+            os.fsync(descriptor)
+            self.assertEqual(get(f"{two}/log")[:3], b"ONE")
 
     def fragments_are_read(self, one, two):
         begin = 8 * MIB - 16384

@@ -171,15 +171,15 @@ TEST_F(MountTest, appended_bytes_leave_the_place_to_the_cluster) {
     EXPECT_TRUE(kit_.take(Body::kClientWrite)->client_write().append());
 }
 
-TEST_F(MountTest, a_write_inside_the_file_is_not_appended) {
+TEST_F(MountTest, an_append_that_the_kernel_splits_at_a_page_is_stored_whole) {
     const uint64_t handle = open(5);
-    write(handle, 0, "first", true);
-    write(handle, 1, "x", true);  // pwritev2(RWF_NOAPPEND)
-    store();
-    sync(handle);
-    const Message stored = kit_.take(Body::kClientWrite);
-    EXPECT_FALSE(stored->client_write().append());
-    EXPECT_EQ(stored->client_write().offset(), 1u);
+    write(handle, 4093, "one", true);
+    pb::KernelCall look;
+    look.mutable_question()->mutable_stat()->mutable_at()->set_inode(5);
+    call(look);
+    EXPECT_FALSE(kit_.has(Body::kClientWrite));
+    write(handle, 4096, " line", true);
+    EXPECT_EQ(kit_.take(Body::kClientWrite).payload.to_string(), "one line");
 }
 
 TEST_F(MountTest, writes_that_extend_a_file_commit_in_order_and_are_retried_in_order) {
@@ -555,12 +555,32 @@ TEST_F(CopyTest, are_no_longer_known_when_a_name_was_taken_away) {
 TEST_F(CopyTest, those_of_an_empty_new_file_are_one_request) {
     const uint64_t handle = make(true);
     EXPECT_EQ(code(set([](pb::SetAttributes* s) { s->set_modify_time_us(77); })), pb::STATUS_OK);
-    EXPECT_EQ(code(set([](pb::SetAttributes* s) { s->set_uid(3); })), pb::STATUS_OK);
+    EXPECT_EQ(code(set([](pb::SetAttributes* s) { s->set_mode(0600); })), pb::STATUS_OK);
     sync(handle);
     const Message stored = kit_.take(Body::kMutation);
     EXPECT_EQ(stored->mutation().set_attributes().modify_time_us(), 77u);
-    EXPECT_EQ(stored->mutation().set_attributes().uid(), 3u);
+    EXPECT_EQ(stored->mutation().set_attributes().mode(), 0600u);
     EXPECT_FALSE(kit_.has(Body::kMutation));
+}
+
+TEST_F(CopyTest, an_owner_that_the_cluster_refuses_does_not_take_the_bytes_along) {
+    const uint64_t handle = make(true);
+    write(handle, 0, "text");
+    const uint64_t changed = set([](pb::SetAttributes* s) { s->set_uid(3); });
+    store();
+    kit_.fail(kit_.take(Body::kMutation), pb::STATUS_EPERM);
+    EXPECT_EQ(code(changed), pb::STATUS_EPERM);
+    EXPECT_EQ(code(sync(handle)), pb::STATUS_OK);
+}
+
+TEST_F(CopyTest, a_mode_is_set_although_the_bytes_are_refused) {
+    const uint64_t handle = make(true);
+    set([](pb::SetAttributes* s) { s->set_mode(0600); });
+    write(handle, 0, "text");
+    const uint64_t synced = sync(handle);
+    store(pb::STATUS_EDQUOT);
+    EXPECT_EQ(code(synced), pb::STATUS_EDQUOT);
+    EXPECT_EQ(kit_.take(Body::kMutation)->mutation().set_attributes().mode(), 0600u);
 }
 
 TEST_F(CopyTest, what_is_written_later_has_the_later_time) {
