@@ -6,11 +6,15 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "client/paced_transfer.h"
+
 namespace sandstore {
 
 namespace {
 
 constexpr uint64_t kSourceWindowBytes = uint64_t{8} << 20;
+constexpr uint64_t kSourceWindowBytesMin = 64 << 10;
+constexpr unsigned kSourceTimeoutsMax = 8;  // In a row.
 
 ClientStatus source_changed() {
     return ClientStatus(pb::STATUS_ESTALE, "the file changed while it was being copied");
@@ -72,7 +76,14 @@ int64_t RemoteSparseSource::read(char* buffer, size_t size) {
     if (!status_.ok()) return -EIO;
     if (next_range_ == ranges_.size() || position_ < ranges_[next_range_].offset()) return 0;
     if (position_ >= window_offset_ + window_.size()) {
-        Result<Payload> bytes = client_.read(path_, position_, kSourceWindowBytes);
+        const uint64_t wanted = std::max(kSourceWindowBytes >> (2 * slowdowns_), kSourceWindowBytesMin);
+        Result<Payload> bytes = client_.read(path_, position_, wanted);
+        // Under a byte limit a smaller window fits into the timeout.
+        if (!bytes.ok() && PacedTransfer::can_help(bytes.status(), UINT64_MAX) && ++timeouts_ < kSourceTimeoutsMax) {
+            slowdowns_ = std::max(slowdowns_, timeouts_);
+            return -EAGAIN;
+        }
+        timeouts_ = 0;
         status_ = bytes.ok() && bytes->empty() ? source_changed() : bytes.status();
         if (!status_.ok()) return -EIO;
         window_ = std::move(bytes).take();

@@ -54,6 +54,8 @@ class RemoteSparseSource {
     uint64_t position_ = 0;
     Payload window_;  // One request serves all the short ranges in it.
     uint64_t window_offset_ = 0;
+    unsigned timeouts_ = 0;   // In a row, on a rate limit.
+    unsigned slowdowns_ = 0;  // Each makes the window a quarter as large.
     ClientStatus status_;
 };
 

@@ -123,6 +123,9 @@ void FrameGate::decide(uint64_t connection, Message request, Need need, bool kno
     if (!is_required() && request->has_chunk_get()) need.rights = {{"fs:Read"}};
     const uint64_t bytes = request->ByteSizeLong() + request.payload.size() +
                            std::min<uint64_t>(request->chunk_get().length(), kChunkBytesStored);
+    const pb::Mutation& mutation = request->mutation();
+    need.renews_lease =
+        mutation.has_keep_files() || mutation.lease_file().lease_id() != 0 || mutation.lease_rows().lease_id() != 0;
     Pass pass = keeper_->admit(guests_.at(connection), need, bytes, known);
     pass.event.operation = operation_name(request.envelope());
     pass.event.subject = audit_subject_of(request.envelope());
@@ -153,13 +156,24 @@ void FrameGate::decide(uint64_t connection, Message request, Need need, bool kno
     pass.account = nullptr;
     const uint64_t latest_us = dispatcher_.now_us() + kOpenMaxUs;
     const uint64_t deadline_us = request->deadline_us() == 0 ? latest_us : std::min(request->deadline_us(), latest_us);
-    open_.emplace(key, Open{std::move(pass), deadline_us + kLateUs, std::move(recheck)});
+    // A chunk cannot be sent in slices, so its reply waits for its bytes, but not so long that the client asks again.
+    const uint64_t left_us = deadline_us - std::min(deadline_us, dispatcher_.now_us());
+    const uint64_t hold_us = request->has_chunk_get() ? std::min(keeper_->debt_us(pass), left_us - left_us / 5) : 0;
+    Open open{std::move(pass), deadline_us + kLateUs, std::move(recheck)};
+    if (hold_us != 0) {
+        open.paid_us = dispatcher_.now_us() + hold_us;
+        open.asker = reply_to(request);
+    }
+    open_.emplace(key, std::move(open));
     dispatcher_.deliver(std::move(request));
 }
 
 void FrameGate::take_tickets(Pass* pass, Message& request) {
     const pb::StatusCode code = tickets_.take(pass->event.user, dispatcher_.wall_us(), &request.envelope());
     if (code == pb::STATUS_OK || !is_required() || pass->account->is_root()) return;
+    // `fs setcopies` names chunks that exist, for which it has only read tickets. An administrator may use any chunk.
+    if (code == pb::STATUS_EACCES && request->mutation().has_replace_extents() && pass->account->caller.unchecked())
+        return;
     pass->changes = true;  // An attempt at what is somebody else's is worth a line, whatever it was.
     pass->status =
         make_status(code, code == pb::STATUS_EACCES ? "the ticket for this chunk was issued to another user, or has "
@@ -200,6 +214,15 @@ bool FrameGate::pass_reply(uint64_t connection, Message& reply) {
     if (reply->from_actor() == kSelf.actor) return true;
     const auto open = open_.find({connection, reply->reply_to()});
     if (open == open_.end()) return true;
+    const uint64_t paid_us = std::exchange(open->second.paid_us, 0);
+    if (paid_us > dispatcher_.now_us() && !reply.payload.empty()) {
+        keeper_->after(paid_us - dispatcher_.now_us(),
+                       [this, asker = open->second.asker, kept = std::make_shared<Message>(std::move(reply))] {
+                           const LocalAddress from{(*kept)->from_actor(), (*kept)->from_instance()};
+                           dispatcher_.reply(asker, from, std::move(*kept));
+                       });
+        return false;
+    }
     std::optional<Recheck> recheck = std::exchange(open->second.recheck, std::nullopt);
     if (recheck && dispatcher_.now_us() >= recheck->from_us && guests_.contains(connection) &&
         outcome_of(reply.envelope()).code() == pb::STATUS_OK) {

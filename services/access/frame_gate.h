@@ -37,6 +37,8 @@ class FrameGate final : public Gate {
         Pass pass;
         uint64_t until_us = 0;  // By then nobody will answer any more.
         std::optional<Recheck> recheck = {};
+        uint64_t paid_us = 0;  // The reply is held back until then, for a byte limit.
+        ReplyTo asker = {};    // Set with paid_us.
     };
 
     void decide(uint64_t connection, Message request, Need need, bool known);

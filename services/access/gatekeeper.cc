@@ -242,8 +242,9 @@ void Gatekeeper::confirm(const Guest& guest, const Need& need, uint64_t patience
 }
 
 void Gatekeeper::apply_limits(const Guest& guest, const Need& need, uint64_t bytes, Pass* pass) {
-    Limiter::Admission admission =
-        limiter_.admit(cache_.directory(), pass->event.user, guest.source, need.api(), bytes, dispatcher_.now_us());
+    constexpr uint64_t kRenewalBytesMax = 1024;
+    Limiter::Admission admission = limiter_.admit(cache_.directory(), pass->event.user, guest.source, need.api(), bytes,
+                                                  dispatcher_.now_us(), need.renews_lease && bytes <= kRenewalBytesMax);
     pass->buckets = std::move(admission.buckets);
     if (admission.exceeded.empty()) return;
     pass->status = make_status(pb::STATUS_RESOURCE_EXHAUSTED, str_cat("rate limit exceeded for ", admission.exceeded));

@@ -102,6 +102,7 @@ class Gatekeeper {
     const Account* account_of(const Guest& guest, std::string* why) const;  // Null, and why: not a valid user.
     // Charges part of a running transfer to the byte limits as they are now. `user` is empty for an anonymous caller.
     Limiter::Grant pace(std::string_view user, std::string_view source, std::string_view api, uint64_t bytes);
+    uint64_t debt_us(const Pass& pass) { return limiter_.debt_us(pass.buckets, dispatcher_.now_us()); }
     void finish(Pass pass, const pb::Status& outcome, uint64_t answer_bytes = 0);
     void note(const Guest& guest, std::string_view operation, const pb::Status& outcome);  // Straight to the audit log.
     void note(const Guest& guest, AuditEvent event, const pb::Status& outcome);

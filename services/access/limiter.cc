@@ -43,7 +43,7 @@ Limiter::Bucket& Limiter::bucket_for(const std::string& name, const Directory::R
 }
 
 Limiter::Admission Limiter::admit(const Directory& directory, std::string_view user, std::string_view source,
-                                  std::string_view api, uint64_t bytes, uint64_t now_us) {
+                                  std::string_view api, uint64_t bytes, uint64_t now_us, bool ignores_byte_debt) {
     if (now_us >= forgotten_us_ + kForgetEveryUs) forget_full(now_us);
     Admission admission;
     const std::pair<std::string_view, std::string_view> subjects[] = {{"user", user}, {"source", source}, {"api", api}};
@@ -55,7 +55,7 @@ Limiter::Admission Limiter::admit(const Directory& directory, std::string_view u
         const uint64_t in_flight_max = limit->fields["in_flight"].asUInt64();
         double wait_s = in_flight_max != 0 && bucket.in_flight >= in_flight_max ? kInFlightWaitS : 0;
         if (bucket.requests_per_s != 0) wait_s = std::max(wait_s, (bucket.requests + 1) / bucket.requests_per_s - 1);
-        if (bucket.bytes_per_s != 0) {
+        if (bucket.bytes_per_s != 0 && !ignores_byte_debt) {
             const double queue_s = static_cast<double>(std::max(bucket.paced_until_us, now_us) - now_us) / kSecondUs;
             wait_s = std::max(wait_s, bucket.bytes / bucket.bytes_per_s - 1 - std::min(queue_s, kPacedQueueMaxS));
         }
@@ -94,6 +94,16 @@ Limiter::Grant Limiter::pace(const Directory& directory, std::string_view user, 
         grant.wait_us = std::max(grant.wait_us, wait_us);
     }
     return grant;
+}
+
+uint64_t Limiter::debt_us(const std::vector<std::string>& buckets, uint64_t now_us) {
+    double debt_s = 0;
+    for (const std::string& name : buckets) {
+        Bucket& bucket = buckets_.at(name);
+        bucket.refill(now_us);
+        if (bucket.bytes_per_s != 0) debt_s = std::max(debt_s, bucket.bytes / bucket.bytes_per_s - 1);
+    }
+    return static_cast<uint64_t>(debt_s * kSecondUs);
 }
 
 void Limiter::finish(const std::vector<std::string>& buckets, uint64_t bytes) {

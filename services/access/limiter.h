@@ -28,12 +28,14 @@ class Limiter {
     // By the limits that the directory has now. A request larger than a second's bytes passes when the bucket is not in
     // debt, and those after it wait the longer.
     Admission admit(const Directory& directory, std::string_view user, std::string_view source, std::string_view api,
-                    uint64_t bytes, uint64_t now_us);
+                    uint64_t bytes, uint64_t now_us, bool ignores_byte_debt = false);
     // Charges up to `bytes` of a running transfer. Under a byte limit it grants a small slice, so that concurrent
     // transfers take turns. Slices that wait for their turn do not make admit() refuse other requests, unless the queue
     // is many seconds long.
     Grant pace(const Directory& directory, std::string_view user, std::string_view source, std::string_view api,
                uint64_t bytes, uint64_t now_us);
+    // How long these buckets need to pay off the bytes that exceed their burst.
+    uint64_t debt_us(const std::vector<std::string>& buckets, uint64_t now_us);
     // Once for each that went on. `bytes`: of its answer.
     void finish(const std::vector<std::string>& buckets, uint64_t bytes);
     size_t size() const { return buckets_.size(); }

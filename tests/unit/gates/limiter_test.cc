@@ -40,6 +40,9 @@ TEST_F(Limits, a_large_request_passes_and_is_paid_off) {
     limiter.finish(last.buckets, 2000);
     EXPECT_FALSE(passes("bob"));
     EXPECT_NEAR(last.retry_after_us, 4'000'000, 2);
+    last = limiter.admit(directory, "ada", "10.0.0.7", "fs", 0, now_us, true);
+    EXPECT_EQ(last.exceeded, "") << "a lease renewal does not wait";
+    EXPECT_NEAR(limiter.debt_us(last.buckets, now_us), 4'000'000, 2);
 }
 
 TEST_F(Limits, what_one_limit_refuses_counts_for_no_other_and_idle_buckets_go) {
