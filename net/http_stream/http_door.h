@@ -56,7 +56,8 @@ class HttpExchange {
     void detect_dead_client() const;  // Turns on TCP keepalive, so that demand_client() notices a vanished client.
     // Begins a 200 response whose length is not known yet. An HTTP/1.0 client finds its end by the connection closing.
     Task<> begin_stream(std::string_view headers);
-    // Sends more of that response, which may be empty only if it is the last. Without `is_last` on one piece, the connection is closed.
+    // Sends more of that response, which may be empty only if it is the last. Without `is_last` on one piece, the
+    // connection is closed.
     Task<> send_streamed(std::string_view text, bool is_last);
     bool is_answered() const { return is_answered_; }
 

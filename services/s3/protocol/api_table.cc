@@ -138,7 +138,8 @@ constexpr OperationRules kOperationRules[] = {
     {"GetBucketVersioning"},
     {"PutBucketVersioning", {kBodyHeaders}},
 
-    {"Batch", {kBodyHeaders, kNewObjectHeaders, kCustomerKeyHeaders}},
+    // The operation itself refuses customer keys, copy sources and version ids.
+    {"Batch", {kBodyHeaders, kNewObjectHeaders, kCustomerKeyHeaders, "copy-source"}, "versionId"},
     {"GetBucketConsistency"},
     {"PutBucketConsistency", {kBodyHeaders}},
     {"DeleteBucketConsistency"},
