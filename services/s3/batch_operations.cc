@@ -129,7 +129,7 @@ Task<Json::Value> change_all(Call& call, const std::vector<BatchItem>& items) {
     for (BlobWriter* writer : writers) writer->note_committed();
     Json::Value results;
     for (int i = 0; i < steps.size(); ++i) {
-        call.audit_key(steps[i].key(), nullptr);
+        call.audit_key(steps[i].key(), "", steps[i].has_put() ? "s3:PutObject" : "s3:DeleteObject", nullptr);
         results.append(result_of(steps[i].key(), steps[i].put().object(), changed.steps(i).version()));
     }
     co_return results;

@@ -133,9 +133,11 @@ Task<> Call::refuse(const Error& error) {
 }
 
 pb::Status outcome_of(const Error& error) {
+    constexpr int kInsufficientStorage = 507;
     pb::StatusCode code = error.code.http >= kInternalError.http ? pb::STATUS_UNAVAILABLE : pb::STATUS_EINVAL;
     if (error.code.http == kAccessDenied.http) code = pb::STATUS_EACCES;
     if (error.code.http == kNoSuchKey.http) code = pb::STATUS_ENOENT;
+    if (error.code.http == kInsufficientStorage) code = pb::STATUS_ENOSPC;
     if (error.code == kNotImplemented) code = pb::STATUS_EOPNOTSUPP;
     return make_status(code, error.code.name);
 }

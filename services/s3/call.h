@@ -59,8 +59,9 @@ class Call {
     Task<> confirm_rights() { return authorization_->confirm(""); }  // The second check, where there is no bucket.
     uint64_t user_epoch() const;  // To be stored with user() (services/access/user_epochs.h).
     Task<> renew_users();         // Before bind_policy_users(), which root needs a current directory for too.
-    void bind_policy_users(pb::Bucket* settings) const;          // After its policy was replaced.
-    void audit_key(std::string_view key, const Error* failure);  // A line of its own, for one of many.
+    void bind_policy_users(pb::Bucket* settings) const;  // After its policy was replaced.
+    // Writes a line for one key of many. `version` is the id that the request names, or empty.
+    void audit_key(std::string_view key, std::string_view version, std::string_view action, const Error* failure);
 
     // Whether Signature Version 4 covers the path with spaces for its plus signs. Nothing: there is no such signature.
     std::optional<bool> signs_plus_as_space() const;

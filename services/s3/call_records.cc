@@ -38,6 +38,9 @@ void Call::note_route() {
 void Call::describe_in(AuditEvent* event) const {
     event->operation = operation == "Unknown" ? requested_operation(request) : operation;
     event->subject = str_cat(std::string_view(request.bucket).substr(0, kAuditedNameBytesMax), "/", request.key);
+    // A request for many keys leaves the last one's version in the query.
+    if (const std::string_view version = request.parameter("versionId"); !version.empty() && request.method != "POST")
+        str_append(&event->subject, "?versionId=", version.substr(0, kAuditedNameBytesMax));
     event->request = id_;
 }
 

@@ -71,7 +71,7 @@ Call::~Call() {
     options.keeper->finish(std::move(pass_), outcome_);  // pace_transfers() has charged the bytes.
 }
 
-void Call::audit_key(std::string_view key, const Error* failure) {
+void Call::audit_key(std::string_view key, std::string_view version, std::string_view action, const Error* failure) {
     if (!options.keeper || (user_.empty() && failure != nullptr)) return;
     Pass one;
     one.changes = true;
@@ -86,6 +86,8 @@ void Call::audit_key(std::string_view key, const Error* failure) {
                  "",
                  ""};
     one.event.route = guest_.route;
+    one.event.action = action;
+    if (!version.empty()) str_append(&one.event.subject, "?versionId=", version.substr(0, kObjectKeyBytesMax));
     options.keeper->finish(std::move(one), failure != nullptr ? outcome_of(*failure) : pb::Status());
 }
 

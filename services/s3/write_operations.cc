@@ -82,6 +82,7 @@ Task<pb::ObjectChanged> remove_version(Call& call, std::string key, uint64_t ver
 Task<std::string> remove_one_of_many(Call& call, const Element& named, bool is_quiet) {
     const std::string& key = named["Key"].text;
     const std::string& id = named["VersionId"].text;
+    const std::string_view action = id.empty() ? "s3:DeleteObject" : "s3:DeleteObjectVersion";
     XmlWriter xml;
     try {
         check_key(key);
@@ -92,12 +93,12 @@ Task<std::string> remove_one_of_many(Call& call, const Element& named, bool is_q
         if (named["ETag"]) if_match = named["ETag"].text;
         call.request.headers["if-match"] = if_match.value_or("");  // Likewise.
         const pb::ObjectChanged changed = co_await remove_version(call, key, version, if_match);
-        call.audit_key(key, nullptr);
+        call.audit_key(key, id, action, nullptr);
         if (is_quiet) co_return "";
         xml.open("Deleted");
         if (changed.marker()) xml.add("DeleteMarker", true).add("DeleteMarkerVersionId", id_text(changed.version()));
     } catch (const Error& error) {
-        call.audit_key(key.substr(0, kObjectKeyBytesMax), &error);
+        call.audit_key(key.substr(0, kObjectKeyBytesMax), id, action, &error);
         xml.open("Error").add("Code", error.code.name).add("Message", error.what());
     }
     xml.add("Key", key);

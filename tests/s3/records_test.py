@@ -42,6 +42,11 @@ class Records(AccessTest):
                "x_amz_server_side_encryption_customer_key_md5": "cLyPS3KoaSFGi/joRB3OUQ=="}
         large = os.urandom(9 * MIB)
         self.ok(self.root, "fs", "put", "-", "/large", input=large)
+        self.ok(self.root, "fs", "put", "-", "/small", input=content)
+
+        def copy_file(who):
+            self.ok(who, "fs", "cp", "--timeout=1s", "/large", "/copy")
+            return self.ok(self.root, "fs", "cat", "/copy") == large
 
         def upload(who):
             self.ok(who, "fs", "put", "--timeout=1s", "-", "/short", input=large[:5 * MIB])
@@ -53,6 +58,8 @@ class Records(AccessTest):
             "put": ("256KiB", lambda who: self.s3_of(who).put("films/two", content)),
             "copy": ("256KiB", lambda who: self.s3_of(who).put("films/three", x_amz_copy_source="films/one", **sse)),
             "read": ("3MiB", lambda who: self.ok(who, "fs", "cat", "--timeout=1s", "/large") == large),
+            "read-one-chunk": ("256KiB", lambda who: self.ok(who, "fs", "cat", "/small") == content),
+            "copy-file": ("3MiB", copy_file),
             "write": ("2MiB", upload)}
 
         def seconds_of(name):
@@ -65,6 +72,12 @@ class Records(AccessTest):
         with concurrent.futures.ThreadPoolExecutor(len(transfers)) as pool:
             for name, seconds in zip(transfers, pool.map(seconds_of, transfers), strict=True):
                 self.assertGreater(seconds, 0.9, name)  # No machine is too slow for this.
+
+    def test_an_administrator_changes_the_replication_of_existing_data(self):
+        self.begin()
+        admin = self.user("ada", "--role=admin")
+        self.ok(admin, "fs", "put", "-", "/file", input=os.urandom(64 * KIB))
+        self.ok(admin, "fs", "setcopies", "1", "/file")
 
     def test_failed_logins_lock_nobody_out(self):
         self.begin()
@@ -101,6 +114,10 @@ class Records(AccessTest):
                 operation="GetObjectAcl", why="SignatureDoesNotMatch")
         audited(lambda: self.s3_of(ada).ask("PUT", "films/c", x_amz_copy_source="films/d"), user="ada",
                 route="s3 PUT /films/c from films/d", subject="films/c")
+        audited(lambda: self.s3.ask("DELETE", "films/e", "versionId=null"), subject="films/e?versionId=null")
+        many = b"<Delete><Object><Key>f</Key><VersionId>null</VersionId></Object></Delete>"
+        audited(lambda: self.s3.ask("POST", "films", "delete", body=many), subject="films/f?versionId=null",
+                action="s3:DeleteObjectVersion")
         audited(lambda: self.web(self.node, "DELETE", "/cluster/nodes/n7?token=x"), subject="/cluster/nodes/n7",
                 route="http DELETE /cluster/nodes/n7", result="EPERM")
         audited(lambda: self.web(self.node, "PUT", "/access/users/eve", {**ada, "SANDSTORE_SECRET_KEY": "wrong"}),
