@@ -114,7 +114,7 @@ class Records(AccessTest):
                 operation="GetObjectAcl", why="SignatureDoesNotMatch")
         audited(lambda: self.s3_of(ada).ask("PUT", "films/c", x_amz_copy_source="films/d"), user="ada",
                 route="s3 PUT /films/c from films/d", subject="films/c")
-        audited(lambda: self.s3.ask("DELETE", "films/e", "versionId=null"), subject="films/e?versionId=null")
+        audited(lambda: self.s3.ask("DELETE", "films/e", {"versionId": "null"}), subject="films/e?versionId=null")
         many = b"<Delete><Object><Key>f</Key><VersionId>null</VersionId></Object></Delete>"
         audited(lambda: self.s3.ask("POST", "films", "delete", body=many), subject="films/f?versionId=null",
                 action="s3:DeleteObjectVersion")
