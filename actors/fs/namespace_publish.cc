@@ -21,6 +21,7 @@ Outcome Namespace::publish_in_place(const pb::PublishFile& request, uint64_t upl
     if (Outcome outcome = locate_to_write(as_write, &place); !outcome.ok()) return outcome;
     if (place.parent == 0) return {pb::STATUS_EINVAL, "publishing a file requires a parent directory and a name"};
     if (Outcome outcome = check_changeable(place.inode); !outcome.ok()) return outcome;
+    if (Outcome outcome = check_takes_names(place.inode == 0 ? place.parent : 0, when); !outcome.ok()) return outcome;
     const Content uploaded = content_of(inodes_.at(upload));
     uint64_t id = place.inode;
     const Outcome room =

@@ -399,7 +399,7 @@ TEST_F(ReservedNames, the_trash_takes_nothing_new) {
         for (const char* what : {"rename", "link_file", "copy_tree"})
             EXPECT_EQ(between(kAda, what, "/ada/f", path), kPerm);
     }
-    EXPECT_EQ(upload(kAda, tree + "/old"), kPerm);
+    EXPECT_EQ(upload(kAda, tree + "/old"), write(kAda, tree + "/old")) << "both keep the inode";
     EXPECT_EQ(apply(by(kAda, str_cat("rename {", place(tree, "from"), place("/ada/f", "to"), "exchange: true }"))),
               kPerm);
     EXPECT_EQ(change(kAda, "snapshot_directory", tree, "name: 's'"), kPerm);
