@@ -108,7 +108,9 @@ void read_value(const Json::Value& value, const Field& field, Proto* message) {
             if (!value.isBool()) fail_for_field(field, "true or false");
             return access.SetBool(message, &field, value.asBool());
         case Field::CPPTYPE_STRING: {
-            std::optional<std::string> bytes = base64_decode(text_of(value));
+            std::string text(text_of(value));
+            std::erase_if(text, [](char c) { return c == '\r' || c == '\n'; });  // As Go's decoder does.
+            std::optional<std::string> bytes = base64_decode(text);
             if (!value.isString() || !bytes) fail_for_field(field, "a base64 string with padding");
             return access.SetString(message, &field, std::move(*bytes));
         }

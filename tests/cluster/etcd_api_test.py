@@ -65,6 +65,7 @@ class EtcdApi(AccessTest):
             self.assertError(gateway.post(path, {}), 501, 12, "is not supported")
         self.assertError(gateway.request("GET", "/v2/keys"), 404, 5, "v3 JSON gateway")
         self.assertError(gateway.request("GET", "/v3/kv/range"), 405, 12, "use POST")
+        self.assertEqual(gateway.post("kv/range", {"key": b64("k") + "\r\n"})[0], 200)
         for body, text in (({"key": "a"}, "base64"), ({**key, "limit": "1x"}, "integer"), ("[]", "JSON object"),
                            ({**key, "sort_order": "UP"}, "ASCEND"), ({**key, "keys_only": 1}, "true or false"),
                            ('{"key": }', "not valid JSON"), ("{}{}", "too many"), ('{"a":' * 100, "levels")):
