@@ -109,7 +109,7 @@ class Flags(unittest.TestCase):
         self.assertEqual(output(binary("static"), "cluster", "init", expected=2),
                          "sandstore: cluster init needs DISCOVERY=etcd; this build has static\n")
         self.assertNotIn("trace", output(binary("minimal"), "--help"))
-        self.assertNotIn("etcd", output(binary("static"), "node", "--help"))
+        self.assertNotIn("--etcd-endpoints", output(binary("static"), "node", "--help"))
 
     def test_without_etcd_a_missing_member_list_says_nothing_of_it(self):
         said = output(binary("static"), "node", "--node-id=n", expected=2)

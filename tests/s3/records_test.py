@@ -115,9 +115,8 @@ class Records(AccessTest):
         audited(lambda: self.s3_of(ada).ask("PUT", "films/c", x_amz_copy_source="films/d"), user="ada",
                 route="s3 PUT /films/c from films/d", subject="films/c")
         audited(lambda: self.s3.ask("DELETE", "films/e", {"versionId": "null"}), subject="films/e?versionId=null")
-        many = b"<Delete><Object><Key>f</Key><VersionId>null</VersionId></Object></Delete>"
-        audited(lambda: self.s3.ask("POST", "films", "delete", body=many), subject="films/f?versionId=null",
-                action="s3:DeleteObjectVersion")
+        audited(lambda: self.s3.delete_many("films", [{"Key": "f", "VersionId": "null"}]),
+                subject="films/f?versionId=null", action="s3:DeleteObjectVersion")
         audited(lambda: self.web(self.node, "DELETE", "/cluster/nodes/n7?token=x"), subject="/cluster/nodes/n7",
                 route="http DELETE /cluster/nodes/n7", result="EPERM")
         audited(lambda: self.web(self.node, "PUT", "/access/users/eve", {**ada, "SANDSTORE_SECRET_KEY": "wrong"}),
