@@ -266,7 +266,8 @@ KernelCache::Cause KernelCache::cause_for(uint64_t inode, uint32_t thread, uint6
     const Cause& handled = walk->second.cause;
     if (handled.inode != cause.inode || handled.invalidation != cause.invalidation) return cause;
     // Without a thread id the record may be another thread's.
-    return walk->second.is_repeating || (thread != 0 && cause.invalidation <= completed_) ? Cause() : cause;
+    const bool is_repeating = walk->second.is_repeating && !walk->second.has_failed;
+    return is_repeating || (thread != 0 && cause.invalidation <= completed_) ? Cause() : cause;
 }
 
 KernelCache::Walk& KernelCache::walk_of(uint32_t thread) {
@@ -281,8 +282,9 @@ bool KernelCache::must_repeat_open(uint32_t thread, const pb::Attributes& attrib
     const uint64_t inode = attributes.inode();
     const Cause cause = cause_for(inode, thread, now_us);
     if (const auto walk = walks_.find(thread); walk != walks_.end()) {
-        walk->second.conflict = {};
-        if (std::exchange(walk->second.is_repeating, false) && walk->second.inode == inode) return false;
+        const bool is_expected = std::exchange(walk->second.is_repeating, false) && walk->second.inode == inode;
+        const bool is_path_good = cause.invalidation == 0 || cause.inode == inode;
+        if (is_expected && (!walk->second.has_failed || is_path_good)) return false;
     }
     const auto found = nodes_.find(inode);
     if (found == nodes_.end()) return false;
@@ -292,17 +294,21 @@ bool KernelCache::must_repeat_open(uint32_t thread, const pb::Attributes& attrib
     const bool differs = size_differs || node.mode != attributes.mode() || node.uid != attributes.uid() ||
                          node.gid != attributes.gid() || attributes.extended();
     if (cause.invalidation == 0 && !(node.is_stale && differs)) return false;
-    walk_of(thread) = {cause, true, node.entries.empty() ? "" : node.entries.front()->first.second, inode, {}};
+    walk_of(thread) = {cause, true, false, "", inode, queued_, true};
     return true;
 }
 
 bool KernelCache::must_repeat_failed_lookup(uint32_t thread, const EntryName& name, uint64_t now_us) {
     const Cause cause = cause_for(name.first, thread, now_us);
     if (const auto walk = walks_.find(thread); walk != walks_.end()) {
-        if (std::exchange(walk->second.is_repeating, false) && walk->second.name == name.second) return false;
+        const bool is_first = walk->second.is_repeating && !std::exchange(walk->second.has_failed, true);
+        if (is_first && walk->second.is_of_open) walk->second.name = name.second;
+        // The kernel looks a name up twice if it had an entry for it.
+        const bool has_repeated = is_first || cause.invalidation <= walk->second.queued;
+        if (has_repeated && walk->second.name == name.second) return false;
     }
     if (cause.invalidation == 0) return false;
-    walk_of(thread) = {cause, true, name.second, 0, {}};
+    walk_of(thread) = {cause, true, false, name.second, 0, queued_, false};
     return true;
 }
 
@@ -315,8 +321,8 @@ void KernelCache::note_lookup(uint32_t thread, const EntryName& name, uint64_t i
 
 bool KernelCache::note_create_conflict(uint32_t thread, const EntryName& name) {
     Walk& walk = walk_of(thread);
-    if (std::exchange(walk.conflict, {}) == name) return true;
-    walk = {walk.cause, true, name.second, 0, name};
+    if (walk.is_repeating && walk.has_failed && walk.name == name.second) return true;
+    walk = {walk.cause, true, false, name.second, 0, queued_, false};
     return false;
 }
 

@@ -72,7 +72,7 @@ class KernelCache {
     bool must_repeat_open(uint32_t thread, const pb::Attributes& attributes, uint64_t now_us);
     bool must_repeat_failed_lookup(uint32_t thread, const EntryName& name, uint64_t now_us);
     void note_lookup(uint32_t thread, const EntryName& name, uint64_t inode);
-    // Notes that a create found the name taken. Returns true if that happened in the thread's previous attempt too.
+    // Notes that a create found the name taken. Returns true if the system call is being repeated already.
     bool note_create_conflict(uint32_t thread, const EntryName& name);
 
  private:
@@ -112,9 +112,11 @@ class KernelCache {
     struct Walk {
         Cause cause;
         bool is_repeating = false;
-        std::string name;    // Where the repeated walk is expected to fail,
-        uint64_t inode = 0;  // or what it is expected to open.
-        EntryName conflict;
+        bool has_failed = false;  // A lookup of the repeated walk has failed, which may have ended it.
+        std::string name;         // Where the repeated walk is expected to fail,
+        uint64_t inode = 0;       // or what it is expected to open.
+        uint64_t queued = 0;      // The invalidations up to this one were known when it got ESTALE.
+        bool is_of_open = false;  // It got ESTALE for an inode, so any name on the way may turn out to be missing.
     };
 
     void link(const EntryName& name, uint64_t inode);

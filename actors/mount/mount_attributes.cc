@@ -251,7 +251,7 @@ bool MountActor::put_off(const Call& call, const pb::SetAttributes& set, Context
     if (std::ranges::any_of(file->stores, [](const auto& store) { return store.second.is_alone; })) return false;
     const pb::Attributes* cached = cached_attributes(inode, context);
     if (cached == nullptr || cached->extended()) return false;
-    // The cluster may give this client fewer permissions than the kernel does, and a refusal would take the bytes along.
+    // The cluster may allow this client less than the kernel does, and a refusal would take the bytes along.
     if (!may_set_owner_ && !(file->is_new && is_allowed_to_owner(set, *cached))) return false;
     if (!file->then) {
         file->then.emplace();

@@ -151,8 +151,7 @@ void MountActor::truncate_opened(const Call& call, uint64_t handle, const std::o
     after_stored(handles_.at(handle).inode, call, stored, context);
 }
 
-// The kernel checks no permissions on a file that this call returns, so the file has to be new. If another client has
-// taken the name since the lookup, ESTALE makes the kernel look it up again and open it like any other file.
+// The kernel checks no permissions on a file that this call returns, so the file has to be new.
 void MountActor::create(const Call& call, const pb::OpenFile& request, Context& context) {
     pb::Mutation mutation;
     *mutation.mutable_create_file() = request.create();
@@ -162,8 +161,7 @@ void MountActor::create(const Call& call, const pb::OpenFile& request, Context& 
         const pb::Status status = status_of_answer(reply);
         const EntryName name = name_of(request.create().at());
         if (status.code() == pb::STATUS_EEXIST && !request.create().exclusive()) {
-            if (kernel_.note_create_conflict(call.thread, name)) return open_existing(call, request, turn);
-            return answer(call, make_status(pb::STATUS_ESTALE), turn);
+            return open_existing(call, request, turn);
         }
         if (status.code() != pb::STATUS_OK) return answer(call, status, turn);
         const pb::Attributes& attributes = reply->mutation_result().attributes();
@@ -176,19 +174,22 @@ void MountActor::create(const Call& call, const pb::OpenFile& request, Context& 
     send_change(call, std::move(mutation), created, context);
 }
 
-// Other clients keep creating and removing the name, and the kernel does not repeat a system call twice.
+// Another client has taken the name since the lookup. ESTALE makes the kernel look it up again and check permissions,
+// but only once per system call, and the name may keep coming and going. So the clear cases are decided here.
 void MountActor::open_existing(const Call& call, const pb::OpenFile& request, Context& context) {
     const auto found = [this, request](const Call& asked, const Message& reply, Context& turn) {
         const pb::Status status = status_of_answer(reply);
         const EntryName name = name_of(request.create().at());
         const pb::Attributes& attributes = reply->query_result().attributes();
         if (status.code() == pb::STATUS_ENOENT && turn.now_us() - asked.since_us < settings_.timeout_us()) {
-            kernel_.note_create_conflict(asked.thread, name);
             return create(asked, request, turn);
         }
         if (status.code() != pb::STATUS_OK) return answer(asked, status, turn);
-        if (!is_certainly_allowed(asked, request, attributes)) {
-            return answer(asked, make_status(pb::STATUS_ESTALE), turn);
+        // For another user's file the kernel has further rules, such as fs.protected_regular.
+        const bool is_allowed = is_certainly_allowed(asked, request, attributes);
+        if (!is_allowed || asked.uid != attributes.uid()) {
+            const bool is_last_attempt = kernel_.note_create_conflict(asked.thread, name);
+            if (!is_allowed || !is_last_attempt) return answer(asked, make_status(pb::STATUS_ESTALE), turn);
         }
         const uint64_t handle = make_handle(attributes.inode(), request.write(), turn);
         if (request.truncate()) return truncate_opened(asked, handle, name, turn);

@@ -1,4 +1,5 @@
 // sandstore mount: the cluster's files as a directory of this machine.
+#include <fcntl.h>
 #include <gflags/gflags.h>
 #include <sys/mount.h>
 #include <sys/wait.h>
@@ -87,7 +88,7 @@ std::unique_ptr<Recording> record(Dispatcher& dispatcher, std::string* error) {
 // The first process waits until the directory is there, or for the reason why it is not.
 std::string run_in_background(const MountSettings& settings) {
     int channel[2];
-    if (pipe(channel) != 0) return str_cat("cannot create a pipe: ", std::strerror(errno));
+    if (pipe2(channel, O_CLOEXEC) != 0) return str_cat("cannot create a pipe: ", std::strerror(errno));
     const pid_t child = fork();
     if (child < 0) return str_cat("cannot start a process: ", std::strerror(errno));
     if (child > 0) {
@@ -101,6 +102,10 @@ std::string run_in_background(const MountSettings& settings) {
     }
     ::close(channel[0]);
     if (chdir("/") != 0) std::_Exit(1);
+    // With auto_unmount, fusermount3 keeps running, and must not hold the caller's output open.
+    if (std::ranges::count(settings.options, "auto_unmount") > 0) {
+        for (const int output : {STDOUT_FILENO, STDERR_FILENO}) dup2(::open("/dev/null", O_WRONLY | O_CLOEXEC), output);
+    }
     const auto tell = [channel](const std::string& words) {
         // Not earlier: while an automount is pending, only the automounter's process group can reach the directory.
         setsid();

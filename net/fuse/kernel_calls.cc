@@ -442,7 +442,7 @@ void flock(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info, int opera
 
 // --- The table -------------------------------------------------------------------------------------------------------
 
-void init(void*, fuse_conn_info* connection) {
+void init(void* door, fuse_conn_info* connection) {
     const auto want = [connection](unsigned capability) { connection->want |= connection->capable & capability; };
     // The access lists are ours, and with them the umask. What others write is told, not guessed from times.
     want(FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_EXPLICIT_INVAL_DATA | FUSE_CAP_CACHE_SYMLINKS);
@@ -451,6 +451,7 @@ void init(void*, fuse_conn_info* connection) {
     }
     // Listings always carry attributes. Otherwise the kernel asks for them only in the first part of a directory.
     connection->want &= ~static_cast<unsigned>(FUSE_CAP_READDIRPLUS_AUTO);
+    connection->max_read = static_cast<KernelDoor*>(door)->max_read_bytes();  // libfuse insists on the option's value.
     connection->max_background = 64;
     connection->congestion_threshold = 48;
     connection->time_gran = 1;

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include <charconv>
 #include <stdexcept>
 #include <utility>
 
@@ -91,6 +92,16 @@ void KernelDoor::show_owner(pb::KernelReply* reply) const {
     };
     if (reply->has_attributes()) show(reply->mutable_attributes());
     for (pb::DirectoryEntry& entry : *reply->mutable_entries()) show(entry.mutable_attributes());
+}
+
+unsigned KernelDoor::max_read_bytes() const {
+    constexpr std::string_view kOption = "max_read=";
+    unsigned bytes = 0;
+    for (const std::string& option : options_.options) {
+        if (option.starts_with(kOption))
+            std::from_chars(option.data() + kOption.size(), option.data() + option.size(), bytes);
+    }
+    return bytes;
 }
 
 void KernelDoor::tell(pb::KernelCall call) {

@@ -49,7 +49,8 @@ class KernelDoor final : public Port {
     using Answer = std::function<void(Message reply)>;
     // Returns the call's number. The MountActor answers every call, and applies the timeouts.
     uint64_t ask(pb::KernelCall call, Payload bytes, Answer answer);
-    void tell(pb::KernelCall call);  // For calls without an answer.
+    void tell(pb::KernelCall call);   // For calls without an answer.
+    unsigned max_read_bytes() const;  // The option max_read; 0 without it.
     // Where the next append to each inode is expected. Only a hint: it saves asking the kernel about most appends.
     std::unordered_map<uint64_t, uint64_t>& append_offsets() { return append_offsets_; }
     // Does not block, unlike the invalidation of pages.

@@ -78,6 +78,7 @@ class Guarantees(MountTest):
 
     def test_coherence(self):
         self.check_all(self.close_to_open, self.create_checks_permissions, self.replaced_files_open,
+                       self.contested_name_opens, self.fuse_options_work,
                        self.removed_directory_is_empty, self.working_directory_moves, self.listing_has_attributes)
 
     def test_locks(self):
@@ -237,6 +238,16 @@ class Guarantees(MountTest):
         reader.join()
         self.assertEqual(failures, [])
         self.assertEqual(get(f"/proc/self/fd/{pinned}"), b"0")
+
+    def contested_name_opens(self, one, two):
+        script = 'for n in $(seq 100); do : >>"$0/pid" || exit; rm -f "$0/pid"; done'
+        programs = [spawn(["bash", "-c", script, mount]) for mount in (one, two)]
+        self.assertEqual([program.wait(120) for program in programs], [0, 0])
+
+    def fuse_options_work(self, one, _):
+        put(f"{one}/file", b"x" * 20000)
+        mounted = self.mount(self.nodes, "options", "-o", "max_read=4096,auto_unmount")
+        self.assertEqual(get(f"{mounted}/fuse_options_work/file"), b"x" * 20000)
 
     def removed_directory_is_empty(self, one, two):
         os.mkdir(f"{one}/d")

@@ -258,7 +258,10 @@ void MountRun::created_while_opening() {
     const bool races_twice = mode == 0666 && random_.below(2) == 0;
     int attempt = 0;
     two_->before_open = [&] {
-        if (++attempt == 1 || races_twice) one_->close(one_->open(path, kCreateToWrite, 0, mode));
+        if (++attempt > 1 && !races_twice) return;
+        const File created = one_->open(path, kCreateToWrite, 0, mode);
+        require_ok(created.error, "creating a file");
+        one_->close(created);
     };
     // For the second race the name is missing again at the repeated lookup.
     cluster_.on_deliver = [&](const std::string& id, const Message& message) {
