@@ -283,8 +283,10 @@ bool KernelCache::must_repeat_open(uint32_t thread, const pb::Attributes& attrib
     const Cause cause = cause_for(inode, thread, now_us);
     if (const auto walk = walks_.find(thread); walk != walks_.end()) {
         const bool is_expected = std::exchange(walk->second.is_repeating, false) && walk->second.inode == inode;
+        // The record may be left from a call that ended in the kernel, so the walk must have passed the marked inode.
+        const bool has_passed = cause.inode == kAnyPath || std::ranges::count(walk->second.path, cause.inode) > 0;
         const bool is_path_good = cause.invalidation == 0 || cause.inode == inode;
-        if (is_expected && (!walk->second.has_failed || is_path_good)) return false;
+        if (is_expected && (is_path_good || (has_passed && !walk->second.has_failed))) return false;
     }
     const auto found = nodes_.find(inode);
     if (found == nodes_.end()) return false;
@@ -315,8 +317,15 @@ bool KernelCache::must_repeat_failed_lookup(uint32_t thread, const EntryName& na
 void KernelCache::note_lookup(uint32_t thread, const EntryName& name, uint64_t inode) {
     const auto walk = walks_.find(thread);
     if (walk == walks_.end() || !walk->second.is_repeating) return;
+    std::vector<uint64_t>& path = walk->second.path;
+    if (!path.empty() && (path.back() != name.first || path.size() >= kAncestorsMax)) path.clear();
+    path.push_back(inode);
     walk->second.inode = inode;
     if (walk->second.name == name.second) walk->second.name.clear();
+}
+
+void KernelCache::end_walk(uint32_t thread) {
+    if (const auto walk = walks_.find(thread); walk != walks_.end()) walk->second.is_repeating = false;
 }
 
 bool KernelCache::note_create_conflict(uint32_t thread, const EntryName& name) {

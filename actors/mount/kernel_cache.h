@@ -72,6 +72,7 @@ class KernelCache {
     bool must_repeat_open(uint32_t thread, const pb::Attributes& attributes, uint64_t now_us);
     bool must_repeat_failed_lookup(uint32_t thread, const EntryName& name, uint64_t now_us);
     void note_lookup(uint32_t thread, const EntryName& name, uint64_t inode);
+    void end_walk(uint32_t thread);  // The thread's system call has moved on.
     // Notes that a create found the name taken. Returns true if the system call is being repeated already.
     bool note_create_conflict(uint32_t thread, const EntryName& name);
 
@@ -117,6 +118,7 @@ class KernelCache {
         uint64_t inode = 0;       // or what it is expected to open.
         uint64_t queued = 0;      // The invalidations up to this one were known when it got ESTALE.
         bool is_of_open = false;  // It got ESTALE for an inode, so any name on the way may turn out to be missing.
+        std::vector<uint64_t> path = {};  // What its latest run of lookups has found, each inside the one before.
     };
 
     void link(const EntryName& name, uint64_t inode);

@@ -82,6 +82,7 @@ bool changes_content(const pb::Mutation& mutation) {
 // --- Changes of names and attributes --------------------------------------------------------------------------------
 
 void MountActor::change(const Call& call, pb::Mutation mutation, Context& context) {
+    kernel_.end_walk(call.thread);
     if (mutation.has_set_attributes() && put_off(call, mutation.set_attributes(), context)) return;
     std::optional<EntryName> made;
     if (const pb::At* at = entry_made_by(mutation)) made = name_of(*at);

@@ -11,13 +11,19 @@ namespace {
 
 constexpr int64_t kDayUs = int64_t{24} * 3600 * 1'000'000;
 
-// Whether the mode alone allows the open. The caller's supplementary groups are not known here.
-bool is_certainly_allowed(const MountCall& call, const pb::OpenFile& request, const pb::Attributes& attributes) {
+// Whether the mode alone allows the open. Returns nothing if that depends on what is not known here: the caller's
+// supplementary groups and capabilities, or an ACL.
+std::optional<bool> mode_allows(const MountCall& call, const pb::OpenFile& request, const pb::Attributes& attributes) {
     const uint32_t wanted = (request.read() ? 4U : 0U) | (request.write() || request.truncate() ? 2U : 0U);
     const auto allows = [&](unsigned shift) { return ((attributes.mode() >> shift) & wanted) == wanted; };
-    if (attributes.type() != pb::FILE_TYPE_REGULAR) return false;
-    if (call.uid == attributes.uid()) return allows(6);
-    return !attributes.extended() && allows(3) && (call.gid == attributes.gid() || allows(0));
+    if (attributes.type() != pb::FILE_TYPE_REGULAR) return std::nullopt;
+    std::optional<bool> allowed;
+    if (call.uid == attributes.uid()) {
+        allowed = allows(6);
+    } else if (!attributes.extended() && (call.gid == attributes.gid() || allows(3) == allows(0))) {
+        allowed = allows(3);
+    }
+    return allowed == false && call.uid == 0 ? std::nullopt : allowed;
 }
 
 // Times are signed.
@@ -186,10 +192,11 @@ void MountActor::open_existing(const Call& call, const pb::OpenFile& request, Co
         }
         if (status.code() != pb::STATUS_OK) return answer(asked, status, turn);
         // For another user's file the kernel has further rules, such as fs.protected_regular.
-        const bool is_allowed = is_certainly_allowed(asked, request, attributes);
-        if (!is_allowed || asked.uid != attributes.uid()) {
+        const std::optional<bool> allowed = mode_allows(asked, request, attributes);
+        if (allowed != true || asked.uid != attributes.uid()) {
             const bool is_last_attempt = kernel_.note_create_conflict(asked.thread, name);
-            if (!is_allowed || !is_last_attempt) return answer(asked, make_status(pb::STATUS_ESTALE), turn);
+            if (!allowed || !is_last_attempt) return answer(asked, make_status(pb::STATUS_ESTALE), turn);
+            if (!*allowed) return answer(asked, make_status(pb::STATUS_EACCES), turn);
         }
         const uint64_t handle = make_handle(attributes.inode(), request.write(), turn);
         if (request.truncate()) return truncate_opened(asked, handle, name, turn);
@@ -202,6 +209,7 @@ void MountActor::open_existing(const Call& call, const pb::OpenFile& request, Co
 void MountActor::finish_open(const Call& call, uint64_t handle, const pb::Attributes& attributes,
                              const std::optional<EntryName>& name, Context& context) {
     const uint64_t inode = attributes.inode();
+    kernel_.end_walk(call.thread);
     File& file = files_.at(inode);
     file.notes_read =
         !settings_.no_access_times() && !settings_.read_only() && needs_access_time(attributes, context.wall_us());
