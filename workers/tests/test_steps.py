@@ -80,3 +80,35 @@ def test_plan_cuts_large_objects_and_groups_small_ones():
     small = [StoredObject(f"{number:05}", 10, "") for number in range(6400)]
     tasks = plan_tasks(small, 64 << 20)
     assert len(tasks) == 64 and [split.source for task in tasks for split in task] == small
+
+
+@pytest.mark.parametrize("combined", [False, True])
+def test_keys_do_not_share_a_value(combined):
+    def count(line):
+        one = {"lines": 1}
+        return [(word, one) for word in line.split()]
+
+    def add_in_place(_, values):
+        for value in values[1:]:
+            values[0]["lines"] += value["lines"]
+        return values[0]
+
+    assert run(count, add_in_place, ["a b"] * 2, combine=add_in_place if combined else None) == [
+        'a\t{"lines":2}\nb\t{"lines":2}\n']
+
+
+def test_every_function_yields_the_current_state_of_an_object():
+    def prefixes(_, items):
+        seen = []
+        for item in items:
+            seen.append(item)
+            yield seen
+
+    def letters(line):
+        return [("k", letter) for letter in line]
+
+    expected = ['k\t["a"]\nk\t["a","b"]\n']
+    assert run(lambda line: (("k", seen) for seen in prefixes("k", line)), lambda _, v: iter(v), ["ab"]) == expected
+    assert run(letters, lambda _, values: iter(values), ["ab"], combine=prefixes) == expected
+    assert run(letters, prefixes, ["ab"]) == expected
+    assert run(lambda _: [("k", b"raw")], lambda _, values: values[0].decode(), ["x"]) == ["k\traw\n"]

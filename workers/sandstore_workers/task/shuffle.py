@@ -20,10 +20,11 @@ from . import TaskError
 
 # A key in a form that can be compared with any other: the rank of its type, and its value.
 SortKey = tuple[int, Any]
-Group = tuple[SortKey, list[Any]]
+Group = tuple[SortKey, list[Any]]  # The values are results of freeze().
 
 _NONE, _BOOL, _NUMBER, _STRING, _TUPLE = range(5)
 _BATCH_GROUPS = 64
+_IMMUTABLE_TYPES = frozenset((int, float, str, bool, type(None)))
 _key_of = operator.itemgetter(0)
 
 
@@ -52,6 +53,21 @@ def original_key(key: SortKey) -> Any:
     return None if rank == _NONE else value
 
 
+def freeze(value: object) -> object:
+    """Returns a snapshot that later changes to the value do not affect: a scalar itself, otherwise its pickle."""
+    if type(value) in _IMMUTABLE_TYPES:
+        return value
+    try:
+        return pickle.dumps(value)
+    except (pickle.PicklingError, TypeError, AttributeError) as error:
+        raise TaskError(f"cannot send a value to the reducers, because it cannot be pickled: {error}") from None
+
+
+def thaw(values: list[Any]) -> list[Any]:
+    """Returns the values of the snapshots. No two of them share a mutable object."""
+    return [pickle.loads(value) if type(value) is bytes else value for value in values]
+
+
 def make_runs(groups: Iterable[Group], reducers: int) -> list[bytes]:
     """Returns one run for each reducer; it is empty if the reducer has no keys."""
     partitions: list[list[Group]] = [[] for _ in range(reducers)]
@@ -61,10 +77,7 @@ def make_runs(groups: Iterable[Group], reducers: int) -> list[bytes]:
 
 
 def _encode(groups: list[Group]) -> bytes:
-    try:
-        batches = [pickle.dumps(groups[at:at + _BATCH_GROUPS]) for at in range(0, len(groups), _BATCH_GROUPS)]
-    except (pickle.PicklingError, TypeError, AttributeError) as error:
-        raise TaskError(f"cannot send a value to the reducers, because it cannot be pickled: {error}") from None
+    batches = [pickle.dumps(groups[at:at + _BATCH_GROUPS]) for at in range(0, len(groups), _BATCH_GROUPS)]
     return gzip.compress(b"".join(batches), compresslevel=1, mtime=0)
 
 

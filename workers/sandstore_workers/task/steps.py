@@ -4,13 +4,14 @@ import json
 import reprlib
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Any
+from typing import Any, TypeVar
 
 from . import TaskError
 from .lines import place_of
-from .shuffle import SortKey, make_runs, merge_runs, original_key, sort_key
+from .shuffle import SortKey, freeze, make_runs, merge_runs, original_key, sort_key, thaw
 from .user_code import failure, wants_source
 
+T = TypeVar("T")
 Function = Callable[..., Any]
 
 # A map task compresses what it has collected when it reaches either bound.
@@ -19,11 +20,14 @@ BUFFER_CHARACTERS_MAX = 16 << 20
 _ESCAPES = str.maketrans({"\\": "\\\\", "\t": "\\t", "\n": "\\n", "\r": "\\r"})
 
 
-def _results(what: str, function: Function, key: Any, values: list[Any]) -> list[Any]:
-    """Calls a reduce or combine function. A generator has any number of results, other functions have one."""
+def _results(what: str, function: Function, key: Any, values: list[Any], convert: Callable[[Any], T]) -> list[T]:
+    """Calls a reduce or combine function. A generator has any number of results, other functions have one.
+
+    Each result is converted before the generator continues, because the generator may change the object afterwards.
+    """
     try:
-        result = function(key, values)
-        return list(result) if isinstance(result, Iterator) else [result]
+        result = function(key, thaw(values))
+        return [convert(item) for item in result] if isinstance(result, Iterator) else [convert(result)]
     except BaseException as error:
         raise failure(f"the {what} function failed for the key {reprlib.repr(key)}", error) from None
 
@@ -57,13 +61,17 @@ class Mapper:
         for pair in pairs.items() if isinstance(pairs, Mapping) else pairs:
             if not isinstance(pair, (tuple, list)) or len(pair) != 2:
                 raise TaskError(f"it must yield (key, value) pairs, but yielded {reprlib.repr(pair)}")
-            self._groups[sort_key(pair[0])].append(pair[1])
+            value = freeze(pair[1])
+            self._groups[sort_key(pair[0])].append(value)
+            if type(value) is bytes:
+                self._characters += len(value)
             self._values += 1
 
     def _flush(self) -> None:
         groups = self._groups
         if self._combine:
-            groups = {key: _results("combine", self._combine, original_key(key), groups[key]) for key in groups}
+            groups = {key: _results("combine", self._combine, original_key(key), values, freeze)
+                      for key, values in groups.items()}
         fresh = make_runs((group for group in groups.items() if group[1]), len(self._runs))
         for runs, run in zip(self._runs, fresh, strict=True):
             if run:
@@ -89,13 +97,15 @@ def _field(value: object) -> str:
     return json.dumps(value, ensure_ascii=False, sort_keys=True, separators=(",", ":"), default=_set_as_list)
 
 
+def _line(key: object, result: object) -> bytes:
+    try:
+        return f"{_field(key)}\t{_field(result)}\n".encode()
+    except (TypeError, ValueError) as error:
+        raise TaskError(str(error)) from None
+
+
 def reduce_runs(function: Function, runs: Iterable[bytes]) -> Iterator[bytes]:
     """Yields the lines of one output file."""
     for sorted_key, values in merge_runs(runs):
         key = original_key(sorted_key)
-        for result in _results("reduce", function, key, values):
-            try:
-                line = f"{_field(key)}\t{_field(result)}\n".encode()
-            except (TypeError, ValueError, TaskError) as error:
-                raise TaskError(f"cannot write the result for the key {reprlib.repr(key)}: {error}") from None
-            yield line
+        yield from _results("reduce", function, key, values, functools.partial(_line, key))
