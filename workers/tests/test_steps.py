@@ -56,6 +56,9 @@ def test_map_may_take_the_source_and_reduce_may_yield():
     (lambda line: [("k", lambda: 1)], max, "cannot be pickled"),
     (lambda line: [("k", 1)], lambda key, values: {}[key], r"(?s)reduce function failed for the key 'k'.*KeyError"),
     (lambda line: [("k", 1)], lambda key, values: object(), "key 'k': object has no JSON form"),
+    (lambda line: [("k", 1)], lambda key, values: {"mean": float("nan")}, "key 'k': nan has no JSON form"),
+    (lambda line: [("k", 1)], lambda key, values: float("-inf"), "key 'k': -inf has no JSON form"),
+    (lambda line: [("k", 1)], lambda key, values: {1: 1, "1": 2}, "the same string in JSON"),
 ])
 def test_mistake_in_user_code_is_explained(map_function, reduce_function, message):
     with pytest.raises(TaskError, match=message):
@@ -112,3 +115,8 @@ def test_every_function_yields_the_current_state_of_an_object():
     assert run(letters, lambda _, values: iter(values), ["ab"], combine=prefixes) == expected
     assert run(letters, prefixes, ["ab"]) == expected
     assert run(lambda _: [("k", b"raw")], lambda _, values: values[0].decode(), ["x"]) == ["k\traw\n"]
+
+
+def test_result_may_have_keys_of_several_types():
+    assert run(lambda _: [("k", 1)], lambda *_: [{"a": {2, 1}, 200: 1, None: 2}], ["x"]) == [
+        'k\t[{"null":2,"200":1,"a":[1,2]}]\n']

@@ -1,6 +1,7 @@
 """The map step and the reduce step, apart from where their data comes from."""
 import functools
 import json
+import math
 import reprlib
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -17,6 +18,7 @@ Function = Callable[..., Any]
 # A map task compresses what it has collected when it reaches either bound.
 BUFFER_VALUES_MAX = 500_000
 BUFFER_CHARACTERS_MAX = 16 << 20
+_JSON = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
 _ESCAPES = str.maketrans({"\\": "\\\\", "\t": "\\t", "\n": "\\n", "\r": "\\r"})
 
 
@@ -85,22 +87,33 @@ class Mapper:
         return self._runs
 
 
-def _set_as_list(value: object) -> list[Any]:
+def _ordered(value: object) -> object:
+    """Sorts sets and dicts. The json module cannot sort keys of several types."""
+    if isinstance(value, dict):
+        if len({key if isinstance(key, str) else json.dumps(key) for key in value}) < len(value):
+            raise TaskError(f"two keys of {reprlib.repr(value)} are the same string in JSON")
+        return {key: _ordered(value[key]) for key in sorted(value, key=sort_key)}
     if isinstance(value, set | frozenset):
         return sorted(value, key=sort_key)
-    raise TypeError(f"{type(value).__name__} has no JSON form; return strings, numbers, lists, sets or dicts")
+    if isinstance(value, list | tuple):
+        return [_ordered(item) for item in value]
+    if isinstance(value, float) and not math.isfinite(value):
+        raise TaskError(f"{value} has no JSON form; return None or a string instead")
+    if value is None or isinstance(value, str | int | float):
+        return value
+    raise TaskError(f"{type(value).__name__} has no JSON form; return strings, numbers, lists, sets or dicts")
 
 
 def _field(value: object) -> str:
     if isinstance(value, str):
         return value.translate(_ESCAPES)
-    return json.dumps(value, ensure_ascii=False, sort_keys=True, separators=(",", ":"), default=_set_as_list)
+    return _JSON.encode(_ordered(value))
 
 
 def _line(key: object, result: object) -> bytes:
     try:
         return f"{_field(key)}\t{_field(result)}\n".encode()
-    except (TypeError, ValueError) as error:
+    except (TypeError, ValueError, RecursionError) as error:
         raise TaskError(str(error)) from None
 
 
