@@ -1,7 +1,8 @@
-"""Value types for argparse."""
+"""Value types and a parser for argparse."""
 import argparse
 import re
 from collections.abc import Callable
+from typing import Any
 
 
 def integer(low: int, high: int) -> Callable[[str], int]:
@@ -26,3 +27,20 @@ def encoding(text: str) -> str:
     except (LookupError, ValueError):
         raise argparse.ArgumentTypeError(f"unknown text encoding {text!r}; try utf-8, utf-16 or cp1252") from None
     return text
+
+
+class _StoreOnce(argparse.Action):
+    def __call__(self, parser: argparse.ArgumentParser, namespace: argparse.Namespace, values: object,
+                 option_string: str | None = None) -> None:
+        first = vars(namespace).setdefault("_given", {}).setdefault(self.dest, values)
+        if first != values:
+            raise argparse.ArgumentError(self, f"takes one value, but was given {first!r} and {values!r}")
+        setattr(namespace, self.dest, values)
+
+
+class Parser(argparse.ArgumentParser):
+    """Refuses two values for a flag that takes one. argparse would silently drop the first."""
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self.register("action", None, _StoreOnce)

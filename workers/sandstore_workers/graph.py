@@ -19,7 +19,7 @@ from .storage import S3Url, Storage
 def _map_request(storage: Storage, manifest: Manifest, splits: list[Split]) -> str:
     described = []
     for split in splits:
-        url = S3Url(manifest.bucket, split.source.key)
+        url = S3Url(split.source.bucket, split.source.key)
         described.append({"name": str(url), "url": storage.presign("get_object", url), "etag": split.source.etag,
                           "size": split.source.size, "start": split.start, "end": split.end})
     return json.dumps({"map": manifest.map, "reduce": manifest.reduce, "combine": manifest.combine,

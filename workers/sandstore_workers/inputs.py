@@ -1,5 +1,6 @@
 """Selects a job's input objects, and divides them among map tasks."""
 import itertools
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from .errors import JobError
@@ -37,8 +38,7 @@ def _select(storage: Storage, url: S3Url) -> tuple[S3Url, list[StoredObject]]:
     return url, [first, *itertools.islice(listing, OBJECTS_MAX)]
 
 
-def list_input(storage: Storage, url: S3Url, output: S3Url) -> list[StoredObject]:
-    """Returns the input objects in key order. Raises JobError if there are none, or if `output` overlaps them."""
+def _list_one(storage: Storage, url: S3Url, output: S3Url) -> list[StoredObject]:
     prefix, found = _select(storage, url)
     if prefix.covers(output) or output.covers(url):
         raise JobError(f"the output {output} overlaps the input {prefix}. Choose an output prefix outside the input.")
@@ -56,6 +56,20 @@ def list_input(storage: Storage, url: S3Url, output: S3Url) -> list[StoredObject
         hint = ". The input is a prefix; wildcards are not supported." if "*" in url.key else ""
         raise JobError(f"there are no objects under {url}{hint}")
     return sorted(objects, key=lambda item: item.key)
+
+
+def list_input(storage: Storage, urls: Iterable[S3Url], output: S3Url) -> list[StoredObject]:
+    """Returns each input object once, in the order of the URLs and then of the keys.
+
+    Raises JobError if a URL has no objects, or if `output` overlaps it.
+    """
+    objects: dict[tuple[str, str], StoredObject] = {}
+    for url in urls:
+        for item in _list_one(storage, url, output):
+            objects.setdefault((item.bucket, item.key), item)
+        if len(objects) > OBJECTS_MAX:
+            raise JobError(f"the inputs have more than {OBJECTS_MAX} objects. Run the job on narrower prefixes.")
+    return list(objects.values())
 
 
 def plan_tasks(objects: list[StoredObject], split_bytes: int) -> list[list[Split]]:

@@ -137,8 +137,8 @@ def _see_through(table: JobTable, storage: Storage, connect: Connect | None, rec
 
 def submit_job(options: Namespace) -> int:
     request = submission.JobRequest(
-        S3Url.parse(options.input), S3Url.parse(options.output), options.map, options.reduce, options.combine,
-        options.reducers, options.encoding, options.invalid_bytes == "replace", options.split_size,
+        tuple(map(S3Url.parse, options.input)), S3Url.parse(options.output), options.map, options.reduce,
+        options.combine, options.reducers, options.encoding, options.invalid_bytes == "replace", options.split_size,
         tuple(options.include))
     gateway = _gateway() if Gateway.configured() or options.workers or options.detach else None
     table = GatewayJobTable(gateway) if gateway else MemoryJobTable()

@@ -30,7 +30,8 @@ def _add_cluster_flags(parser: argparse.ArgumentParser, detach: bool) -> None:
 
 def _add_job_flags(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
-    add("--input", required=True, metavar="s3://BUCKET/PREFIX", help="folder, object or key prefix to read")
+    add("--input", required=True, action="append", metavar="s3://BUCKET/PREFIX",
+        help="folder, object or key prefix to read; repeatable")
     add("--output", required=True, metavar="s3://BUCKET/PREFIX", help="empty folder for the result")
     add("--map", required=True, metavar="MODULE:FUNC", help="function from a line to (key, value) pairs; MODULE may "
         "be a local FILE.py")
@@ -49,7 +50,7 @@ def _add_job_flags(parser: argparse.ArgumentParser) -> None:
 
 
 def _parse(argv: list[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="sandstore-job", description=__doc__)
+    parser = arguments.Parser(prog="sandstore-job", description=__doc__)
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
     for name, text in (("submit", "Run a job and print where its result is; Ctrl-C cancels it"),
                        ("status", "Show a job's state and progress"),
@@ -71,6 +72,8 @@ def _parse(argv: list[str] | None) -> argparse.Namespace:
         parser.error("--task-endpoint needs --scheduler")
     if getattr(options, "scheduler", None) == "":
         parser.error("--scheduler is empty; expected an address such as tcp://HOST:8786")
+    if getattr(options, "task_endpoint", None) == "":
+        parser.error("--task-endpoint is empty; expected a URL such as http://HOST:9000")
     return options
 
 

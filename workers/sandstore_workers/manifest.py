@@ -17,7 +17,6 @@ class Manifest:
     encoding: str | None
     replace_invalid: bool
     split_bytes: int
-    bucket: str
     objects: list[StoredObject]
     files: dict[str, bytes]  # The user's code and data files, by relative path.
 

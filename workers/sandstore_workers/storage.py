@@ -49,6 +49,7 @@ class S3Url:
 
 @dataclass(frozen=True)
 class StoredObject:
+    bucket: str
     key: str
     size: int
     etag: str
@@ -136,7 +137,8 @@ class Storage:
     def objects(self, prefix: S3Url) -> Iterator[StoredObject]:
         with self._errors("list", prefix):
             for page in self._client.get_paginator("list_objects_v2").paginate(Bucket=prefix.bucket, Prefix=prefix.key):
-                yield from (StoredObject(item["Key"], item["Size"], item["ETag"]) for item in page.get("Contents", []))
+                for item in page.get("Contents", []):
+                    yield StoredObject(prefix.bucket, item["Key"], item["Size"], item["ETag"])
 
     def uploads(self, prefix: S3Url) -> Iterator[tuple[str, str]]:
         """Yields the key and ID of each incomplete multipart upload."""

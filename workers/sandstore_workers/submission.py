@@ -15,7 +15,7 @@ from .storage import S3Url, Storage
 
 @dataclass(frozen=True)
 class JobRequest:
-    input: S3Url
+    inputs: tuple[S3Url, ...]
     output: S3Url
     map: str
     reduce: str
@@ -31,20 +31,21 @@ def prepare(storage: Storage, request: JobRequest, job_id: str) -> Manifest:
     """Reads the code and lists the input. It changes nothing."""
     bundle = Bundle()
     entry_points = bundle.add_entry_point(request.map), bundle.add_entry_point(request.reduce)
-    combine = bundle.add_entry_point(request.combine) if request.combine else None
+    combine = bundle.add_entry_point(request.combine) if request.combine is not None else None
     for path in request.include:
         bundle.add_data_file(path)
-    objects = list_input(storage, request.input, request.output.as_folder())
+    objects = list_input(storage, request.inputs, request.output.as_folder())
     return Manifest(job_id, *entry_points, combine, request.reducers, request.encoding, request.replace_invalid,
-                    request.split_bytes, request.input.bucket, objects, bundle.files)
+                    request.split_bytes, objects, bundle.files)
 
 
 def submit(table: JobTable, storage: Storage, request: JobRequest, manifest: Manifest, on_workers: bool) -> JobRecord:
     """Returns the record of the queued job. After a failure or an interrupt the output prefix is free again."""
     encoded = manifest.encode()
     output = Output(storage, request.output.as_folder(), manifest.job)
-    record = JobRecord(manifest.job, str(request.input), str(output.prefix), hashlib.sha256(encoded).hexdigest(),
-                       on_workers, len(plan_tasks(manifest.objects, manifest.split_bytes)), manifest.reducers)
+    record = JobRecord(manifest.job, " ".join(map(str, request.inputs)), str(output.prefix),
+                       hashlib.sha256(encoded).hexdigest(), on_workers,
+                       len(plan_tasks(manifest.objects, manifest.split_bytes)), manifest.reducers)
     try:
         output.claim(encoded)
         table.create(record)

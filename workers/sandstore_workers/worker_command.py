@@ -23,7 +23,7 @@ _CHECK_TIMEOUT_S = 3
 
 
 def _parse(argv: list[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="sandstore-worker", description=__doc__)
+    parser = arguments.Parser(prog="sandstore-worker", description=__doc__)
 
     def setting(flag: str, variable: str, default: str, kind: Callable[[str], object], text: str) -> None:
         parser.add_argument(flag, type=kind, default=os.environ.get(variable, "").strip() or default,

@@ -22,7 +22,8 @@ def test_real_input_gives_the_same_bytes_as_clean_input(bucket, cli):
     assert "runs locally" in printed.err and "100%|####" in printed.err
     assert bucket.result("expected/") == counts_of(TEXT * 4)
 
-    record = json.loads(cli(*bucket.job(reducers=2), *WORD_COUNT, "--local", "--json").out)
+    inputs = [*bucket.job("in/utf-16", reducers=2), "--input", bucket.url("in"), "--input", bucket.url("in/empty")]
+    record = json.loads(cli(*inputs, *WORD_COUNT, "--local", "--json").out)
     assert bucket.read("out/") == {"": b"", **bucket.read("expected/")}
     assert json.loads(cli("status", record["id"], "--json").out) == record
     assert (record["state"], record["maps_done"], record["reduces_done"]) == ("succeeded", 4, 2)
@@ -48,7 +49,7 @@ def test_unusable_prefixes_are_refused_and_left_alone(bucket, cli):
             ("i", "in-out", "overlaps"), ("in", "used", "not empty"), ("in", "done", "complete result"),
             ("in", "busy", "in use"), ("busy", "out", "unfinished job")]:
         assert message in cli(*bucket.job(source, output), *WORD_COUNT, status=1).err, (source, output)
-    assert "NoSuchBucket" in cli(*bucket.job(), *WORD_COUNT, "--output=s3://absent/out", status=1).err
+    assert "NoSuchBucket" in cli(*bucket.job()[:3], *WORD_COUNT, "--output=s3://absent/out", status=1).err
     assert bucket.read("") == objects
     assert json.loads(cli("list", "--json").out) == {"jobs": []}
     assert "no job" in cli("status", "absent", status=1).err
@@ -58,6 +59,8 @@ def test_unusable_prefixes_are_refused_and_left_alone(bucket, cli):
     (["--input=/tmp/a"], "not an S3 URL"), (["--reducers=0"], "from 1 to 1000"), (["--encoding=hex"], "encoding"),
     (["--split-size=0"], "a size"), (["--local", "--detach"], "not allowed"), (["--detach"], "ORCHESTRATOR_ADDR"),
     (["--scheduler="], "empty"), (["--task-endpoint=127.0.0.1:1"], "needs --scheduler"), ([], "AWS_ENDPOINT_URL"),
+    (["--output=s3://b/other"], "--output: takes one value"), (["--map=other:f"], "--map: takes one value"),
+    (["--scheduler=127.0.0.1:1", "--task-endpoint="], "--task-endpoint is empty"),
 ])
 def test_usage_error(cli, flags, message):
     assert message in cli("submit", "--input=s3://b/in", "--output=s3://b/out", *WORD_COUNT, *flags, status=2).err
@@ -87,7 +90,7 @@ def test_failed_job_shows_the_traceback_and_leaves_nothing(bucket, cli, tmp_path
 def test_code_that_gives_no_result_fails_the_job(bucket, cli, tmp_path, source, message):
     bucket.put({"in/a": b"a"})
     (tmp_path / "job.py").write_text(source)
-    assert message in cli(*bucket.job(), *WORD_COUNT, f"--map={tmp_path}/job.py:f", status=1).err
+    assert message in cli(*bucket.job(), *WORD_COUNT[2:], f"--map={tmp_path}/job.py:f", status=1).err
     assert bucket.read("out/") == {}
 
 

@@ -28,8 +28,8 @@ class Jobs:
         self.table = MemoryJobTable()
 
     def submit(self, job_id, prefix="out"):
-        request = submission.JobRequest(S3Url(self.bucket.name, "in"), S3Url(self.bucket.name, prefix), "m:f", "m:f",
-                                        reducers=len(NAMES))
+        request = submission.JobRequest((S3Url(self.bucket.name, "in"),), S3Url(self.bucket.name, prefix), "m:f",
+                                        "m:f", reducers=len(NAMES))
         submission.submit(self.table, self.storage, request, submission.prepare(self.storage, request, job_id), False)
         return Output(self.storage, request.output.as_folder(), job_id)
 

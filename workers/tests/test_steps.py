@@ -78,9 +78,9 @@ def test_log_statistics():
 
 
 def test_plan_cuts_large_objects_and_groups_small_ones():
-    [first, second] = plan_tasks([StoredObject("large", 100 << 20, "")], 64 << 20)
+    [first, second] = plan_tasks([StoredObject("b", "large", 100 << 20, "")], 64 << 20)
     assert [(split.start, split.end) for split in first + second] == [(0, 64 << 20), (64 << 20, 100 << 20)]
-    small = [StoredObject(f"{number:05}", 10, "") for number in range(6400)]
+    small = [StoredObject("b", f"{number:05}", 10, "") for number in range(6400)]
     tasks = plan_tasks(small, 64 << 20)
     assert len(tasks) == 64 and [split.source for task in tasks for split in task] == small
 
