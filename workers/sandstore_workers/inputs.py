@@ -1,5 +1,6 @@
 """Selects a job's input objects, and divides them among map tasks."""
 import itertools
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
@@ -13,7 +14,10 @@ MAP_TASKS_MAX = 10_000
 _TASKS_WANTED = 64
 # A request costs about as much as reading this many bytes.
 _OBJECT_COST_BYTES = 64 << 10
-_IGNORED_NAMES = (SUCCESS_NAME, ".DS_Store")
+# What Hadoop, Spark and file managers write beside data. Other hidden files may be data, so they are read.
+_SIDE_FILE = re.compile(rf"{SUCCESS_NAME}|\..+\.crc|_(common_)?metadata|_(started|committed)_\d+|"
+                        r"\.DS_Store|\._.+|Thumbs\.db|desktop\.ini")
+_SIDE_FOLDERS = frozenset(("_temporary", "_spark_metadata", "__MACOSX", ".ipynb_checkpoints"))
 
 
 @dataclass(frozen=True)
@@ -38,6 +42,13 @@ def _select(storage: Storage, url: S3Url) -> tuple[S3Url, list[StoredObject]]:
     return url, [first, *itertools.islice(listing, OBJECTS_MAX)]
 
 
+def _is_side_file(url: S3Url, key: str) -> bool:
+    """Only the part of the key that the user did not name counts."""
+    if not _SIDE_FOLDERS.isdisjoint(key.removeprefix(url.key).split("/")[:-1]):
+        return True
+    return key != url.key and _SIDE_FILE.fullmatch(key.rpartition("/")[2]) is not None
+
+
 def _list_one(storage: Storage, url: S3Url, output: S3Url) -> list[StoredObject]:
     prefix, found = _select(storage, url)
     if prefix.covers(output) or output.covers(url):
@@ -50,7 +61,7 @@ def _list_one(storage: Storage, url: S3Url, output: S3Url) -> list[StoredObject]
         if name == CLAIM_NAME:
             raise JobError(f"the input contains the output of an unfinished job (s3://{url.bucket}/{item.key}). "
                            "Wait for that job, or cancel it.")
-        if not item.is_folder_marker and name not in _IGNORED_NAMES:
+        if not item.is_folder_marker and not _is_side_file(url, item.key):
             objects.append(item)
     if not objects:
         hint = ". The input is a prefix; wildcards are not supported." if "*" in url.key else ""

@@ -25,3 +25,10 @@ def test_several_inputs_are_read_in_order_and_each_object_once():
         select(stored, "b/x", "b/typo")
     with pytest.raises(JobError, match="overlaps"):
         select(stored, "c/x", "b/out/old")
+
+
+def test_side_files_are_skipped_unless_they_are_named():
+    data = ["b/in/.history", "b/in/_2026.log", "b/in/part-00000"]
+    stored = [*data, "b/in/.part-00000.crc", "b/in/._SUCCESS.crc", "b/in/._a", "b/in/_temporary/0/part-00000"]
+    assert select(stored, "b/in") == data
+    assert select(stored, "b/in/._a", "b/in/_temporary") == ["b/in/._a", "b/in/_temporary/0/part-00000"]
