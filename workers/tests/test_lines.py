@@ -4,6 +4,7 @@ import codecs
 import gzip
 import lzma
 import random
+import tarfile
 
 import pytest
 
@@ -89,3 +90,12 @@ def test_endless_line_is_refused(monkeypatch):
     monkeypatch.setattr(lines, "LINE_CHARACTERS_MAX", 100)
     with pytest.raises(TaskError, match="line 2 .* longer than 100"):
         read(b"a\n" + b"x" * 200, chunk=30)
+
+
+@pytest.mark.parametrize(("data", "kind"), [
+    (tarfile.TarInfo("a.log").tobuf(tarfile.GNU_FORMAT), "tar"), (b"PAR1\x15\x04", "Parquet"),
+    (gzip.compress(tarfile.TarInfo("a.log").tobuf(tarfile.PAX_FORMAT), mtime=0), "tar"),
+], ids=["tar", "parquet", "tar.gz"])
+def test_container_is_refused_even_if_invalid_bytes_are_accepted(data, kind):
+    with pytest.raises(TaskError, match=f"{kind} files are not supported"):
+        read(data, chunk=100, replace=True)

@@ -14,10 +14,13 @@ Reader = Callable[[int, int], Iterator[bytes]]
 
 LINE_CHARACTERS_MAX = 64 << 20
 _CHUNK_BYTES = 1 << 20
-_HEAD_BYTES = 16
+_HEAD_BYTES = 265  # Up to the end of tar's magic number.
 _COMPRESSION_LAYERS_MAX = 3
 _COMPRESSIONS = {"gzip": rb"\x1f\x8b\x08", "bzip2": rb"BZh[1-9](1AY&SY|\x17rE8P\x90)", "xz": rb"\xfd7zXZ\x00"}
-_UNSUPPORTED = {"ZIP": b"PK\x03\x04", "Zstandard": b"\x28\xb5\x2f\xfd", "7z": b"7z\xbc\xaf\x27\x1c"}
+_UNSUPPORTED = {"ZIP": rb"PK\x03\x04", "Zstandard": rb"\x28\xb5\x2f\xfd", "7z": rb"7z\xbc\xaf\x27\x1c",
+                "tar": rb"(?s).{257}ustar(\x0000|  \x00)", "RAR": rb"Rar!\x1a\x07", "LZ4": rb"\x04\x22\x4d\x18",
+                "Snappy": rb"\xff\x06\x00\x00sNaPpY", "compress (.Z)": rb"\x1f\x9d", "Parquet": rb"PAR1\x15",
+                "Avro": rb"Obj\x01", "SequenceFile": rb"SEQ\x06"}
 # UTF-32 comes first, because its little-endian mark starts with that of UTF-16.
 _BYTE_ORDER_MARKS = {"utf-32-le": codecs.BOM_UTF32_LE, "utf-32-be": codecs.BOM_UTF32_BE, "utf-8": codecs.BOM_UTF8,
                      "utf-16-le": codecs.BOM_UTF16_LE, "utf-16-be": codecs.BOM_UTF16_BE}
@@ -160,6 +163,6 @@ def read_lines(name: str, read: Reader, size: int, start: int, end: int, encodin
         if compression := _compression_of(head):
             head, chunks = _peek(_decompress(name, compression, chunks))
     for kind, magic in _UNSUPPORTED.items():
-        if head.startswith(magic):
+        if re.match(magic, head):
             raise TaskError(f"cannot read {name}: {kind} files are not supported. Use plain text, gzip, bzip2 or xz.")
     yield from _decode(name, start, chunks, _encoding_of(head, encoding), replace)
