@@ -10,8 +10,6 @@ import os
 import pickle
 import sys
 import tempfile
-import threading
-import time
 from pathlib import Path
 from typing import Any
 
@@ -50,15 +48,8 @@ def _reduce(request: dict[str, Any], transfers: Transfers, runs_by_map: list[lis
     return {"etag": etag, "size": size, "lines": lines, "sha256": digest.hexdigest()}
 
 
-def _exit_with_parent(parent: int) -> None:
-    while os.getppid() == parent:
-        time.sleep(1)
-    os._exit(1)
-
-
 def main() -> None:
     directory = Path(sys.argv.pop())
-    threading.Thread(target=_exit_with_parent, args=(os.getppid(),), daemon=True).start()
     with (directory / "request").open("rb") as file:
         text, runs_by_map = pickle.load(file)
     request = json.loads(text)

@@ -1,0 +1,78 @@
+"""A task's process, started by a stand-in for the Dask worker."""
+import json
+import multiprocessing
+from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
+
+import psutil
+import pytest
+from harness import wait_until
+from kit import await_exit
+
+from sandstore_workers import launcher
+from sandstore_workers.bundle import task_archive
+
+
+@pytest.fixture(autouse=True)
+def task(monkeypatch, tmp_path):
+    state = SimpleNamespace(state="executing")
+    worker = SimpleNamespace(name="test", state=SimpleNamespace(tasks={"key": state}), get_current_task=lambda: "key",
+                             status=SimpleNamespace(name="running"))
+    monkeypatch.setattr(launcher, "get_worker", lambda: worker)
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    return state
+
+
+def launch(source):
+    """Runs a map task without input, which only imports `source`."""
+    request = {"map": "job.py:f", "reduce": "job.py:f", "combine": None, "reducers": 1, "splits": []}
+    return launcher.make_launcher()(json.dumps(request), task_archive({"job.py": f"f = max\n{source}".encode()}, ""))
+
+
+def start_program(link, options=""):
+    return (f"import os, subprocess\nchild = subprocess.Popen(['sleep', '600'], {options})\n"
+            f"os.symlink(str(child.pid), {str(link)!r})\n")
+
+
+def await_program(link):
+    wait_until("the program's start", link.is_symlink)
+    return psutil.Process(int(link.readlink().name))
+
+
+def test_cancel_kills_a_program_in_another_session(task, tmp_path):
+    with ThreadPoolExecutor(1) as threads:
+        result = threads.submit(launch, start_program(tmp_path / "pid", "start_new_session=True") + "child.wait()")
+        try:
+            program = await_program(tmp_path / "pid")
+        finally:
+            task.state = "cancelled"
+        assert isinstance(result.exception(), ConnectionError)
+    await_exit(program)
+
+
+def test_programs_end_with_a_killed_worker(tmp_path):
+    worker = multiprocessing.get_context("fork").Process(target=launch,
+                                                         args=[start_program(tmp_path / "pid") + "child.wait()"])
+    worker.start()
+    try:
+        program = await_program(tmp_path / "pid")
+    finally:
+        worker.kill()
+        worker.join()
+    await_exit(program)
+
+
+def test_programs_end_with_their_task(tmp_path):
+    with ThreadPoolExecutor(1) as threads:
+        wait = f"import time\nwhile os.path.islink({str(tmp_path / 'pid')!r}): time.sleep(0.01)"
+        result = threads.submit(launch, start_program(tmp_path / "pid") + wait)
+        program = await_program(tmp_path / "pid")
+        (tmp_path / "pid").unlink()
+        assert result.result() == [[]]
+    await_exit(program)
+
+
+def test_long_error_keeps_its_beginning_and_end():
+    with pytest.raises(RuntimeError, match=r"(?s)^cannot import job.py:\nTraceback.*x\n\[\.\.\.]\nx+end$") as caught:
+        launch("raise ValueError('x' * 12000 + 'end')")
+    assert len(str(caught.value)) <= 10_000
