@@ -32,6 +32,24 @@ def _imports_of(tree: ast.AST) -> Iterator[str]:
             yield node.module.partition(".")[0]
 
 
+def _package_root(path: Path) -> Path | None:
+    """Returns the directory above the top-level package of a file, if the file has relative imports."""
+    try:
+        tree = ast.parse(path.read_bytes())
+    except (OSError, SyntaxError, ValueError):
+        return None  # The caller reports these errors.
+    level = max((node.level for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)), default=0)
+    if not 0 < level < len(path.parents):
+        return None
+    while level + 1 < len(path.parents) and (path.parents[level] / "__init__.py").is_file():
+        level += 1
+    return path.parents[level]
+
+
+def _absolute(path: str | Path) -> Path:
+    return Path(os.path.abspath(os.path.expanduser(path)))
+
+
 def _local_roots() -> list[Path]:
     return [Path.cwd(), *(Path(entry) for entry in os.environ.get("PYTHONPATH", "").split(os.pathsep) if entry)]
 
@@ -41,6 +59,9 @@ class Bundle:
 
     def __init__(self) -> None:
         self.files: dict[str, bytes] = {}
+        self._roots: set[Path] = set()  # The directories whose sources are at the top of the bundle.
+        self._imported: set[str] = set()  # The top-level modules that the sources import.
+        self._package_modules: dict[Path, str] = {}  # The module names of the sources that are inside packages.
 
     def _add(self, path: Path, name: str) -> bool:
         """Returns whether the file is new."""
@@ -54,7 +75,7 @@ class Bundle:
                 raise UsageError(f"the job has two different files named {name}; rename {path}")
             return False
         self.files[name] = content
-        if sum(map(len, self.files.values())) > BUNDLE_BYTES_MAX:
+        if sum(map(len, set(self.files.values()))) > BUNDLE_BYTES_MAX:
             raise UsageError(f"with {path}, the job's files exceed {BUNDLE_BYTES_MAX >> 20} MiB. Install large "
                              "packages on the workers, and import them from a small file.")
         return True
@@ -63,12 +84,16 @@ class Bundle:
         """Adds the files, and the modules in the directories `search` that they import."""
         for path in paths:
             name = path.relative_to(root).as_posix()
+            self._roots.add(_absolute(root))
+            if "/" in name and "." not in (stem := name.removesuffix(".py")):
+                self._package_modules[_absolute(path)] = stem.removesuffix("/__init__").replace("/", ".")
             if not self._add(path, name) or not search:
                 continue
             try:
                 imports = set(_imports_of(ast.parse(self.files[name])))
             except (SyntaxError, ValueError):
                 continue  # The task reports the error if it imports this file.
+            self._imported |= imports
             for imported in sorted(imports - sys.stdlib_module_names):
                 for directory in search:
                     if sources := _sources_of(directory, imported):
@@ -100,6 +125,9 @@ class Bundle:
             path = Path(source).expanduser().absolute()
             source = name = path.name
             self._add_sources(path.parent, [path], [path.parent, *_local_roots()])
+            if root := _package_root(_absolute(path)):
+                package = _sources_of(root, _absolute(path).relative_to(root).parts[0])
+                self._add_sources(root, package, [root, *_local_roots()])
         elif "/" in source or not all(source.split(".")):
             raise UsageError(f"{source!r} is neither a module name nor a .py file")
         else:
@@ -113,9 +141,29 @@ class Bundle:
                 raise UsageError(f"cannot parse {name}: {error}") from None
         return f"{source}:{function}"
 
+    def add_entry_points(self, texts: Iterable[str]) -> list[str]:
+        """Like add_entry_point(), but a file whose package is in the bundle is loaded as a module of that package.
+
+        Its relative imports need this, and a second copy of the module would have classes that compare unequal.
+        """
+        entry_points = []
+        for text, entry_point in [(text, self.add_entry_point(text)) for text in texts]:
+            source, _, function = text.rpartition(":")
+            path = _absolute(source)
+            module = self._package_modules.get(path) if source.endswith(".py") else None
+            in_package = module and (path.stem not in self._imported or _package_root(path))
+            entry_points.append(f"{module}:{function}" if in_package else entry_point)
+        return entry_points
+
     def add_data_file(self, path: Path) -> None:
-        """A relative path below the working directory is kept; any other file keeps only its name."""
+        """A relative path below the working directory is kept; any other file keeps only its name.
+
+        The file also keeps its position relative to the sources that were added before.
+        """
         self._add(path, path.name if path.is_absolute() or ".." in path.parts else path.as_posix())
+        for root in sorted(self._roots):
+            if _absolute(path).is_relative_to(root):
+                self._add(path, _absolute(path).relative_to(root).as_posix())
 
 
 def task_archive(files: Mapping[str, bytes], ca_pem: str) -> bytes:

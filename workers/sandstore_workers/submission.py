@@ -30,13 +30,13 @@ class JobRequest:
 def prepare(storage: Storage, request: JobRequest, job_id: str) -> Manifest:
     """Reads the code and lists the input. It changes nothing."""
     bundle = Bundle()
-    entry_points = bundle.add_entry_point(request.map), bundle.add_entry_point(request.reduce)
-    combine = bundle.add_entry_point(request.combine) if request.combine is not None else None
+    texts = [request.map, request.reduce] + ([] if request.combine is None else [request.combine])
+    mapper, reducer, *combiner = bundle.add_entry_points(texts)
     for path in request.include:
         bundle.add_data_file(path)
     objects = list_input(storage, request.inputs, request.output.as_folder())
-    return Manifest(job_id, *entry_points, combine, request.reducers, request.encoding, request.replace_invalid,
-                    request.split_bytes, objects, bundle.files)
+    return Manifest(job_id, mapper, reducer, combiner[0] if combiner else None, request.reducers, request.encoding,
+                    request.replace_invalid, request.split_bytes, objects, bundle.files)
 
 
 def submit(table: JobTable, storage: Storage, request: JobRequest, manifest: Manifest, on_workers: bool) -> JobRecord:

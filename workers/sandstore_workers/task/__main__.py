@@ -17,7 +17,7 @@ from . import TaskError, TransientError
 from .lines import read_lines
 from .steps import Mapper, reduce_runs
 from .transfer import Transfers
-from .user_code import failure, load
+from .user_code import failure, load, use_directory
 
 PART_BYTES_MAX = 5 << 30  # S3's limit for one upload.
 
@@ -54,8 +54,7 @@ def main() -> None:
         text, runs_by_map = pickle.load(file)
     request = json.loads(text)
     transfers = Transfers((directory / "ca.pem").read_text())
-    os.chdir(directory / "code")
-    sys.path.insert(0, os.getcwd())
+    use_directory(directory / "code")
     response: tuple[str, object]
     try:
         response = "done", _map(request, transfers) if "splits" in request else _reduce(request, transfers, runs_by_map)

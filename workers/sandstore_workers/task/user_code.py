@@ -2,9 +2,11 @@
 import importlib
 import importlib.util
 import inspect
+import os
 import sys
 import traceback
 from collections.abc import Callable
+from importlib.machinery import ModuleSpec
 from pathlib import Path
 from typing import Any
 
@@ -22,22 +24,46 @@ def failure(what: str, error: BaseException) -> TaskError:
     return TaskError(f"{what}:\n{text.rstrip()}")
 
 
-def _import_file(path: Path) -> Any:
-    # The file's own name may be taken by a module of the standard library, or contain dots.
-    name = "_job_" + path.stem.replace(".", "_dot_")
-    if name not in sys.modules:
-        spec = importlib.util.spec_from_file_location(name, path)
-        assert spec is not None and spec.loader is not None
-        sys.modules[name] = importlib.util.module_from_spec(spec)
-        spec.loader.exec_module(sys.modules[name])
-    return sys.modules[name]
+def _alias_of(path: Path) -> str:
+    return "_job_" + path.stem.replace(".", "_dot_")
+
+
+class FileFinder:
+    """Imports the files in `directory` by their aliases. Pickle needs this for classes from another task's module."""
+
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        if name.startswith("_job_"):
+            for file in self._directory.glob("*.py"):
+                if _alias_of(file) == name:
+                    return importlib.util.spec_from_file_location(name, file)
+        return None
+
+
+def use_directory(directory: Path) -> None:
+    """Makes the job's files the working directory, and importable. Call it once, before load()."""
+    os.chdir(directory)
+    sys.path.insert(0, os.getcwd())
+    sys.meta_path.append(FileFinder(Path.cwd()))
+
+
+def _module_of(file: str) -> str:
+    """A file keeps its own name if it can, so that `import NAME` in another file gives the same module."""
+    path = Path(file)
+    if "." not in path.stem and path.stem not in sys.stdlib_module_names and not path.stem.startswith("__"):
+        spec = importlib.util.find_spec(path.stem)
+        if spec and spec.origin and Path(spec.origin).name == file:
+            return path.stem
+    return _alias_of(path)
 
 
 def load(entry_point: str) -> Callable[..., Any]:
     """Returns the function that `MODULE:FUNC` or `FILE.py:FUNC` names. Files are in the working directory."""
     source, _, name = entry_point.rpartition(":")
     try:
-        found = _import_file(Path(source).absolute()) if source.endswith(".py") else importlib.import_module(source)
+        found: Any = importlib.import_module(_module_of(source) if source.endswith(".py") else source)
     except BaseException as error:
         raise failure(f"cannot import {source}", error) from None
     for attribute in name.split("."):
