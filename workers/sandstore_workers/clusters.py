@@ -1,4 +1,5 @@
 """Connections to Dask clusters, and the Dask settings of the processes that we start."""
+import asyncio
 import contextlib
 import logging
 import tempfile
@@ -7,8 +8,8 @@ from typing import Any
 
 import dask.config
 from dask.system import CPU_COUNT
-from distributed import Client, LocalCluster
-from distributed.comm import inproc
+from distributed import Client, LocalCluster, Security
+from distributed.comm import connect, inproc
 
 from .errors import UnavailableError, UsageError
 
@@ -51,6 +52,32 @@ def existing_cluster(address: str) -> Iterator[Client]:
     finally:
         with contextlib.suppress(OSError):
             client.close()
+
+
+async def _identify(address: str) -> str:
+    comm = await connect(address, timeout=2 * CONNECT_TIMEOUT_S, **Security().get_connection_args("client"))
+    try:
+        await comm.write({"op": "identity"})
+        return str((await comm.read())["type"])
+    finally:
+        comm.abort()
+
+
+def checked_cluster(address: str) -> contextlib.AbstractContextManager[Client]:
+    """Like existing_cluster(), for an address that the user gave. Dask's own timeout does not cover its handshake."""
+    failed = f"cannot connect to the Dask scheduler at {address}"
+    advice = "Check that it runs, and that this is its own port (usually 8786) and not its dashboard's (8787)."
+    try:
+        kind = asyncio.run(asyncio.wait_for(_identify(address), CONNECT_TIMEOUT_S))
+    except ValueError as error:
+        raise UsageError(f"{address!r} is not a Dask address such as tcp://HOST:8786: {error}") from None
+    except TimeoutError:
+        raise UnavailableError(f"{failed}: timeout after {CONNECT_TIMEOUT_S} s. {advice}") from None
+    except Exception as error:  # Dask decodes the bytes of another protocol as its own, which fails in many ways.
+        raise UnavailableError(f"{failed}: {error!r}. {advice}") from None
+    if kind in ("Worker", "Nanny"):
+        raise UsageError(f"{address} is the address of a Dask worker; --scheduler needs the scheduler's")
+    return existing_cluster(address)
 
 
 @contextlib.contextmanager

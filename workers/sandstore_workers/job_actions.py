@@ -92,10 +92,10 @@ def _cluster(options: Namespace) -> Iterator[Connect]:
     if not options.scheduler:
         yield clusters.embedded_cluster
         return
-    with clusters.existing_cluster(options.scheduler) as client:
+    with clusters.checked_cluster(options.scheduler) as client:
         if not client.nthreads():
             _note(f"The Dask cluster at {options.scheduler} has no workers. The job waits until it has one.")
-    yield functools.partial(clusters.existing_cluster, options.scheduler)
+    yield functools.partial(clusters.checked_cluster, options.scheduler)
 
 
 def _drive(table: JobTable, storage: Storage, connect: Connect, record: JobRecord) -> JobRecord:
