@@ -28,7 +28,14 @@ _POLL_INTERVAL_S = 0.25
 
 
 def _note(text: str) -> None:
-    print(text, file=sys.stderr, flush=True)
+    with contextlib.suppress(OSError):  # A closed terminal or pipe must not prevent the cleanup.
+        print(text, file=sys.stderr, flush=True)
+
+
+def _resume_advice(record: JobRecord) -> str:
+    if record.finished or record.on_workers:
+        return ""
+    return f"Its submitter runs this job. If that process is gone, run `sandstore-job resume {record.id}`."
 
 
 def _print_table(rows: Sequence[Sequence[str]]) -> None:
@@ -84,23 +91,44 @@ def _runs_on_workers(gateway: Gateway | None, options: Namespace) -> bool:
 
 
 @contextlib.contextmanager
+def _signals_interrupt() -> Iterator[None]:
+    """Makes SIGTERM and SIGHUP act as Ctrl-C does, unless they are ignored, as under nohup."""
+    def interrupt(*_: object) -> None:
+        signal.signal(signal.SIGHUP, signal.SIG_IGN)  # The shell and the kernel each send one when a terminal closes.
+        raise KeyboardInterrupt
+
+    previous = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
+    try:
+        for number, handler in previous.items():
+            if handler != signal.SIG_IGN:
+                signal.signal(number, interrupt)
+        yield
+    finally:
+        for number, handler in previous.items():
+            signal.signal(number, handler)
+
+
+@contextlib.contextmanager
 def _cluster(options: Namespace) -> Iterator[Connect]:
-    """Yields the way to the cluster that this process drives a job on. A wrong address fails at once."""
+    """Yields the way to the cluster that this process drives a job on. A wrong address fails at once.
+
+    Nothing else would continue such a job, so inside the block SIGTERM and SIGHUP cancel it.
+    """
     from . import clusters  # Importing Dask takes most of a second.
 
     clusters.set_log_level(logging.CRITICAL)  # The job's own error says what went wrong.
-    if not options.scheduler:
-        yield clusters.embedded_cluster
-        return
-    with clusters.checked_cluster(options.scheduler) as client:
-        if not client.nthreads():
-            _note(f"The Dask cluster at {options.scheduler} has no workers. The job waits until it has one.")
-    yield functools.partial(clusters.checked_cluster, options.scheduler)
+    connect: Connect = clusters.embedded_cluster
+    if options.scheduler:
+        connect = functools.partial(clusters.checked_cluster, options.scheduler)
+        with connect() as client:
+            if not client.nthreads():
+                _note(f"The Dask cluster at {options.scheduler} has no workers. The job waits until it has one.")
+    with _signals_interrupt():
+        yield connect
 
 
 def _drive(table: JobTable, storage: Storage, connect: Connect, record: JobRecord) -> JobRecord:
-    """Runs a job from this process. Nothing else would continue it, so SIGTERM cancels it as Ctrl-C does."""
-    previous = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    """Runs a job from this process."""
     with contextlib.closing(ProgressBar(record)) as bar:
         driver = Driver(table, lambda: storage, connect, record.id, f"{socket.gethostname()}:{os.getpid()}", bar.show)
         try:
@@ -111,8 +139,6 @@ def _drive(table: JobTable, storage: Storage, connect: Connect, record: JobRecor
             record = driver.run()
         except UnavailableError as error:
             raise UnavailableError(f"{error}. Run `sandstore-job resume {record.id}` to continue.") from None
-        finally:
-            signal.signal(signal.SIGTERM, previous)
     if isinstance(table, GatewayJobTable):
         with contextlib.suppress(JobError):
             table.prune()
@@ -171,7 +197,10 @@ def resume_job(options: Namespace) -> int:
 
 def wait_for_job(options: Namespace) -> int:
     table = GatewayJobTable(_gateway())
-    return _report(_follow(table, table.get(options.id)), options)
+    record = table.get(options.id)
+    if advice := _resume_advice(record):
+        _note(advice)
+    return _report(_follow(table, record), options)
 
 
 def cancel_job(options: Namespace) -> int:
@@ -191,7 +220,7 @@ def show_status(options: Namespace) -> int:
         return 0
     fields = {"job": record.id, "state": summary(record), "input": record.input, "output": record.output,
               "driver": record.driver, "submitted": record.submitted_at, "finished": record.finished_at,
-              "error": record.error, "cleanup": record.cleanup_error}
+              "error": record.error, "cleanup": record.cleanup_error, "note": _resume_advice(record)}
     _print_table([(name, value) for name, value in fields.items() if value])
     return 0
 

@@ -74,7 +74,8 @@ class Output:
     def _in_use(self) -> JobError:
         owner = self._owner_of(CLAIM_NAME)
         return JobError(f"the output {self.prefix} is in use by {f'job {owner}' if owner else 'another job'}. Wait for "
-                        f"it, or run `sandstore-job cancel {owner or 'ID'}`. If that job has no record and is not "
+                        f"it, or run `sandstore-job cancel {owner or 'ID'}`. If its submitter ran it and is gone, "
+                        f"`sandstore-job resume {owner or 'ID'}` continues it. If that job has no record and is not "
                         f"running, delete {self.prefix.child(CLAIM_NAME)}.")
 
     def _require_empty(self, *allowed: str) -> None:

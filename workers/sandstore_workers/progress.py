@@ -1,4 +1,5 @@
 """A job's progress on standard error."""
+import contextlib
 import shutil
 import sys
 
@@ -32,7 +33,8 @@ class ProgressBar:
         elif (step := (record.state, record.attempt, 10 * done // self._total)) != self._printed:
             self._printed = step
             meter = tqdm.format_meter(done, self._total, 0, ascii=True, bar_format="{percentage:3.0f}%|{bar:20}|")
-            print(meter, summary(record), file=sys.stderr, flush=True)
+            with contextlib.suppress(OSError):  # A closed pipe must not abandon the job.
+                print(meter, summary(record), file=sys.stderr, flush=True)
 
     def close(self) -> None:
         self._bar.close()

@@ -76,7 +76,8 @@ def _check_dask_host(host: str) -> None:
 
 def _serve(options: argparse.Namespace) -> int:
     stopping = threading.Event()
-    for number in (signal.SIGINT, signal.SIGTERM):
+    hangup = [] if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN else [signal.SIGHUP]  # Respects nohup.
+    for number in (signal.SIGINT, signal.SIGTERM, *hangup):
         # Event.set() takes a lock that the interrupted thread may hold.
         signal.signal(number, lambda *_: threading.Thread(target=stopping.set).start())
     # These imports are slow, and --check runs every few seconds.

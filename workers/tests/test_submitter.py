@@ -1,10 +1,14 @@
 """The submitter with a wrong scheduler address, and without its terminal."""
+import errno
+import signal
 import socket
+from types import SimpleNamespace
 
 import pytest
 
-from sandstore_workers import clusters
+from sandstore_workers import clusters, job_actions
 from sandstore_workers.errors import UnavailableError, UsageError
+from sandstore_workers.records import JobRecord, MemoryJobTable
 
 
 def test_port_that_does_not_speak_dask_is_a_timeout(monkeypatch):
@@ -17,3 +21,37 @@ def test_port_that_does_not_speak_dask_is_a_timeout(monkeypatch):
 def test_malformed_scheduler_address_is_refused(address):
     with pytest.raises(UsageError, match="not a Dask address"):
         clusters.checked_cluster(address)
+
+
+@pytest.fixture
+def hangup():
+    previous = signal.getsignal(signal.SIGHUP)
+    yield lambda handler: signal.signal(signal.SIGHUP, handler)
+    signal.signal(signal.SIGHUP, previous)
+
+
+def test_closed_terminal_cancels_the_job(monkeypatch, hangup):
+    def fail(*_):
+        raise OSError(errno.EIO, "Input/output error")
+
+    def clean_up(_table, _storage, record):
+        signal.raise_signal(signal.SIGHUP)
+        return record
+
+    hangup(lambda *_: pytest.fail("SIGHUP would have killed the submitter"))
+    table, record = MemoryJobTable(), JobRecord("id", "s3://b/in", "s3://b/out/", "", False, 1, 1)
+    table.create(record)
+    assert "sandstore-job resume id" in job_actions._resume_advice(record)
+    monkeypatch.setattr("sys.stderr", SimpleNamespace(write=fail))
+    monkeypatch.setattr(job_actions, "_drive", lambda *_: signal.raise_signal(signal.SIGHUP))
+    monkeypatch.setattr("sandstore_workers.driver.clean_up", clean_up)
+    options = SimpleNamespace(scheduler=None, json=False)
+    with pytest.raises(KeyboardInterrupt), job_actions._cluster(options) as connect:
+        job_actions._see_through(table, None, connect, record, options)
+    assert table.get("id").state == "aborting"
+
+
+def test_nohup_is_respected(hangup):
+    hangup(signal.SIG_IGN)
+    with job_actions._cluster(SimpleNamespace(scheduler=None)):
+        assert signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
