@@ -9,7 +9,8 @@ from typing import Any
 import dask.config
 from dask.system import CPU_COUNT
 from distributed import Client, LocalCluster, Security
-from distributed.comm import connect, inproc
+from distributed.comm import inproc
+from distributed.comm.core import connect
 
 from .errors import UnavailableError, UsageError
 
