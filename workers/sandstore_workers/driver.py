@@ -7,11 +7,11 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
-from .errors import JobError, SupersededError, UnavailableError
+from .errors import JobError, SupersededError, UnavailableError, UsageError
 from .manifest import Manifest
 from .output import Output, part_name
 from .records import JobRecord, JobTable, now
-from .storage import S3Url, Storage
+from .storage import S3Error, S3Url, Storage
 
 if TYPE_CHECKING:
     from distributed import Client
@@ -120,7 +120,9 @@ class Driver:
                 raise
             except JobError as error:
                 if delay_s is None or not isinstance(error, UnavailableError):
-                    record = self._fail(str(error))
+                    # The driver's S3 settings may differ from the submitter's.
+                    where = f"on {self._name}: " if isinstance(error, UsageError | S3Error) else ""
+                    record = self._fail(f"{where}{error}")
                     break
                 log.warning("job %s: %s; retrying", self._job_id, error)
                 time.sleep(delay_s)

@@ -13,7 +13,7 @@ from argparse import Namespace
 from collections.abc import Callable, Iterator, Sequence
 
 from . import submission
-from .driver import Connect, Driver, cancel
+from .driver import Connect, Driver, cancel, clean_up
 from .errors import JobError, UnavailableError
 from .gateway import Gateway
 from .progress import ProgressBar, summary
@@ -150,7 +150,11 @@ def _see_through(table: JobTable, storage: Storage, connect: Connect | None, rec
     """Follows a job on the workers, or drives it on the cluster `connect`. Ctrl-C cancels it."""
     try:
         _note(f"Job {record.id}: {record.maps_total} map and {record.reduces_total} reduce tasks")
-        return _report(_drive(table, storage, connect, record) if connect else _follow(table, record), options)
+        record = _drive(table, storage, connect, record) if connect else _follow(table, record)
+        if record.cleanup_error and not connect:  # Our S3 settings may work where the worker's did not.
+            with contextlib.suppress(JobError):
+                record = clean_up(table, lambda: storage, record)
+        return _report(record, options)
     except KeyboardInterrupt:
         _note(f"Cancelling job {record.id}")
         record = cancel(table, lambda: storage, record.id)

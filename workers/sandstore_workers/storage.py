@@ -13,6 +13,7 @@ from botocore import exceptions
 from botocore.config import Config
 
 from .errors import JobError, UnavailableError, UsageError
+from .s3_settings import endpoint_from_environment, with_scheme
 
 URL_VALIDITY_S = 7 * 24 * 3600  # The longest that Signature Version 4 allows.
 _CONFIG = Config(signature_version="s3v4", s3={"addressing_style": "path"}, connect_timeout=5, read_timeout=30,
@@ -68,19 +69,6 @@ class S3Error(JobError):
         self.status = status
 
 
-def _with_scheme(endpoint: str) -> str:
-    return endpoint if "://" in endpoint else f"http://{endpoint}"
-
-
-def endpoint_from_environment() -> str:
-    """There is no default, so that a forgotten setting cannot send keys and data to AWS."""
-    for name in ("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "MINIO_ENDPOINT"):
-        if endpoint := os.environ.get(name, "").strip():
-            return _with_scheme(endpoint)
-    raise UsageError("neither AWS_ENDPOINT_URL nor MINIO_ENDPOINT is set. Set one to the S3 endpoint, or load the file "
-                     "from `sandstore demo --env-file FILE`.")
-
-
 class Storage:
     """An S3 client. Thread-safe. Requests raise UnavailableError, S3Error or JobError.
 
@@ -94,7 +82,7 @@ class Storage:
             session = boto3.session.Session(region_name=os.environ.get("AWS_REGION") or None)
             self._client = self._signer = session.client("s3", endpoint_url=self.endpoint, config=_CONFIG)
             if task_endpoint:
-                self._signer = session.client("s3", endpoint_url=_with_scheme(task_endpoint), config=_CONFIG)
+                self._signer = session.client("s3", endpoint_url=with_scheme(task_endpoint), config=_CONFIG)
         except (ValueError, exceptions.BotoCoreError) as error:
             raise UsageError(f"cannot set up the S3 client: {error}") from None
 

@@ -16,6 +16,7 @@ from collections.abc import Callable
 from . import arguments
 from .errors import JobError, UsageError
 from .logs import log_to_stdout
+from .s3_settings import check_settings
 
 log = logging.getLogger(__name__)
 
@@ -90,6 +91,10 @@ def _serve(options: argparse.Namespace) -> int:
     log_to_stdout()
     gateway = Gateway.from_environment()
     _check_dask_host(options.host)
+    try:
+        check_settings()
+    except UsageError as error:  # Tasks use presigned URLs, so only the scheduler's host needs these settings.
+        log.warning("jobs will fail while this worker hosts the scheduler: %s", error)
     listener = _listen(options.health_host or options.host, options.port)
     port = listener.getsockname()[1]
     agent = Agent(gateway, WorkerSettings(options.name or f"{socket.gethostname()}-{port}", options.cloud, options.host,

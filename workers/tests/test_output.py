@@ -1,10 +1,11 @@
 """Claiming and committing an output prefix, with drivers that die or race at each step."""
 import io
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import pytest
 
-from sandstore_workers import submission
+from sandstore_workers import job_actions, submission
 from sandstore_workers.driver import Driver, cancel
 from sandstore_workers.errors import JobError, SupersededError
 from sandstore_workers.output import Output
@@ -115,3 +116,13 @@ def test_replaced_manifest_is_not_run_and_a_replaced_driver_cannot_decide(jobs):
         jobs.driver("a", on_progress=lambda _: jobs.table.update("a", lambda job: setattr(job, "owner", "new"))).run()
     assert jobs.table.get("a").state == "running"
     assert "was replaced" in jobs.driver("a").run().error
+
+
+def test_worker_without_keys_is_named_and_the_submitter_frees_the_output(jobs, monkeypatch, capsys):
+    jobs.submit("a")
+    monkeypatch.delenv("AWS_ACCESS_KEY_ID")
+    monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
+    record = Driver(jobs.table, Storage, None, "a", "worker-7").run()
+    assert job_actions._see_through(jobs.table, jobs.storage, None, record, SimpleNamespace(json=False)) == 1
+    assert "failed: on worker-7: " in capsys.readouterr().err
+    assert jobs.bucket.read("out/") == {}

@@ -9,7 +9,9 @@ from harness import PATIENCE_S, free_port, wait_until
 from kit import WORD_COUNT, Worker, await_exit, await_gate, write_gated_job
 
 from sandstore_workers import worker_command
+from sandstore_workers.errors import UsageError
 from sandstore_workers.gateway import Gateway
+from sandstore_workers.s3_settings import check_settings
 from sandstore_workers.supervised import Child
 
 
@@ -48,7 +50,7 @@ def test_worker_without_a_gateway_is_unhealthy(tmp_path, started):
     worker = started(Worker(tmp_path, "one", ORCHESTRATOR_ADDR=f"127.0.0.1:{free_port()}"))
     worker.await_log("connection refused")
     assert worker.health() == 503 and worker_command.main(["--check", f"--port={worker.port}"]) == 1
-    assert "Worker ready" not in worker.log()
+    assert "Worker ready" not in worker.log() and "jobs will fail while this worker hosts" in worker.log()
 
 
 def test_child_kills_itself_at_the_deadline(tmp_path, monkeypatch, pytestconfig):
@@ -72,3 +74,11 @@ def test_bad_setting_is_a_usage_error(monkeypatch, capsys):
     with pytest.raises(SystemExit, match="2"):
         worker_command.main([])
     assert "--lease-ttl" in capsys.readouterr().err
+
+
+def test_each_missing_s3_setting_is_named(monkeypatch):
+    for name in ("AWS_ENDPOINT_URL", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
+        with pytest.raises(UsageError, match=name):
+            check_settings()
+        monkeypatch.setenv(name, "http://127.0.0.1:1")
+    check_settings()

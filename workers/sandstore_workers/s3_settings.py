@@ -1,0 +1,33 @@
+"""The S3 settings in the environment. Importing this module does not import boto3, which is large."""
+import os
+
+from .errors import UsageError
+
+
+def with_scheme(endpoint: str) -> str:
+    return endpoint if "://" in endpoint else f"http://{endpoint}"
+
+
+def endpoint_from_environment() -> str:
+    """There is no default, so that a forgotten setting cannot send keys and data to AWS."""
+    for name in ("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "MINIO_ENDPOINT"):
+        if endpoint := os.environ.get(name, "").strip():
+            return with_scheme(endpoint)
+    raise UsageError("neither AWS_ENDPOINT_URL nor MINIO_ENDPOINT is set. Set one to the S3 endpoint, or load the file "
+                     "from `sandstore demo --env-file FILE`.")
+
+
+def check_settings() -> None:
+    """Raises UsageError if the endpoint or the keys are missing. It sends no request to S3."""
+    endpoint_from_environment()
+    if os.environ.get("AWS_ACCESS_KEY_ID") and os.environ.get("AWS_SECRET_ACCESS_KEY"):
+        return
+    import boto3
+    from botocore.exceptions import BotoCoreError
+
+    os.environ.setdefault("AWS_EC2_METADATA_DISABLED", "true")
+    try:
+        if boto3.session.Session().get_credentials() is None:
+            raise UsageError("there are no S3 keys; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+    except BotoCoreError as error:
+        raise UsageError(f"cannot load the S3 keys: {error}") from None
