@@ -31,6 +31,7 @@ def test_real_input_gives_the_same_bytes_as_clean_input(bucket, cli):
     assert "cannot cancel" in cli("cancel", record["id"], status=1).err
 
 
+@pytest.mark.slow
 def test_empty_objects_give_an_empty_result_without_a_gateway(bucket, cli, monkeypatch):
     monkeypatch.delenv("ORCHESTRATOR_ADDR")
     monkeypatch.setenv("MINIO_ENDPOINT", bucket.s3.meta.endpoint_url.removeprefix("http://"))
@@ -85,6 +86,7 @@ def test_failed_job_shows_the_traceback_and_leaves_nothing(bucket, cli, tmp_path
     assert bucket.result("out/") == dict.fromkeys("abcdef", "3")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("source", "message"), [
     ("import os\ndef f(line): os._exit(0)", "exited with status 0"), ("def g(line): pass", "no function named f")])
 def test_code_that_gives_no_result_fails_the_job(bucket, cli, tmp_path, source, message):
@@ -94,6 +96,7 @@ def test_code_that_gives_no_result_fails_the_job(bucket, cli, tmp_path, source, 
     assert bucket.read("out/") == {}
 
 
+@pytest.mark.slow
 def test_job_reads_the_input_as_it_was_submitted(bucket, cli):
     bucket.put({"in/a": b"old"})
     first, second = (cli(*bucket.job(output=output), *WORD_COUNT, "--detach").out.strip() for output in ("x", "y"))
@@ -104,12 +107,14 @@ def test_job_reads_the_input_as_it_was_submitted(bucket, cli):
     assert "changed or deleted after the job was submitted" in cli("resume", second, "--local", status=1).err
 
 
-def test_ctrl_c_stops_the_tasks_and_frees_the_output(bucket, cli, tmp_path, started):
+@pytest.mark.slow
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGHUP])
+def test_ctrl_c_or_hangup_stops_the_tasks_and_frees_the_output(bucket, cli, tmp_path, started, number):
     bucket.put({"in/a": b"MAP-GATE"})
     submitter = started(python_module("sandstore_workers.job_command", [*bucket.job(), *write_gated_job(tmp_path)],
                                       tmp_path / "log"))
     task = await_gate(tmp_path)
-    submitter.signal_family(signal.SIGINT)
+    submitter.popen.send_signal(number)
     assert submitter.wait() == 130
     assert "cancelled" in submitter.log() and "Traceback" not in submitter.log()
     await_exit(task)

@@ -76,3 +76,10 @@ def test_long_error_keeps_its_beginning_and_end():
     with pytest.raises(RuntimeError, match=r"(?s)^cannot import job.py:\nTraceback.*x\n\[\.\.\.]\nx+end$") as caught:
         launch("raise ValueError('x' * 12000 + 'end')")
     assert len(str(caught.value)) <= 10_000
+
+
+@pytest.mark.parametrize(("source", "message"), [
+    ("import os; os._exit(0)", "exited with status 0"), ("del f", "no function named f")])
+def test_code_that_gives_no_result_fails_the_task(source, message):
+    with pytest.raises(RuntimeError, match=message):
+        launch(source)
