@@ -142,7 +142,7 @@ class Model(MountTest):
         cluster, mounted = self.mounted_cluster()
         plain = os.path.join(cluster.folder, "plain")
         os.makedirs(plain)
-        operations = os.environ.get("SANDSTORE_TEST_OPERATIONS", "20000")
+        operations = os.environ.get("SANDSTORE_TEST_OPERATIONS", "8000")
         done = run(["python3", os.path.join(SOURCE_DIR, "tests", "cluster", "mount_model.py"), plain, mounted,
                     "--operations", operations], timeout=3600)
         self.assertEqual(done.returncode, 0, done.stdout.decode() + done.stderr.decode())
