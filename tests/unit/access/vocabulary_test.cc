@@ -1,9 +1,9 @@
 // Statements that can never match, the internal action, and names that have passed to another user.
 #include "services/policy/vocabulary.h"
 
-#include "access_kit.h"
 #include "services/policy/named_users.h"
 #include "services/policy/roles.h"
+#include "tests/unit/access/access_kit.h"
 
 namespace sandstore {
 namespace {

@@ -3,8 +3,8 @@
 
 #include "actors/root/file_state_restorer.h"
 #include "actors/root/file_state_writer.h"
-#include "random_commands.h"
 #include "runtime/text.h"
+#include "tests/unit/fs/random_commands.h"
 
 namespace sandstore {
 namespace {

@@ -3,9 +3,9 @@
 
 #include <gtest/gtest.h>
 
-#include "api_kit.h"
 #include "runtime/text.h"
 #include "services/policy/decision.h"
+#include "tests/unit/gates/api_kit.h"
 
 namespace sandstore {
 namespace {

@@ -226,7 +226,8 @@ TEST_F(KeyspaceTest, a_table_with_other_rows_is_left_alone) {
 
 TEST_F(KeyspaceTest, rows_of_format_1_open_once_their_restore_has_finished) {
     put_row(std::string(kRestoreMark), "backup");
-    std::ifstream fixture(str_cat(std::getenv("SANDSTORE_SOURCE_DIR"), "/tests/compat/fixtures/keyspace1.txt"));
+    const char* source = std::getenv("SANDSTORE_SOURCE_DIR");
+    std::ifstream fixture(str_cat(source == nullptr ? "." : source, "/tests/compat/fixtures/keyspace1.txt"));
     for (std::string line; std::getline(fixture, line);) {
         if (line.starts_with('#')) continue;
         put_row(from_hex(line.substr(0, line.find('='))).value(), from_hex(line.substr(line.find('=') + 1)).value());
