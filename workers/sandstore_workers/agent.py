@@ -112,7 +112,7 @@ class Agent:
             self._dask_worker = None
 
     def _create(self, key: str, value: dict[str, Any]) -> Row | None:
-        """Writes a key under our lease if it is absent, and returns its row, whoever wrote it."""
+        """Writes a key under our lease if it is absent, and returns its row, which may be another worker's."""
         assert self._lease is not None
         self._gateway.change({key: 0}, {key: {**value, "lease": self._lease}}, self._lease)
         return self._gateway.get(key)

@@ -42,7 +42,7 @@ def make_launcher() -> Callable[..., Any]:
         return message if len(message) <= 2 * half else f"{message[:half]}\n[...]\n{message[-half:]}"
 
     def launch(request: str, archive: bytes, *runs_by_map: list[bytes]) -> Any:
-        """Raises RuntimeError if the task failed for good, and ConnectionError if it may be retried."""
+        """Raises RuntimeError if the task failed permanently, and ConnectionError if it may be retried."""
         worker = get_worker()
         state = worker.state.tasks.get(worker.get_current_task())
         with tempfile.TemporaryDirectory(prefix="sandstore-task-", ignore_cleanup_errors=True) as directory:
