@@ -61,6 +61,7 @@ sandstore_library(actors/range USES actors/keyspace actors/objects)
 sandstore_library(actors/root USES actors/fs actors/objects)
 sandstore_library(actors/frontend USES actors/keyspace actors/placement actors/root)
 sandstore_library(actors/groups USES actors/frontend actors/range)
+sandstore_library(actors/shard USES actors/table)
 
 sandstore_library(client USES net actors/fs actors/objects ALONE no_tls)
 include(scripts/cmake/client-library.cmake)
@@ -79,6 +80,8 @@ if(SANDSTORE_CLIENT_ONLY)
     return()
 endif()
 
+include(scripts/cmake/search-engine.cmake)
+
 sandstore_library(services/policy USES runtime/json)
 sandstore_library(services/status COLD USES net/http LINK jsoncpp_lib)
 sandstore_library(services/objects UNIT_FILES 6 USES actors/objects services/policy)
@@ -89,6 +92,12 @@ sandstore_library(services/s3/protocol USES net/http_stream services/crypto serv
 sandstore_library(services/s3 USES services/access services/s3/protocol NEEDS openssl)
 sandstore_library(services/etcd UNIT_FILES 7 USES actors/keyspace net/http_stream services/access services/objects
                   NEEDS openssl)
+sandstore_library(services/shards USES runtime/disk search/shard NEEDS search)
+sandstore_library(services/search/catalog COLD USES search/index services/objects NEEDS search)
+sandstore_library(services/search/core UNIT_FILES 7 USES net/http_stream services/access services/search/catalog
+                  services/shards LINK ZLIB::ZLIB NEEDS search)
+sandstore_library(services/search/admin COLD USES services/search/core NEEDS search)
+sandstore_library(services/search COLD USES services/search/admin NEEDS search)
 sandstore_library(services/api COLD USES services/s3 NEEDS openssl)
 
 sandstore_library(apps/terminal COLD USES services/status)

@@ -66,6 +66,7 @@ sandstore_test(gates_test unit/gates unit LINK sandstore_services_access)
 sandstore_test(s3_test unit/s3 unit LINK sandstore_services_s3 sandstore_actors_range)
 target_sources(s3_test PRIVATE unit/net/net_kit.cc)
 sandstore_test(mount_test unit/mount unit LINK sandstore_actors_mount)
+include(search/tests.cmake)
 # With the modules of the default build.
 sandstore_resolve(DEFAULT PROFILE=default-etcd)
 sandstore_modules_of(default_modules DEFAULT ${SANDSTORE_MODULE_OPTIONS})

@@ -1,6 +1,6 @@
 # Finds the third-party libraries. needs_curl, needs_fuse and needs_openssl say which optional ones this build uses.
 find_package(Threads REQUIRED)
-foreach(part curl fuse openssl)
+foreach(part curl fuse openssl search)
     if(SANDSTORE_TESTS OR SELECTED_PARTS MATCHES "${part}")  # The tests try all modules.
         set(needs_${part} TRUE)
     else()

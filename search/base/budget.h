@@ -1,0 +1,46 @@
+// The memory and the work that one request may use on one shard, or while its results are merged. For one thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string_view>
+#include <utility>
+
+namespace sandstore::search {
+
+class Budget {
+ public:
+    static constexpr uint64_t kMemoryBytesDefault = uint64_t{128} << 20;
+    static constexpr int64_t kWorkBetweenChecks = 1 << 16;
+
+    // `is_expired` is called now and then, and returns true once the request's deadline has passed. Empty: never.
+    explicit Budget(uint64_t memory_bytes_max = kMemoryBytesDefault, std::function<bool()> is_expired = {})
+        : memory_bytes_max_(memory_bytes_max), is_expired_(std::move(is_expired)) {}
+
+    // Call before allocating memory that grows with the data or the request. Throws circuit_breaking_exception (429),
+    // which names `purpose`, if the total would exceed the limit.
+    void reserve(uint64_t bytes, std::string_view purpose) {
+        if (bytes > memory_bytes_max_ - memory_bytes_) refuse(bytes, purpose);
+        memory_bytes_ += bytes;
+    }
+    void release(uint64_t bytes) { memory_bytes_ -= bytes; }  // Of bytes that were reserved.
+
+    // Call in every loop over documents or terms, per batch where possible. A unit is about one document or term.
+    // Throws an Error of type kTimeout (504) after the deadline.
+    void work(uint64_t units) {
+        until_check_ -= static_cast<int64_t>(units);
+        if (until_check_ <= 0) check_deadline();
+    }
+    static constexpr std::string_view kTimeout = "timeout_exception";
+
+ private:
+    [[noreturn]] void refuse(uint64_t bytes, std::string_view purpose) const;
+    void check_deadline();
+
+    uint64_t memory_bytes_max_;
+    uint64_t memory_bytes_ = 0;
+    int64_t until_check_ = kWorkBetweenChecks;
+    std::function<bool()> is_expired_;
+};
+
+}  // namespace sandstore::search
