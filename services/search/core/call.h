@@ -1,0 +1,119 @@
+// One request to the search API: its caller, parameters, body and response. Destroying it writes the audit record and
+// settles the rate limits, however the request ended. Functions throw Error; those that wait also ConnectionLost.
+//
+// A handler can be destroyed at any co_await, when its connection is closed. So a function that it gives to the
+// WorkerPool must own what it uses: capture by value or by shared_ptr, never by reference.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "runtime/task.h"
+#include "search/base/error.h"
+#include "search/base/json.h"
+#include "services/search/core/route.h"
+#include "services/search/core/shard_client.h"
+
+namespace sandstore {
+class Gatekeeper;
+class HttpExchange;
+class WorkerPool;
+}  // namespace sandstore
+
+namespace sandstore::search {
+
+class CallAccess;
+class Catalog;
+class RequestBody;
+
+// What the calls of one gateway share.
+struct Shared {
+    s3::Router& router;  // Its world() has the dispatcher, the clocks, sleep() and random().
+    Catalog& catalog;
+    ShardClient& shards;
+    WorkerPool& pool;
+    Gatekeeper* keeper;  // Null: the cluster has no authentication.
+    uint64_t buffered_bytes_max;
+    uint64_t buffered_bytes = 0;  // Of request bodies and of responses that are being built or sent.
+};
+
+class Call {
+ public:
+    static constexpr size_t kBodyBytesMax = size_t{100} << 20;  // After decompression.
+    static constexpr size_t kInlineBytesMax = 32 << 10;         // Parse or render more than this on the WorkerPool.
+    using Values = std::vector<std::pair<std::string, std::string>>;
+
+    Call(Shared& gateway, HttpExchange& connection, uint64_t number);
+    Call(const Call&) = delete;
+    ~Call();
+
+    // --- The request. Names and values are percent-decoded.
+    std::string_view method() const;
+    const std::string& path() const { return path_; }
+    const std::string& path_value(std::string_view placeholder) const;  // Empty if the path has no such {placeholder}.
+    const Values& parameters() const { return parameters_; }
+    const std::string* parameter(std::string_view name) const;  // Null if absent.
+    std::string text_parameter(std::string_view name, std::string_view otherwise = "") const;
+    // These throw 400 for a malformed value. A boolean without a value, as in `?v`, is true.
+    bool bool_parameter(std::string_view name, bool otherwise) const;
+    std::optional<int64_t> int_parameter(std::string_view name) const;
+    int64_t duration_parameter_ms(std::string_view name, int64_t otherwise_ms) const;
+    std::vector<std::string> list_parameter(std::string_view name) const;  // Separated by commas.
+    std::string_view header(std::string_view lower_case_name) const;       // Empty if absent.
+    uint64_t elapsed_ms() const;                                           // For "took".
+
+    // --- The body, decompressed. Use one of these. They throw 413 beyond kBodyBytesMax, and 429 as hold() does.
+    Task<Json> json_body();           // Null if there is no body.
+    Task<Json> required_json_body();  // Throws 400 if there is none.
+    Task<std::string> text_body();
+    // The next lines, each with its newline; only the body's last line may lack one. Empty: the body has ended.
+    Task<std::string> read_lines();
+
+    // --- Authorization. `index` is the name of a concrete index, never that of an alias or a pattern.
+    bool may(Permission permission, std::string_view index = "") const;
+    // Throws security_exception (403). The audit record names the index.
+    void authorize(Permission permission, std::string_view index = "");
+    // The same against current permissions, for use before a change or after a long wait. Also throws 401 and 503, and
+    // ConnectionLost if the request is over a second old and its client has gone.
+    Task<> reauthorize(Permission permission, std::string index = "");
+    // Requests whose route has kWrite, kManageIndex or kManageCluster are audited. This adds a name to the record's
+    // subject, such as that of a template.
+    void audit(std::string_view subject);
+    std::string user() const;  // Empty without authentication.
+
+    // --- The response: one of these, once. They apply `filter_path`, `pretty` and gzip.
+    Task<> respond(Json body, int status = 200);
+    Task<> respond_rendered(std::string json, int status = 200);  // `json` is valid and compact.
+    Task<> respond_text(std::string text, int status = 200);      // text/plain, as for _cat and HEAD.
+    void add_header(std::string_view name, std::string_view value);
+
+    // Counts `bytes` against the node's limit on buffered bytes, until release() or the end of the call. Throws 429.
+    void hold(size_t bytes);
+    void release(size_t bytes);
+    void demand_client() const;  // For long waits: throws ConnectionLost if the client has gone.
+
+    Shared& shared;
+
+ private:
+    friend class Gateway;
+
+    HttpExchange& exchange_;
+    std::string path_;
+    Values parameters_;
+};
+
+// Returns {"error":{"root_cause":[...],"type":...,"reason":...},"status":...}. A "root_cause" among the error's details
+// replaces the default one, which is the error itself without "caused_by".
+Json error_response(const Error& error);
+
+// Call only inside a catch block. Returns the current exception in OpenSearch's terms: an Error as it is, and the
+// Router's s3::Error as 429, 503 or 500. Rethrows any other exception.
+Error current_error();
+
+}  // namespace sandstore::search

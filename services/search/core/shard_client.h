@@ -1,0 +1,85 @@
+// Sends requests to the data replicas of search shards, with failover and retries. It knows nothing of HTTP and reaches
+// the cluster only through the Router, so the simulator runs it unchanged. For the event loop's thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "runtime/task.h"
+#include "search/shard/operations.h"
+
+namespace sandstore::s3 {
+class Router;
+}
+
+namespace sandstore::search {
+
+class IndexDefinition;
+using IndexPointer = std::shared_ptr<const IndexDefinition>;
+
+// 503. The reason says whether a write may have been applied.
+inline constexpr std::string_view kUnavailableShards = "unavailable_shards_exception";
+
+struct ShardCallOptions {
+    std::string node = {};             // Only this node's replica. Empty: any data replica, the local one first.
+    uint64_t timeout_us = 60'000'000;  // For a replica to do the work.
+    uint64_t retry_us = 2'000'000;     // How long to keep trying while no replica is available.
+    bool realtime = true;              // Of kGet: as in its GetRequest.
+};
+
+struct ShardAnswer {
+    std::string node;            // That answered or was tried last. Empty if the shard has no known replica.
+    std::optional<Error> error;  // The shard's own, or 429 (overload, memory, disk), or 503 (kUnavailableShards).
+    std::string body;            // Without an error: the reply, as ShardRequest::Kind describes it.
+};
+
+struct ShardWriteOptions {
+    bool refresh = false;
+    uint64_t timeout_us = 45'000'000;  // For each request to the shard, with its retries. At most this default is used.
+    // Runs before each attempt, and before a mapping update. An Error that it throws fails the remaining items.
+    std::function<Task<>()> guard = {};
+};
+
+struct ShardWriteOutcome {
+    std::vector<WriteResult> results;  // One for each item.
+    std::optional<Error> error;        // Why the last items have failed, or the refresh, if the request as a whole did.
+    uint32_t replicas = 0;             // The shard's reachable data replicas.
+};
+
+class ShardClient {
+ public:
+    // Merges `mapping` into the index's definition and returns the newest definition. Throws Error or s3::Error.
+    using MappingUpdater = std::function<Task<IndexPointer>(IndexPointer index, std::string mapping)>;
+
+    // `router` must outlive this, and this must outlive its tasks.
+    ShardClient(s3::Router& router, MappingUpdater update_mapping);
+    ~ShardClient();
+
+    // Sends any request but a write to one replica. It throws nothing, so many can run side by side.
+    Task<ShardAnswer> call(IndexPointer index, uint32_t shard, ShardRequest::Kind kind, std::string body,
+                           ShardCallOptions options = {});
+    // The same for every data replica, in the order of data_replicas(). If they are unknown, the one answer has the
+    // error and no node. A node that is known to be unreachable fails at once.
+    Task<std::vector<ShardAnswer>> call_all(IndexPointer index, uint32_t shard, ShardRequest::Kind kind,
+                                            std::string body, ShardCallOptions options = {});
+    // Applies the items in order, in as many requests as they need. Without items and with `options.refresh` it
+    // refreshes the shard on all replicas. It throws only what the guard throws other than Error.
+    Task<ShardWriteOutcome> write(IndexPointer index, uint32_t shard, std::vector<WriteItem> items,
+                                  ShardWriteOptions options);
+    // Returns one entry for each id. Throws Error.
+    Task<std::vector<std::optional<StoredDocument>>> get(IndexPointer index, uint32_t shard,
+                                                         std::vector<std::string> ids, bool realtime = true);
+    // The nodes with a data replica, as of a few seconds ago; those that are still being added come last. Throws Error.
+    Task<std::vector<std::string>> data_replicas(IndexPointer index, uint32_t shard);
+
+ private:
+    struct State;
+    const std::unique_ptr<State> state_;
+};
+
+}  // namespace sandstore::search
