@@ -1,0 +1,64 @@
+// One node's view of the table search:catalog, which holds the indices, aliases, templates and cluster settings, and
+// the way to change it. It reaches the cluster only through the Router, so the simulator runs it unchanged.
+//
+// All functions are for the event loop. Their tasks throw search::Error: 503 if the catalog has no majority (a change
+// may then have been applied or not) or the cluster's feature level is too low, and 429 under overload. A task may be
+// destroyed at any time. The Catalog must outlive its tasks, and the Router the Catalog.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "runtime/task.h"
+#include "search/index/metadata.h"
+
+namespace sandstore::s3 {
+class Router;
+}
+
+namespace sandstore::search {
+
+class Catalog {
+ public:
+    struct Options {
+        // Runs `job` on a worker thread and rethrows what it throws. The job owns all that it uses. Empty: inline.
+        std::function<Task<>(std::function<void()> job)> run_job;
+        // Counts the data nodes, for cluster.max_shards_per_node. Empty: the limit is not checked.
+        std::function<Task<size_t>()> count_data_nodes;
+        uint64_t read_patience_us = 2'000'000;     // How long read() waits for a majority.
+        uint64_t repair_interval_us = 30'000'000;  // How often a node looks for work that another left unfinished.
+    };
+    // Changes a copy of the latest metadata, or throws. It runs on a worker thread, possibly several times and after
+    // the task is destroyed, so it must capture by value. It may change and remove indices, but not add any.
+    using Edit = std::function<void(Metadata* draft)>;
+
+    Catalog(s3::Router& router, Options options);
+    ~Catalog();
+
+    // Returns metadata with every change that was acknowledged, through any node, before the call. Concurrent calls
+    // share one read of one row.
+    Task<MetadataPointer> read_latest();
+    // As read_latest(), but without a majority it returns the last known metadata after a short wait.
+    Task<MetadataPointer> read();
+    MetadataPointer last_known() const;  // Never null.
+
+    // `body` has "settings", "mappings" and "aliases", or is null; matching templates are applied. When it returns, the
+    // index's shard tables exist, though they may not have elected leaders yet. Throws resource_already_exists_exception.
+    Task<IndexPointer> create_index(std::string name, Json body);
+    // For a write to an unknown name: creates the index if action.auto_create_index allows it, and otherwise throws
+    // 404. Returns metadata in which `name` is an index or an alias.
+    Task<MetadataPointer> create_if_missing(std::string name);
+    // Merges `update` into the index's mapping, and returns a definition that includes it. Throws 400 for a conflict or
+    // a limit, and 404 if the index was deleted, even if another one now has its name.
+    Task<IndexPointer> update_mapping(IndexPointer index, Json update);
+    // Applies `edit` atomically, then removes or re-places the shards of the indices that it deleted or changed.
+    Task<MetadataPointer> change(Edit edit);
+
+ private:
+    struct Parts;
+    const std::unique_ptr<Parts> parts_;
+};
+
+}  // namespace sandstore::search
