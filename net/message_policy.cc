@@ -71,6 +71,7 @@ Travels between_nodes(Body body) {
         case Body::kHandRows:
         case Body::kRowsMoved:
         case Body::kGroupsCensus:
+        case Body::kShardCall:
             return Travels::kFreely;
 
         case Body::kRequestFailed:
@@ -91,6 +92,7 @@ Travels between_nodes(Body body) {
         case Body::kChunkAuditReply:
         case Body::kClusterStatus:
         case Body::kRowsTaken:
+        case Body::kShardReply:
         case Body::kAccessReply:
             return Travels::kAsReply;
 
@@ -183,6 +185,11 @@ Travels between_nodes(Body body) {
         case Body::kRemoveOlderSnapshots:
         case Body::kStartBalancer:
         case Body::kGroupShape:
+        case Body::kHostShard:
+        case Body::kShardCopyState:
+        case Body::kShardAdvanced:
+        case Body::kShardJob:
+        case Body::kShardJobDone:
         case Body::kAccessCall:
         case Body::kHello:  // Belongs to the connection, not to an actor.
         case Body::kHelloReply:

@@ -97,6 +97,13 @@ namespace sandstore {
     X(ReleaseLogMemory, release_log_memory)          \
     X(GroupLimits, group_limits)                     \
     X(RemoveOlderSnapshots, remove_older_snapshots)  \
+    X(ShardCall, shard_call)                         \
+    X(ShardReply, shard_reply)                       \
+    X(HostShard, host_shard)                         \
+    X(ShardCopyState, shard_copy_state)              \
+    X(ShardAdvanced, shard_advanced)                 \
+    X(ShardJob, shard_job)                           \
+    X(ShardJobDone, shard_job_done)                  \
     X(ClusterFacts, cluster_facts)                   \
     X(ClusterView, cluster_view)                     \
     X(StartPoller, start_poller)                     \

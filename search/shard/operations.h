@@ -23,14 +23,14 @@ inline constexpr int64_t kPrimaryTerm = 1;
 // kNeedsDefinition; the caller then repeats the request with `definition` filled in.
 struct ShardRequest {
     enum class Kind : uint8_t {
-        kWrite,    // WriteRequest -> WriteReply; in a ShardCall of kind WRITE.
-        kGet,      // GetRequest -> GetReply; GET if it is a realtime get, otherwise SEARCH.
-        kSearch,   // The bytes of search/phases, both ways; SEARCH.
-        kStats,    // Nothing -> ShardStats; LOCAL.
-        kFlush,    // Nothing -> nothing; MAINTAIN. Commits this replica's documents to segment files.
-        kMerge,    // A varint with the most segments to leave (0: only expunge deletes) -> nothing; MAINTAIN.
-        kVerify,   // Nothing -> VerifyReply; MAINTAIN. Reads every block of this replica's segments.
-        kExport,   // ExportRequest -> ExportReply; GET.
+        kWrite,   // WriteRequest -> WriteReply; in a ShardCall of kind WRITE.
+        kGet,     // GetRequest -> GetReply; GET if it is a realtime get, otherwise SEARCH.
+        kSearch,  // The bytes of search/phases, both ways; SEARCH.
+        kStats,   // Nothing -> ShardStats; LOCAL.
+        kFlush,   // Nothing -> nothing; MAINTAIN. Commits this replica's documents to segment files.
+        kMerge,   // A varint with the most segments to leave (0: only expunge deletes) -> nothing; MAINTAIN.
+        kVerify,  // Nothing -> VerifyReply; MAINTAIN. Reads every block of this replica's segments.
+        kExport,  // ExportRequest -> ExportReply; GET.
     };
     std::string encode() const;
     static ShardRequest decode(std::string_view bytes);  // The views point into `bytes`.

@@ -1,0 +1,133 @@
+#include "services/shards/worker_pool.h"
+
+#include <event2/event.h>
+#include <sys/eventfd.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+
+#include "runtime/check.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr int kBackgroundNiceness = 5;
+
+// What a task shares with the worker that runs its function.
+struct Borrowed {
+    std::mutex mutex;  // Held while the function runs.
+    const std::function<void()>* work = nullptr;
+    std::exception_ptr failure;
+};
+
+// Takes the function back when its task ends.
+struct Lender {
+    ~Lender() {
+        const std::lock_guard lock(borrowed->mutex);
+        borrowed->work = nullptr;
+    }
+    std::shared_ptr<Borrowed> borrowed = std::make_shared<Borrowed>();
+};
+
+}  // namespace
+
+WorkerPool::WorkerPool(event_base* base, size_t threads)
+    : threads_(std::max<size_t>(threads, 1)), wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+    SANDSTORE_CHECK(wake_.open(), "cannot create an eventfd: errno ", errno);
+    const auto on_wake = [](evutil_socket_t, short, void* pool) { static_cast<WorkerPool*>(pool)->deliver(); };
+    wake_event_ = event_new(base, wake_.number(), EV_READ | EV_PERSIST, on_wake, this);
+    event_add(wake_event_, nullptr);
+}
+
+WorkerPool::~WorkerPool() {
+    stop();
+    event_free(wake_event_);
+}
+
+void WorkerPool::stop() {
+    {
+        const std::lock_guard lock(mutex_);
+        is_stopping_ = true;
+    }
+    for (Queue& queue : queues_) queue.arrived.notify_all();
+    for (Queue& queue : queues_) {
+        for (std::thread& thread : queue.threads) thread.join();
+        queue.threads.clear();
+        queue.jobs.clear();
+    }
+    finished_.clear();
+}
+
+void WorkerPool::post(Lane lane, std::function<void()> work, std::function<void()> done) {
+    Queue& queue = queues_[static_cast<size_t>(lane)];
+    {
+        const std::lock_guard lock(mutex_);
+        if (is_stopping_) return;
+        queue.jobs.push_back({std::move(work), std::move(done)});
+        const size_t threads_max = lane == Lane::kBackground ? threads_ / 2 + 1 : threads_;
+        if (queue.jobs.size() > queue.idle && queue.threads.size() < threads_max) {
+            queue.threads.emplace_back([this, lane] { serve(lane); });
+        }
+    }
+    queue.arrived.notify_one();
+}
+
+Task<> WorkerPool::run_for_task(const std::function<void()>& work) {
+    const Lender lender;
+    lender.borrowed->work = &work;
+    const auto call = [borrowed = lender.borrowed] {
+        const std::lock_guard lock(borrowed->mutex);
+        try {
+            if (borrowed->work != nullptr) (*borrowed->work)();
+        } catch (...) {
+            borrowed->failure = std::current_exception();
+        }
+    };
+    Awaited<bool> finished;
+    post(Lane::kRequests, call, [callback = finished.callback()] { callback(true); });
+    co_await finished;
+    if (lender.borrowed->failure) std::rethrow_exception(std::exchange(lender.borrowed->failure, nullptr));
+}
+
+void WorkerPool::serve(Lane lane) {
+    sigset_t signals;
+    sigfillset(&signals);
+    pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+    if (lane == Lane::kBackground) {
+        setpriority(PRIO_PROCESS, gettid(), getpriority(PRIO_PROCESS, gettid()) + kBackgroundNiceness);
+    }
+    Queue& queue = queues_[static_cast<size_t>(lane)];
+    std::unique_lock lock(mutex_);
+    for (;;) {
+        ++queue.idle;
+        queue.arrived.wait(lock, [&] { return is_stopping_ || !queue.jobs.empty(); });
+        --queue.idle;
+        if (is_stopping_) return;
+        Job job = std::move(queue.jobs.front());
+        queue.jobs.pop_front();
+        lock.unlock();
+        job.work();
+        job.work = nullptr;
+        lock.lock();
+        finished_.push_back(std::move(job.done));
+        if (finished_.size() > 1) continue;
+        lock.unlock();
+        eventfd_write(wake_.number(), 1);
+        lock.lock();
+    }
+}
+
+void WorkerPool::deliver() {
+    eventfd_t count = 0;
+    eventfd_read(wake_.number(), &count);
+    std::vector<std::function<void()>> finished;
+    {
+        const std::lock_guard lock(mutex_);
+        finished.swap(finished_);
+    }
+    for (const std::function<void()>& done : finished) done();
+}
+
+}  // namespace sandstore::search
