@@ -338,6 +338,9 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
                 protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()
+        foreach(name ${search_process_tests})
+            sandstore_process_test(search_${name} search/${name}_test.py)
+        endforeach()
         sandstore_process_test(s3_origins s3/origins_test.py)
         sandstore_process_test(s3_records s3/records_test.py)
         add_dependencies(programs sandstore_http-etcd)  # For origins_test.py.

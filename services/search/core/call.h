@@ -1,8 +1,6 @@
 // One request to the search API: its caller, parameters, body and response. Destroying it writes the audit record and
 // settles the rate limits, however the request ended. Functions throw Error; those that wait also ConnectionLost.
-//
-// A handler can be destroyed at any co_await, when its connection is closed. So a function that it gives to the
-// WorkerPool must own what it uses: capture by value or by shared_ptr, never by reference.
+// A handler can be destroyed at any co_await, when the node stops.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +21,6 @@
 namespace sandstore {
 class Gatekeeper;
 class HttpExchange;
-class WorkerPool;
 }  // namespace sandstore
 
 namespace sandstore::search {
@@ -31,6 +28,7 @@ namespace sandstore::search {
 class CallAccess;
 class Catalog;
 class RequestBody;
+class WorkerPool;
 
 // What the calls of one gateway share.
 struct Shared {
