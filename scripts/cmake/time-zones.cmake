@@ -1,0 +1,33 @@
+# sandstore_embed_time_zones(<target>): adds the IANA time zone database of the build machine (Debian's tzdata) to the
+# target, because the container image has no zone files. search/time/time_zone.cc describes the layout.
+set(SANDSTORE_ZONEINFO_DIR /usr/share/zoneinfo CACHE PATH "The compiled time zone database to embed")
+
+function(sandstore_embed_time_zones target)
+    set(index ${SANDSTORE_ZONEINFO_DIR}/tzdata.zi)
+    if(NOT EXISTS ${index})
+        message(FATAL_ERROR "Search needs ${index}: install tzdata, or set SANDSTORE_ZONEINFO_DIR")
+    endif()
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${index})
+    file(STRINGS ${index} lines REGEX "^[ZL] ")
+    foreach(line ${lines})
+        if(line MATCHES "^Z ([^ ]+)")
+            list(APPEND zones ${CMAKE_MATCH_1})
+        elseif(line MATCHES "^L ([^ ]+) ([^ ]+)")
+            string(APPEND links_${CMAKE_MATCH_1} "${CMAKE_MATCH_2} ")
+        endif()
+    endforeach()
+
+    # The hash makes the source change with the database, so that it is compiled again.
+    file(SHA256 ${index} hash)
+    set(text "// ${hash}\nasm(R\"(\n.pushsection .rodata\n.globl sandstore_time_zones\nsandstore_time_zones:\n")
+    foreach(zone ${zones})
+        string(APPEND text ".asciz \" ${zone} ${links_${zone}}\"\n.4byte 2f - 1f\n"
+               "1: .incbin \"${SANDSTORE_ZONEINFO_DIR}/${zone}\"\n2:\n")
+    endforeach()
+    string(APPEND text ".byte 0\n.popsection\n)\");\n")
+    set(source ${PROJECT_BINARY_DIR}/generated/time_zones.cc)
+    file(CONFIGURE OUTPUT ${source} CONTENT "${text}" @ONLY)
+    target_sources(${target} PRIVATE ${source})
+    # Link-time optimization does not see symbols that assembly defines.
+    set_source_files_properties(${source} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -fno-lto)
+endfunction()

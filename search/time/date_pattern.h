@@ -1,0 +1,75 @@
+// One alternative of a DateFormat, compiled to a list of elements. Private to this folder.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "search/time/time_zone.h"
+
+namespace sandstore::search {
+
+struct DateElement {
+    enum Field : uint8_t {
+        kYear,
+        kWeekYear,
+        kQuarter,
+        kMonth,
+        kWeek,
+        kDayOfYear,
+        kDay,
+        kWeekday,
+        kHalfDay,  // 1 is AM and 2 is PM.
+        kHour,
+        kHourFrom1,
+        kHalfDayHour,
+        kHalfDayHourFrom1,
+        kMinute,
+        kSecond,
+        kNanosecond,
+        kFieldCount,
+    };
+    enum class Kind : uint8_t {
+        kLiteral,
+        kDecimalMark,  // A point or a comma.
+        kNumber,
+        kTwoDigitYear,
+        kFraction,
+        kShortName,
+        kLongName,
+        kOffset,
+        kZoneId,
+        kZoneAbbreviation,
+        kOptional,
+    };
+
+    Kind kind = Kind::kLiteral;
+    Field field = kYear;
+    char literal = 0;
+    uint8_t width = 0;  // When printed. For an offset: 1 is +01 or +0130, 2 is +0100, and 3 is +01:00.
+    uint8_t digits_min = 0;
+    uint8_t digits_max = 0;
+    bool has_z = false;        // An offset of zero is "Z".
+    bool is_any_zone = false;  // An offset is parsed in any notation, and so is the name of a zone.
+    uint16_t reserved = 0;     // The digits of the fixed-width numbers that follow without a separator.
+    uint16_t end = 0;          // For kOptional: the position of the first element after the section.
+};
+
+struct DatePattern {
+    // `text` is a named format or a Java pattern. Throws illegal_argument_exception.
+    explicit DatePattern(std::string_view text);
+
+    std::optional<int64_t> parse(std::string_view text, const TimeZone& zone, bool round_up) const;
+    std::string format(int64_t time_ms, const TimeZone& zone) const;
+
+    int64_t epoch_unit_ms = 0;  // Not zero for epoch_millis and epoch_second, which have no elements.
+    bool is_iso = false;        // Accepts 2024-01-02T03:04:05.678Z, with or without the fraction.
+    std::vector<DateElement> elements;
+};
+
+// The English name of a month, a weekday or a half of the day. Empty if `value` is out of range.
+std::string_view date_field_name(const DateElement& element, int64_t value);
+
+}  // namespace sandstore::search
