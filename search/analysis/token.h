@@ -48,6 +48,7 @@ struct TokenList {
     std::string bytes;  // The terms, in no particular order and possibly with unused bytes between them.
     std::vector<Token> tokens;
     uint32_t end_position = 0;  // The first position after the text, counting stop words at its end.
+    uint32_t text_bytes = 0;    // The size of the original text.
 };
 
 }  // namespace sandstore::search

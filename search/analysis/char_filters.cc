@@ -1,0 +1,117 @@
+// The character filters `mapping` and `pattern_replace`, and the list of all character filters.
+#include <algorithm>
+#include <charconv>
+
+#include "search/analysis/components.h"
+#include "search/analysis/java_regex.h"
+#include "search/analysis/unicode.h"
+#include "search/base/error.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr size_t kMappedBytesMax = 1024;
+
+std::string unescape_mapping(std::string_view text) {
+    constexpr std::string_view kEscapes = "ntrbf";
+    std::string out;
+    for (size_t at = 0; at < text.size(); ++at) {
+        if (text[at] != '\\') {
+            out += text[at];
+            continue;
+        }
+        if (++at == text.size()) illegal_argument("Invalid escaped char in [", text, "]");
+        if (text[at] == 'u') {
+            const std::string_view digits = text.substr(at + 1, 4);
+            uint32_t character = 0;
+            const char* end = std::from_chars(digits.data(), digits.data() + digits.size(), character, 16).ptr;
+            if (end - digits.data() != 4) illegal_argument("Invalid escaped char in [", text, "]");
+            append_character(&out, character);
+            at += 4;
+        } else {
+            const size_t known = kEscapes.find(text[at]);
+            out += known == std::string_view::npos ? text[at] : "\n\t\r\b\f"[known];
+        }
+    }
+    return out;
+}
+
+// Replaces the longest match at each place.
+class MappingCharFilter : public CharFilter {
+ public:
+    explicit MappingCharFilter(const ComponentSettings& settings) {
+        is_per_character = true;
+        if (!settings.has("mappings")) {
+            illegal_argument("mapping requires either `mappings` or `mappings_path` to be configured");
+        }
+        for (const std::string_view rule : settings.list("mappings")) {
+            const size_t arrow = rule.rfind("=>");
+            if (arrow == std::string_view::npos) illegal_argument("Invalid mapping rule : [", rule, "]");
+            const std::string from = unescape_mapping(trim_whitespace(rule.substr(0, arrow)));
+            if (from.empty()) illegal_argument("cannot match the empty string");
+            if (from.size() > kMappedBytesMax) unsupported("mapping rules of more than ", kMappedBytesMax, " bytes");
+            if (!replacements_.emplace(from, unescape_mapping(trim_whitespace(rule.substr(arrow + 2)))).second) {
+                illegal_argument("match \"", from, "\" was already added");
+            }
+            uint16_t& longest = longest_[static_cast<uint8_t>(from[0])];
+            longest = std::max(longest, static_cast<uint16_t>(from.size()));
+        }
+    }
+
+    void edit(EditedText* edited) const override {
+        const std::string_view text = edited->original();
+        for (size_t at = 0; at < text.size();) {
+            std::string_view from = text.substr(at, longest_[static_cast<uint8_t>(text[at])]);
+            for (; !from.empty(); from.remove_suffix(1)) {
+                const auto found = replacements_.find(from);
+                if (found == replacements_.end()) continue;
+                edited->replace(at, at + from.size(), found->second);
+                break;
+            }
+            at += std::max<size_t>(from.size(), 1);
+        }
+    }
+
+ private:
+    std::map<std::string, std::string, std::less<>> replacements_;
+    uint16_t longest_[256] = {};  // By first byte.
+};
+
+class PatternCharFilter : public CharFilter {
+ public:
+    explicit PatternCharFilter(const ComponentSettings& settings)
+        : regex_(settings.text("pattern"), settings.text("flags")), replacement_(settings.text("replacement")) {
+        is_per_character = true;
+        if (settings.text("pattern").empty()) {
+            illegal_argument("pattern is missing for [", settings.name(), "] char filter of type 'pattern_replace'");
+        }
+        regex_.check_replacement(replacement_);
+    }
+
+    void edit(EditedText* edited) const override {
+        const std::string_view text = edited->original();
+        JavaRegex::Groups groups;
+        std::string replacement;
+        for (size_t at = 0; regex_.find(text, &at, &groups);) {
+            const auto start = static_cast<size_t>(groups[0].data() - text.data());
+            replacement.clear();
+            regex_.expand(replacement_, groups, &replacement);
+            edited->replace(start, start + groups[0].size(), replacement);
+        }
+    }
+
+ private:
+    JavaRegex regex_;
+    std::string replacement_;
+};
+
+}  // namespace
+
+std::shared_ptr<CharFilter> make_char_filter(std::string_view type, const ComponentSettings& settings) {
+    if (type == "html_strip") return make_html_strip_filter(settings);
+    if (type == "mapping") return std::make_shared<MappingCharFilter>(settings);
+    if (type == "pattern_replace") return std::make_shared<PatternCharFilter>(settings);
+    return nullptr;
+}
+
+}  // namespace sandstore::search

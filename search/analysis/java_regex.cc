@@ -1,0 +1,163 @@
+#include "search/analysis/java_regex.h"
+
+#include <re2/re2.h>
+
+#include "search/analysis/components.h"
+#include "search/analysis/unicode.h"
+#include "search/base/error.h"
+#include "search/base/values.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr int64_t kRegexMemoryBytesMax = 2 << 20;
+constexpr size_t kRegexGroupsMax = 32;
+
+// Java's named classes, as the content of a character class of RE2.
+constexpr std::pair<std::string_view, std::string_view> kJavaClasses[] = {
+    {"\\p{Alpha}", "[:alpha:]"},   {"\\p{Alnum}", "[:alnum:]"},     {"\\p{Digit}", "[:digit:]"},
+    {"\\p{Lower}", "[:lower:]"},   {"\\p{Upper}", "[:upper:]"},     {"\\p{Punct}", "[:punct:]"},
+    {"\\p{Space}", "[:space:]"},   {"\\p{Blank}", "[:blank:]"},     {"\\p{Cntrl}", "[:cntrl:]"},
+    {"\\p{ASCII}", "[:ascii:]"},   {"\\p{Print}", "[:print:]"},     {"\\p{Graph}", "[:graph:]"},
+    {"\\p{XDigit}", "[:xdigit:]"}, {"\\p{IsAlphabetic}", "\\p{L}"}, {"\\h", " \\t\\p{Zs}"},
+};
+
+// Translates the escape at the start of `rest`, and returns its length.
+size_t translate_escape(std::string_view rest, bool is_in_class, std::string* out) {
+    for (const auto& [java, translated] : kJavaClasses) {
+        if (!rest.starts_with(java)) continue;
+        str_append(out, is_in_class ? "" : "[", translated, is_in_class ? "" : "]");
+        return java.size();
+    }
+    if (rest.starts_with("\\p{Is")) {
+        *out += "\\p{";
+        return 5;
+    }
+    if (rest.starts_with("\\u") && rest.size() >= 6) {
+        str_append(out, "\\x{", rest.substr(2, 4), "}");
+        return 6;
+    }
+    const size_t quote_end = rest.starts_with("\\Q") ? std::min(rest.find("\\E"), rest.size()) : 0;
+    *out += rest.substr(0, quote_end + 2);
+    return quote_end + 2;
+}
+
+std::string translate_java_regex(std::string_view pattern, bool has_comments) {
+    std::string out;
+    bool is_in_class = false;
+    for (size_t at = 0; at < pattern.size();) {
+        const std::string_view rest = pattern.substr(at);
+        if (rest[0] == '\\') {
+            at += translate_escape(rest, is_in_class, &out);
+        } else if (has_comments && rest[0] == '#') {
+            at = std::min(pattern.find('\n', at), pattern.size());
+        } else if (has_comments && (rest[0] == ' ' || rest[0] == '\t' || rest[0] == '\n' || rest[0] == '\r')) {
+            ++at;
+        } else if (is_in_class && (rest[0] == '[' || rest.starts_with("&&"))) {
+            unsupported("nested character classes in the regular expression [", pattern, "]");
+        } else if (!is_in_class && (rest.starts_with("(?=") || rest.starts_with("(?!") || rest.starts_with("(?<=") ||
+                                    rest.starts_with("(?<!"))) {
+            unsupported("look-ahead and look-behind in the regular expression [", pattern, "]");
+        } else if (!is_in_class && rest.starts_with("(?<")) {
+            out += "(?P<";
+            at += 3;
+        } else {
+            if (rest[0] == '[' || rest[0] == ']') is_in_class = rest[0] == '[';
+            out += pattern[at++];
+        }
+    }
+    return out;
+}
+
+}  // namespace
+
+JavaRegex::JavaRegex(std::string_view pattern, std::string_view flags) {
+    re2::RE2::Options options;
+    options.set_log_errors(false);
+    options.set_max_mem(kRegexMemoryBytesMax);
+    std::string prefix;
+    bool has_comments = false;
+    std::string upper_flags;
+    append_upper_case(flags, &upper_flags);
+    for (const std::string& flag : split_list(upper_flags, '|')) {
+        if (flag == "CASE_INSENSITIVE") {
+            options.set_case_sensitive(false);
+        } else if (flag == "DOTALL") {
+            options.set_dot_nl(true);
+        } else if (flag == "LITERAL") {
+            options.set_literal(true);
+        } else if (flag == "MULTILINE") {
+            prefix = "(?m)";
+        } else if (flag == "COMMENTS") {
+            has_comments = true;
+        } else if (flag != "UNICODE_CASE" && flag != "UNIX_LINES") {  // RE2 always behaves this way.
+            unsupported("the regular expression flag [", flag, "]");
+        }
+    }
+    compiled_ = std::make_shared<re2::RE2>(
+        options.literal() ? std::string(pattern) : prefix + translate_java_regex(pattern, has_comments), options);
+    if (!compiled_->ok()) fail(400, "pattern_syntax_exception", compiled_->error(), " in [", pattern, "]");
+    if (group_count() > kRegexGroupsMax) unsupported("more than ", kRegexGroupsMax, " groups in [", pattern, "]");
+}
+
+size_t JavaRegex::group_count() const {
+    return static_cast<size_t>(compiled_->NumberOfCapturingGroups());
+}
+
+bool JavaRegex::matches(std::string_view text) const {
+    return compiled_->Match({text.data(), text.size()}, 0, text.size(), re2::RE2::ANCHOR_BOTH, nullptr, 0);
+}
+
+bool JavaRegex::find(std::string_view text, size_t* at, Groups* groups) const {
+    if (*at > text.size()) return false;
+    re2::StringPiece found[kRegexGroupsMax + 1];
+    const size_t count = group_count() + 1;
+    if (!compiled_->Match({text.data(), text.size()}, *at, text.size(), re2::RE2::UNANCHORED, found,
+                          static_cast<int>(count))) {
+        return false;
+    }
+    groups->resize(count);
+    for (size_t group = 0; group < count; ++group) (*groups)[group] = {found[group].data(), found[group].size()};
+    *at = static_cast<size_t>(found[0].data() - text.data()) + found[0].size();
+    if (found[0].empty()) {
+        do ++*at;
+        while (*at < text.size() && is_continuation_byte(text[*at]));
+    }
+    return true;
+}
+
+void JavaRegex::expand(std::string_view replacement, const Groups& groups, std::string* out) const {
+    const auto digit_at = [&](size_t at) {
+        return at < replacement.size() && replacement[at] >= '0' && replacement[at] <= '9' ? replacement[at] - '0' : -1;
+    };
+    for (size_t at = 0; at < replacement.size(); ++at) {
+        if (replacement[at] != '$') {
+            if (replacement[at] == '\\' && at + 1 < replacement.size()) ++at;
+            out->push_back(replacement[at]);
+            continue;
+        }
+        int group = digit_at(++at);
+        if (group >= 0) {
+            while (digit_at(at + 1) >= 0 && group * 10 + digit_at(at + 1) < static_cast<int>(groups.size())) {
+                group = group * 10 + digit_at(++at);
+            }
+        } else if (const size_t end = replacement.find('}', at); end != std::string::npos && replacement[at] == '{') {
+            const auto& names = compiled_->NamedCapturingGroups();
+            const auto found = names.find(std::string(replacement.substr(at + 1, end - at - 1)));
+            if (found != names.end()) group = found->second;
+            at = end;
+        }
+        if (group < 0 || group >= static_cast<int>(groups.size())) {
+            illegal_argument("Illegal group reference in the replacement [", replacement, "]");
+        }
+        *out += groups[static_cast<size_t>(group)];
+        if (out->size() > TokenList::kBytesMax) refuse_token_list();
+    }
+}
+
+void JavaRegex::check_replacement(std::string_view replacement) const {
+    std::string unused;
+    expand(replacement, Groups(group_count() + 1), &unused);
+}
+
+}  // namespace sandstore::search
