@@ -29,17 +29,24 @@ class IndexDefinition {
     std::string encode() const;
     // Does not parse the mapping. Throws corrupt() if the bytes are not from encode().
     static IndexDefinition decode(std::string_view bytes);
+    // The catalog stores the mapping's text apart, so that other changes stay small.
+    std::string encode_without_mapping() const;
+    static IndexDefinition decode(std::string_view bytes, std::shared_ptr<const std::string> mapping_text);
 
     // Parses the mapping on first use, which takes milliseconds for a large one, and keeps it. Never null.
     const std::shared_ptr<const Mapping>& mapping() const;
     const std::string& mapping_text() const;  // Mapping::to_json(), as compact JSON.
     // Shares the parsed mapping of `other` if the two mappings and their settings are the same.
     void share_mapping_with(const IndexDefinition& other);
+    bool is_mapping_parsed() const;
+    bool is_mapping_idle() const;  // It is parsed, and mapping() was not called since the previous call of this.
+    void unload_mapping();         // Keeps only the text. Other definitions that share the mapping are not affected.
 
     const IndexSettings& settings() const { return settings_; }
 
     // These throw 400 and change nothing if the result would be invalid. They leave `version` as it is.
-    bool merge_mapping(const Json& update);  // Returns whether the mapping changed.
+    bool merge_mapping(const Json& update);       // As PUT _mapping. Returns whether the mapping changed.
+    bool add_new_fields(const Json& new_fields);  // Likewise, for the dynamic additions of Mapping::check().
     void set_settings(FlatSettings values);
 
     // The shard of a document. `routing` is its routing value or, if it has none, its id.
@@ -58,6 +65,8 @@ class IndexDefinition {
 
  private:
     struct LazyMapping;
+
+    bool set_mapping(std::shared_ptr<const Mapping> parsed);
 
     IndexSettings settings_;
     std::shared_ptr<LazyMapping> mapping_;

@@ -23,8 +23,8 @@ struct ResolveOptions {
     bool forbid_closed = true;  // A closed index is an error, or is skipped with ignore_unavailable.
     bool allow_aliases = true;
     int64_t now_ms = 0;  // For date math.
-    // Whether the user may use an index or alias of this name. Wildcards skip other names, and naming one throws
-    // security_exception (403) whether or not it exists. A permitted alias gives access to its indices. Empty: all.
+    // Whether the user may use the index of this name. Wildcards skip other indices. Naming one, directly or through an
+    // alias, throws security_exception (403), as does a name that is neither known nor permitted. Empty: all.
     std::function<bool(std::string_view name)> is_permitted;
 };
 

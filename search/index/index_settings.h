@@ -2,23 +2,15 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "search/base/json.h"
+#include "search/index/flat_settings.h"
 
 namespace sandstore::search {
-
-// Settings by their full dotted names. A value is a string or an array of strings. In an update, null resets a setting.
-using FlatSettings = std::map<std::string, Json, std::less<>>;
-
-// Flattens nested objects and turns scalars into strings. `prefix` is put before every name that lacks it.
-FlatSettings flatten_settings(const Json& settings, std::string_view prefix = "");
-// The reverse; with `flat`, an object with dotted names.
-Json render_settings(const FlatSettings& settings, bool flat = false);
 
 struct IndexSettings {
     static constexpr uint32_t kShardsMax = 1024;
@@ -41,7 +33,7 @@ struct IndexSettings {
 
     // The number of replicas that the index should have in a cluster with so many data nodes.
     uint32_t replicas_wanted(size_t data_nodes) const;
-    Json analysis() const;  // The object "index.analysis", nested; its scalars are strings. Empty if there is none.
+    Json analysis() const;  // The object "index.analysis", nested; its scalars are strings. Null if there is none.
 
     FlatSettings values;  // Those that were set.
 
@@ -71,6 +63,8 @@ struct IndexSettings {
 
     int64_t total_fields_limit = 1000;
     int64_t depth_limit = 20;
+    int64_t nested_fields_limit = 50;
+    int64_t nested_objects_limit = 10'000;
     int64_t field_name_length_limit = INT32_MAX;
     bool ignore_malformed = false;
     bool coerce = true;
@@ -80,9 +74,9 @@ struct IndexSettings {
 void check_index_settings(const FlatSettings& given);
 
 // Returns `current` with `update` applied. Also throws 400 for a setting that cannot change, or that can change only
-// while the index is closed. `index` is "NAME/UUID", for messages.
+// while the index is closed.
 FlatSettings updated_index_settings(const FlatSettings& current, const FlatSettings& update, bool is_open,
-                                    std::string_view index);
+                                    std::string_view index, std::string_view uuid);
 
 // The defaults of the settings that have an effect and that `settings` lacks.
 FlatSettings default_index_settings(const FlatSettings& settings);
