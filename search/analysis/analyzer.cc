@@ -9,6 +9,8 @@
 
 namespace sandstore::search {
 
+constexpr size_t kTokensReservedMax = 4096;
+
 std::string_view token_type_name(TokenType type) {
     static constexpr std::string_view kNames[] = {"word",          "<ALPHANUM>", "<NUM>",      "<SOUTHEAST_ASIAN>",
                                                   "<IDEOGRAPHIC>", "<HIRAGANA>", "<KATAKANA>", "<HANGUL>",
@@ -82,6 +84,7 @@ void Analyzer::analyze(std::string_view text, TokenList* out) const {
     if (!steps.empty()) text = steps.back().text();
     out->bytes.assign(text);
     out->tokens.clear();
+    out->tokens.reserve(std::min(text.size() / 4, kTokensReservedMax));
     out->end_position = 0;
     chain_.tokenizer->tokenize(text, out);
     for (auto step = steps.rbegin(); step != steps.rend(); ++step) {

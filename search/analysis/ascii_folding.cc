@@ -5,31 +5,42 @@
 #include <map>
 
 #include "search/analysis/unicode.h"
+#include "search/base/values.h"
 
 namespace sandstore::search {
 namespace {
 
-struct Folding {
-    std::string_view ascii;
-    std::string_view characters;
-};
-
-constexpr Folding kFoldings[] = {
-    {"AE", "Æ"}, {"ae", "æ"}, {"D", "ÐĐ"}, {"d", "ðđ"}, {"O", "Ø"},  {"o", "ø"},  {"TH", "Þ"}, {"th", "þ"},
-    {"ss", "ß"}, {"L", "Ł"},  {"l", "ł"},  {"i", "ı"},  {"OE", "Œ"}, {"oe", "œ"}, {"'", "‘’"}, {"\"", "“”"},
-};
+// Pairs of words: an ASCII text, and the characters that fold to it.
+constexpr std::string_view kFoldings =
+    "!! ‼ !? ⁉ \" «»“”„″‶❝❞❮❯ % ⁒ ' ‘’‚‛′‵‹›❛❜ ( ❨❪ (( ⸨ "
+    ") ❩❫ )) ⸩ * ⁎ - ‐‑‒–—⁻₋ / ⁄ 0 ⓿ 1 ¹⓵❶➀➊ 10 ⓾❿➉➓ 11 ⓫ 12 ⓬ "
+    "13 ⓭ 14 ⓮ 15 ⓯ 16 ⓰ 17 ⓱ 18 ⓲ 19 ⓳ 2 ²⓶❷➁➋ 20 ⓴ 3 ³⓷❸➂➌ 4 ⓸❹➃➍ "
+    "5 ⓹❺➄➎ 6 ⓺❻➅➏ 7 ⓻❼➆➐ 8 ⓼❽➇➑ 9 ⓽❾➈➒ ; ⁏ < ❬❰ > ❭❱ ?! ⁈ "
+    "?\? ⁇ A ƏȺᴀ AA Ꜳ AE Æᴁ AO Ꜵ AU Ꜷ AV ꜸꜺ AY Ꜽ B ƁƂɃʙᴃ C ƇȻʗᴄ "
+    "D ÐĐƉƊƋᴅᴆꝹ E ƎƐɆᴇⱻ F ƑꜰꝻꟻ G ƓǤǥɢʛꝽꝾǧ H ĦʜⱧⱵ HV Ƕ I ƖƗɪᵻꟾ "
+    "J Ɉᴊ K ƘᴋⱩꝀꝂꝄ L ŁȽʟᴌⱠⱢꝆꝈꞀĿ LL Ỻ M ƜᴍⱮꟽꟿ N ŊƝȠɴᴎ "
+    "O ØƆƟᴏᴐꝊꝌ OE Œɶ OO Ꝏ OU Ȣᴕ P ƤᴘⱣꝐꝒꝔ Q ɊꝖꝘ R ɌʀʁᴙᴚⱤꝚꞂ S ꜱꞅ "
+    "SS ẞ T ŦƬƮȾᴛꞆ TH ÞꝦ TZ Ꜩ U Ʉᴜᵾ V ƲɅᴠỼꝞꝨ VY Ꝡ W ǷᴡⱲ Y ƳɎʏỾ "
+    "Z ƵȜȤᴢⱫꝢ [ ⁅❲ ] ⁆❳ ^ ‸ a ɐəɚᶏᶕⱥⱯẚ aa ꜳ ae æᴂ ao ꜵ au ꜷ av ꜹꜻ "
+    "ay ꜽ b ƀƃɓᵬᶀ c ƈȼɕↄꜾꜿ d ðđƌȡɖɗᵭᶁᶑꝺ db ȸ dz ʣʥ "
+    "e ǝɇɘɛɜɝɞʚᴈᶒᶓᶔⱸ f ƒᵮᶂꝼẛ g ɠɡᵷᵹᶃꝿ h ħɥɦʮʯⱨⱶ hv ƕ "
+    "i ıɨᴉᵢᵼᶖ j ȷɉɟʄʝⱼ k ƙʞᶄⱪꝁꝃꝅ l łƚȴɫɬɭᶅⱡꝇꝉꞁŀ ll ỻ ls ʪ lz ʫ "
+    "m ɯɰɱᵯᶆ n ŋƞȵɲɳᵰᶇŉ o øɔɵᴖᴗᶗⱺꝋꝍ oe œᴔ oo ꝏ ou ȣ "
+    "p ƥᵱᵽᶈꝑꝓꝕꟼ q ĸɋʠꝗꝙ qp ȹ r ɍɼɽɾɿᵣᵲᵳᶉꝛꞃ s ȿʂᵴᶊẜẝꞄ ss ß "
+    "t ŧƫƭȶʇʈᵵⱦ tc ʨ th þᵺꝧ ts ʦ tz ꜩ u ʉᵤᶙ ue ᵫ v ʋʌᵥᶌⱱⱴꝟ vy ꝡ w ƿʍⱳ "
+    "x ᶍ y ƴɏʎỿ z ƶȝȥɀʐʑᵶᶎⱬꝣ { ❴ } ❵ ~ ⁓ ";
 
 // The blocks in which a decomposition counts. Elsewhere it would change symbols such as the trade mark sign.
 constexpr std::pair<char32_t, char32_t> kFoldedBlocks[] = {
-    {0xC0, 0x24F}, {0x1E00, 0x1EFF}, {0x2460, 0x24FF}, {0xFB00, 0xFB06}, {0xFF01, 0xFF5E},
+    {0xC0, 0x24F}, {0x1E00, 0x1EFF}, {0x2070, 0x2094}, {0x2460, 0x24FF}, {0xFB00, 0xFB06}, {0xFF01, 0xFF5E},
 };
 
 std::map<char32_t, std::string> make_foldings() {
     std::map<char32_t, std::string> foldings;
-    for (const Folding& folding : kFoldings) {
-        for (size_t at = 0; at < folding.characters.size();) {
-            foldings.emplace(next_character(folding.characters, &at), folding.ascii);
-        }
+    const std::vector<std::string> words = split_list(kFoldings, ' ');
+    for (size_t pair = 0; pair + 1 < words.size(); pair += 2) {
+        const std::string& characters = words[pair + 1];
+        for (size_t at = 0; at < characters.size();) foldings.emplace(next_character(characters, &at), words[pair]);
     }
     constexpr auto kOptions = static_cast<utf8proc_option_t>(UTF8PROC_DECOMPOSE | UTF8PROC_COMPAT | UTF8PROC_STRIPMARK);
     for (const auto& [first, last] : kFoldedBlocks) {

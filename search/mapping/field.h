@@ -146,7 +146,8 @@ struct Field {
     bool has_normalizer = false;
     uint32_t position_gap = Analyzer::kPositionGapDefault;
 
-    std::shared_ptr<const DateFormat> date_format;  // For date, never null.
+    std::shared_ptr<const DateFormat> date_format;   // For date, never null.
+    std::shared_ptr<const DateFormat> print_format;  // For output. Usually the same.
     double scaling_factor = 1;
     uint32_t ignore_above = INT32_MAX;  // In UTF-16 units.
     bool ignores_malformed = false;
@@ -160,6 +161,9 @@ struct Field {
 
     Json definition;  // As `_mapping/field` shows it.
 };
+
+// The values of `field` in a source, in order and unconverted, with arrays flattened. Includes nulls.
+std::vector<const Json*> source_values(const Field& field, const Json& source);
 
 // An IPv4 or IPv6 address as 16 bytes, and back to its shortest text.
 std::optional<std::string> parse_ip_address(std::string_view text);

@@ -1,0 +1,172 @@
+// Merges mappings: an update into an index's mapping, and the mappings of templates into each other.
+#include <algorithm>
+#include <span>
+
+#include "search/mapping/definition.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr std::string_view kObjectKeys[] = {"type",    "include_in_parent", "include_in_root",
+                                            "dynamic", "enabled",           "properties"};
+constexpr std::string_view kRootKeys[] = {"dynamic",
+                                          "enabled",
+                                          "_meta",
+                                          "_field_names",
+                                          "_routing",
+                                          "_source",
+                                          "dynamic_date_formats",
+                                          "dynamic_templates",
+                                          "date_detection",
+                                          "numeric_detection",
+                                          "properties"};
+
+// Takes each of `keys` from the update if it has it, and merges the properties.
+void merge_object_members(std::string_view path, std::span<const std::string_view> keys, Json* object, Json update,
+                          MergeMode mode) {
+    if (mode == MergeMode::kUpdate && update.find("enabled") && !object->find("enabled")) {
+        fail(500, "mapper_exception", "the [enabled] parameter can't be updated for the object mapping [",
+             path.empty() ? "_doc" : path, "]");
+    }
+    if (Json* properties = update.find("properties")) {
+        merge_properties(path, &(*object)["properties"], std::move(*properties), mode);
+        update.erase("properties");
+    }
+    Json merged = Json::object();
+    for (const std::string_view key : keys) {
+        Json* value = mode == MergeMode::kKeepExisting ? nullptr : update.find(key);
+        if (value == nullptr || (key == "type" && object->get(key).text() == "nested")) value = object->find(key);
+        if (value != nullptr) merged.add(std::string(key), std::move(*value));
+    }
+    if (merged.get("type").text() == "object" && merged.find("properties")) merged.erase("type");
+    *object = std::move(merged);
+}
+
+void check_metadata_unchanged(std::string_view name, const Json& before, const Json& after) {
+    static constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
+        {"enabled", "true"}, {"includes", "[]"}, {"excludes", "[]"}, {"required", "false"}};
+    std::string conflicts;
+    for (const auto& [key, fallback] : kDefaults) {
+        if (before.get(key) == after.get(key)) continue;
+        str_append(&conflicts, "\n\tCannot update parameter [", key, "] from [",
+                   before.find(key) ? java_preview(before.get(key)) : std::string(fallback), "] to [",
+                   after.find(key) ? java_preview(after.get(key)) : std::string(fallback), "]");
+    }
+    if (!conflicts.empty()) illegal_argument("Mapper for [", name, "] conflicts with existing mapper:", conflicts);
+}
+
+bool is_object_definition(const Json& definition) {
+    const std::string& type = definition.get("type").text();
+    return definition.is_object() && (type.empty() || type == "object" || type == "nested");
+}
+
+void overlay_object(Json* base, const Json& overlay);
+
+void overlay_properties(Json* base, const Json& overlay) {
+    std::map<std::string, size_t, std::less<>> places;
+    for (const Json::Member& member : base->members()) places.emplace(member.key, places.size());
+    for (const auto& [name, definition] : overlay.members()) {
+        const auto place = places.find(name);
+        Json& field = place == places.end() ? base->add(name, Json()) : base->members()[place->second].value;
+        if (is_object_definition(field) && is_object_definition(definition)) {
+            overlay_object(&field, definition);
+        } else {
+            field = definition;
+        }
+    }
+}
+
+void overlay_templates(Json* base, const Json& overlay) {
+    for (const Json& entry : overlay.items()) {
+        const auto same = std::find_if(base->items().begin(), base->items().end(), [&](const Json& other) {
+            return entry.members().size() == 1 && other.find(entry.members()[0].key);
+        });
+        (same == base->items().end() ? base->push(Json()) : *same) = entry;
+    }
+}
+
+void overlay_object(Json* base, const Json& overlay) {
+    for (const auto& [key, value] : overlay.members()) {
+        Json& existing = (*base)[key];
+        if (key == "properties" && existing.is_object() && value.is_object()) {
+            overlay_properties(&existing, value);
+        } else if (key == "dynamic_templates" && existing.is_array() && value.is_array()) {
+            overlay_templates(&existing, value);
+        } else if (existing.is_object() && value.is_object()) {
+            overlay_object(&existing, value);
+        } else {
+            existing = value;
+        }
+    }
+}
+
+}  // namespace
+
+const Json& without_type_name(const Json& mappings) {
+    return mappings.members().size() == 1 && mappings.find("_doc") ? mappings.get("_doc") : mappings;
+}
+
+void merge_properties(std::string_view parent, Json* properties, Json update, MergeMode mode) {
+    if (properties->is_null()) *properties = Json::object();
+    std::vector<Json::Member>& fields = properties->members();
+    for (Json::Member& member : update.members()) {
+        const auto place = std::partition_point(fields.begin(), fields.end(),
+                                                [&](const Json::Member& field) { return field.key < member.key; });
+        if (place == fields.end() || place->key != member.key) {
+            fields.insert(place, std::move(member));
+        } else {
+            merge_field(child_path(parent, member.key), &place->value, std::move(member.value), mode);
+        }
+    }
+}
+
+void merge_field(const std::string& path, Json* field, Json update, MergeMode mode) {
+    const NamedFieldType& before = type_of_definition(*field);
+    const NamedFieldType& after = type_of_definition(update);
+    const bool was_object = is_object_definition(*field);
+    const bool is_object = is_object_definition(update);
+    if (was_object && is_object) {
+        if (mode == MergeMode::kUpdate && before.type != after.type) {
+            illegal_argument("cannot change object mapping from ",
+                             before.type == FieldType::kNested ? "nested to non-nested" : "non-nested to nested");
+        }
+        for (const std::string_view key : {"include_in_parent", "include_in_root"}) {
+            if (mode != MergeMode::kUpdate || !update.find(key) || field->find(key)) continue;
+            fail(500, "mapper_exception", "the [", key, "] parameter can't be updated on a nested object mapping");
+        }
+        return merge_object_members(path, kObjectKeys, field, std::move(update), mode);
+    }
+    if (mode == MergeMode::kKeepExisting) return;
+    if (was_object || (is_object && mode == MergeMode::kUpdate)) {
+        illegal_argument("can't merge a non object mapping [", path, "] with an object mapping");
+    }
+    if (before.name == after.name) return merge_leaf(path, field, std::move(update), mode);
+    if (before.type == FieldType::kAlias) {
+        illegal_argument("Cannot merge a field alias mapping [", path,
+                         "] with a mapping that is not for a field alias.");
+    }
+    illegal_argument("mapper [", path, "] cannot be changed from type [", before.name, "] to [",
+                     is_object                         ? "ObjectMapper"
+                     : after.type == FieldType::kAlias ? "FieldAliasMapper"
+                                                       : after.name,
+                     "]");
+}
+
+void merge_mapping(Json* mapping, Json update, const Json& requested, MergeMode mode) {
+    for (const std::string_view name : {"_routing", "_source"}) {
+        if (requested.find(name)) check_metadata_unchanged(name, mapping->get(name), update.get(name));
+    }
+    if (requested.get("_meta").is_object()) mapping->erase("_meta");
+    merge_object_members("", kRootKeys, mapping, std::move(update), mode);
+}
+
+Json overlay_mappings(const Json& base, const Json& overlay) {
+    if (overlay.is_null()) return without_type_name(base);
+    if (!base.is_object() || !overlay.is_object()) return without_type_name(overlay);
+    Json merged = without_type_name(base);
+    if (!merged.is_object()) return merged;
+    overlay_object(&merged, without_type_name(overlay));
+    return merged;
+}
+
+}  // namespace sandstore::search

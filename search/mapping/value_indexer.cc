@@ -1,0 +1,203 @@
+#include <algorithm>
+#include <utility>
+
+#include "search/analysis/unicode.h"
+#include "search/mapping/definition.h"
+#include "search/mapping/document_walker.h"
+#include "search/mapping/field_values.h"
+
+namespace sandstore::search {
+namespace {
+
+// Bounds the memory of one IndexedDocument, however often copy_to, multi-fields and n-grams repeat its values.
+constexpr size_t kDocumentCostBytesMax = size_t{256} << 20;
+constexpr uint32_t kTermPositionMax = INT32_MAX - 2 * TokenList::kTokensMax;
+
+void check_term_length(const Field& field, std::string_view term) {
+    if (term.size() <= kTermBytesMax) return;
+    std::string prefix;
+    for (const char byte : term.substr(0, 30))
+        str_append(&prefix, prefix.empty() ? "" : ", ", int{static_cast<int8_t>(byte)});
+    const std::string cause = str_cat("bytes can be at most ", kTermBytesMax, " in length; got ", term.size());
+    throw Error(400, "illegal_argument_exception",
+                str_cat("Document contains at least one immense term in field=\"", field.path,
+                        "\" (whose UTF8 encoding is longer than the max length ", kTermBytesMax,
+                        "), all of which were skipped.  Please correct the analyzer to not produce such terms.  The "
+                        "prefix of the first immense term is: '[",
+                        prefix, "]...', original message: ", cause))
+        .caused_by(Error(400, "max_bytes_length_exceeded_exception", cause));
+}
+
+[[noreturn]] void refuse_value(const Field& field, const Json& value, std::string_view id, const Error& cause) {
+    std::string reason = str_cat("failed to parse field [", field.path, "] of type [", field.type_name, "]");
+    if (field.type != FieldType::kGeoPoint) {
+        str_append(&reason, " in document with id '", id, "'. Preview of field's value: '", java_preview(value), "'");
+    }
+    throw Error(400, std::string(kMapperParsing), std::move(reason)).caused_by(cause);
+}
+
+}  // namespace
+
+ValueIndexer::ValueIndexer(const MappingTree& tree, IndexedDocument* out)
+    : tree_(tree), out_(out), slots_(out != nullptr ? tree.nodes.size() : 0) {}
+
+void ValueIndexer::add(const Field& field, const Json& value, std::string_view id) {
+    add_one(static_cast<const FieldNode&>(field), value, id);
+    for (const Field* multi_field : field.multi_fields) add(*multi_field, value, id);
+}
+
+void ValueIndexer::add_one(const FieldNode& field, const Json& value, std::string_view id) {
+    if (value.is_null()) {
+        if (field.null_value.is_null() || field.is_constant) return;
+        try {
+            add_one(field, field.null_value, id);
+        } catch (const Error&) {
+            // OpenSearch accepts a date or an address as null_value that it cannot parse, and indexes nothing.
+        }
+        return;
+    }
+    if (!value.is_scalar() && field.type != FieldType::kGeoPoint) {
+        refuse_value(field, value, id, Error(400, "illegal_state_exception", "Can't get text on a START_OBJECT"));
+    }
+    if (field.is_constant) {
+        if (value.text() == field.null_value.text()) return;
+        refuse_value(field, value, id,
+                     Error(400, "illegal_argument_exception",
+                           str_cat("constant keyword field [", field.path, "] must have a value of [",
+                                   field.null_value.text(), "]")));
+    }
+    if (field.type == FieldType::kText) return add_text(field, value.text());
+    if (field.type == FieldType::kKeyword) return add_keyword(field, value.text());
+    charge(1, field.type == FieldType::kIp ? 2 * sizeof(std::string) : 0);
+    try {
+        add_converted(field, value);
+    } catch (const Error& cause) {
+        if (!field.ignores_malformed) refuse_value(field, value, id, cause);
+        if (writes(field)) {
+            mark_present(*tree_.ignored);
+            add_term(*tree_.ignored, field.path);
+        }
+    }
+}
+
+void ValueIndexer::add_converted(const FieldNode& field, const Json& value) {
+    if (field.type == FieldType::kGeoPoint || field.type == FieldType::kBinary) {
+        if (field.type == FieldType::kGeoPoint) parse_geo_point(field, value);
+        if (writes(field) && (field.is_indexed || field.has_doc_values || field.is_stored)) mark_present(field);
+    } else if (field.type == FieldType::kIp) {
+        std::string address = document_address(value);
+        if (writes(field) && field.has_strings()) output(field).strings.push_back(std::move(address));
+    } else if (const std::optional<int64_t> number = document_number(field, value)) {
+        if (writes(field) && field.has_numbers()) output(field).numbers.push_back(*number);
+    } else {
+        add_one(field, Json(), {});
+    }
+}
+
+void ValueIndexer::add_keyword(const FieldNode& field, std::string_view text) {
+    if (text.size() > field.ignore_above && utf16_length(text) > field.ignore_above) return;
+    if (!field.is_searchable()) return;
+    std::string normalized;
+    if (field.has_normalizer) {
+        normalized = field.analyzer->normalize(text);
+        text = normalized;
+    }
+    check_term_length(field, text);
+    charge(1, 2 * text.size() + sizeof(std::string));
+    if (!writes(field)) return;
+    add_term(field, text);
+    if (field.has_doc_values) {
+        output(field).strings.emplace_back(text);
+    } else {
+        mark_present(field);
+    }
+}
+
+void ValueIndexer::add_text(const FieldNode& field, std::string_view text) {
+    if (!field.is_indexed || (out_ != nullptr && field.is_in_nested)) return;
+    if (out_ == nullptr && field.has_bounded_terms && text.size() < TokenList::kTokensMax) {
+        return charge(text.size() / 2 + 1, text.size());
+    }
+    field.analyzer->analyze(text, &tokens_);
+    if (!field.has_bounded_terms) {
+        for (const Token& token : tokens_.tokens) check_term_length(field, tokens_.term(token));
+    }
+    charge(tokens_.tokens.size(), tokens_.bytes.size());
+    if (out_ == nullptr) return;
+
+    if (!field.has_doc_values) mark_present(field);
+    IndexedField& indexed = output(field);
+    uint32_t& base_position = slots_[field.number].next_position;
+    const auto base_offset = static_cast<uint32_t>(indexed.bytes.size());
+    indexed.bytes += tokens_.bytes;
+    const size_t first = indexed.terms.size();
+    indexed.terms.resize(first + tokens_.tokens.size());
+    IndexedField::Term* term = indexed.terms.data() + first;
+    uint32_t last_position = UINT32_MAX;
+    uint32_t length = 0;
+    for (const Token& token : tokens_.tokens) {
+        *term++ = {base_offset + token.offset, token.length,
+                   std::min(base_position + token.position, kTermPositionMax)};
+        length += token.position != last_position;
+        last_position = token.position;
+    }
+    indexed.length += length;
+    const uint64_t end = std::max(tokens_.end_position, last_position + 1);
+    base_position =
+        static_cast<uint32_t>(std::min<uint64_t>(base_position + end + field.position_gap, kTermPositionMax));
+    if (!field.has_doc_values) return;
+    for (const Token& token : tokens_.tokens) indexed.strings.emplace_back(tokens_.term(token));
+}
+
+void ValueIndexer::add_term(const FieldNode& field, std::string_view term) {
+    IndexedField& indexed = output(field);
+    indexed.terms.push_back({static_cast<uint32_t>(indexed.bytes.size()), static_cast<uint32_t>(term.size()), 0});
+    indexed.bytes += term;
+    ++indexed.length;
+}
+
+void ValueIndexer::mark_present(const FieldNode& field) {
+    if (std::exchange(slots_[field.number].has_value, true)) return;
+    add_term(*tree_.field_names, field.path);
+}
+
+void ValueIndexer::charge(size_t terms, size_t bytes) {
+    cost_ += terms * sizeof(IndexedField::Term) + bytes;
+    // The check estimates, so indexing has a margin.
+    if (cost_ <= (out_ == nullptr ? 1 : 2) * kDocumentCostBytesMax) return;
+    illegal_argument("indexing the document would take more than ", kDocumentCostBytesMax,
+                     " bytes of memory; shorten it, or index its values in fewer fields");
+}
+
+IndexedField& ValueIndexer::output(const FieldNode& field) {
+    uint32_t& place = slots_[field.number].place;
+    if (place != 0) return out_->fields[place - 1];
+    place = ++used_;
+    if (out_->fields.size() < used_) out_->fields.emplace_back();
+    IndexedField& indexed = out_->fields[place - 1];
+    indexed.name = field.path;
+    indexed.postings = field.postings;
+    indexed.has_norms = field.has_norms;
+    indexed.length = 0;
+    indexed.bytes.clear();
+    indexed.terms.clear();
+    indexed.numbers.clear();
+    indexed.strings.clear();
+    return indexed;
+}
+
+void ValueIndexer::finish(std::string_view routing) {
+    for (const FieldNode* constant : tree_.constants) {
+        if (!writes(*constant) || constant->null_value.text().size() > kTermBytesMax) continue;
+        add_term(*constant, constant->null_value.text());
+        output(*constant).strings.push_back(constant->null_value.text());
+    }
+    if (out_ == nullptr) return;
+    if (!routing.empty() && routing.size() <= kTermBytesMax) {
+        mark_present(*tree_.routing);
+        add_term(*tree_.routing, routing);
+    }
+    out_->fields.resize(used_);
+}
+
+}  // namespace sandstore::search
