@@ -69,6 +69,8 @@ void Bootstrap::receive(Message message, Context& context) {
             return on_cluster_view(std::move(message), context);
         case pb::Envelope::kClusterStatus:
             return on_cluster_status(std::move(message), context);
+        case pb::Envelope::kMembershipChanged:
+            return on_join_answer(message, context);
         case pb::Envelope::kDuplicateNode:
             return on_duplicate_node(std::move(message), context);
         case pb::Envelope::kConfigurationChanged:
@@ -96,6 +98,7 @@ void Bootstrap::on_start_message(Message message, Context& context) {
 void Bootstrap::on_start_node(Message message, Context& context) {
     if (step_ != Step::kIdle) return context.unexpected(message);
     node_ = std::move(*message->mutable_start_node());
+    separate_seeds();
     for (const int body : kStartOrder) {
         SANDSTORE_CHECK(held_.contains(body), "no start message with body ", body);
     }
@@ -242,6 +245,7 @@ void Bootstrap::consider_view(Context& context) {
                       context);
     }
     if (!view_is_enough(context)) return;
+    if (fresh_ && node_.profile().no_master()) return ask_for_cluster(context);
     // A host belongs to it from the beginning, and waits for it to begin: those who did so know its name best.
     const bool is_named = !view_->cluster_id().empty() && !is_first_host();
     if (fresh_ && joins() && node_.cluster_id().empty() && !is_named) return ask_for_cluster(context);
@@ -298,7 +302,7 @@ bool Bootstrap::joins() const {
     if (node_.single_node()) return false;
     const auto& first = view_->bootstrap_members();
     const bool among_first = std::find(first.begin(), first.end(), node_.node_id()) != first.end();
-    if (node_.join() || (!first.empty() && !among_first)) return true;
+    if (node_.join() || node_.profile().no_master() || (!first.empty() && !among_first)) return true;
     return is_first_host();
 }
 
@@ -344,7 +348,7 @@ void Bootstrap::ask_for_cluster(Context& context) {
     step_ = Step::kAskingForCluster;
     context.cancel_timer(ask_timer_);
     asked_problems_.clear();
-    to_ask_.clear();
+    to_ask_.assign(seeds_.begin(), seeds_.end());
     for (const pb::Member& member : view_->members()) {
         if (member.id() != node_.node_id()) to_ask_.push_back(member);
     }
@@ -354,9 +358,10 @@ void Bootstrap::ask_for_cluster(Context& context) {
 void Bootstrap::ask_first_member(Context& context) {
     if (to_ask_.empty()) {
         step_ = Step::kWaitingForMembers;
-        wait_for(str_cat("a cluster member to report the cluster id (",
-                         asked_problems_.empty() ? "the member list has no other node" : asked_problems_,
-                         "); alternatively, set --cluster-id"),
+        const std::string why = asked_problems_.empty() ? "the member list has no other node" : asked_problems_;
+        wait_for(node_.profile().no_master() ? str_cat("a master to add this node to the cluster (", why, ")")
+                                             : str_cat("a cluster member to report the cluster id (", why,
+                                                       "); alternatively, set --cluster-id"),
                  context);
         ask_timer_ = context.arm_timer(kAskAgainUs, kTagAskAgain);
         return;
@@ -383,12 +388,18 @@ void Bootstrap::on_cluster_status(Message message, Context& context) {
     if (!is_cluster_name(answer.cluster_id()) || answer.leader_id().empty()) {
         return first_member_failed("no leader is known yet", context);
     }
-    context.info("Joins", {{"cluster", answer.cluster_id()}, {"said_by", to_ask_.front().id()}});
+    told_cluster_id_ = answer.cluster_id();
+    told_founding_ = answer.nodes_size() == 1 ? answer.nodes(0).founding().founding() : "";
+    if (!node_.profile().no_master() || has_joined(answer, context)) join_cluster(context);
+}
+
+void Bootstrap::join_cluster(Context& context) {
+    context.info("Joins", {{"cluster", told_cluster_id_}, {"said_by", to_ask_.front().id()}});
     claim_storage(context);
-    if (answer.nodes_size() == 1) identity_->set_founding(answer.nodes(0).founding().founding());
+    identity_->set_founding(told_founding_);
     // It runs, whatever the member list says by now: one in which this node is missing would make it a first voter.
     identity_->set_joined(true);
-    claim_directory(answer.cluster_id(), context);
+    claim_directory(told_cluster_id_, context);
 }
 
 // --- Whose cluster, and is it ours? ---------------------------------------------------------------------------------
@@ -415,7 +426,11 @@ std::vector<std::string> Bootstrap::first_members() const {
 // Of each zone one after the other, and within a zone of each rack: none has a majority, if that can be had.
 std::vector<std::string> Bootstrap::first_voters() const {
     std::vector<std::string> members = first_members();
-    if (node_.voters() == 0 || members.size() <= node_.voters()) return members;
+    const auto cannot_vote = [this](const std::string& id) { return non_masters_.contains(id); };
+    if (node_.voters() == 0 || members.size() <= node_.voters()) {
+        std::erase_if(members, cannot_vote);
+        return members;
+    }
     std::map<std::pair<std::string, std::string>, size_t> racks;
     std::vector<std::tuple<size_t, std::string, std::string>> rack_turns;  // With id and zone.
     for (std::string& id : members) {
@@ -429,7 +444,10 @@ std::vector<std::string> Bootstrap::first_voters() const {
     for (auto& [turn, id, zone] : rack_turns) turns.emplace_back(zones[zone]++, std::move(id));
     std::ranges::sort(turns);
     std::vector<std::string> voters;
-    for (size_t i = 0; i < node_.voters(); ++i) voters.push_back(std::move(turns[i].second));
+    // The order does not depend on roles, so founders agree once all up to the last voter have answered.
+    for (auto& [turn, id] : turns) {
+        if (voters.size() < node_.voters() && !cannot_vote(id)) voters.push_back(std::move(id));
+    }
     std::ranges::sort(voters);
     return voters;
 }

@@ -29,7 +29,8 @@
 // A fresh node is either one of the first voters, or it joins: with --join, when etcd's cluster record names the first
 // members and not this node, or when there are more of them than shall vote: the others are members without the log.
 // One that joins starts with an empty log and waits until a leader writes to it; that it joined stands in
-// identity.json, so that no later start makes a second cluster.
+// identity.json, so that no later start makes a second cluster. A node without the master role always joins, and asks
+// for its membership itself (bootstrap_join.cc).
 //
 // Persists identity.json, and chunks/identity.json. Never changes whose they are, and never decides who votes once the
 // Raft log exists.
@@ -38,6 +39,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -94,6 +96,7 @@ class Bootstrap final : public Actor {
     void ask_for_cluster(Context& context);
     void ask_first_member(Context& context);
     void first_member_failed(std::string_view why, Context& context);
+    void join_cluster(Context& context);
     void claim_storage(Context& context);
     static uint64_t new_storage(Context& context);
     void claim_directory(const std::string& cluster_id, Context& context);
@@ -146,6 +149,11 @@ class Bootstrap final : public Actor {
     void log_listed(const pb::DiskReply& reply, Context& context);
     void on_configuration_changed(const pb::ConfigurationChanged& changed, Context& context);
 
+    // bootstrap_join.cc
+    void separate_seeds();
+    bool has_joined(const pb::ClusterStatus& answer, Context& context);
+    void on_join_answer(const Message& message, Context& context);
+
     // bootstrap_recover.cc
     void warn_of_recovery(Context& context) const;
     void refuse_without_log(Context& context);
@@ -166,6 +174,10 @@ class Bootstrap final : public Actor {
     std::deque<pb::Member> to_ask_;  // The one asked now is the first.
     std::string asked_problems_;     // Why nobody has told the cluster so far.
     TimerId ask_timer_ = 0;
+    std::vector<pb::Member> seeds_;      // Masters that are known by address only.
+    std::string told_cluster_id_;        // By the member that is being asked,
+    std::string told_founding_;          // and likewise.
+    std::set<std::string> non_masters_;  // Initial members that have answered that they cannot vote.
     std::string cluster_to_claim_;
     std::map<RequestId, std::string> founders_asked_;       // Node ids.
     std::string founder_answering_;                         // Whose answer is being handled.

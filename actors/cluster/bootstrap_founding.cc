@@ -124,6 +124,11 @@ void Bootstrap::consider_founder(const pb::ClusterStatus& answer, Context& conte
                                       node_.node_id(), "` if this node was a member, and start it with --join"),
                               context);
     }
+    if (other.node_profile().no_master()) {
+        non_masters_.insert(other.id());
+        return founder_failed("not a master", context);
+    }
+    non_masters_.erase(other.id());
     if (other.founding().storage() == 0) return founder_failed("still starting", context);
     if (!other.founding().fresh()) {
         if (consider_running(answer, context)) return;

@@ -13,6 +13,8 @@ namespace {
 // Other groups on the node use up the same room for inline content at the same time.
 constexpr uint64_t kInlineShareInFlight = 4;
 constexpr uint64_t kMemoryPerRowByte = 4;  // For rows so small that the overhead dominates.
+// A shard drops its flushed rows with a change that also writes a little bookkeeping.
+constexpr uint64_t kShardBookkeepingBytes = 4096;
 
 // What a mutation does to the size of the state.
 enum class Effect {
@@ -63,6 +65,14 @@ Effect effect_of(const pb::ChangeRows& rows, bool from_node) {
     return only_removes || (from_node && replaces_one_row(rows)) ? Effect::kFrees : Effect::kGrows;
 }
 
+Effect effect_on_shard(const pb::ChangeRows& rows) {
+    uint64_t bytes = 0;
+    for (const pb::ChangeRows::Change& change : rows.changes()) {
+        bytes += change.put().key().size() + change.put().value().size();
+    }
+    return bytes < kShardBookkeepingBytes ? Effect::kFrees : Effect::kGrows;
+}
+
 // The history that deletes add is trimmed to the leader's limit. A refused keepalive would delete the lease's keys.
 Effect effect_of(const pb::ChangeKeyspace& change) {
     return change.has_grant() || keyspace::contents_of(change.txn()).puts ? Effect::kGrows : Effect::kFrees;
@@ -87,7 +97,8 @@ Effect effect_of(const pb::Mutation& mutation, bool from_node) {
         case pb::Mutation::kChangeIdentities:  // A key must be removable at any time.
         case pb::Mutation::kChangeGroup:       // Replicas must be able to leave a full node.
         case pb::Mutation::kRecoverGroup:
-        case pb::Mutation::kMergeGroup:  // Once begun: nobody can read the rows before it is done.
+        case pb::Mutation::kPlaceShards:  // Fewer replicas free space.
+        case pb::Mutation::kMergeGroup:   // Once begun: nobody can read the rows before it is done.
         case pb::Mutation::kCloseRows:
         case pb::Mutation::kTakeRows:
             return Effect::kFrees;
@@ -101,6 +112,8 @@ Effect effect_of(const pb::Mutation& mutation, bool from_node) {
             return effect_of(mutation.change_keyspace());
         case pb::Mutation::kChangeRows:
             return effect_of(mutation.change_rows(), from_node);
+        case pb::Mutation::kChangeShardRows:
+            return effect_on_shard(mutation.change_shard_rows());
         case pb::Mutation::kLeaseRows:  // A refused renewal would delete the lease's rows.
             return mutation.lease_rows().lease_id() != 0 ? Effect::kFrees : Effect::kGrows;
         case pb::Mutation::kLeaseFile:
@@ -170,7 +183,8 @@ Admission::Claim Admission::add_limits(uint32_t feature_level, pb::Command* comm
     Claim claim;
     if (feature_level < kAdmissionLevel) return claim;
     const pb::Mutation& mutation = command->mutation();
-    if (mutation.has_change_rows() || mutation.has_lease_rows() || mutation.has_change_keyspace()) {
+    if (mutation.has_change_rows() || mutation.has_lease_rows() || mutation.has_change_keyspace() ||
+        mutation.has_change_shard_rows()) {
         command->set_history_bytes_max(limits_.history_bytes_max());
     }
     if ((mutation.has_copy_tree() || mutation.has_snapshot_directory()) && limits_.memory().limit_bytes() != 0) {

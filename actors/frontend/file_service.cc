@@ -180,7 +180,7 @@ bool FileService::admit(const Origin& origin, bool leader_only, Context& context
         refuse(origin, not_leader(role_.leader_id()), context);
     } else if (asker.deadline_us != 0 && asker.deadline_us <= context.now_us()) {
         refuse(origin, pb::STATUS_DEADLINE_EXCEEDED, "the deadline expired before the request was processed", context);
-    } else if (pending_.size() + waiting_.size() >= settings_.requests_max()) {
+    } else if (pending_.size() + waiting_.size() + recoveries_.size() >= settings_.requests_max()) {
         refuse(origin, pb::STATUS_RESOURCE_EXHAUSTED, "the node has too many requests in flight; try again later",
                context);
     } else {
@@ -221,13 +221,14 @@ Outcome FileService::check_level(const pb::Mutation& mutation) const {
             "this operation requires a higher feature level; run `sandstore cluster raise-features`"};
 }
 
-void FileService::on_mutation(Message message, Context& context) {
+void FileService::on_mutation(Message message, Context& context, bool is_placed) {
     pb::Mutation& mutation = *message->mutable_mutation();
     const Origin origin = origin_of(message, context);
     if (!started_) return refuse(origin, pb::STATUS_UNAVAILABLE, "the node is still starting", context);
     Outcome outcome = check(mutation);
     if (outcome.ok()) outcome = check_known(mutation);
     if (outcome.ok()) outcome = check_chunk_lengths(mutation);
+    if (outcome.ok()) outcome = check_search_access(message);
     // What takes the cluster's clock along comes this way (GroupHost, Balancer); the rest goes to the log at once.
     const bool is_own = message->from_node().empty() &&
                         (message->from_actor() == pb::ACTOR_GROUPS || message->from_actor() == pb::ACTOR_BALANCER);
@@ -259,7 +260,10 @@ void FileService::on_mutation(Message message, Context& context) {
         return refuse(origin, pb::STATUS_ENOSPC, why, context);
     }
     if (is_clock_unknown()) return wait_for_clock(std::move(message), context);
-    if (mutation.has_make_table()) choose_replicas(mutation.mutable_make_table());
+    if (mutation.has_make_table() && !is_placed) {
+        if (is_placed_by_balancer(mutation.make_table())) return ask_who_goes_on(std::move(message), context);
+        choose_replicas(mutation.mutable_make_table());
+    }
     if (mutation.has_make_table()) mutation.mutable_make_table()->set_id_min(GroupTable::id_min(configuration_));
     if (is_for_balancer(mutation)) return ask_who_goes_on(std::move(message), context);
     // Addresses change; the log keeps node ids only.

@@ -5,8 +5,8 @@
 //      PeerDown (from the transport), ChunkStats (from the chunk services of all nodes), UnfinishedWork (from the
 //      StateMachine), TimerFired.
 //      Requests: Mutation, Query, AllocateChunks from clients, ChunkAudit from the repairers of all nodes.
-// Out: Propose and ReadIndex to RaftNode, Query to the StateMachine, Mutation (RecoverGroup) to the Balancer, which
-//      says who goes on (requests); EarlierChunks to the Mover; one answer
+// Out: Propose and ReadIndex to RaftNode, Query to the StateMachine, Mutation (RecoverGroup, MakeTable) to the
+//      Balancer, which chooses the nodes (requests); EarlierChunks to the Mover; one answer
 //      to each request, always of the matching kind with a status in it: MutationResult, QueryResult,
 //      AllocateChunksReply, ChunkAuditReply.
 //
@@ -82,7 +82,8 @@ class FileService final : public Actor {
     void on_role_changed(const pb::RoleChanged& role, Context& context);
     void on_unfinished_work(const pb::UnfinishedWork& work, Context& context);
     void on_timer_fired(Context& context);
-    void on_mutation(Message message, Context& context);
+    // `is_placed`: the Balancer has chosen the replicas of the table that it creates.
+    void on_mutation(Message message, Context& context, bool is_placed = false);
     void on_query(Message message, Context& context);
     void on_inline_read(const Message& message, Context& context);
     void answer_inline_read(const pb::QueryResult& result, const Origin& origin, Context& context);
@@ -124,6 +125,8 @@ class FileService final : public Actor {
     Outcome check(const pb::Mutation& mutation) const;
     Outcome check(const pb::Query& query) const;
     void choose_replicas(pb::MakeTable* table) const;
+    Outcome check_search_access(const Message& request) const;
+    bool is_placed_by_balancer(const pb::MakeTable& table) const;
     static bool is_for_balancer(const pb::Mutation& mutation);
     void ask_who_goes_on(Message message, Context& context);
     void on_survivor_chosen(const Message& answer, Context& context);
@@ -176,7 +179,7 @@ class FileService final : public Actor {
     uint64_t next_number_ = 1;
     std::map<RequestId, Pending> pending_;
     Admission admission_;
-    std::map<RequestId, Message> recoveries_;  // Of groups, until it is known which replica has the most.
+    std::map<RequestId, Message> recoveries_;  // Of groups, and new tables: until the Balancer has chosen nodes.
 
     std::optional<RequestMetrics> metrics_;  // From the start on.
     Gauge* in_flight_ = nullptr;             // Likewise.

@@ -6,7 +6,9 @@
 #include "actors/frontend/file_service.h"
 #include "actors/placement/group_plan.h"
 #include "actors/state/state_hasher.h"
+#include "actors/table/search_tables.h"
 #include "runtime/message_of.h"
+#include "runtime/node_profile.h"
 
 namespace sandstore {
 
@@ -42,11 +44,35 @@ void FileService::choose_replicas(pb::MakeTable* table) const {
         voters.erase(best);
     }
     table->clear_replicas();
+    table->clear_witnesses();
     for (const pb::RaftStorage* storage : found) {
         pb::RaftStorage* added = table->add_replicas();
         added->set_id(storage->id());
         added->set_storage(storage->storage());
     }
+}
+
+// Search keeps its own invariants in its tables, so clients may only read them.
+Outcome FileService::check_search_access(const Message& request) const {
+    const pb::Mutation& mutation = request->mutation();
+    if (mutation.has_open_session() || mutation.has_close_session()) return {};
+    const bool from_client = request->from_node().starts_with('~');
+    if (settings_.is_shard() || mutation.has_change_shard_rows()) {
+        const bool from_shards = !from_client && request->from_actor() == pb::ACTOR_SHARDS;
+        if (settings_.is_shard() && mutation.has_change_shard_rows() && from_shards) return {};
+        return {pb::STATUS_EPERM, "a search shard can be changed only through the search API"};
+    }
+    const bool is_about_search = settings_.is_search_table() || mutation.has_place_shards() ||
+                                 is_search_table(mutation.make_table().name()) ||
+                                 is_search_table(mutation.remove_table().name());
+    if (!from_client || !is_about_search) return {};
+    return {pb::STATUS_EPERM, "tables whose names begin with \"search:\" can be changed only through the search API"};
+}
+
+// Other tables begin on the root group's voters. Those are masters, which is where the search catalog belongs.
+bool FileService::is_placed_by_balancer(const pb::MakeTable& table) const {
+    if (is_search_table(table.name())) return is_shard_table(table.name());
+    return std::ranges::any_of(configuration_.profiles(), &pb::NodeProfile::no_data);
 }
 
 bool FileService::is_for_balancer(const pb::Mutation& mutation) {
@@ -55,10 +81,14 @@ bool FileService::is_for_balancer(const pb::Mutation& mutation) {
     return mutation.has_recover_group() && request.node().empty();
 }
 
-// Which replica of a group without a majority has the most, the Balancer finds out.
+// The Balancer finds out which replica of a group without a majority has the most, and where a new table belongs.
 void FileService::ask_who_goes_on(Message message, Context& context) {
     pb::Mutation question;
-    *question.mutable_recover_group() = message->mutation().recover_group();
+    if (message->mutation().has_make_table()) {
+        *question.mutable_make_table() = message->mutation().make_table();
+    } else {
+        *question.mutable_recover_group() = message->mutation().recover_group();
+    }
     const uint64_t timeout_us = time_left_us(reply_to(message), context);
     const RequestId request = context.ask(pb::ACTOR_BALANCER, message_of(std::move(question)), timeout_us);
     recoveries_.emplace(request, std::move(message));
@@ -72,6 +102,15 @@ void FileService::on_survivor_chosen(const Message& answer, Context& context) {
     const pb::MutationResult& chosen = answer->mutation_result();
     const pb::Status& status = answer->has_request_failed() ? answer->request_failed().status() : chosen.status();
     if (status.code() != pb::STATUS_OK) return refuse(origin_of(request, context), status_for_client(status), context);
+    if (request->mutation().has_make_table()) {
+        pb::MakeTable& table = *request->mutable_mutation()->mutable_make_table();
+        *table.mutable_replicas() = chosen.groups(0).founders();
+        table.clear_witnesses();
+        for (const pb::GroupReplica& replica : chosen.groups(0).replicas()) {
+            if (replica.witness()) table.add_witnesses(replica.node());
+        }
+        return on_mutation(std::move(request), context, true);
+    }
     if (request->mutation().recover_group().step_case() != pb::RecoverGroup::STEP_NOT_SET) {  // Only a report.
         return this->answer(origin_of(request, context), pb::STATUS_OK, message_of(pb::MutationResult(chosen)),
                             context);

@@ -56,6 +56,8 @@ enum class StateRecord : uint8_t {
 // What else there is to say of a group.
 inline constexpr uint64_t kGroupBegins = 1;
 inline constexpr uint64_t kGroupRecovered = 2;  // The entry follows.
+// Each replica ends with its witness flag, and the record with the placement. From feature level 11 on.
+inline constexpr uint64_t kGroupShard = 4;
 
 // Where a kind stands among the others.
 constexpr int order_of(StateRecord kind) {

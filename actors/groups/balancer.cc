@@ -8,10 +8,12 @@
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/object_keys.h"
 #include "actors/root/group_table.h"
+#include "actors/table/search_tables.h"
 #include "messages/fs.pb.h"
 #include "runtime/check.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
+#include "runtime/node_profile.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 
@@ -26,6 +28,8 @@ void Balancer::receive(Message message, Context& context) {
     const bool is_answer = message->reply_to() != 0 && message->reply_to() == request_;
     if (is_answer) request_ = 0;
     if (recovery_ && recovery_->asked.contains(message->reply_to())) return on_recovery_answer(message, context);
+    if (storage_queries_.contains(message->reply_to())) return on_storage_answer(message, context);
+    if (is_answer && step_ == Step::kHandOver) return on_hand_over_answer(message, context);
     switch (message->body_case()) {
         case pb::Envelope::kStartBalancer:
             return on_start(message->start_balancer(), context);
@@ -46,7 +50,8 @@ void Balancer::receive(Message message, Context& context) {
         case pb::Envelope::kSplitWanted:
             return on_split_wanted(message->split_wanted(), context);
         case pb::Envelope::kMutation:
-            return on_mutation(message, context);
+            if (!message->mutation().has_make_table()) return on_mutation(message, context);
+            return on_make_table({reply_to(message), message->mutation().make_table()}, context);
         case pb::Envelope::kGroupFigures:
             return on_group_figures(message->group_figures(), context);
         case pb::Envelope::kGroupsCensus:
@@ -107,11 +112,13 @@ void Balancer::on_role_changed(const pb::RoleChanged& role, Context& context) {
     splits_.clear();
     merges_.forget();
     moved_.clear();
+    chosen_.clear();
     away_since_us_.clear();  // Whoever is away has been so for as long as this leader knows: since now.
     go_on_soon(kSoonUs, context);
 }
 
 void Balancer::on_peer(const std::string& node, bool up, Context& context) {
+    storages_.erase(node);  // It may have a new disk.
     if (up) {
         up_.insert(node);
         away_since_us_.erase(node);
@@ -129,6 +136,7 @@ GroupNodes Balancer::known_nodes(Context& context) {
         GroupNode& node = nodes[name];
         node.is_member = true;
         node.is_up = up_.contains(name);
+        node.set_profile(profile_of(members_, name));
         const auto full = full_until_us_.find(name);
         node.is_full = full != full_until_us_.end() && full->second > context.now_us();
         NodeLabels::Labels labels = labels_.of(name);
@@ -244,7 +252,7 @@ void Balancer::on_raft_status(const pb::RaftStatus& status, Context& context) {
 void Balancer::on_split_wanted(const pb::SplitWanted& wanted, Context& context) {
     if (!leads_ || !groups_.contains(wanted.group())) return;
     const pb::Group& group = groups_.at(wanted.group());
-    if (group.name() == kBucketsTable || group.name() == keyspace::kTable) return;
+    if (group.name() == kBucketsTable || group.name() == keyspace::kTable || is_search_table(group.name())) return;
     std::string at = wanted.at();
     if (is_object_table(group.name())) {  // The rows of one key stay together, however many they are.
         at.resize(home_of(at).size());
@@ -326,12 +334,15 @@ void Balancer::bring_to(const pb::Group& group, const pb::RaftStatus& status, Co
         pb::ChangeGroup settled;
         settled.set_id(group.id());
         settled.set_epoch(group.epoch());
-        for (const std::string& node : wanted) settled.add_replicas()->set_node(node);
+        for (const std::string& node : wanted) {
+            pb::GroupReplica* replica = settled.add_replicas();
+            replica->set_node(node);
+            replica->set_witness(std::ranges::find(group.replicas(), node, &pb::GroupReplica::node)->witness());
+        }
         if (is_shedding(group, known_nodes(context))) put_off_us_[group.id()] = context.now_us() + kShedUs;
         return change(std::move(settled), context);
     }
-    ask(Step::kMembership, raft_of(asked_last_, group.id()), message_of(all_there ? std::move(vote) : std::move(learn)),
-        context);
+    change_voters(group, all_there ? std::move(vote) : std::move(learn), context);
 }
 
 void Balancer::on_membership_changed(const pb::MembershipChanged& changed, Context& context) {

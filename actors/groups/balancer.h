@@ -5,11 +5,13 @@
 //       (from its RaftNode); SplitWanted, GroupFigures and RowsMoved (from GroupHosts), ClusterView, PeerUp, PeerDown,
 //       TimerFired; RaftStatus, MembershipChanged, ProposeReply, MutationResult and RequestFailed, to its own requests
 //       Mutation (RecoverGroup), a request of the FileService: which replica goes on?
+//       Mutation (MakeTable), likewise: which nodes get the new table? (balancer_create.cc)
 //       ChunkStats (from the Mover): the zone and rack that a node reports
 //       GroupsCensus, a request of a StatusService: how healthy are the groups? (groups_report.h)
 //       ClusterStatus, to its own request: has a node room for a replica?
 // Out   Propose (ChangeGroup, SplitGroup) to the first group's RaftNode, Mutation (MergeGroup) to its FileService
 //       RaftStatusRequest and ChangeMembership to the RaftNodes of other groups, on any node
+//       ShardCall (HAND_OVER) to the ShardServices of a shard's data replicas (balancer_hand_over.cc)
 //       GroupsChanged to the GroupHosts of members without the root group's log: what concerns them, or
 //       the differences (balancer_changes.cc)
 // Disk  nothing
@@ -47,6 +49,7 @@ class Balancer final : public Actor {
     static constexpr uint64_t kRetryPerLeaderlessUs = 20'000;  // Added, so that many of them leave time for the others.
     static constexpr uint64_t kFullForUs = 30'000'000;         // A node without room is asked again after this.
     static constexpr uint64_t kAskTimeoutUs = 3'000'000;
+    static constexpr uint64_t kChosenForUs = 10'000'000;      // A new table counts as load before it is in the log.
     static constexpr size_t kMovesAtOnce = 4;                 // More are begun when these are done.
     static constexpr uint64_t kTellEveryUs = 5'000'000;       // Hosts, though nothing has changed.
     static constexpr uint64_t kClusterSettlesUs = 3'000'000;  // From a new leader's first look to its first move.
@@ -64,6 +67,7 @@ class Balancer final : public Actor {
         kIdle,
         kLeader,      // Who leads the group?
         kMembership,  // Its leader changes who votes.
+        kHandOver,    // Has a data replica of the shard all documents?
         kRoom,        // Has the node that is to get a replica room for it?
         kRecord,      // The first group takes it down.
     };
@@ -90,6 +94,36 @@ class Balancer final : public Actor {
     bool begin_merge(Context& context);
     void merge(const pb::Group& group, const pb::RaftStatus& status, Context& context);
     void record_merge(const GroupMerge& merge, bool done, Context& context);
+
+    // For new tables and shards: balancer_create.cc.
+    struct Creation {
+        ReplyTo asker;
+        pb::MakeTable table;
+    };
+    struct Chosen {
+        pb::Group group;
+        uint64_t until_us = 0;
+    };
+    struct StorageQuery {
+        std::string node;
+        std::vector<Creation> waiting;  // Bounded by the FileService's requests in flight.
+    };
+    void on_make_table(Creation creation, Context& context);
+    pb::Status choose_first_replicas(const pb::MakeTable& table, pb::Group* group, Context& context);
+    uint64_t storage_of(const std::string& node) const;  // 0: unknown.
+    void wait_for_storage(const std::string& node, Creation creation, Context& context);
+    void on_storage_answer(const Message& message, Context& context);
+
+    // For shards that lose a data replica: balancer_hand_over.cc.
+    struct HandOver {
+        pb::ChangeMembership change;
+        uint64_t epoch = 0;
+        std::vector<std::string> nodes;  // That have not answered yet; the last one is being asked.
+        bool needs_all = false;          // Otherwise one confirmation is enough.
+    };
+    void change_voters(const pb::Group& group, pb::ChangeMembership change, Context& context);
+    void ask_to_take_over(Context& context);
+    void on_hand_over_answer(const Message& message, Context& context);
 
     void on_census(const Message& message, Context& context);
     void begin_move(GroupMove move, Context& context);  // balancer_room.cc
@@ -150,6 +184,11 @@ class Balancer final : public Actor {
     MergePlan merges_;
     std::set<uint32_t> moved_;  // Groups whose rows are all where they belong.
     bool maintenance_ = false;
+
+    HandOver hand_over_;
+    std::map<std::string, Chosen> chosen_;      // New tables that are not among groups_ yet, by name.
+    std::map<std::string, uint64_t> storages_;  // Of connected nodes that do not vote in the root group.
+    std::map<RequestId, StorageQuery> storage_queries_;
 
     std::string judged_;  // Everything that `report_` was derived from.
     pb::GroupsReport report_;

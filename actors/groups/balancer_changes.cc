@@ -35,6 +35,7 @@ void Balancer::on_groups_changed(const pb::GroupsChanged& changed, Context& cont
 void Balancer::note_group(const pb::Group& group, Context& context) {
     const uint32_t id = group.id();
     const bool is_new = groups_.insert_or_assign(id, group).second;
+    chosen_.erase(group.name());
     moving_.erase(id);
     leaderless_.erase(id);
     if (is_moving(group)) moving_.insert(id);

@@ -24,7 +24,9 @@ pb::RecoveryReport report_on(const pb::Group& group, const std::map<std::string,
     pb::RecoveryReport report;
     for (const pb::GroupReplica& replica : group.replicas()) {
         const auto answer = answers.find(replica.node());
-        if (answer != answers.end()) {
+        if (replica.witness()) {  // It has no documents to recover, so it need not be waited for.
+            if (answer != answers.end()) report.add_witnesses(replica.node());
+        } else if (answer != answers.end()) {
             if (holds_data_of(group, answer->second)) report.add_holders(replica.node());
         } else if (!up.contains(replica.node())) {
             report.add_silent(replica.node());

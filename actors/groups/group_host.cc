@@ -9,6 +9,7 @@
 #include "actors/log/group_logs.h"
 #include "actors/objects/object_keys.h"
 #include "actors/placement/group_plan.h"
+#include "actors/table/search_tables.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
@@ -86,6 +87,8 @@ void GroupHost::receive(Message message, Context& context) {
             return note_level(message);
         case pb::Envelope::kGroupsAlive:
             return on_groups_alive(message, context);
+        case pb::Envelope::kShardCopyState:
+            return on_shard_copy_state(message->shard_copy_state(), context);
         case pb::Envelope::kGroupShape:
             return on_group_shape(message, context);
         case pb::Envelope::kGroupFigures:
@@ -105,6 +108,7 @@ void GroupHost::receive(Message message, Context& context) {
     if (divisions_.erase(message->reply_to()) > 0 || on_merge_answer(message, context)) return;
     if (message->has_hand_rows()) return on_hand_rows(message, context);
     if (!is_answer) return context.unexpected(message);
+    if (step_ == Step::kErase) return on_shard_erased(message, context);
     switch (message->body_case()) {
         case pb::Envelope::kReadIndexReply: {
             const pb::ReadIndexReply& reply = message->read_index_reply();
@@ -218,6 +222,7 @@ void GroupHost::remove(uint32_t group, Context& context) {
         forget.remove(mark_of(group));
         return ask_disk(Step::kForget, group, std::move(forget), context);
     }
+    if (!without_segments_.contains(group)) return erase_shard(group, context);
     step_ = Step::kClose;
     group_ = group;
     pb::CloseGroupLog close;
@@ -343,6 +348,7 @@ void GroupHost::on_disk_reply(const pb::DiskReply& reply, Context& context) {
             return list_files(group_, context);
         case Step::kUnmark:
             marks_.erase(group_);
+            without_segments_.erase(group_);
             context.info("Group removed", {{"group", group_}});
             break;
         case Step::kForget:
@@ -353,6 +359,7 @@ void GroupHost::on_disk_reply(const pb::DiskReply& reply, Context& context) {
         case Step::kLineage:
         case Step::kResume:
         case Step::kUpdateMarks:
+        case Step::kErase:
         case Step::kClose:
         case Step::kTidy:
             break;
@@ -409,19 +416,35 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     if (group.recovered_at() != 0) fill_life(group, &raft);
     // Which node leads the first group is the operator's choice; the others are spread over all that may lead.
     if (raft.election_priority() != 0) raft.clear_election_priority();
+    if (group.has_shard()) adapt_to_shard(group, &raft);
     context.send({pb::ACTOR_RAFT, id}, message_of(std::move(raft)));
-    context.send({pb::ACTOR_STATE_MACHINE, id}, message_of(pb::StartStateMachine(settings_->state_machine())));
+    pb::StartStateMachine state_machine = settings_->state_machine();
+    state_machine.set_is_shard(group.has_shard());
+    if (is_search_table(group.name())) {  // It is never split.
+        state_machine.clear_range_bytes_max();
+        state_machine.clear_range_rows_max();
+    }
+    context.send({pb::ACTOR_STATE_MACHINE, id}, message_of(std::move(state_machine)));
     pb::StartFiles files = settings_->files();
     files.set_kind(group.kind());
     // Its own log follows the cluster's level with a delay (group_host_levels.cc).
     files.set_feature_level(std::max(cluster_level_, is_object_table(group.name()) ? kObjectsLevel : kTreesLevel));
+    files.set_is_shard(group.has_shard());
+    files.set_is_search_table(is_search_table(group.name()));
+    if (files.is_search_table()) files.set_feature_level(std::max(cluster_level_, kSearchLevel));
     context.send({pb::ACTOR_FILES, id}, message_of(std::move(files)));
     if (view_) context.send({pb::ACTOR_FILES, id}, message_of(pb::ClusterView(*view_)));
+    if (group.has_shard()) {
+        run_shard(group, context);
+    } else {
+        without_segments_.insert(id);
+    }
     context.info("Group started", {{"group", id}, {"table", group.name()}});
     if (beat_ == 0) beat(context);
 }
 
 void GroupHost::end(uint32_t id, Context& context) {
+    end_shard(id, context);
     running_.erase(id);
     if (wanted_.contains(id)) {
         watch_.expect(id, context.now_us());

@@ -14,6 +14,7 @@
 //       Mutation (CloseRows, TakeRows) to a group's FileService, HandRows to its StateMachine and to other GroupHosts
 //       ChangeMembership to the RaftNode of a group that it leads, to raise the feature level
 //       GroupsAlive to other GroupHosts; GroupsHere to the StatusService
+//       HostShard to the ShardService, which answers with ShardCopyState (group_host_shards.cc)
 //
 // Persists which groups have files here, before they have any: `groups/7-123` is there as long as the node may hold
 // some of group 7, and 123 is the entry that gave it the replica. After a restart the first group's state may be an
@@ -83,6 +84,7 @@ class GroupHost final : public Actor {
         kUpdateMarks,  // Newer records are written into marker files.
         kMark,         // A group comes.
         kForget,       // One goes: that it began here,
+        kErase,        // its segments, if it may be a search shard,
         kClose,        // its log,
         kList,         // its snapshots, until there is none,
         kRemove,
@@ -160,6 +162,21 @@ class GroupHost final : public Actor {
     void on_set_aside_request(const Message& message, Context& context);
     uint64_t since_after_release(const pb::Group& record) const;
     SetAside set_aside_;
+
+    // For search shards: group_host_shards.cc.
+    struct Shard {
+        uint64_t epoch = 0;  // Of the record that the ShardService has.
+        bool is_witness = false;
+    };
+    void adapt_to_shard(const pb::Group& group, pb::StartRaft* raft) const;
+    void run_shard(const pb::Group& group, Context& context);
+    void note_shard(const pb::Group& group, Context& context);
+    void end_shard(uint32_t group, Context& context);
+    void erase_shard(uint32_t group, Context& context);
+    void on_shard_erased(const Message& answer, Context& context);
+    void on_shard_copy_state(const pb::ShardCopyState& state, Context& context);
+    std::map<uint32_t, Shard> shards_;     // Among running_.
+    std::set<uint32_t> without_segments_;  // Marked groups that are known to be no shards, or have been erased.
 
     // For sleeping groups, and for even shares.
     void beat(Context& context);

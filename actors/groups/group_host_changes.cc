@@ -82,6 +82,7 @@ void GroupHost::note_group(const pb::Group& group, Context& context) {
     }
     note_family(group);
     end_former_life(group, context);
+    note_shard(group, context);
     note_merge(group);
 }
 

@@ -97,6 +97,9 @@ void GroupHost::tell_what_is_here(Context& context) {
     pb::GroupsHere here;
     here.set_hosted(static_cast<uint32_t>(running_.size()));
     for (const uint32_t group : led_) here.add_led(group);
+    const auto witnesses = std::ranges::count_if(shards_, [](const auto& shard) { return shard.second.is_witness; });
+    here.set_witnesses(static_cast<uint32_t>(witnesses));
+    here.set_shards(static_cast<uint32_t>(shards_.size()) - here.witnesses());
     *here.mutable_voters() = voters_;
     *here.mutable_replicas() = replicas_;
     if (std::string now = here.SerializeAsString(); now != told_) {

@@ -43,7 +43,8 @@ std::vector<GroupPulse::HandOver> GroupPulse::too_many(const std::string& self, 
         if (moves.size() == at_most) break;
         const std::string* best = nullptr;
         for (const pb::GroupReplica& replica : group->second.replicas()) {
-            const bool can_lead = replica.phase() == pb::GroupReplica::STAYS && replica.node() != self;
+            const bool can_lead =
+                replica.phase() == pb::GroupReplica::STAYS && replica.node() != self && !replica.witness();
             const auto count = counts.find(replica.node());
             if (!can_lead || count == counts.end() || count->second + 2 > own) continue;
             if (best == nullptr || count->second < counts.at(*best)) best = &replica.node();

@@ -54,12 +54,20 @@ std::string choose_survivor(const pb::Group& group, const std::map<std::string, 
             make_status(pb::STATUS_INVALID_ARGUMENT, str_cat("no reachable node has a replica of group ", group.id()));
         return "";
     }
-    const pb::RaftConfiguration& members = newest->configuration();
+    const pb::RaftConfiguration members = newest->configuration();  // Its node may be erased below.
     const bool has_majority = is_majority(members.voters(), found) &&
                               (members.old_voters().empty() || is_majority(members.old_voters(), found));
     if (has_majority) {
         *why = make_status(pb::STATUS_EEXIST,
                            str_cat("group ", group.id(), " still has a majority and needs no recovery"));
+        return "";
+    }
+    for (const pb::GroupReplica& replica : group.replicas()) {
+        if (replica.witness()) found.erase(replica.node());
+    }
+    if (found.empty()) {
+        *why = make_status(pb::STATUS_INVALID_ARGUMENT,
+                           str_cat("only a witness of group ", group.id(), " is reachable, and it has no documents"));
         return "";
     }
     // Whoever votes has acknowledged entries; who is still learning may lack many. What is known as committed counts

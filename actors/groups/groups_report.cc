@@ -9,6 +9,7 @@
 
 #include "actors/groups/replica_watch.h"
 #include "actors/groups/table_label.h"
+#include "actors/placement/shard_plan.h"
 #include "runtime/replica_condition.h"
 #include "runtime/text.h"
 
@@ -20,6 +21,8 @@ struct CensusNode {
     const pb::GroupsCensus::Node* line = nullptr;
     std::map<uint32_t, const pb::ReplicasHere::Set*> unsound;
     std::set<uint32_t> disk_full;
+    std::set<uint32_t> rebuilding;
+    std::set<uint32_t> incomplete;
 };
 
 struct JudgedReplica {
@@ -29,24 +32,35 @@ struct JudgedReplica {
     bool is_down = false;
     bool is_awaited = false;  // Its node is down, but for less than the repair delay.
     bool is_full = false;
+    bool is_rebuilding = false;  // A data replica of a shard that lacks documents. It still votes.
+    bool is_opening = false;     // Its node is up, but it has not said yet whether it has them.
 
     bool counts() const { return trouble.empty(); }
     bool nearly_counts() const { return counts() || is_transient; }
+    // Of a shard. Its documents can be read without a majority.
+    bool has_documents() const { return !replica->witness() && !is_down && !is_rebuilding && !is_opening; }
+    bool nearly_has_documents() const {
+        return has_documents() || (!replica->witness() && !is_rebuilding && is_transient);
+    }
 };
 
 class GroupsJudge {
  public:
-    GroupsJudge(const GroupNodes& members, const pb::GroupsCensus& census) : members_(members) {
+    GroupsJudge(const GroupNodes& members, const pb::GroupsCensus& census)
+        : members_(members), data_nodes_(nodes_for_tables(members)), masters_(nodes_for_catalog(members)) {
         for (const pb::GroupsCensus::Node& line : census.nodes()) {
             CensusNode& node = census_[line.node_id()];
             node.line = &line;
             node.disk_full.insert(line.replicas().disk_full().begin(), line.replicas().disk_full().end());
+            node.rebuilding.insert(line.replicas().rebuilding().begin(), line.replicas().rebuilding().end());
+            node.incomplete.insert(line.replicas().incomplete().begin(), line.replicas().incomplete().end());
             for (const pb::ReplicasHere::Set& set : line.replicas().unsound()) {
                 for (const uint32_t group : set.groups()) node.unsound[group] = &set;
             }
         }
         const auto stays = [](const auto& member) { return member.second.is_member && !member.second.is_leaving; };
-        wanted_ = std::min(kGroupReplicas, static_cast<size_t>(std::ranges::count_if(members, stays)));
+        wanted_ = std::min(kGroupReplicas, static_cast<size_t>(std::ranges::count_if(data_nodes_, stays)));
+        wanted_of_catalog_ = std::min(kGroupReplicas, static_cast<size_t>(std::ranges::count_if(masters_, stays)));
     }
 
     void add(const pb::Group& group) {
@@ -54,15 +68,27 @@ class GroupsJudge {
         for (const pb::GroupReplica& replica : group.replicas()) replicas_.push_back(judge(group, replica));
         report_.set_ranges(report_.ranges() + 1);
         const bool serves = has_either_majority([](const JudgedReplica& each) { return each.nearly_counts(); });
+        const bool lacks_documents =
+            group.has_shard() && std::ranges::none_of(replicas_, &JudgedReplica::nearly_has_documents);
         if (!serves) {
             note(report_.mutable_unavailable(), group, [this] { return troubles(); });
+        } else if (lacks_documents) {
+            note(report_.mutable_unavailable(), group,
+                 [this] { return str_cat("no data replica has all documents: ", troubles()); });
         } else if (!has_either_majority(
                        [](const JudgedReplica& each) { return each.nearly_counts() && !each.is_full; })) {
             note(report_.mutable_refusing_writes(), group, [this] { return troubles(); });
         }
-        count_replicas(group);
-        for (const JudgedReplica& judged : replicas_) add_to_node(group, *judged.replica, serves);
-        if (const std::string exposure = group_exposure(group, members_); !exposure.empty()) {
+        const bool is_catalog = group.name() == kSearchCatalogTable;
+        if (group.has_shard()) {
+            count_shard_replicas(group);
+        } else {
+            count_replicas(group, is_catalog ? wanted_of_catalog_ : wanted_);
+        }
+        for (const JudgedReplica& judged : replicas_) add_to_node(group, *judged.replica, serves && !lacks_documents);
+        const std::string exposure = group.has_shard() ? shard_exposure(group, members_)
+                                                       : group_exposure(group, is_catalog ? masters_ : data_nodes_);
+        if (!exposure.empty()) {
             note(report_.mutable_exposed(), group, [&exposure] { return std::string(exposure); });
         }
     }
@@ -103,6 +129,9 @@ class GroupsJudge {
             judged.trouble = condition_text(unsound->second->condition());
             judged.is_transient = unsound->second->transient();
         }
+        judged.is_rebuilding = node->second.rebuilding.contains(group.id());
+        judged.is_opening =
+            node->second.incomplete.contains(group.id()) || judged.trouble == condition_text(pb::REPLICA_STARTING);
         if (judged.counts() && line.disk_slow()) {
             judged.trouble = "is on a disk that is not responding";
             judged.is_transient = true;
@@ -129,7 +158,7 @@ class GroupsJudge {
         return has_majority(pb::GroupReplica::COMES, counts) || has_majority(pb::GroupReplica::GOES, counts);
     }
 
-    void count_replicas(const pb::Group& group) {
+    void count_replicas(const pb::Group& group, size_t wanted) {
         // A successor that replays the log can pass an old configuration in which its node voted. So it counts only
         // once the root group has recorded the end of the move.
         const auto present = std::ranges::count_if(replicas_, [](const JudgedReplica& each) {
@@ -138,28 +167,84 @@ class GroupsJudge {
         const auto awaited = std::ranges::count_if(replicas_, [](const JudgedReplica& each) {
             return each.is_awaited && each.replica->phase() == pb::GroupReplica::STAYS;
         });
-        if (std::cmp_greater_equal(present, wanted_)) return;
-        if (std::cmp_greater_equal(present + awaited, wanted_)) {
+        if (std::cmp_greater_equal(present, wanted)) return;
+        if (std::cmp_greater_equal(present + awaited, wanted)) {
             report_.set_with_node_down(report_.with_node_down() + 1);
             return;
         }
         note(report_.mutable_under_replicated(), group, [&] {
             const std::string why = troubles();
-            return str_cat(present, " of ", wanted_, " replicas are in sync", why.empty() ? "" : ": ", why);
+            return str_cat(present, " of ", wanted, " replicas are in sync", why.empty() ? "" : ": ", why);
         });
+    }
+
+    void count_shard_replicas(const pb::Group& shard) {
+        report_.set_shards(report_.shards() + 1);
+        const ShardTarget target = shard_target(shard.shard(), members_);
+        size_t copies = 0;  // Of all documents.
+        size_t present = 0;
+        size_t awaited = 0;
+        size_t voters = 0;  // Present or awaited.
+        size_t voters_present = 0;
+        for (const JudgedReplica& each : replicas_) {
+            if (each.replica->phase() == pb::GroupReplica::COMES) continue;
+            const bool is_awaited = each.is_awaited && each.replica->phase() == pb::GroupReplica::STAYS;
+            copies += each.nearly_has_documents() ? 1 : 0;
+            present += each.nearly_counts() && each.nearly_has_documents() ? 1 : 0;
+            awaited += is_awaited && !each.replica->witness() ? 1 : 0;
+            voters_present += each.nearly_counts() ? 1 : 0;
+            voters += each.nearly_counts() || is_awaited ? 1 : 0;
+        }
+        const auto with_troubles = [this](const std::string& fact) {
+            const std::string why = troubles();
+            return str_cat(fact, why.empty() ? "" : ": ", why);
+        };
+        if (copies == 1 && target.data_replicas > 1) {
+            const auto only = std::ranges::find_if(replicas_, &JudgedReplica::nearly_has_documents);
+            note(report_.mutable_single_copy(), shard, [&] {
+                const std::string why = troubles();
+                return str_cat("that of ", only->replica->node(), why.empty() ? "" : ", because ", why);
+            });
+        }
+        const size_t wanted_voters = target.data_replicas + (target.witness ? 1 : 0);
+        if (present + awaited < target.data_replicas) {
+            note(report_.mutable_under_replicated(), shard, [&] {
+                return with_troubles(str_cat(present, " of ", target.data_replicas, " data replicas are in sync"));
+            });
+        } else if (voters < wanted_voters) {
+            note(report_.mutable_under_replicated(), shard, [&] { return with_troubles("its witness is missing"); });
+        } else if (present < target.data_replicas || voters_present < wanted_voters) {
+            report_.set_with_node_down(report_.with_node_down() + 1);
+        }
+    }
+
+    // Whether no other data replica is known to have all documents.
+    bool has_last_copy(const pb::Group& group, const pb::GroupReplica& replica) const {
+        const auto is_another_copy = [&replica](const JudgedReplica& each) {
+            return each.replica != &replica && each.counts() && each.has_documents();
+        };
+        const auto own = std::ranges::find(replicas_, &replica, &JudgedReplica::replica);
+        return group.has_shard() && !replica.witness() && !own->is_rebuilding &&
+               std::ranges::none_of(replicas_, is_another_copy);
     }
 
     // Stopping a node needs both majorities, and nothing is taken on trust.
     void add_to_node(const pb::Group& group, const pb::GroupReplica& replica, bool serves) {
         pb::GroupsReport::Node& node = nodes_[replica.node()];
         node.set_replicas(node.replicas() + 1);
+        if (group.has_shard()) node.set_shards(node.shards() + 1);
         const auto continues = [&replica](const JudgedReplica& each) {
             return each.replica != &replica && each.counts() && !each.is_full;
         };
         const auto is_needed_in = [&](pb::GroupReplica::Phase without) {
             return replica.phase() != without && !has_majority(without, continues);
         };
-        if (is_needed_in(pb::GroupReplica::COMES) || is_needed_in(pb::GroupReplica::GOES)) {
+        if (has_last_copy(group, replica)) {
+            note(node.mutable_needed(), group, [&] {
+                const std::string why = troubles();
+                return str_cat("no other node has all its documents", why.empty() ? "" : ": ", why);
+            });
+        } else if (is_needed_in(pb::GroupReplica::COMES) || is_needed_in(pb::GroupReplica::GOES)) {
             note(node.mutable_needed(), group, [&] {
                 const std::string why = troubles();
                 if (!why.empty()) return std::string(why);
@@ -173,11 +258,13 @@ class GroupsJudge {
     std::string troubles() const {
         std::string text;
         for (const JudgedReplica& judged : replicas_) {
-            if (judged.counts() && !judged.is_full) continue;
+            if (judged.counts() && !judged.is_full && !judged.is_rebuilding) continue;
             const std::string& node = judged.replica->node();
             if (!text.empty()) text += ", ";
             if (judged.is_full) {
                 str_append(&text, "the disk of ", node, " is full");
+            } else if (judged.is_rebuilding) {
+                str_append(&text, "the replica on ", node, " lacks documents and is being rebuilt");
             } else {
                 str_append(&text, judged.is_down ? "" : "the replica on ", node, " ", judged.trouble);
             }
@@ -188,6 +275,7 @@ class GroupsJudge {
     template <typename Why>
     static void note(pb::GroupsReport::Finding* finding, const pb::Group& group, const Why& why) {
         finding->set_count(finding->count() + 1);
+        if (group.has_shard()) finding->set_shards(finding->shards() + 1);
         if (finding->examples_size() >= kFindingExamplesMax) return;
         pb::GroupsReport::Range* range = finding->add_examples();
         range->set_group(group.id());
@@ -196,8 +284,11 @@ class GroupsJudge {
     }
 
     const GroupNodes& members_;
+    const GroupNodes data_nodes_;
+    const GroupNodes masters_;
     std::map<std::string, CensusNode> census_;
     size_t wanted_ = 0;
+    size_t wanted_of_catalog_ = 0;
     std::vector<JudgedReplica> replicas_;  // Of the group being added.
     std::map<std::string, pb::GroupsReport::Node> nodes_;
     pb::GroupsReport report_;

@@ -1,5 +1,5 @@
-// Judges all ranges of tables and buckets, from the root group's list and what the nodes report about their replicas.
-// No state, no I/O.
+// Judges all ranges of tables and buckets and all search shards, from the root group's list and what the nodes report
+// about their replicas. No state, no I/O.
 #pragma once
 
 #include <cstdint>

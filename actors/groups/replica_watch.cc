@@ -11,10 +11,12 @@ namespace sandstore {
 
 void ReplicaWatch::expect(uint32_t group, uint64_t now_us) {
     unsound_[group] = {.condition = pb::REPLICA_STARTING, .since_us = now_us, .was_sound = false};
+    incomplete_.erase(group);
     disk_full_.erase(group);
 }
 
 void ReplicaWatch::forget(uint32_t group) {
+    incomplete_.erase(group);
     unsound_.erase(group);
     disk_full_.erase(group);
 }
@@ -26,14 +28,30 @@ void ReplicaWatch::on_state(uint32_t group, const pb::ReplicaState& state, uint6
     } else {
         disk_full_.erase(group);
     }
-    if (state.condition() == pb::REPLICA_SOUND) {
+    const bool is_sound = state.condition() == pb::REPLICA_SOUND;
+    const auto incomplete = incomplete_.find(group);
+    if (is_sound && (incomplete == incomplete_.end() || incomplete->second)) {
         unsound_.erase(group);
         return;
     }
     const Unsound lapsed = {.condition = state.condition(), .since_us = now_us, .was_sound = true};
     Unsound& replica = unsound_.try_emplace(group, lapsed).first->second;
-    replica.condition = state.condition();
+    replica.condition = is_sound ? pb::REPLICA_STARTING : state.condition();
     replica.needs_leader = !state.has_leader();
+    replica.only_opens_segments = is_sound;
+}
+
+void ReplicaWatch::on_copy_state(uint32_t group, bool is_complete, bool is_rebuilding, uint64_t now_us) {
+    if (is_complete) {
+        incomplete_.erase(group);
+    } else {
+        incomplete_[group] = is_rebuilding;
+    }
+    if (!is_complete && !is_rebuilding) {
+        unsound_.try_emplace(group, Unsound{.since_us = now_us, .was_sound = true, .only_opens_segments = true});
+    } else if (const auto found = unsound_.find(group); found != unsound_.end() && found->second.only_opens_segments) {
+        unsound_.erase(found);
+    }
 }
 
 const pb::GroupReplica* ReplicaWatch::own_replica(const pb::Group& group) const {
@@ -82,6 +100,10 @@ pb::ReplicasHere ReplicaWatch::report(const Groups& assigned, uint64_t known_ind
         *here.add_unsound() = std::move(set);
     }
     here.mutable_disk_full()->Add(disk_full_.begin(), disk_full_.end());
+    for (const auto& [id, is_rebuilding] : incomplete_) {
+        here.add_incomplete(id);
+        if (is_rebuilding) here.add_rebuilding(id);
+    }
     const bool knows_all = assigned_index_ && known_index >= *assigned_index_;
     settled_ = settled_ || (knows_all && delaying == 0);
     here.set_settled(settled_);

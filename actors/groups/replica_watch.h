@@ -41,6 +41,10 @@ class ReplicaWatch {
     // The replica is intact, but waits for `cluster recover-tables`. That does not keep the node from serving others.
     void set_aside(uint32_t group) { set_aside_.insert(group); }
     void on_state(uint32_t group, const pb::ReplicaState& state, uint64_t now_us);
+    // A data replica of a search shard has started. It is incomplete until on_copy_state() says otherwise, and counts
+    // as starting until then. One that is being rebuilt votes and does not delay readiness, since that may take long.
+    void expect_documents(uint32_t group) { incomplete_[group] = false; }
+    void on_copy_state(uint32_t group, bool is_complete, bool is_rebuilding, uint64_t now_us);
 
     // Takes the root leader's list of all groups, read once after the start. Until then the node cannot know whether
     // it lacks replicas: an emptied disk has no trace of them.
@@ -61,7 +65,8 @@ class ReplicaWatch {
         pb::ReplicaCondition condition = pb::REPLICA_STARTING;
         uint64_t since_us = 0;
         bool was_sound = false;
-        bool needs_leader = false;  // It runs and knows none.
+        bool needs_leader = false;         // It runs and knows none.
+        bool only_opens_segments = false;  // For Raft it is sound.
     };
 
     const pb::GroupReplica* own_replica(const pb::Group& group) const;
@@ -70,6 +75,7 @@ class ReplicaWatch {
     std::string node_;
     std::map<uint32_t, Unsound> unsound_;
     std::set<uint32_t> disk_full_;
+    std::map<uint32_t, bool> incomplete_;  // Data replicas of shards, and whether they are being rebuilt.
     std::set<uint32_t> set_aside_;
     std::optional<uint64_t> assigned_index_;  // The last entry that gave this node a replica before it started.
     bool settled_ = false;

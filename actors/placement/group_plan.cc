@@ -6,6 +6,9 @@
 #include <utility>
 
 #include "actors/placement/failure_domains.h"
+#include "actors/placement/shard_plan.h"
+#include "actors/table/search_tables.h"
+#include "runtime/message.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -14,19 +17,20 @@ namespace {
 
 using Phase = pb::GroupReplica;
 using Loads = std::map<std::string, size_t>;  // Replicas of each home, those that come among them.
+using GroupList = std::span<const pb::Group* const>;
 
 bool is_home(const GroupNodes& nodes, const std::string& node) {
     const auto found = nodes.find(node);
     return found != nodes.end() && found->second.is_home();
 }
 
-Loads loads_of(const std::vector<pb::Group>& groups, const GroupNodes& nodes) {
+Loads loads_of(GroupList groups, const GroupNodes& nodes) {
     Loads loads;
     for (const auto& [id, node] : nodes) {
         if (node.is_home()) loads[id] = 0;
     }
-    for (const pb::Group& group : groups) {
-        for (const pb::GroupReplica& replica : group.replicas()) {
+    for (const pb::Group* group : groups) {
+        for (const pb::GroupReplica& replica : group->replicas()) {
             const auto load = loads.find(replica.node());
             if (load != loads.end() && replica.phase() != Phase::GOES) ++load->second;
         }
@@ -71,7 +75,7 @@ struct Layout {
     std::vector<Target> targets;  // Homes that are up, fewest replicas first; a few of each zone and rack.
 };
 
-Layout layout_of(const std::vector<pb::Group>& groups, const GroupNodes& nodes) {
+Layout layout_of(GroupList groups, const GroupNodes& nodes) {
     Layout layout{loads_of(groups, nodes), FailureDomains(staying_members(nodes)).rule_for_voters(kGroupReplicas), {}};
     std::vector<Layout::Target> homes;
     for (const auto& [id, node] : nodes) {
@@ -202,11 +206,12 @@ std::optional<GroupMove> spread_out(const pb::Group& group, const GroupNodes& no
 }
 
 // From a node with many replicas to the one with fewest, when that makes a difference and the group stays as spread.
-std::optional<GroupMove> even_out(const std::vector<pb::Group>& groups, const GroupNodes& nodes, const Layout& layout) {
+std::optional<GroupMove> even_out(GroupList groups, const GroupNodes& nodes, const Layout& layout) {
     if (layout.targets.empty()) return std::nullopt;
     std::optional<GroupMove> found;
     size_t most = layout.targets.front().load + 1;
-    for (const pb::Group& group : groups) {
+    for (const pb::Group* listed : groups) {
+        const pb::Group& group = *listed;
         for (int i = 0; i < group.replicas_size(); ++i) {
             const std::string& from = group.replicas(i).node();
             const auto load = layout.loads.find(from);
@@ -266,7 +271,91 @@ void settle(google::protobuf::RepeatedPtrField<pb::GroupReplica>* replicas) {
     for (pb::GroupReplica& replica : *replicas) replica.set_phase(Phase::STAYS);
 }
 
+enum class Aim { kRepair, kImprove };
+
+std::optional<GroupMove> plan_table_move(GroupList groups, const GroupNodes& nodes, const std::set<uint32_t>& blocked,
+                                         Aim aim) {
+    if (groups.empty()) return std::nullopt;
+    const Layout layout = layout_of(groups, nodes);
+    std::set<uint32_t> splitting;  // Or merging. Both stay where they are.
+    std::set<uint32_t> immovable;
+    for (const pb::Group* group : groups) {
+        if (group->begins()) splitting.insert({group->id(), group->parent()});
+        if (blocked.contains(group->id()) || is_majority_down(*group, nodes)) immovable.insert(group->id());
+        if (group->joins() != 0) splitting.insert({group->id(), group->joins()});
+    }
+    size_t unsettled = 0;
+    for (const pb::Group* group : groups) {
+        if (immovable.contains(group->id())) continue;
+        unsettled += is_moving(*group) || group->joins() != 0 ? 1 : 0;
+        if (aim != Aim::kRepair || splitting.contains(group->id()) || is_shedding(*group, nodes)) continue;
+        if (std::optional<GroupMove> move = mend(*group, nodes, layout)) return move;
+    }
+    if (aim == Aim::kRepair) return std::nullopt;
+    if (unsettled < kSpreadMovesMax && (layout.rule.by_zone || layout.rule.by_rack)) {
+        for (const pb::Group* group : groups) {
+            if (splitting.contains(group->id()) || is_moving(*group) || group->gone_at_us() != 0) continue;
+            if (immovable.contains(group->id())) continue;
+            if (std::optional<GroupMove> move = spread_out(*group, nodes, layout)) return move;
+        }
+    }
+    return unsettled == 0 && immovable.empty() ? even_out(groups, nodes, layout) : std::nullopt;
+}
+
+std::optional<GroupMove> plan_shard_move(GroupList shards, const GroupNodes& nodes, const std::set<uint32_t>& blocked,
+                                         Aim aim) {
+    if (shards.empty()) return std::nullopt;
+    std::vector<const pb::Group*> movable;
+    size_t moving = 0;
+    for (const pb::Group* shard : shards) {
+        if (blocked.contains(shard->id()) || is_majority_down(*shard, nodes)) continue;
+        movable.push_back(shard);
+        moving += is_moving(*shard) ? 1 : 0;
+    }
+    if (aim == Aim::kImprove && moving >= kSpreadMovesMax) return std::nullopt;
+    const ShardPlanner planner(shards, nodes);
+    for (const pb::Group* shard : movable) {
+        std::optional<GroupMove> move = aim == Aim::kRepair ? planner.repair(*shard) : planner.improve(*shard);
+        if (move) return move;
+    }
+    return std::nullopt;
+}
+
 }  // namespace
+
+void GroupNode::set_profile(const pb::NodeProfile& profile) {
+    is_master = !profile.no_master();
+    is_data = !profile.no_data();
+    has_search = !profile.no_search();
+    tier = profile.tier();
+    max_shards = profile.max_shards();
+}
+
+GroupNodes nodes_for_tables(GroupNodes nodes) {
+    for (auto& [id, node] : nodes) node.is_leaving = node.is_leaving || !node.is_data;
+    return nodes;
+}
+
+GroupNodes nodes_for_catalog(GroupNodes nodes) {
+    for (auto& [id, node] : nodes) node.is_leaving = node.is_leaving || !node.is_master;
+    return nodes;
+}
+
+pb::Status place_table(const std::string& name, GroupList others, const GroupNodes& nodes, pb::Group* group) {
+    const GroupNodes data_nodes = nodes_for_tables(nodes);
+    const Layout layout = layout_of(others, data_nodes);
+    group->set_name(name);
+    for (size_t i = 0; i < kGroupReplicas; ++i) {
+        const std::string home = best_home(*group, data_nodes, layout);
+        if (!home.empty()) group->add_replicas()->set_node(home);
+    }
+    if (!group->replicas().empty()) return {};
+    if (!staying_members(data_nodes).empty()) {
+        return make_status(pb::STATUS_UNAVAILABLE, "cannot create the table: all data nodes are down or full");
+    }
+    return make_status(pb::STATUS_ENOSPC,
+                       "cannot create the table: the cluster has no data node; start a node with --roles=data");
+}
 
 bool is_moving(const pb::Group& group) {
     return group.begins() ||
@@ -316,40 +405,35 @@ std::string voters_exposure(const std::vector<std::string>& voters, const GroupN
     const std::string where = rule.overloaded_domain(locations, &count);
     if (where.empty()) return "";
     const std::string fact = str_cat(count, " of its ", voters.size(), " voters are ", where);
-    if (const auto exchange = better_exchange(locations, members, rule)) {
+    const GroupNodes masters = nodes_for_catalog(nodes);
+    const Locations candidates = staying_members(masters);
+    if (const auto exchange = better_exchange(locations, candidates, rule)) {
         return str_cat(fact, "; promote ", exchange->second.node, " and demote ", exchange->first.node);
     }
     // Four voters in three zones lose their majority with the zone that has two. Three voters would not.
     constexpr size_t kFewestVoters = 3;
-    if (domains.rule_for_voters(kFewestVoters).capacity(members, kFewestVoters) < kFewestVoters) return "";
+    if (domains.rule_for_voters(kFewestVoters).capacity(candidates, kFewestVoters) < kFewestVoters) return "";
     return str_cat(fact, "; keep three voters that share no zone or rack, or add voters elsewhere");
 }
 
 std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, const GroupNodes& nodes,
                                          const std::set<uint32_t>& blocked) {
-    const Layout layout = layout_of(groups, nodes);
-    std::set<uint32_t> splitting;  // Or merging. Both stay where they are.
-    std::set<uint32_t> immovable = blocked;
+    std::vector<const pb::Group*> catalog;
+    std::vector<const pb::Group*> tables;
+    std::vector<const pb::Group*> shards;
     for (const pb::Group& group : groups) {
-        if (group.begins()) splitting.insert({group.id(), group.parent()});
-        if (is_majority_down(group, nodes)) immovable.insert(group.id());
-        if (group.joins() != 0) splitting.insert({group.id(), group.joins()});
+        (group.has_shard() ? shards : is_search_table(group.name()) ? catalog : tables).push_back(&group);
     }
-    size_t unsettled = 0;
-    for (const pb::Group& group : groups) {
-        if (immovable.contains(group.id())) continue;
-        unsettled += is_moving(group) || group.joins() != 0 ? 1 : 0;
-        if (splitting.contains(group.id()) || is_shedding(group, nodes)) continue;
-        if (std::optional<GroupMove> move = mend(group, nodes, layout)) return move;
+    const GroupNodes masters = catalog.empty() ? GroupNodes() : nodes_for_catalog(nodes);
+    const GroupNodes data_nodes = nodes_for_tables(nodes);
+    // No kind of group waits for a repair while another is merely being balanced.
+    for (const Aim aim : {Aim::kRepair, Aim::kImprove}) {
+        std::optional<GroupMove> move = plan_table_move(catalog, masters, blocked, aim);
+        if (!move) move = plan_table_move(tables, data_nodes, blocked, aim);
+        if (!move) move = plan_shard_move(shards, nodes, blocked, aim);
+        if (move) return move;
     }
-    if (unsettled < kSpreadMovesMax && (layout.rule.by_zone || layout.rule.by_rack)) {
-        for (const pb::Group& group : groups) {
-            if (splitting.contains(group.id()) || is_moving(group) || group.gone_at_us() != 0) continue;
-            if (immovable.contains(group.id())) continue;
-            if (std::optional<GroupMove> move = spread_out(group, nodes, layout)) return move;
-        }
-    }
-    return unsettled == 0 && immovable.empty() ? even_out(groups, nodes, layout) : std::nullopt;
+    return std::nullopt;
 }
 
 std::vector<GroupMove> plan_group_moves(std::vector<pb::Group> groups, const GroupNodes& nodes, size_t moves_max) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -21,12 +22,28 @@ struct GroupNode {
     std::string zone;       // Empty: not known.
     std::string rack = {};  // Local to the zone. Empty: not known.
     bool is_full = false;   // It had no memory or disk space for another replica a moment ago.
+    bool is_master = true;  // This and the rest are its profile (runtime/node_profile.h).
+    bool is_data = true;
+    bool has_search = true;
+    std::string tier = {};
+    uint32_t max_shards = 0;  // 0: no limit.
+    void set_profile(const pb::NodeProfile& profile);
     bool is_home() const { return is_member && !is_leaving && !is_away; }
     bool operator==(const GroupNode&) const = default;
 };
 using GroupNodes = std::map<std::string, GroupNode>;
 
 inline constexpr size_t kGroupReplicas = 3;
+
+// The nodes as a table that is no shard sees them: those whose roles do not allow its replicas are leaving. The search
+// catalog belongs on masters, and every other table on data nodes.
+GroupNodes nodes_for_tables(GroupNodes nodes);
+GroupNodes nodes_for_catalog(GroupNodes nodes);
+
+// Chooses the replicas of a new table among the data nodes that are up, given the groups of all other tables. Fails
+// with ENOSPC if the cluster has no data node, and with UNAVAILABLE if none is available.
+pb::Status place_table(const std::string& name, std::span<const pb::Group* const> others, const GroupNodes& nodes,
+                       pb::Group* group);
 
 // Its replicas are on their way to other nodes, or it has yet to begin.
 bool is_moving(const pb::Group& group);
@@ -64,7 +81,7 @@ struct GroupMove {
     pb::ChangeGroup change;
     std::string why;
 };
-// Groups in `blocked`, and those whose majority is down, cannot move. They are left alone and delay no others.
+// Search shards follow their own placement (shard_plan.h). Groups in `blocked`, and those whose majority is down, cannot move. They are left alone and delay no others.
 std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, const GroupNodes& nodes,
                                          const std::set<uint32_t>& blocked = {});
 

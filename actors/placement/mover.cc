@@ -6,6 +6,7 @@
 #include "runtime/check.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
+#include "runtime/node_profile.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -102,6 +103,7 @@ void Mover::on_role_changed(const pb::RoleChanged& role, Context& context) {
 void Mover::on_configuration_changed(const pb::ConfigurationChanged& change, Context& context) {
     const pb::RaftConfiguration& before = configuration_.configuration();
     if (members_of(before) != members_of(change.configuration()) ||
+        data_nodes_of(before) != data_nodes_of(change.configuration()) ||
         !std::ranges::equal(before.leaving(), change.configuration().leaving())) {
         report_.set_outdated(true);
     }
@@ -238,7 +240,7 @@ void Mover::on_read_index_reply(const Message& message, Context& context) {
 void Mover::know_nodes(Round& round, Context& context) {
     const pb::RaftConfiguration& members = configuration_.configuration();
     CopyHomes& nodes = round.nodes;
-    nodes.homes = members_of(members);
+    nodes.homes = data_nodes_of(members);
     if (members.voters().empty()) nodes.homes = listed_;
     for (const std::string& node : nodes.homes) {
         if (up_.contains(node)) continue;

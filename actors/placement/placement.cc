@@ -80,6 +80,7 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
     if (wanted == 0 || up < needed) {
         *why = str_cat("a new chunk needs ", needed, " nodes, but only ", up, " of ", homes.size(), " are up");
         if (needed > wanted / 2 + 1) str_append(why, ": all replicas must acknowledge the write");
+        if (homes.empty()) *why = "no node accepts file data; start a node with the data role";
         return Choice::kTooFewUp;
     }
     if (up_with_room < needed) {

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <set>
 
 #include "actors/raft/quorum.h"
+#include "runtime/node_profile.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 
@@ -124,6 +126,10 @@ pb::RaftConfiguration Configuration::without_old_voters() const {
     for (const pb::RaftMember& member : message_.addresses()) {
         if (stays(member.id())) *final.add_addresses() = member;
     }
+    final.clear_profiles();
+    for (const pb::NodeProfile& profile : message_.profiles()) {
+        if (stays(profile.id())) *final.add_profiles() = profile;
+    }
     final.clear_leaving();
     for (const std::string& node : leaving_) {
         if (stays(node)) final.add_leaving(node);
@@ -158,7 +164,9 @@ std::string apply_change(const Change& change, NodeSets* nodes) {
     const bool votes = nodes->voters.contains(node);
     const bool learns = nodes->learners.contains(node);
     const bool hosts = nodes->hosts.contains(node);
-    if (change.kind() != Change::LEAVE && change.kind() != Change::STAY) nodes->rejoining.erase(node);
+    if (change.kind() != Change::LEAVE && change.kind() != Change::STAY && change.kind() != Change::SET_PROFILE) {
+        nodes->rejoining.erase(node);
+    }
     switch (change.kind()) {
         case Change::ADD_LEARNER:
             if (votes) return str_cat(node, " is already a voter");
@@ -202,6 +210,8 @@ std::string apply_change(const Change& change, NodeSets* nodes) {
         case Change::STAY:
             if (nodes->leaving.erase(node) == 0) return str_cat(node, " is not leaving");
             return "";
+        case Change::SET_PROFILE:
+            return votes || learns || hosts ? "" : str_cat(node, " is not a member");
         default:
             return "unknown membership change type";
     }
@@ -224,6 +234,43 @@ void carry_over(const pb::RaftConfiguration& now, pb::RaftConfiguration* planned
     planned->set_feature_level(now.feature_level());
     *planned->mutable_recovered() = now.recovered();
     *planned->mutable_recovered_indexes() = now.recovered_indexes();
+}
+
+// Fills in the profiles of the planned members. Returns why the changes contradict them, or "".
+std::string plan_profiles(const Configuration& now, const pb::ChangeMembership& request,
+                          pb::RaftConfiguration* planned) {
+    const Configuration next(*planned);
+    std::map<std::string, pb::NodeProfile> profiles;
+    for (const pb::NodeProfile& profile : now.message().profiles()) profiles[profile.id()] = profile;
+    for (const Change& change : request.changes()) {
+        const std::string& node = change.node_id();
+        const bool gets_log = change.kind() == Change::ADD_LEARNER || change.kind() == Change::PROMOTE;
+        if (gets_log && profile_of(now.message(), node).no_master()) {
+            return str_cat(node,
+                           " does not have the master role, so it cannot vote in the root group; restart it with ",
+                           "--roles=master,", roles_text(profile_of(now.message(), node)), " first");
+        }
+        if (!change.has_profile() && change.kind() != Change::SET_PROFILE) continue;
+        if (now.feature_level() < kProfilesLevel) {
+            return str_cat("node roles require feature level ", kProfilesLevel,
+                           " (`sandstore cluster raise-features`)");
+        }
+        const pb::NodeProfile& profile = change.profile();
+        if (roles_text(profile).empty() || !(profile.tier().empty() || is_storage_tier(profile.tier()))) {
+            return str_cat("the roles or the storage tier of ", node, " are not valid");
+        }
+        if (profile.no_master() && (next.is_voter(node) || next.is_rejoining(node))) {
+            return str_cat(node, " votes in the root group, so it must have the master role; restore its --roles, or ",
+                           "run `sandstore cluster demote ", node, "`");
+        }
+        profiles[node] = profile;
+    }
+    for (auto& [node, profile] : profiles) {
+        if (is_same_profile(profile, pb::NodeProfile()) || !(next.is_member(node) || next.is_host(node))) continue;
+        profile.set_id(node);
+        *planned->add_profiles() = std::move(profile);
+    }
+    return "";
 }
 
 }  // namespace
@@ -252,9 +299,12 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
                                   std::inserter(changed, changed.begin()));
     if (changed.size() > 1) fill(NodeSet(now.voters().begin(), now.voters().end()), planned->mutable_old_voters());
     carry_over(now.message(), planned);
+    *problem = plan_profiles(now, request, planned);
+    if (!problem->empty()) return false;
     const Configuration next(*planned);
     for (const Change& change : request.changes()) {
-        const bool adds = change.kind() == Change::ADD_LEARNER || change.kind() == Change::ADD_HOST;
+        const bool adds = change.kind() == Change::ADD_LEARNER || change.kind() == Change::ADD_HOST ||
+                          change.kind() == Change::SET_PROFILE;
         const bool is_there = next.is_member(change.node_id()) || next.is_host(change.node_id());
         if (!adds || !is_there || change.address().empty()) continue;
         auto& told = *planned->mutable_addresses();  // One that was a host before has an older address there.

@@ -173,6 +173,8 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
             return groups_.make_table(mutation.make_table(), when.index, result);
         case pb::Mutation::kRemoveTable:
             return groups_.remove_table(mutation.remove_table(), when.index);
+        case pb::Mutation::kPlaceShards:
+            return groups_.place_shards(mutation.place_shards(), when.index);
         case pb::Mutation::kRecoverGroup:
             if (mutation.recover_group().has_adopt()) {
                 return groups_.adopt(mutation.recover_group().adopt(), when.index, when.clock_us, result);
@@ -183,6 +185,7 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kChangeKeyspace:
         case pb::Mutation::kChangeObject:
         case pb::Mutation::kChangeRows:
+        case pb::Mutation::kChangeShardRows:
         case pb::Mutation::kLeaseRows:
         case pb::Mutation::kMoveChunks:
         case pb::Mutation::kCodeRange:

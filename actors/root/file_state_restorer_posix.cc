@@ -133,7 +133,7 @@ StateRestorer::Problem FileStateRestorer::read_group(StateDecoder& in) {
         group.joins = static_cast<uint32_t>(in.number());
         group.gone_at_us = in.number();
     }
-    if (marks > (kGroupBegins | kGroupRecovered) || group.recovered_at > group.epoch)
+    if (marks > (kGroupBegins | kGroupRecovered | kGroupShard) || group.recovered_at > group.epoch)
         return "A group has an invalid state";
     if (parent >= id) return "A group is older than its parent";
     group.parent = static_cast<uint32_t>(parent);
@@ -154,6 +154,13 @@ StateRestorer::Problem FileStateRestorer::read_group(StateDecoder& in) {
         if (phase > pb::GroupReplica::Phase_MAX) return "A replica has an invalid phase";
         replica.phase = static_cast<pb::GroupReplica::Phase>(phase);
         replica.since = in.number();
+        replica.witness = (marks & kGroupShard) != 0 && in.number() != 0;
+    }
+    if ((marks & kGroupShard) != 0) {
+        group.data_replicas = static_cast<uint32_t>(in.number());
+        const uint64_t tiers = in.number();
+        if (group.data_replicas == 0 || tiers > GroupTable::kTiersMax) return "A shard has an invalid placement";
+        for (uint64_t i = 0; i < tiers; ++i) group.tiers.emplace_back(in.text(GroupTable::kNameBytesMax));
     }
     if (in.damaged()) return "A record is truncated";
     if (kind != pb::GROUP_TABLE || id > UINT32_MAX || group.epoch > state_.groups_.epoch())

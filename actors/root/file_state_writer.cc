@@ -462,7 +462,9 @@ void FileStateWriter::write_group() {
     out_.number(group.created);
     out_.number(group.epoch);
     out_.number(group.parent);
-    out_.number((group.begins ? kGroupBegins : 0) | (group.recovered_at != 0 ? kGroupRecovered : 0));
+    const bool is_shard = group.data_replicas != 0;
+    out_.number((group.begins ? kGroupBegins : 0) | (group.recovered_at != 0 ? kGroupRecovered : 0) |
+                (is_shard ? kGroupShard : 0));
     if (group.recovered_at != 0) out_.number(group.recovered_at);
     out_.number(group.feature_level);
     if (version_ >= kStateFormatVersionWithMerges) {
@@ -479,6 +481,12 @@ void FileStateWriter::write_group() {
         out_.text(replica.node);
         out_.number(static_cast<uint64_t>(replica.phase));
         out_.number(replica.since);
+        if (is_shard) out_.number(replica.witness ? 1 : 0);
+    }
+    if (is_shard) {
+        out_.number(group.data_replicas);
+        out_.number(group.tiers.size());
+        for (const std::string& tier : group.tiers) out_.text(tier);
     }
     rehashed_ += GroupTable::hash_of(group_.key(), group);
     group_.next();

@@ -6,16 +6,50 @@
 #include <utility>
 
 #include "actors/state/state_hasher.h"
+#include "actors/table/search_tables.h"
 #include "runtime/names.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
 
-bool GroupTable::is_name(std::string_view name) {
-    return !name.empty() && name.size() <= kNameBytesMax && std::ranges::all_of(name, [](char c) {
+namespace {
+
+bool is_plain_name(std::string_view name) {
+    return !name.empty() && name.size() <= GroupTable::kNameBytesMax && std::ranges::all_of(name, [](char c) {
         const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
         return is_letter || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
     });
+}
+
+constexpr std::string_view kInvalidPlacement = "a shard needs at least one data replica and at most 8 valid tier names";
+
+bool is_placement(const pb::ShardPlacement& placement) {
+    return placement.data_replicas() > 0 && static_cast<size_t>(placement.tiers_size()) <= GroupTable::kTiersMax &&
+           std::ranges::all_of(placement.tiers(), is_plain_name);
+}
+
+void set_placement(const pb::ShardPlacement& placement, GroupTable::Group* group) {
+    group->data_replicas = placement.data_replicas();
+    group->tiers.assign(placement.tiers().begin(), placement.tiers().end());
+}
+
+// Only shards have witnesses, and a shard keeps a data replica.
+bool has_valid_witnesses(const GroupTable::Group& group) {
+    if (group.data_replicas == 0) return std::ranges::none_of(group.replicas, &GroupTable::Replica::witness);
+    return std::ranges::any_of(group.replicas, [](const GroupTable::Replica& replica) {
+        return !replica.witness && replica.phase != pb::GroupReplica::GOES;
+    });
+}
+
+constexpr std::string_view kInvalidWitnesses = "only a shard may have witnesses, and it needs a data replica too";
+
+}  // namespace
+
+bool GroupTable::is_name(std::string_view name) {
+    if (!is_shard_table(name)) return is_plain_name(name) || name == kSearchCatalogTable;
+    const std::string_view number = name.substr(name.rfind(':') + 1);
+    return name.size() <= kNameBytesMax && is_plain_name(index_uuid_of(name)) && !number.empty() &&
+           number.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
 std::vector<uint32_t> GroupTable::ids_of(const std::string& table) const {
@@ -35,6 +69,9 @@ Outcome GroupTable::make_table(const pb::MakeTable& request, uint64_t index, pb:
     if (nodes.empty() || nodes.size() > kReplicasMax || nodes.size() != static_cast<size_t>(request.replicas_size())) {
         return {pb::STATUS_INVALID_ARGUMENT, "a group must have 1 to 7 replicas"};
     }
+    if (is_shard_table(request.name()) ? !is_placement(request.shard()) : request.has_shard()) {
+        return {pb::STATUS_INVALID_ARGUMENT, kInvalidPlacement};
+    }
     if (!ids_of(request.name()).empty()) return pb::STATUS_EEXIST;
     if (groups_.size() >= kGroupsMax)
         return {pb::STATUS_ENOSPC, "too many Raft groups (limit 10000); remove unused tables or buckets"};
@@ -43,8 +80,11 @@ Outcome GroupTable::make_table(const pb::MakeTable& request, uint64_t index, pb:
     group.created = group.epoch = index;
     for (const pb::RaftStorage& founder : request.replicas()) {
         group.founders.push_back({founder.id(), founder.storage()});
-        group.replicas.push_back({founder.id(), pb::GroupReplica::STAYS, index});
+        const bool witness = std::ranges::count(request.witnesses(), founder.id()) > 0;
+        group.replicas.push_back({founder.id(), pb::GroupReplica::STAYS, index, witness});
     }
+    set_placement(request.shard(), &group);
+    if (!has_valid_witnesses(group)) return {pb::STATUS_INVALID_ARGUMENT, kInvalidWitnesses};
     next_id_ = std::max(next_id_, request.id_min());
     const uint32_t id = next_id_++;
     fill(id, group, result->add_groups());
@@ -58,6 +98,25 @@ Outcome GroupTable::remove_table(const pb::RemoveTable& request, uint64_t index)
     if (gone.empty()) return pb::STATUS_ENOENT;
     for (const uint32_t id : gone) erase(id);
     epoch_ = index;
+    return {};
+}
+
+Outcome GroupTable::place_shards(const pb::PlaceShards& request, uint64_t index) {
+    if (!is_placement(request.placement())) return {pb::STATUS_INVALID_ARGUMENT, kInvalidPlacement};
+    const std::string prefix = str_cat(kSearchTablePrefix, request.index_uuid(), ":");
+    std::vector<uint32_t> ids;
+    for (auto at = names_.lower_bound(Named{prefix, 0}); at.valid() && at.key().name.starts_with(prefix); at.next()) {
+        ids.push_back(at.key().id);
+    }
+    if (ids.empty()) return {pb::STATUS_ENOENT, "the index has no shards"};
+    for (const uint32_t id : ids) {
+        const Group& before = *groups_.find(id);
+        Group group = before;
+        set_placement(request.placement(), &group);
+        if (group.data_replicas == before.data_replicas && group.tiers == before.tiers) continue;
+        group.epoch = epoch_ = index;
+        replace(id, std::move(group));
+    }
     return {};
 }
 
@@ -94,8 +153,12 @@ Outcome GroupTable::change(const pb::ChangeGroup& request, uint64_t index, pb::M
     for (const pb::GroupReplica& replica : request.replicas()) {
         const auto known = std::ranges::find(before->replicas, replica.node(), &Replica::node);
         const uint64_t since = known == before->replicas.end() ? index : known->since;
-        group.replicas.push_back({replica.node(), replica.phase(), since});
+        if (known != before->replicas.end() && known->witness != replica.witness()) {
+            return {pb::STATUS_INVALID_ARGUMENT, "a replica cannot change between data replica and witness"};
+        }
+        group.replicas.push_back({replica.node(), replica.phase(), since, replica.witness()});
     }
+    if (!has_valid_witnesses(group)) return {pb::STATUS_INVALID_ARGUMENT, kInvalidWitnesses};
     group.epoch = epoch_ = index;
     group.begins = false;  // Whoever can be changed is there.
     fill(request.id(), group, result->add_groups());
@@ -142,7 +205,7 @@ Outcome GroupTable::split(const pb::SplitGroup& request, uint64_t index, pb::Mut
     if (before->epoch != request.epoch()) return {pb::STATUS_ESTALE, "the group was modified concurrently; try again"};
     const bool is_within = request.at() > before->from && (before->to.empty() || request.at() < before->to);
     if (!is_within || !is_settled(*before) || !is_free(request.id()) || request.founders().empty() ||
-        request.founders_size() > kReplicasMax) {
+        request.founders_size() > kReplicasMax || is_search_table(before->name)) {
         return {pb::STATUS_INVALID_ARGUMENT, "invalid split for this group"};
     }
     if (groups_.size() >= kGroupsMax)
@@ -178,6 +241,7 @@ Outcome GroupTable::recover(const pb::RecoverGroup& request, uint64_t index, pb:
     const auto survivor = std::ranges::find(before->replicas, request.node(), &Replica::node);
     if (survivor == before->replicas.end())
         return {pb::STATUS_INVALID_ARGUMENT, "that node has no replica of the group"};
+    if (survivor->witness) return {pb::STATUS_INVALID_ARGUMENT, "a shard cannot be recovered from its witness"};
     Group group = *before;
     group.replicas = {{survivor->node, pb::GroupReplica::STAYS, survivor->since}};
     group.epoch = group.recovered_at = epoch_ = index;
@@ -218,8 +282,10 @@ GroupTable::Group adopted(const pb::Group& record, const std::string& table, uin
     for (const pb::RaftStorage& founder : record.founders())
         group.founders.push_back({founder.id(), founder.storage()});
     for (const pb::GroupReplica& replica : record.replicas()) {
-        group.replicas.push_back({replica.node(), replica.phase(), replica.since() == 0 ? index : replica.since()});
+        const uint64_t since = replica.since() == 0 ? index : replica.since();
+        group.replicas.push_back({replica.node(), replica.phase(), since, replica.witness()});
     }
+    set_placement(record.shard(), &group);
     group.created = record.created();
     group.epoch = index;
     group.parent = record.parent();
@@ -274,6 +340,9 @@ Outcome GroupTable::adopt(const pb::AdoptRanges& request, uint64_t index, uint64
             return {pb::STATUS_EEXIST, "another table uses the id of the group"};
         }
         table[record.id()] = adopted(record, request.table(), index, clock_us);
+        const bool is_placed = is_shard_table(request.table()) ? is_placement(record.shard()) : !record.has_shard();
+        if (!is_placed) return {pb::STATUS_INVALID_ARGUMENT, kInvalidPlacement};
+        if (!has_valid_witnesses(table[record.id()])) return {pb::STATUS_INVALID_ARGUMENT, kInvalidWitnesses};
     }
     if (!cover_all_keys(table)) return {pb::STATUS_INVALID_ARGUMENT, "the ranges must cover every key exactly once"};
     if (of_other_tables + table.size() > kGroupsMax) {
@@ -396,6 +465,7 @@ void GroupTable::fill(uint32_t id, const Group& group, pb::Group* out) {
         added->set_node(replica.node);
         added->set_phase(replica.phase);
         added->set_since(replica.since);
+        added->set_witness(replica.witness);
     }
     out->set_created(group.created);
     out->set_epoch(group.epoch);
@@ -405,6 +475,9 @@ void GroupTable::fill(uint32_t id, const Group& group, pb::Group* out) {
     out->set_recovered_at(group.recovered_at);
     out->set_joins(group.joins);
     out->set_gone_at_us(group.gone_at_us);
+    if (group.data_replicas == 0) return;
+    out->mutable_shard()->set_data_replicas(group.data_replicas);
+    out->mutable_shard()->mutable_tiers()->Assign(group.tiers.begin(), group.tiers.end());
 }
 
 // --- The hash, and snapshots -----------------------------------------------------------------------------------------
@@ -417,6 +490,11 @@ uint64_t GroupTable::hash_of(uint32_t id, const Group& group) {
     if (group.is_merged()) hasher.add(group.joins).add(group.gone_at_us);
     for (const Founder& founder : group.founders) hasher.add(founder.node).add(founder.storage);
     for (const Replica& replica : group.replicas) hasher.add(replica.node).add(replica.phase).add(replica.since);
+    if (group.data_replicas != 0) {
+        hasher.add(group.data_replicas).add(group.tiers.size());
+        for (const std::string& tier : group.tiers) hasher.add(tier);
+        for (const Replica& replica : group.replicas) hasher.add(replica.witness ? 1 : 0);
+    }
     return hasher.value();
 }
 

@@ -22,6 +22,7 @@ class GroupTable {
     static constexpr size_t kJournalMax = 1024;  // Changes that fill_changes() can look back on.
     static constexpr size_t kNameBytesMax = 128;
     static constexpr size_t kKeyBytesMax = 4096;  // Of a table's rows.
+    static constexpr size_t kTiersMax = 8;        // Of a shard's placement.
     static constexpr int kReplicasMax = 7;  // Of those that stay or come; while some go there may be twice as many.
     // So long a group that was merged tells what became of changes that were asked of it: longer than any client asks.
     static constexpr uint64_t kAnswersUs = 600'000'000;
@@ -41,6 +42,7 @@ class GroupTable {
         std::string node;
         pb::GroupReplica::Phase phase = pb::GroupReplica::STAYS;
         uint64_t since = 0;
+        bool witness = false;
     };
     struct Group {
         pb::GroupKind kind = pb::GROUP_TABLE;
@@ -57,6 +59,8 @@ class GroupTable {
         uint64_t recovered_at = 0;  // The entry by which one of its nodes went on alone. 0: none did.
         uint32_t joins = 0;
         uint64_t gone_at_us = 0;
+        uint32_t data_replicas = 0;  // Not 0: it is a search shard, and this and the next are its ShardPlacement.
+        std::vector<std::string> tiers;
         bool is_merged() const { return joins != 0 || gone_at_us != 0; }
     };
     using Groups = CowMap<uint32_t, Group>;
@@ -64,6 +68,7 @@ class GroupTable {
     // The index is that of the entry.
     Outcome make_table(const pb::MakeTable& request, uint64_t index, pb::MutationResult* result);
     Outcome remove_table(const pb::RemoveTable& request, uint64_t index);
+    Outcome place_shards(const pb::PlaceShards& request, uint64_t index);  // ENOENT: the index has no shard.
     Outcome change(const pb::ChangeGroup& request, uint64_t index, pb::MutationResult* result);
     Outcome split(const pb::SplitGroup& request, uint64_t index, pb::MutationResult* result);
     Outcome recover(const pb::RecoverGroup& request, uint64_t index, pb::MutationResult* result);

@@ -9,6 +9,7 @@
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/object_keys.h"
 #include "actors/root/group_table.h"
+#include "actors/table/search_tables.h"
 #include "runtime/names.h"
 
 namespace sandstore {
@@ -294,6 +295,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
                                  check_name(mutation.snapshot_directory().name()));
         case pb::Mutation::kMakeTable:  // Judged by the state (actors/root/group_table.h).
         case pb::Mutation::kRemoveTable:
+        case pb::Mutation::kPlaceShards:
         case pb::Mutation::kChangeGroup:
         case pb::Mutation::kSplitGroup:
         case pb::Mutation::kRecoverGroup:
@@ -306,6 +308,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kChangeKeyspace:
         case pb::Mutation::kChangeObject:
         case pb::Mutation::kChangeRows:
+        case pb::Mutation::kChangeShardRows:
         case pb::Mutation::kLeaseRows:
             return {pb::STATUS_INVALID_ARGUMENT, kRowsElsewhere};
         case pb::Mutation::OPERATION_NOT_SET:
@@ -315,6 +318,12 @@ Outcome check_operation(const pb::Mutation& mutation) {
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
+    const pb::MakeTable& table = mutation.make_table();
+    if (mutation.has_change_shard_rows() || mutation.has_place_shards() || table.has_shard() ||
+        !table.witnesses().empty() || is_search_table(table.name()) ||
+        is_search_table(mutation.recover_group().adopt().table())) {
+        return kSearchLevel;
+    }
     if (mutation.has_change_keyspace() || mutation.make_table().name() == keyspace::kTable) return keyspace::kLevel;
     if (mutation.fenced() || mutation.keep_files().renew()) return kFencingLevel;
     if (mutation.recover_group().has_adopt()) return GroupTable::kAdoptionLevel;

@@ -20,6 +20,7 @@ constexpr uint64_t kRangeGaugesEverySeconds = 10;  // The leader asks all nodes 
 }  // namespace
 
 void StatusService::receive(Message message, Context& context) {
+    if (registrar_.on_answer(message, context)) return;
     switch (message->body_case()) {
         case pb::Envelope::kStartStatus:
             return on_start_status(std::move(message), context);
@@ -110,6 +111,12 @@ void StatusService::on_configuration_changed(Message message, Context& context) 
     watch_.on_configuration(message->configuration_changed(), context);
     configuration_ = std::move(*message->mutable_configuration_changed());
     know_members();
+    register_profile(context);
+}
+
+void StatusService::register_profile(Context& context) {
+    const auto self = members_.find(self_id());
+    registrar_.reconcile(config_, self == members_.end() ? "" : self->second.address(), configuration_, context);
 }
 
 // Discovery knows addresses best; the log those of nodes that it was told about when they were added.
@@ -152,6 +159,8 @@ void StatusService::on_role_changed(Message message, Context& context) {
     watch_.on_role(change, context);
     raft_gauges_.on_role_changed(change);
     operators_.set_leader(change.leader_id());
+    registrar_.set_leader(change.leader_id());
+    register_profile(context);
 }
 
 void StatusService::on_copies_report(Message message, Context& context) {
@@ -196,6 +205,7 @@ void StatusService::note_raft(const pb::RaftStatus& raft, Context& context) {
 void StatusService::on_timer_fired(Message message, Context& context) {
     if (message->timer_fired().tag() != kTagMetrics) return context.unexpected(message);
     if (booted()) {
+        register_profile(context);
         ask(pb::ACTOR_RAFT, message_of(pb::RaftStatusRequest()), kLocalTimeoutUs, {Question::kMetrics, 0, ""}, context);
     }
     if (last_raft_.role() != pb::RoleChanged::LEADER) {

@@ -21,6 +21,7 @@
 // Out: ClusterStatus         the answer; exactly one for each request.
 //      RaftStatusRequest     to RaftNode; StateHashRequest to StateMachine; ClusterStatusRequest with `local` to the
 //                            StatusService of each other member; then GroupsCensus to the leader's Balancer.
+//      ChangeMembership      to the leader's RaftNode, with this node's roles (profile_registrar.h).
 //
 // A node that does not answer in time is a line with up = false and the reason. Leader and term are those of the node
 // that says it leads in the highest term. Persists nothing, decides nothing. What the node did and what happened to it
@@ -35,6 +36,7 @@
 
 #include "actors/status/change_watch.h"
 #include "actors/status/operator_requests.h"
+#include "actors/status/profile_registrar.h"
 #include "actors/status/raft_gauges.h"
 #include "actors/status/status_history.h"
 #include "messages/cluster.pb.h"
@@ -87,6 +89,7 @@ class StatusService final : public Actor {
     bool booted() const { return started_ && waiting_for_.empty(); }
     const std::string& self_id() const { return config_.node_id(); }
     void know_members();
+    void register_profile(Context& context);
     std::string standing_of(const pb::RaftStatus& raft) const;
     pb::NodeStatus own_line(const pb::ClusterStatusRequest& request, Context& context) const;
     pb::NodeStatus line_of(const pb::Member& member) const;
@@ -112,6 +115,7 @@ class StatusService final : public Actor {
     pb::ConfigurationChanged configuration_;     // and what the log says of those whom discovery does not know.
     std::map<std::string, pb::Member> members_;  // Both together.
     OperatorRequests operators_;
+    ProfileRegistrar registrar_;
     std::map<std::string, pb::ChunkStats> chunk_stats_;  // By node id; of members only.
     uint64_t own_stats_at_us_ = 0;                       // When this node's came last; 0: none yet.
     pb::RepairState repair_state_;

@@ -5,6 +5,7 @@
 #include "actors/status/status_service.h"
 #include "messages/envelope.pb.h"
 #include "runtime/message_of.h"
+#include "runtime/node_profile.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -52,6 +53,8 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     if (const auto member = members_.find(self_id()); member != members_.end()) line = line_of(member->second);
     line.set_http_address(config_.http_address());
     line.set_etcd_api_url(config_.etcd_api_url());
+    line.set_search_url(config_.search_url());
+    if (config_.has_node_profile()) *line.mutable_node_profile() = config_.node_profile();
     line.set_version(config_.version());
     line.set_commit(config_.commit());
     line.set_profile(config_.profile());
@@ -86,6 +89,8 @@ pb::NodeStatus StatusService::line_of(const pb::Member& member) const {
     line.set_address(member.address());
     line.set_zone(member.zone());
     line.set_rack(member.rack());
+    const pb::NodeProfile& profile = profile_of(configuration_.configuration(), member.id());
+    if (!profile.id().empty()) *line.mutable_node_profile() = profile;
     return line;
 }
 

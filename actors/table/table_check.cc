@@ -10,6 +10,7 @@ Outcome check_table_mutation(const pb::Mutation& mutation) {
         case pb::Mutation::kDivideRows:
         case pb::Mutation::kCloseRows:
         case pb::Mutation::kTakeRows:
+        case pb::Mutation::kChangeShardRows:
             if (mutation.session_id() == 0) return {};
             return {pb::STATUS_INVALID_ARGUMENT, "cluster-internal operations must be sent without a session"};
         case pb::Mutation::kCloseSession:

@@ -6,6 +6,7 @@
 #include "actors/objects/object_keys.h"
 #include "actors/range/table_snapshot.h"
 #include "actors/state/state_format.h"
+#include "actors/table/search_tables.h"
 #include "apps/backup/namespace_export.h"
 #include "client/calls.h"
 #include "runtime/message_of.h"
@@ -25,7 +26,10 @@ constexpr size_t kBucketBatchBytesMax = 4 * kTablePieceBytes;
 
 std::vector<std::string> table_names(const std::vector<pb::Group>& groups) {
     std::vector<std::string> names;
-    for (const pb::Group& group : groups) names.push_back(group.name());
+    for (const pb::Group& group : groups) {
+        // A shard's rows are only its recent writes, and no client may restore them.
+        if (!is_search_table(group.name())) names.push_back(group.name());
+    }
     std::ranges::sort(names);
     names.erase(std::ranges::unique(names).begin(), names.end());
     return names;

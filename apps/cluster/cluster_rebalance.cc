@@ -18,6 +18,7 @@
 #include "apps/terminal/units.h"
 #include "client/table.h"
 #include "runtime/message_of.h"
+#include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/status_json.h"
 
@@ -91,6 +92,7 @@ GroupPlan plan_groups(const std::vector<pb::Group>& groups, const pb::ClusterSta
         node.is_up = line.up();
         node.zone = line.zone();
         node.rack = line.rack();
+        node.set_profile(profile_of(members, line.id()));
         if (node.is_member && !node.is_up) str_append(&plan.down, plan.down.empty() ? "" : ", ", line.id());
     }
     for (const pb::Group& group : groups) plan.tables[group.id()] = group.name();
@@ -189,7 +191,7 @@ int show_plan() {
     for (const pb::NodeStatus& node : status.nodes()) {
         const bool is_home =
             standing_of(members, node.id()) != Standing::kNone && std::ranges::count(members.leaving(), node.id()) == 0;
-        if (!is_home || !node.up() || !node.has_chunks()) continue;
+        if (!is_home || !is_data_node(members, node.id()) || !node.up() || !node.has_chunks()) continue;
         nodes[node.id()] = {placed[node.id()], chunk_space_bytes(node.chunks()), node.zone()};
     }
     Client client(client_options_from_flags());

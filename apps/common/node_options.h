@@ -23,6 +23,8 @@ struct NodeOptions {
     std::string http_listen;                     // Health, metrics, status.
     std::string etcd_api_listen;                 // The etcd gateway. Empty: off.
     std::string etcd_api_address;                // What it advertises: host:port, or :port for the node's own host.
+    std::string search_listen;                   // The search API. Empty: off.
+    std::string search_address;                  // What it advertises, as etcd_api_address.
     std::string data_directory;                  // Made when missing.
     std::vector<std::string> chunk_directories;  // One for each disk. Empty: chunks stand in the data directory.
     std::string trace_file;                      // Empty: none.
@@ -37,6 +39,10 @@ struct NodeOptions {
     bool ask_to_rejoin = false;  // A voter that lost its storage waits for an operator.
     bool auto_join = false;      // On the leader: nodes that appear in etcd become learners, or hosts.
     uint32_t voters = 5;         // Later members are hosts: they have no log of the first group.
+
+    pb::NodeProfile profile;           // Roles, storage tier and shard limit.
+    bool has_search = true;            // The build has the search engine; otherwise the node gets no shard data.
+    std::vector<std::string> masters;  // Addresses through which a node without the master role joins.
 
     IdentityUse identities = IdentityUse::kOff;
     bool insecure = false;                // That there are none is meant.

@@ -163,6 +163,12 @@ pb::ResourceLimits resource_limits(const NodeOptions& options) {
     return limits;
 }
 
+pb::NodeProfile profile_of_node(const NodeOptions& options) {
+    pb::NodeProfile profile = options.profile;
+    profile.set_no_search(!options.has_search);
+    return profile;
+}
+
 // What Bootstrap holds back until it knows the cluster.
 void send_configuration(Dispatcher& dispatcher, const NodeOptions& options) {
     const auto send = [&](auto start) { dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(start))); };
@@ -221,10 +227,11 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options) {
     pb::StartStatus status;
     status.set_node_id(options.node_id);
     status.set_http_address(options.http_listen);
-    if (!options.etcd_api_address.empty()) {
-        const bool needs_tls = program_security() && program_security()->use() == Security::Use::kRequired;
-        status.set_etcd_api_url(str_cat(needs_tls ? "https://" : "http://", options.etcd_api_address));
-    }
+    const bool needs_tls = program_security() && program_security()->use() == Security::Use::kRequired;
+    const char* scheme = needs_tls ? "https://" : "http://";
+    if (!options.etcd_api_address.empty()) status.set_etcd_api_url(str_cat(scheme, options.etcd_api_address));
+    if (!options.search_address.empty()) status.set_search_url(str_cat(scheme, options.search_address));
+    *status.mutable_node_profile() = profile_of_node(options);
     status.set_version(version_number());
     status.set_commit(version_commit());
     status.set_profile(build_profile());
@@ -252,6 +259,8 @@ void send_start(Dispatcher& dispatcher, const NodeOptions& options) {
         self->set_address(options.listen.starts_with(':') ? "127.0.0.1" + options.listen : options.listen);
         self->set_role(std::string(kMemberRole));
     }
+    for (const std::string& address : options.masters) start.add_static_members()->set_address(address);
+    *start.mutable_profile() = profile_of_node(options);
     dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(start)));
 }
 

@@ -61,8 +61,16 @@ void check_discovery(const NodeOptions& options, Problems* problems) {
                    "--replicator=noop does not replicate, so --peers may name only this node");
     problems->when(options.single_node && options.join,
                    "--join cannot be used with --replicator=noop, which runs a single node");
-    problems->when(from_peers && options.join && others == 0,
+    const bool knows_nobody = from_peers && others == 0 && options.masters.empty();
+    problems->when(knows_nobody && options.join,
                    "--join needs --peers to name at least one other node of the running cluster");
+    const pb::NodeProfile& profile = options.profile;
+    problems->when(knows_nobody && profile.no_master() && !options.single_node,
+                   "a node without the master role needs a master to join: set --masters, or add one to --peers");
+    problems->when(!options.masters.empty() && !profile.no_master(),
+                   "--masters is for nodes without the master role: set --roles, or list the masters in --peers");
+    problems->when(options.single_node && (profile.no_master() || profile.no_data()),
+                   "--replicator=noop runs a single node, which needs the master and data roles");
 }
 
 void check_elections(const NodeOptions& options, Problems* problems) {
@@ -77,7 +85,8 @@ void check_elections(const NodeOptions& options, Problems* problems) {
                    " ms): elections would repeatedly end in split votes");
     problems->when(options.election_priority > kPriorityMax, "--election-priority=", options.election_priority,
                    " is not in 0..", kPriorityMax);
-    const bool only_voter = options.peers.size() == 1 && options.peers[0].id() == options.node_id && !options.join;
+    const bool only_voter = options.peers.size() == 1 && options.peers[0].id() == options.node_id && !options.join &&
+                            options.masters.empty();
     problems->when(
         options.election_priority == 0 && (only_voter || options.single_node),
         "--election-priority=0 on the only node: it would never start an election, so there would be no leader");

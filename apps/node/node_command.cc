@@ -15,6 +15,7 @@
 #include "apps/common/variable_aliases.h"
 #include "apps/node/node.h"
 #include "apps/node/node_checks.h"
+#include "apps/node/role_flags.h"
 #include "apps/terminal/units.h"
 #include "client/client.h"
 #include "net/channel.h"
@@ -128,6 +129,7 @@ const CommandSpec& spec() {
         .summary = "Run one node of a cluster.",
         .usage = "sandstore node --node-id=ID [flags]",
         .groups = {{"Node", {"node_id", "cluster_id", "data_dir", "listen", "http_listen"}},
+                   {"Roles", {"roles", "storage_tier", "max_shards", "masters"}},
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
                    {"S3", tls_module().s3_flags},
                    {"etcd gateway", tls_module().etcd_api_flags},
@@ -157,6 +159,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.data_directory = FLAGS_data_dir;
     options.debug_faults = FLAGS_debug_faults;
     options.peers = std::move(peers);
+    read_role_flags(&options);
     for (const Module* module : modules()) {
         if (module->read_flags) module->read_flags(&options);
     }
@@ -183,6 +186,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
 std::string discovery_text(const NodeOptions& options) {
     if (options.single_node) return "none (single node)";
     if (!FLAGS_peers.empty()) return str_cat("static ", FLAGS_peers);
+    if (!options.masters.empty()) return str_cat("master ", options.masters.front());
     std::string text(discovery_module().value);
     for (const std::string& endpoint : options.etcd_endpoints) str_append(&text, " ", endpoint);
     return text;

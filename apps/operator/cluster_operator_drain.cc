@@ -6,6 +6,7 @@
 #include "apps/operator/cluster_operator.h"
 #include "apps/terminal/progress_bar.h"
 #include "runtime/members.h"
+#include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
 #include "services/status/replicated_data.h"
@@ -113,8 +114,8 @@ std::string ClusterOperator::drain(const std::string& node) {
     if (standing_of(members, node) == Standing::kNone) {
         return str_cat(node, " is not a member; see `sandstore cluster members`");
     }
-    const int drained = members.leaving_size() + (is_leaving(members, node) ? 0 : 1);
-    if (members_of(members).size() <= static_cast<size_t>(drained)) {
+    const auto is_drained = [&](const std::string& id) { return id == node || is_leaving(members, id); };
+    if (is_data_node(members, node) && std::ranges::all_of(data_nodes_of(members), is_drained)) {
         return str_cat("no other node accepts chunks, so the chunks on ", node, " cannot be moved; add a node first");
     }
     if (std::string problem = begin_leaving(node); !problem.empty()) return problem;

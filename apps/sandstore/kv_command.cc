@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "actors/table/search_tables.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/subcommands.h"
@@ -293,6 +294,7 @@ int kv_tables(int argc, char** argv) {
         if (!groups.ok()) return errors.say("tables", groups.status());
         for (const pb::Group& group : *groups) {
             if (group.gone_at_us() != 0) continue;  // It has no keys any more.
+            if (is_search_table(group.name())) continue;
             std::string nodes;
             for (const pb::GroupReplica& replica : group.replicas()) {
                 if (replica.phase() == pb::GroupReplica::GOES) continue;

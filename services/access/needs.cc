@@ -3,6 +3,7 @@
 #include "actors/fs/limits.h"
 #include "actors/objects/bucket_name.h"
 #include "actors/objects/object_keys.h"
+#include "actors/table/search_tables.h"
 #include "runtime/message.h"
 #include "runtime/text.h"
 #include "services/policy/roles.h"
@@ -49,6 +50,7 @@ Need need_in_object_table(std::string_view table, const char* kv_action) {
 
 Need need_in_table(const pb::Envelope& request, const std::string& table) {
     if (request.query().has_export_state()) return looks("cluster:Backup");
+    if (is_search_table(table)) return unnamed();  // Its rows would bypass the permissions of the indices.
     if (is_object_table(table)) return need_in_object_table(table, request.has_query() ? "kv:Read" : "kv:Write");
     if (request.mutation().has_change_object()) return unnamed();    // Only through S3.
     if (request.mutation().has_change_keyspace()) return unnamed();  // Only through the etcd gateway.
@@ -62,6 +64,8 @@ Need need_in_table(const pb::Envelope& request, const std::string& table) {
 }
 
 Need need_of(const pb::Mutation& mutation) {
+    if (is_search_table(mutation.make_table().name()) || is_search_table(mutation.remove_table().name()))
+        return unnamed();
     if (is_object_table(mutation.make_table().name()))
         return need_in_object_table(mutation.make_table().name(), "kv:CreateTable");
     if (is_object_table(mutation.remove_table().name()))
@@ -147,6 +151,7 @@ const char* action_of(pb::ChangeMembership::Change::Kind kind) {
     switch (kind) {
         case Change::ADD_LEARNER:
         case Change::ADD_HOST:
+        case Change::SET_PROFILE:
             return "cluster:AddNode";
         case Change::PROMOTE:
             return "cluster:PromoteNode";

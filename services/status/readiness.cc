@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "runtime/node_profile.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -47,7 +48,8 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
     const std::string waits = node.detail().empty() ? "the node is still starting" : node.detail();
     const bool led = started && !raft.leader_id().empty();
     const std::string leaderless = node.detail().empty() ? "no leader is known" : node.detail();
-    const std::string unheard = started ? unacknowledged(node.id(), raft) : waits;
+    std::string unheard = started ? unacknowledged(node.id(), raft) : waits;
+    if (unheard.empty()) unheard = unrecorded_roles(node, raft.configuration());
     const bool caught_up = started && raft.applied_index() + kEntriesBehindMax >= raft.commit_index();
     std::string disk;
     if (!started) disk = waits;
@@ -72,6 +74,20 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
         check("tables", started ? replicas.not_ready() : waits, "ok"),
         {"memory", true, memory.empty() ? "ok" : memory, !memory.empty()},
     };
+}
+
+std::string unrecorded_roles(const pb::NodeStatus& node, const pb::RaftConfiguration& members) {
+    const pb::NodeProfile& profile = node.node_profile();
+    if (!node.up() || members.voters().empty() || have_same_flags(profile, profile_of(members, node.id()))) return "";
+    if (profile.no_master() && std::ranges::count(members.voters(), node.id()) > 0) {
+        return str_cat("the node votes in the root group, but was started without the master role; restore its ",
+                       "--roles, or run `sandstore cluster demote ", node.id(), "`");
+    }
+    if (members.feature_level() < kProfilesLevel) {
+        return str_cat("--roles, --storage-tier and --max-shards require feature level ", kProfilesLevel,
+                       "; start all initial members, or run `sandstore cluster raise-features`");
+    }
+    return "the cluster has not recorded the node's roles yet";
 }
 
 std::string memory_problem(const pb::NodeStatus& node) {

@@ -34,6 +34,9 @@ std::string not_ready(const pb::NodeStatus& node, std::string_view besides = "")
 // The same for a table in which its detail stands anyway: "not ready: ..."; empty also when it is down.
 std::string not_ready_remark(const pb::NodeStatus& node);
 
+// Why the flags that a running node was started with differ from its profile in `members`. Empty: they do not.
+std::string unrecorded_roles(const pb::NodeStatus& node, const pb::RaftConfiguration& members);
+
 // Empty unless the node is at its memory limit. Such a node stays ready, because it serves reads and deletes.
 std::string memory_problem(const pb::NodeStatus& node);
 

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "runtime/members.h"
+#include "runtime/node_profile.h"
 #include "runtime/planted.h"
 #include "runtime/replica_condition.h"
 #include "runtime/text.h"
@@ -133,7 +134,10 @@ bool is_chunk_store_full(const pb::ChunkStats& stats) {
 std::string no_room_for_copies(const LedCluster& cluster, std::string_view leaving) {
     const pb::NodeStatus& leader = cluster.leader;
     const pb::RaftConfiguration& members = leader.raft().configuration();
-    std::set<std::string> nodes = members_of(members);
+    std::set<std::string> nodes = data_nodes_of(members);
+    // A search cluster with two data nodes must survive the loss of one, which file writes would not.
+    const bool has_no_chunks = leader.copies_report().rounds() > 0 && leader.copies_report().chunks() == 0;
+    if ((separates_roles(members) && has_no_chunks) || !is_data_node(members, leaving)) return "";
     std::erase_if(nodes, [&](const std::string& id) { return std::ranges::count(members.leaving(), id) > 0; });
     const uint32_t most = std::max(leader.copies(), leader.copies_report().most_copies());
     const size_t copies = std::min<size_t>(most, nodes.size());
@@ -183,6 +187,7 @@ class RootGroupData final : public ReplicatedData {
             if (node == nullptr) continue;
             // It responds, and it is not known yet whether it has kept its data.
             if (!node->up() && node->has_founding()) return str_cat(id, " is starting");
+            if (const std::string why = unrecorded_roles(*node, members); !why.empty()) return str_cat(id, ": ", why);
             const bool should_vote =
                 std::ranges::count(members.voters(), id) + std::ranges::count(members.rejoining(), id) > 0;
             if (!should_vote || !node->up() || !node->has_raft()) continue;
@@ -268,12 +273,14 @@ class ChunkData final : public ReplicatedData {
     }
 };
 
-// The Raft groups of tables and buckets, as the leader's Balancer has judged them for this status.
+// The Raft groups of tables, buckets and search shards, as the leader's Balancer has judged them for this status.
 class RangeData final : public ReplicatedData {
  public:
     std::string unavailable(const LedCluster& cluster) const override {
         const pb::GroupsReport& report = cluster.status.groups();
-        const std::string dead = finding_text(report.unavailable(), "has no majority");
+        // A shard also needs a data replica with all documents.
+        const bool has_shards = report.unavailable().shards() > 0;
+        const std::string dead = finding_text(report.unavailable(), has_shards ? "is unavailable" : "has no majority");
         if (dead.empty()) return finding_text(report.refusing_writes(), "refuses writes");
         if (has_full_log(cluster)) return dead + ". Free some disk space";
         return dead + ". Start the missing nodes, or run `sandstore cluster recover-tables` if their data is lost";
@@ -292,7 +299,9 @@ class RangeData final : public ReplicatedData {
             return problem.empty() ? unready_member(cluster, node.id()) : problem;
         }
         if (!cluster.status.groups().problem().empty()) return cluster.status.groups().problem();
-        const std::string text = finding_text(ranges_on(cluster.status, node.id()).needed(), "would have no majority");
+        const pb::GroupsReport::Finding& needed = ranges_on(cluster.status, node.id()).needed();
+        const std::string text =
+            finding_text(needed, needed.shards() > 0 ? "would be unavailable" : "would have no majority");
         return text.empty() ? "" : str_cat("without ", node.id(), ", ", text);
     }
 
@@ -303,11 +312,15 @@ class RangeData final : public ReplicatedData {
         const uint64_t assigned =
             planted("dead-node-counted-as-drained") ? 0 : ranges_on(cluster.status, node_id).replicas();
         const uint64_t left = std::max<uint64_t>(assigned, node == nullptr ? 0 : node->groups().hosted());
-        return left == 0 ? "" : str_cat(left, " table replicas are still on the node");
+        const bool has_shards = ranges_on(cluster.status, node_id).shards() > 0;
+        return left == 0 ? "" : str_cat(left, has_shards ? " shard or" : "", " table replicas are still on the node");
     }
 
     std::string exposed(const LedCluster& cluster) const override {
-        return finding_text(cluster.status.groups().exposed(), "depends on one failure domain");
+        const pb::GroupsReport& report = cluster.status.groups();
+        const std::string single = finding_text(report.single_copy(), "has all its documents on only one disk");
+        const std::string crowded = finding_text(report.exposed(), "depends on one failure domain");
+        return str_cat(single, single.empty() || crowded.empty() ? "" : "; ", crowded);
     }
 
  private:

@@ -1,0 +1,83 @@
+#include "apps/node/role_flags.h"
+
+#include <gflags/gflags.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <optional>
+
+#include "actors/cluster/member_record.h"
+#include "client/client.h"
+#include "runtime/flags.h"
+#include "runtime/node_profile.h"
+
+DEFINE_string(roles, "master,data,coordination",
+              "roles of this node: masters vote in the root group, data nodes hold files, tables and search shards, "
+              "and coordination nodes serve the search API");
+DEFINE_string(storage_tier, "", "storage tier of this data node, for the placement of search shards; empty: none");
+DEFINE_uint32(max_shards, 0, "maximum number of search shard replicas on this data node; 0: no limit");
+DEFINE_string(masters, "",
+              "addresses of masters (host:port,...) through which a node without the master role joins the cluster; "
+              "it advertises its entry in --peers, or else the host of --listen or its host name");
+
+namespace sandstore {
+
+namespace {
+
+std::optional<pb::NodeProfile> parse_roles(std::string_view text) {
+    pb::NodeProfile profile;
+    profile.set_no_master(true);
+    profile.set_no_data(true);
+    profile.set_no_coordination(true);
+    const std::vector<std::string> roles = split_servers(text);
+    for (const std::string& role : roles) {
+        if (role == "master") {
+            profile.set_no_master(false);
+        } else if (role == "data") {
+            profile.set_no_data(false);
+        } else if (role == "coordination") {
+            profile.set_no_coordination(false);
+        } else {
+            return std::nullopt;
+        }
+    }
+    return roles.empty() ? std::nullopt : std::optional(std::move(profile));
+}
+
+bool are_addresses(std::string_view text) {
+    return std::ranges::all_of(split_servers(text),
+                               [](const std::string& address) { return address_problem(address).empty(); });
+}
+
+const FlagRule kRolesRule("roles", {"one or more of master, data and coordination, comma separated",
+                                    [](std::string_view text) { return parse_roles(text).has_value(); }});
+const FlagRule kStorageTierRule("storage_tier", {"hot, warm or cold", [](std::string_view text) {
+                                                     return text.empty() || is_storage_tier(text);
+                                                 }});
+const FlagRule kMastersRule("masters", {"host:port,...", are_addresses});
+
+std::string advertised_address(const std::string& listen) {
+    const size_t colon = listen.rfind(':');
+    const std::string_view host = std::string_view(listen).substr(0, colon);
+    if (!host.empty() && host != "0.0.0.0" && host != "[::]") return listen;
+    std::array<char, 256> name = {};
+    const bool has_name = gethostname(name.data(), name.size() - 1) == 0;
+    return (has_name ? name.data() : "localhost") + listen.substr(colon);
+}
+
+}  // namespace
+
+void read_role_flags(NodeOptions* options) {
+    options->profile = parse_roles(FLAGS_roles).value_or(pb::NodeProfile());
+    options->profile.set_tier(FLAGS_storage_tier);
+    options->profile.set_max_shards(FLAGS_max_shards);
+    options->masters = split_servers(FLAGS_masters);
+    if (options->masters.empty() || std::ranges::count(options->peers, options->node_id, &pb::Member::id) > 0) return;
+    pb::Member& self = options->peers.emplace_back();
+    self.set_id(options->node_id);
+    self.set_address(advertised_address(options->listen));
+    self.set_role(std::string(kMemberRole));
+}
+
+}  // namespace sandstore

@@ -1,0 +1,12 @@
+// The flags that set a node's profile: --roles, --storage-tier, --max-shards and --masters.
+#pragma once
+
+#include "apps/common/node_options.h"
+
+namespace sandstore {
+
+// Fills options->profile and options->masters from flags that have passed their rules. With --masters, adds the node
+// itself to options->peers if it is missing, so `node_id`, `listen` and `peers` must be set already.
+void read_role_flags(NodeOptions* options);
+
+}  // namespace sandstore
