@@ -7,6 +7,7 @@
 #include "actors/objects/object_rows.h"
 #include "actors/range/table_snapshot.h"
 #include "actors/state/state_hasher.h"
+#include "actors/table/shard_changes.h"
 #include "actors/table/table_check.h"
 #include "runtime/check.h"
 
@@ -142,6 +143,9 @@ bool TableState::perform_for_cluster(const pb::Mutation& mutation, const Occasio
         rows_.close(mutation.close_rows().into(), when.index, when.clock_us);
     } else if (mutation.has_take_rows()) {
         fill_status(take(mutation.take_rows(), when, result), result->mutable_status());
+    } else if (mutation.has_change_shard_rows()) {
+        fill_status(change_shard_rows(mutation.change_shard_rows(), when.index, &rows_, result->mutable_rows()),
+                    result->mutable_status());
     } else {
         return false;
     }

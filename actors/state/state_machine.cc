@@ -299,6 +299,8 @@ void StateMachine::tell_shape(Context& context) {
     if (auto dropped = state_->take_dropped()) let_go(std::move(dropped), context);
     pb::GroupShape shape;
     state_->fill_shape(&shape);
+    // A shard is never split. Its replica follows the rows.
+    if (settings_.is_shard()) return context.send(pb::ACTOR_SHARDS, message_of(std::move(shape)));
     if (shape.into() != 0) load_.begin_anew();
     const bool is_large = !shape.middle().empty();
     const bool may_be_split = shape.into() == 0 && shape.rows() >= RangeLoad::kBusyRowsMin;

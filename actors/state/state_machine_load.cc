@@ -8,7 +8,7 @@ namespace sandstore {
 
 // From an entry on until a period has passed without changes: a group that is idle has no timer.
 void StateMachine::watch_load(Context& context) {
-    if (context.self().instance == 0 || watching_load_) return;
+    if (context.self().instance == 0 || settings_.is_shard() || watching_load_) return;
     watching_load_ = true;
     context.arm_timer(RangeLoad::kPeriodUs, kLoadTimer);
 }

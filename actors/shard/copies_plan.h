@@ -1,0 +1,26 @@
+// When a shard may drop batches from its rows. The invariant: at least one data replica that stays in the group has
+// every dropped batch in its segment files. It holds because a replica drops only what it has flushed itself, and a
+// leaving replica may drop nothing once another one has taken over.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "messages/search.pb.h"
+
+namespace sandstore {
+
+inline constexpr uint64_t kBatchesDroppedAtOnce = 500;
+
+struct OwnCopy {
+    std::string node;
+    uint64_t durable = 0;        // Batches in its files.
+    bool is_forced = false;      // The tail is too large to wait for the other replicas.
+    bool is_taking_over = false;  // The Balancer is about to remove a replica.
+};
+
+// The next value of the row "copies", or nothing if this replica must or need not change it.
+std::optional<pb::ShardCopies> plan_copies(const pb::ShardCopies& now, const pb::Group& group, const OwnCopy& own);
+
+}  // namespace sandstore

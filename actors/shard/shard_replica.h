@@ -1,0 +1,208 @@
+// One data replica of a search shard, as a part of the ShardService (shard_service.h).
+//
+// Writes. The engine decides a batch of requests against its documents. The batch is appended to the shard's rows by a
+// compare-and-swap on the head, through whichever replica leads. If the head has moved, the replica applies what it
+// missed and decides again. So any data replica may take writes, and a witness may lead. A batch records its requests'
+// ids and results, which makes a retry harmless, here or on another replica.
+//
+// Segments. Every replica applies committed batches to its engine, and flushes by itself. Flushed batches are dropped
+// from the rows (copies_plan.h). A replica that lacks dropped batches, or finds damage, copies another one's files.
+//
+// Files: shard_replica.cc (the engine's progress), _reads.cc, _writes.cc, _rebuild.cc.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "actors/shard/shard_rows.h"
+#include "messages/envelope.pb.h"
+#include "runtime/actor.h"
+
+namespace sandstore {
+
+struct ShardLimits {
+    uint64_t flush_bytes = uint64_t{24} << 20;  // Of batches that are applied but not in files,
+    uint64_t flush_after_us = 30'000'000;       // or so long after the first of them.
+    uint64_t node_unflushed_bytes = uint64_t{128} << 20;  // Beyond this sum, replicas flush early.
+    uint64_t tail_bytes = uint64_t{64} << 20;             // Beyond, batches are dropped although a replica lacks them.
+    uint64_t node_write_bytes = uint64_t{128} << 20;      // Of the writes that wait on one node.
+    size_t node_calls = 4096;                             // In progress on one node.
+};
+
+// What the replicas of one node share.
+struct ShardNode {
+    ShardLimits limits;
+    std::string id;
+    std::map<RequestId, uint32_t> requests;  // In flight, and for which group.
+    uint64_t unflushed_bytes = 0;
+    uint64_t write_bytes = 0;
+    size_t calls = 0;
+};
+
+class ShardReplica {
+ public:
+    static constexpr uint64_t kJobTimeoutUs = 86'400'000'000;  // The port always answers; a merge may take hours.
+    static constexpr uint64_t kRaftTimeoutUs = 5'000'000;
+    static constexpr uint64_t kCopyTimeoutUs = 30'000'000;
+    static constexpr uint64_t kRetryMinUs = 10'000;
+    static constexpr uint64_t kRetryMaxUs = 1'000'000;
+    static constexpr uint64_t kLeaderWaitUs = 1'500'000;  // Longer than an election. Then calls fail or go stale.
+    static constexpr uint64_t kExpireEveryUs = 5'000'000;
+    static constexpr uint64_t kTailGrowthDuringCopy = 8;
+    static constexpr uint64_t kUnflushedGrowthMax = 4;  // Times flush_bytes, while flushes fail. Then writes are refused.
+    static constexpr size_t kDecideBytes = size_t{768} << 10;
+    static constexpr size_t kDecideRequestsMax = 1000;
+
+    // `node` outlives the replica.
+    ShardReplica(ShardNode& node, pb::Group record, Context& context);
+
+    void on_record(const pb::Group& record, Context& context);
+    void on_rows_changed(uint64_t row_bytes, Context& context);
+    void on_call(Message message, Context& context);
+    void on_reply(Message message, Context& context);  // To a request that is listed in ShardNode::requests.
+    void on_timer(uint32_t tag, Context& context);
+    void end(Context& context);  // Refuses what waits, and closes the engine's shard. The last call.
+
+    uint64_t applied() const { return applied_; }
+    bool is_complete() const { return is_open_ && was_confirmed_ && !needs_rebuild(); }
+
+ private:
+    struct Call {
+        pb::ShardCall request;
+        ReplyTo asker;
+        Payload payload;
+        uint64_t needed = 0;        // Batches that must be applied first.
+        bool was_proposed = false;  // A write that may have been committed.
+    };
+    // Something that is retried with a growing pause. Its position in `activities_` is the tag of its timer.
+    struct Activity {
+        RequestId request = 0;
+        TimerId pause = 0;
+        uint64_t pause_us = 0;
+        uint64_t failing_since_us = 0;
+        uint64_t failed_us = 0;
+        bool is_idle() const { return request == 0 && pause == 0; }
+    };
+    enum Kind : uint32_t { kEngine, kRows, kConfirm, kAppend, kCopies, kMerge, kFlushDue, kExpire, kRebuild, kKinds };
+
+    // shard_replica.cc
+    void advance(Context& context);
+    void advance_engine(Context& context);
+    void on_engine_reply(Message message, Context& context);
+    void on_tail(pb::RowsRead* page, Context& context);
+    bool note_job(const Message& reply, Context& context);
+    void note_progress(const pb::ShardJobDone& done);
+    void note_rows(const pb::RowsRead& rows);
+    void note_head(const ShardHead& head);
+    bool wants_flush() const;
+    void report(Context& context);
+    pb::ShardJob job(pb::ShardJob::Kind kind, Context& context) const;
+    void run(pb::ShardJob job, const std::vector<Payload>& parts, Context& context);
+    RequestId ask(const Address& to, Message message, uint64_t timeout_us, Context& context);
+    void retry_later(Kind kind, Context& context);
+    void succeed(Kind kind) { activities_[kind].pause_us = activities_[kind].failing_since_us = 0; }
+    bool has_failed_for_long(Kind kind, const Context& context) const;
+    void answer(const Call& call, pb::ShardReply reply, Payload payload, Context& context);
+    void refuse(const Call& call, pb::StatusCode code, std::string_view why, Context& context);
+    void refuse_all(std::string_view why, Context& context);
+
+    // shard_replica_reads.cc
+    void confirm(Context& context);
+    void on_confirm_reply(const Message& message, Context& context);
+    void on_confirm_failed(std::string_view why, Context& context);
+    void serve_ready(Context& context);
+    void serve(Call call, Context& context);
+    void on_served(const Call& call, Message message, Context& context);
+
+    // shard_replica_writes.cc
+    void queue_write(Call call, Context& context);
+    void decide(Context& context);
+    void on_decided(const Message& message, Context& context);
+    void append_next(Context& context);
+    void on_append_reply(const Message& message, Context& context);
+    void fail_writes(size_t count, pb::StatusCode code, std::string_view why, Context& context);
+    void update_copies(Context& context);
+    void on_copies_reply(const Message& message, Context& context);
+    RequestId propose(pb::ChangeRows change, Context& context);
+    const pb::Status& note_proposal(const Message& reply);
+
+    // shard_replica_rebuild.cc
+    bool needs_rebuild() const { return is_damaged_ || (is_open_ && applied_ < copies_.dropped()); }
+    void begin_rebuild(Context& context);
+    void on_rebuild_reply(Message message, Context& context);
+    void copy_next(Context& context);
+    void run_rebuild_job(pb::ShardJob job, Payload payload, Context& context);
+
+    ShardNode& node_;
+    pb::Group record_;
+    Activity activities_[kKinds];
+    std::string leader_;  // Empty: this node, or unknown.
+    std::optional<std::pair<bool, bool>> reported_;
+
+    // The rows, as last read or changed.
+    ShardHead head_;
+    pb::ShardCopies copies_;
+    std::string copies_value_;
+    uint64_t tail_bytes_ = 0;
+    bool are_rows_stale_ = true;
+    bool is_tail_behind_ = false;  // This node's rows lack the next batch so far.
+    std::optional<TailReader> tail_;
+
+    // The engine.
+    pb::ShardJob::Kind engine_job_ = pb::ShardJob::OPEN;
+    bool is_open_ = false;
+    bool is_damaged_ = false;
+    uint64_t applied_ = 0;
+    uint64_t history_ = 0;
+    uint64_t durable_ = 0;
+    uint64_t unflushed_bytes_ = 0;
+    bool is_flush_due_ = false;
+    bool wants_merge_ = false;
+    bool has_contexts_ = false;
+    pb::Status flush_failure_;
+
+    // Reads.
+    std::vector<Call> unconfirmed_;
+    std::vector<Call> confirming_;
+    uint64_t applied_before_confirm_ = 0;
+    bool was_confirmed_ = false;
+    uint64_t batches_at_start_ = 0;
+    std::vector<Call> waiting_;  // For the engine.
+    std::map<RequestId, Call> serving_;
+    std::vector<Call> hand_overs_;
+
+    // Writes.
+    struct Decision {
+        Payload batch;
+        ShardHead next;
+        std::vector<Payload> replies;  // To the first writes in the queue.
+        std::deque<pb::ChangeRows> changes;
+        bool is_committed = false;
+    };
+    std::deque<Call> writes_;
+    std::optional<Decision> decision_;
+    bool is_short_of_room_ = false;     // The group refused a batch, so the tail is dropped as soon as possible.
+    std::optional<ShardHead> overtaken_;  // The log's head, if the engine is ahead of it after a forced recovery.
+    uint64_t copied_from_until_us_ = 0;
+
+    // Rebuilding.
+    struct Copy {
+        std::string source;  // Empty: the tail has every batch.
+        pb::ShardReply listing;
+        int file = 0;
+        uint64_t offset = 0;
+        pb::ShardJob::Kind job = pb::ShardJob::BEGIN_COPY;
+    };
+    std::optional<Copy> copy_;
+    size_t sources_tried_ = 0;
+};
+
+// The status of any reply that a replica receives.
+const pb::Status& shard_status_of(const Message& reply);
+
+}  // namespace sandstore

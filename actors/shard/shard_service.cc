@@ -1,0 +1,79 @@
+#include "actors/shard/shard_service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "runtime/message_of.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+void ShardService::receive(Message message, Context& context) {
+    if (message->reply_to() != 0) return on_reply(std::move(message), context);
+    if (!message->from_node().empty() && !message->has_shard_call()) return context.unexpected(message);
+    switch (message->body_case()) {
+        case pb::Envelope::kHostShard:
+            return on_host_shard(message, context);
+        case pb::Envelope::kGroupShape:
+            if (const auto replica = replicas_.find(message->from_instance()); replica != replicas_.end()) {
+                replica->second.on_rows_changed(message->group_shape().bytes(), context);
+            }
+            return;
+        case pb::Envelope::kTimerFired:
+            if (const auto replica = replicas_.find(message->timer_fired().data()); replica != replicas_.end()) {
+                replica->second.on_timer(message->timer_fired().tag(), context);
+            }
+            return;
+        case pb::Envelope::kShardCall: {
+            const auto replica = replicas_.find(message->shard_call().group());
+            if (replica != replicas_.end()) return replica->second.on_call(std::move(message), context);
+            pb::ShardReply reply;
+            *reply.mutable_status() = make_status(pb::STATUS_ENOENT, "the node has no data replica of this shard");
+            return context.reply(reply_to(message), message_of(std::move(reply)));
+        }
+        default:
+            return context.unexpected(message);
+    }
+}
+
+void ShardService::on_host_shard(const Message& message, Context& context) {
+    const pb::HostShard& host = message->host_shard();
+    const pb::Group& group = host.group();
+    if (host.event() == pb::HostShard::RUN) {
+        node_.id = host.node_id();
+        const auto own = std::ranges::find(group.replicas(), node_.id, &pb::GroupReplica::node);
+        if (own == group.replicas().end() || own->witness()) return end_replica(group.id(), context);
+        const auto [replica, is_new] = replicas_.try_emplace(group.id(), node_, group, context);
+        if (!is_new) replica->second.on_record(group, context);
+        return;
+    }
+    end_replica(group.id(), context);
+    if (host.event() != pb::HostShard::ERASE) return;
+    pb::ShardJob job;
+    job.set_group(group.id());
+    job.set_kind(pb::ShardJob::ERASE);
+    erasures_.emplace(context.ask(pb::PORT_SEARCH, message_of(job), ShardReplica::kJobTimeoutUs), reply_to(message));
+}
+
+void ShardService::on_reply(Message message, Context& context) {
+    if (const auto request = node_.requests.extract(message->reply_to()); !request.empty()) {
+        return replicas_.at(request.mapped()).on_reply(std::move(message), context);
+    }
+    const auto erasure = erasures_.extract(message->reply_to());
+    if (erasure.empty()) return;  // Of a replica that has ended.
+    const pb::Status& status = shard_status_of(message);
+    if (message->shard_job_done().sync_failed()) {
+        return context.fail_stop(str_cat("Cannot remove a search shard's files: ", status.message(),
+                                         ". Check the disk, then restart the node"));
+    }
+    pb::StatusReply reply;
+    *reply.mutable_status() = status;
+    context.reply(erasure.mapped(), message_of(std::move(reply)));
+}
+
+void ShardService::end_replica(uint32_t group, Context& context) {
+    auto replica = replicas_.extract(group);
+    if (!replica.empty()) replica.mapped().end(context);
+}
+
+}  // namespace sandstore
