@@ -92,7 +92,7 @@ sandstore_library(services/s3/protocol USES net/http_stream services/crypto serv
 sandstore_library(services/s3 USES services/access services/s3/protocol NEEDS openssl)
 sandstore_library(services/etcd UNIT_FILES 7 USES actors/keyspace net/http_stream services/access services/objects
                   NEEDS openssl)
-sandstore_library(services/shards USES runtime/disk search/shard NEEDS search)
+sandstore_library(services/shards USES actors/shard runtime/disk search/shard NEEDS search)
 sandstore_library(services/search/catalog COLD USES search/index services/objects NEEDS search)
 sandstore_library(services/search/core UNIT_FILES 7 USES net/http_stream services/access services/search/catalog
                   services/shards LINK ZLIB::ZLIB NEEDS search)
@@ -111,7 +111,7 @@ sandstore_library(apps/fsck COLD USES apps/common)
 sandstore_library(apps/doctor COLD USES apps/common actors/etcd)
 sandstore_library(apps/backup COLD USES apps/common actors/range actors/root)
 sandstore_library(apps/node COLD UNIT_FILES 3 USES apps/common actors/groups actors/status actors/stripe)
-sandstore_library(apps/trace COLD UNIT_FILES 4 USES apps/common actors/groups actors/status actors/stripe)
+sandstore_library(apps/trace COLD UNIT_FILES 4 USES apps/common actors/groups actors/shard actors/status actors/stripe)
 sandstore_library(apps/cluster COLD USES apps/backup apps/node actors/etcd ALONE cluster_init cluster_recover)
 sandstore_library(apps/mount COLD USES apps/common actors/mount net/fuse NEEDS fuse)
 sandstore_library(apps/access COLD USES apps/common services/access NEEDS openssl)

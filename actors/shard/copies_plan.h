@@ -15,8 +15,8 @@ inline constexpr uint64_t kBatchesDroppedAtOnce = 500;
 
 struct OwnCopy {
     std::string node;
-    uint64_t durable = 0;        // Batches in its files.
-    bool is_forced = false;      // The tail is too large to wait for the other replicas.
+    uint64_t durable = 0;         // Batches in its files.
+    bool is_forced = false;       // The tail is too large to wait for the other replicas.
     bool is_taking_over = false;  // The Balancer is about to remove a replica.
 };
 

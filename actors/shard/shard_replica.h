@@ -26,8 +26,8 @@
 namespace sandstore {
 
 struct ShardLimits {
-    uint64_t flush_bytes = uint64_t{24} << 20;  // Of batches that are applied but not in files,
-    uint64_t flush_after_us = 30'000'000;       // or so long after the first of them.
+    uint64_t flush_bytes = uint64_t{24} << 20;            // Of batches that are applied but not in files,
+    uint64_t flush_after_us = 30'000'000;                 // or so long after the first of them.
     uint64_t node_unflushed_bytes = uint64_t{128} << 20;  // Beyond this sum, replicas flush early.
     uint64_t tail_bytes = uint64_t{64} << 20;             // Beyond, batches are dropped although a replica lacks them.
     uint64_t node_write_bytes = uint64_t{128} << 20;      // Of the writes that wait on one node.
@@ -54,7 +54,8 @@ class ShardReplica {
     static constexpr uint64_t kLeaderWaitUs = 1'500'000;  // Longer than an election. Then calls fail or go stale.
     static constexpr uint64_t kExpireEveryUs = 5'000'000;
     static constexpr uint64_t kTailGrowthDuringCopy = 8;
-    static constexpr uint64_t kUnflushedGrowthMax = 4;  // Times flush_bytes, while flushes fail. Then writes are refused.
+    static constexpr uint64_t kUnflushedGrowthMax =
+        4;  // Times flush_bytes, while flushes fail. Then writes are refused.
     static constexpr size_t kDecideBytes = size_t{768} << 10;
     static constexpr size_t kDecideRequestsMax = 1000;
 
@@ -185,8 +186,9 @@ class ShardReplica {
         bool is_committed = false;
     };
     std::deque<Call> writes_;
+    uint64_t batch_id_ = 0;  // Of the batch that is being decided.
     std::optional<Decision> decision_;
-    bool is_short_of_room_ = false;     // The group refused a batch, so the tail is dropped as soon as possible.
+    bool is_short_of_room_ = false;       // The group refused a batch, so the tail is dropped as soon as possible.
     std::optional<ShardHead> overtaken_;  // The log's head, if the engine is ahead of it after a forced recovery.
     uint64_t copied_from_until_us_ = 0;
 

@@ -45,7 +45,9 @@ void ShardReplica::decide(Context& context) {
         if (!requests.empty() && (bytes > kDecideBytes || requests.size() == kDecideRequestsMax)) break;
         requests.push_back(call.payload);
     }
-    run(job(pb::ShardJob::DECIDE, context), requests, context);
+    pb::ShardJob work = job(pb::ShardJob::DECIDE, context);
+    batch_id_ = work.random();
+    run(std::move(work), requests, context);
 }
 
 // Results without a batch are proposed too, as a bare condition: this replica may have decided on stale documents.
@@ -60,7 +62,7 @@ void ShardReplica::on_decided(const Message& message, Context& context) {
     }
     decision.batch = std::move(decision.replies.back());
     decision.replies.pop_back();
-    decision.next = {applied_ + 1, done.hold(), done.refreshes() ? applied_ + 1 : head_.refreshed};
+    decision.next = {applied_ + 1, batch_id_, done.refreshes() ? applied_ + 1 : head_.refreshed};
     for (pb::ChangeRows& change : append_batch(head_, decision.next, decision.batch)) {
         if (planted("shard-append-without-condition")) change.clear_conditions();
         decision.changes.push_back(std::move(change));

@@ -89,6 +89,8 @@ class RowTable {
     using Leases = CowMap<uint64_t, Lease>;
     using Groups = CowMap<uint32_t, Nothing>;
 
+    static Outcome check(const pb::ChangeRows& request);  // Of keys and sizes, without looking at rows.
+
     // --- Commands. The version is not lower than any before; checked.
     Outcome change(const pb::ChangeRows& request, uint64_t version, pb::RowsChanged* result);
     Outcome lease(const pb::LeaseRows& request, uint64_t version, uint64_t clock_us, uint64_t* lease_id);
@@ -183,7 +185,6 @@ class RowTable {
     };
 
     void rehash(const pb::KeyRange& range, pb::RowsRead* page) const;
-    static Outcome check(const pb::ChangeRows& request);
     Outcome check_place(const pb::ChangeRows& request) const;
     bool is_open() const;
     bool has(std::string_view key) const { return is_open() && key >= from_ && (to_.empty() || key < to_); }

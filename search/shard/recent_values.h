@@ -1,0 +1,43 @@
+// Values that a shard remembers for a limited time: the versions of deleted documents, and the replies to writes.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "search/base/bytes.h"
+
+namespace sandstore::search {
+
+class RecentValues {
+ public:
+    static constexpr uint64_t kBytesMax = uint64_t{16} << 20;  // Beyond, the oldest values are forgotten early.
+
+    void put(std::string_view key, std::string_view value, int64_t wall_ms);
+    void erase(std::string_view key);
+    // Null unless the value was put at or after `since_ms`. The pointer lasts until the next change.
+    const std::string* find(std::string_view key, int64_t since_ms) const;
+    void forget_before(int64_t wall_ms);
+
+    uint64_t memory_bytes() const { return bytes_; }
+    void write(ByteWriter* out) const;
+    void read(ByteReader* in);  // Throws corrupt().
+
+ private:
+    struct Entry {
+        std::string value;
+        int64_t wall_ms = 0;
+        uint64_t order = 0;
+    };
+    using Entries = std::map<std::string, Entry, std::less<>>;
+
+    void erase(Entries::iterator entry);
+
+    Entries entries_;
+    std::map<uint64_t, Entries::iterator> by_age_;
+    uint64_t next_order_ = 0;
+    uint64_t bytes_ = 0;
+};
+
+}  // namespace sandstore::search

@@ -1,0 +1,169 @@
+#include "search/shard/shard.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "search/mapping/mapping.h"
+#include "search/shard/batch.h"
+#include "search/shard/write_decider.h"
+
+namespace sandstore::search {
+namespace {
+
+// A search waits for the writer only if documents have been due for longer than this.
+constexpr int64_t kRefreshGraceMs = 200;
+
+}  // namespace
+
+Shard::Shard(FileSystem& files, BlockCache& cache, std::string directory, const StoreOptions& options)
+    : files_(files), directory_(std::move(directory)), store_(files, cache, directory_, options) {
+    if (const std::optional<std::string> committed = store_.user_data()) state_.decode(*committed);
+    definition_ = state_.definition;
+    publish_progress(state_.batches, 0);
+}
+
+Shard::Decision Shard::decide(std::span<const std::string_view> requests, const JobInputs& inputs) {
+    const std::lock_guard lock(writer_mutex_);
+    Decision decision;
+    WriteDecider decider(store_, state_, inputs.random, inputs.wall_ms);
+    for (const std::string_view bytes : requests) {
+        if (decider.is_full()) break;
+        std::optional<WriteRequest> write;
+        ShardResponse::Status status = ShardResponse::Status::kNeedsDefinition;
+        std::string body;
+        try {
+            const ShardRequest request = ShardRequest::decode(bytes);
+            if (learn_definition(request) && newest_definition() != nullptr) write = WriteRequest::decode(request.body);
+        } catch (const Error& error) {
+            status = ShardResponse::Status::kFailed;
+            body = error.encode();
+        }
+        if (write) {
+            status = ShardResponse::Status::kOk;
+            body = decider.decide(std::move(*write), newest_definition());
+        }
+        decision.responses.push_back(ShardResponse{status, body}.encode());
+    }
+    decision.refreshes = decider.refreshes();
+    decision.batch = decider.finish();
+    return decision;
+}
+
+void Shard::apply(std::string_view bytes, int64_t wall_ms) {
+    const std::lock_guard lock(writer_mutex_);
+    const Batch batch = Batch::decode(bytes);
+    if (batch.number != state_.batches || batch.previous_id != state_.history) {
+        corrupt("batch ", batch.number, " of the log does not follow the ", state_.batches, " batches in ", directory_);
+    }
+    is_within_batch_ = true;
+    if (!batch.definition.empty()) state_.definition = keep_newest(batch.definition);
+    if (state_.definition == nullptr) corrupt("the first batch of ", directory_, " has no index definition");
+    const Mapping& mapping = *state_.definition->mapping();
+    StoredDocument stored;
+    IndexedDocument indexed;
+    uint64_t deletes = 0;
+    state_.next_seq_no = batch.first_seq_no;
+    for (const Batch::Operation& operation : batch.operations) {
+        stored.seq_no = state_.next_seq_no++;
+        if (operation.kind == Batch::Operation::Kind::kDelete) {
+            store_.remove(operation.id);
+            state_.tombstones.put(operation.id, str_cat(operation.version), batch.wall_ms);
+            ++deletes;
+            continue;
+        }
+        stored.id = operation.id;
+        stored.routing = operation.routing;
+        stored.version = operation.version;
+        stored.source = operation.source;
+        mapping.index(Json::parse(operation.source), &indexed, operation.routing);
+        store_.put(stored, indexed, operation.kind == Batch::Operation::Kind::kAdd);
+        state_.tombstones.erase(operation.id);
+    }
+    // The replies' age is measured by at most one minute per batch, so a clock that jumps does not expire them.
+    constexpr int64_t kClockStepMaxMs = 60'000;
+    state_.wall_ms +=
+        std::clamp<int64_t>(batch.wall_ms - state_.wall_ms, 0, state_.batches == 0 ? INT64_MAX : kClockStepMaxMs);
+    for (const Batch::Reply& reply : batch.replies) state_.replies.put(reply.request_id, reply.bytes, state_.wall_ms);
+    state_.replies.forget_before(state_.wall_ms - ShardState::kRepliesKeptMs);
+    state_.tombstones.forget_before(batch.wall_ms - state_.definition->settings().gc_deletes_ms);
+    state_.batches = batch.number + 1;
+    state_.history = batch.id;
+    is_within_batch_ = false;
+
+    if (!batch.operations.empty() && unrefreshed_since_ms_ == 0) {
+        unrefreshed_since_ms_ = std::max<int64_t>(1, std::min(batch.wall_ms, wall_ms));
+    }
+    if (batch.refresh || is_refresh_wanted_) refresh();
+    const ShardProgress before = progress();
+    publish_progress(before.durable, before.unflushed_bytes + bytes.size());
+    const std::lock_guard counters_lock(mutex_);
+    counters_.index_total += batch.operations.size() - deletes;
+    counters_.delete_total += deletes;
+}
+
+void Shard::flush() {
+    const std::lock_guard lock(writer_mutex_);
+    if (is_within_batch_) fail(503, kIoFailure, "the shard failed in the middle of a batch, and is being reopened");
+    if (progress().durable == state_.batches) return;
+    store_.commit(state_.encode());
+    publish_progress(state_.batches, 0);
+    const std::lock_guard counters_lock(mutex_);
+    ++counters_.flush_total;
+}
+
+void Shard::publish_progress(uint64_t durable, uint64_t unflushed_bytes) {
+    const std::lock_guard lock(mutex_);
+    progress_ = {state_.batches, state_.history, durable, unflushed_bytes};
+    counters_.next_seq_no = state_.next_seq_no;
+}
+
+ShardProgress Shard::progress() const {
+    const std::lock_guard lock(mutex_);
+    return progress_;
+}
+
+// Returns whether the shard's definition is now as new as the request's.
+bool Shard::learn_definition(const ShardRequest& request) {
+    if (!request.definition.empty()) keep_newest(request.definition);
+    const IndexPointer newest = newest_definition();
+    return request.definition_version <= (newest == nullptr ? 0 : newest->version);
+}
+
+// Returns the decoded definition, even if a newer one is known.
+IndexPointer Shard::keep_newest(std::string_view encoded) {
+    IndexDefinition decoded = IndexDefinition::decode(encoded);
+    if (const IndexPointer known = newest_definition()) decoded.share_mapping_with(*known);
+    auto definition = std::make_shared<const IndexDefinition>(std::move(decoded));
+    const std::lock_guard lock(mutex_);
+    if (definition_ == nullptr || definition_->version < definition->version) definition_ = definition;
+    return definition;
+}
+
+IndexPointer Shard::newest_definition() const {
+    const std::lock_guard lock(mutex_);
+    return definition_;
+}
+
+// Timed refreshes happen when a search needs them, so a shard that nobody searches makes no small segments.
+void Shard::refresh_if_due(int64_t wall_ms) {
+    const int64_t since_ms = unrefreshed_since_ms_;
+    if (since_ms == 0) return;
+    const int64_t interval_ms = newest_definition()->settings().refresh_interval_ms;
+    const int64_t age_ms = std::abs(wall_ms - since_ms);  // The clock may have been set back.
+    if (interval_ms < 0 || age_ms < interval_ms) return;
+    is_refresh_wanted_ = true;
+    std::unique_lock lock(writer_mutex_, std::try_to_lock);
+    if (!lock.owns_lock() && age_ms < interval_ms + kRefreshGraceMs) return;
+    if (!lock.owns_lock()) lock.lock();
+    if (is_refresh_wanted_) refresh();
+}
+
+void Shard::refresh() {
+    store_.refresh();
+    unrefreshed_since_ms_ = 0;
+    is_refresh_wanted_ = false;
+    const std::lock_guard lock(mutex_);
+    ++counters_.refresh_total;
+}
+
+}  // namespace sandstore::search

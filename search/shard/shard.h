@@ -1,0 +1,111 @@
+// One open replica of a shard: its store, the state that follows from its batches, and what readers hold. Safe to use
+// from several threads; decide(), apply() and flush() wait for each other. Failures are Errors, as in ShardStore.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "search/phases/shard_searcher.h"
+#include "search/shard/operations.h"
+#include "search/shard/shard_state.h"
+#include "search/store/shard_store.h"
+
+namespace sandstore::search {
+
+// The inputs of one job that do not come from the shard.
+struct JobInputs {
+    int64_t wall_ms = 0;
+    uint64_t random = 0;
+    std::function<bool()> is_expired;  // Empty: never.
+};
+
+struct ShardProgress {
+    uint64_t applied = 0;  // Batches.
+    uint64_t history = 0;
+    uint64_t durable = 0;
+    uint64_t unflushed_bytes = 0;
+};
+
+class Shard {
+ public:
+    static constexpr int64_t kHoldMs = 60'000;  // Of an export or a copy that is not continued.
+    static constexpr size_t kHoldsMax = 16;
+    static constexpr uint64_t kFilePartBytes = uint64_t{2} << 20;
+    static constexpr const char* kCopiedCommit = "copied-commit";  // The name of HeldCommit::commit_bytes in a copy.
+
+    // Opens the last commit. `files` and `cache` must outlive the shard.
+    Shard(FileSystem& files, BlockCache& cache, std::string directory, const StoreOptions& options);
+
+    struct Decision {
+        std::vector<std::string> responses;  // Encoded ShardResponses, for at least the first request.
+        std::string batch;                   // Its id is JobInputs::random. Empty: nothing has to be logged.
+        bool refreshes = false;
+    };
+    Decision decide(std::span<const std::string_view> requests, const JobInputs& inputs);
+    // Throws corrupt() unless this is the next batch of the shard's history. After any failure, close the shard.
+    void apply(std::string_view batch, int64_t wall_ms);
+    void flush();
+    ShardProgress progress() const;
+
+    // Answers an encoded ShardRequest other than a write. Throws only if the shard's files are damaged.
+    std::string serve(std::string_view request, const JobInputs& inputs);
+
+    // For a replica that is being rebuilt. hold_files() returns the number of batches in the files, and keeps them
+    // readable under `hold`.
+    uint64_t hold_files(uint64_t hold, int64_t wall_ms, std::vector<FileSystem::Entry>* files);
+    std::string read_held_file(uint64_t hold, const std::string& name, uint64_t offset, int64_t wall_ms);
+
+    void expire(int64_t wall_ms);  // Releases the readers and files whose time has passed.
+    bool has_contexts() const;
+
+    ShardStore& store() { return store_; }
+
+ private:
+    struct Hold {
+        int64_t until_ms = 0;
+        std::shared_ptr<const HeldCommit> commit;   // Of a copy,
+        std::shared_ptr<const ShardReader> reader;  // or of an export.
+    };
+
+    bool learn_definition(const ShardRequest& request);
+    IndexPointer keep_newest(std::string_view encoded);
+    IndexPointer newest_definition() const;
+    void refresh_if_due(int64_t wall_ms);
+    void refresh();
+    void publish_progress(uint64_t durable, uint64_t unflushed_bytes);
+
+    // shard_requests.cc
+    std::string answer(const ShardRequest& request, const JobInputs& inputs);
+    GetReply get(const GetRequest& request, int64_t wall_ms);
+    ShardStats stats(int64_t wall_ms);
+    VerifyReply verify();
+    ExportReply export_page(const ExportRequest& request, const JobInputs& inputs);
+    void add_hold(uint64_t id, Hold hold);
+    Hold renew_hold(uint64_t id, int64_t wall_ms);
+
+    FileSystem& files_;
+    const std::string directory_;
+    ShardStore store_;
+    ShardSearcher searcher_;
+
+    std::mutex writer_mutex_;  // Guards the next three.
+    ShardState state_;
+    bool is_within_batch_ = false;
+    std::atomic<int64_t> unrefreshed_since_ms_ = 0;  // 0: everything is visible. Readers look without the mutex.
+    std::atomic<bool> is_refresh_wanted_ = false;
+
+    mutable std::mutex mutex_;  // Guards all below. Never held during I/O.
+    IndexPointer definition_;   // The newest one seen, in the log or in a request.
+    ShardProgress progress_;
+    ShardStats counters_;
+    std::map<uint64_t, Hold> holds_;
+};
+
+}  // namespace sandstore::search

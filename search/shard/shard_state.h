@@ -1,0 +1,29 @@
+// What a replica derives from its batches besides the documents. It is the user data of each commit (docs/formats.md).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "search/index/index_definition.h"
+#include "search/shard/recent_values.h"
+
+namespace sandstore::search {
+
+struct ShardState {
+    static constexpr int64_t kRepliesKeptMs = 300'000;
+
+    std::string encode() const;
+    void decode(std::string_view bytes);  // Into a new state. Throws corrupt().
+    static uint64_t batches_in(std::string_view bytes);
+
+    uint64_t batches = 0;
+    uint64_t history = 0;  // The id of the last batch.
+    int64_t next_seq_no = 0;
+    int64_t wall_ms = 0;      // Of the last batch.
+    IndexPointer definition;  // The last one in the log. Null before the first batch.
+    RecentValues tombstones;  // By id: the version, in decimal.
+    RecentValues replies;     // By request id.
+};
+
+}  // namespace sandstore::search

@@ -1,0 +1,80 @@
+#include "services/shards/disk_file_system.h"
+
+#include <cerrno>
+
+#include "search/base/error.h"
+
+namespace sandstore::search {
+
+pb::DiskReply DiskFileSystem::run(const DiskCall& call, Payload* out) {
+    if (has_sync_failed_) fail(500, kIoFailure, "an earlier sync has failed");
+    Payload unused;
+    pb::DiskReply reply = execute_(call.request, call.payload, out == nullptr ? &unused : out);
+    if (reply.sync_failed()) has_sync_failed_ = true;
+    if (reply.error() == 0) return reply;
+    const std::string why = describe_failure(call.request, reply);
+    // A sector that cannot be read is damage too, which another replica can repair.
+    if (out != nullptr && (reply.error() == ENOENT || reply.error() == EBADMSG || reply.error() == EIO)) corrupt(why);
+    fail(is_out_of_space(reply) ? 429 : 500, kIoFailure, why);
+}
+
+std::string DiskFileSystem::read(const std::string& path, uint64_t offset, uint64_t length) {
+    DiskCall call;
+    call.read(path, offset, length);
+    Payload bytes;
+    run(call, &bytes);
+    return bytes.to_string();
+}
+
+void DiskFileSystem::write(const std::string& path, uint64_t offset, std::string_view bytes) {
+    DiskCall call;
+    call.write(path, offset, Payload::copy_of(bytes));
+    run(call);
+}
+
+void DiskFileSystem::sync(const std::string& path) {
+    DiskCall call;
+    call.sync(path);
+    run(call);
+}
+
+void DiskFileSystem::replace(const std::string& path, std::string_view bytes) {
+    DiskCall call;
+    call.replace(path, Payload::copy_of(bytes));
+    run(call);
+}
+
+void DiskFileSystem::rename(const std::string& from, const std::string& to) {
+    DiskCall call;
+    call.rename(from, to);
+    run(call);
+}
+
+void DiskFileSystem::remove(const std::string& path) {
+    DiskCall call;
+    call.remove(path);
+    run(call);
+}
+
+void DiskFileSystem::make_directory(const std::string& path) {
+    DiskCall call;
+    call.make_directory(path);
+    run(call);
+}
+
+void DiskFileSystem::remove_directory(const std::string& path) {
+    DiskCall call;
+    call.remove_directory(path);
+    run(call);
+}
+
+std::vector<FileSystem::Entry> DiskFileSystem::list(const std::string& directory) {
+    DiskCall call;
+    call.list(directory);
+    const pb::DiskReply reply = run(call);
+    std::vector<Entry> entries;
+    for (const pb::DiskFile& file : reply.files()) entries.push_back({file.name(), file.size()});
+    return entries;
+}
+
+}  // namespace sandstore::search

@@ -1,0 +1,180 @@
+#include "services/shards/job_runner.h"
+
+#include <utility>
+
+#include "messages/envelope.pb.h"
+#include "search/shard/shard.h"
+#include "search/shard/shard_directory.h"
+
+namespace sandstore::search {
+
+struct JobRunner::Turn {
+    void add_part(std::string bytes) {
+        done.add_lengths(bytes.size());
+        out.append(Payload(std::move(bytes)));
+    }
+
+    const pb::ShardJob& job;
+    pb::ShardJobDone& done;
+    Payload& out;
+    JobInputs inputs;
+    std::vector<std::string_view> parts;
+};
+
+JobRunner::JobRunner(DiskFileSystem::Execute disk, uint64_t cache_bytes, const StoreOptions& options)
+    : files_(std::move(disk)), cache_(cache_bytes), options_(options) {}
+
+JobRunner::~JobRunner() = default;
+
+bool JobRunner::is_ordered(const Message& job) {
+    switch (job->shard_job().kind()) {
+        case pb::ShardJob::MERGE:
+        case pb::ShardJob::SERVE:
+        case pb::ShardJob::MAINTAIN:
+        case pb::ShardJob::LIST_FILES:
+        case pb::ShardJob::READ_FILE:
+        case pb::ShardJob::EXPIRE:
+            return false;
+        default:
+            return true;
+    }
+}
+
+Message JobRunner::run(const Message& request, const std::function<bool()>& is_expired) {
+    const pb::ShardJob& job = request->shard_job();
+    Message reply;
+    Turn turn{job,
+              *reply->mutable_shard_job_done(),
+              reply.payload,
+              {static_cast<int64_t>(job.wall_us() / 1000), job.random(), is_expired},
+              {}};
+    const Payload flat = request.payload.flat();
+    std::string_view rest = flat.flat_view();
+    for (const uint64_t length : job.lengths()) {
+        turn.parts.push_back(rest.substr(0, length));
+        rest.remove_prefix(turn.parts.back().size());
+    }
+    try {
+        run_on_directory(&turn);
+        if (const std::shared_ptr<Shard> shard = find(job.group())) {
+            run_on_shard(shard.get(), &turn);
+        } else if (!is_ordered(request) || job.kind() == pb::ShardJob::DECIDE || job.kind() == pb::ShardJob::APPLY ||
+                   job.kind() == pb::ShardJob::FLUSH) {
+            fail(503, kIoFailure, "the shard is not open");
+        }
+    } catch (const Error& error) {
+        const pb::StatusCode failure = error.status == 429 ? pb::STATUS_ENOSPC : pb::STATUS_EIO;
+        *turn.done.mutable_status() =
+            make_status(error.type == kCorruptIndex ? pb::STATUS_CORRUPTED : failure, error.reason);
+    } catch (const std::exception& error) {
+        *turn.done.mutable_status() = make_status(pb::STATUS_INTERNAL, error.what());
+    }
+    turn.done.set_sync_failed(files_.has_sync_failed());
+    return reply;
+}
+
+void JobRunner::run_on_directory(Turn* turn) {
+    const pb::ShardJob& job = turn->job;
+    const auto directory = [&] { return ShardDirectory(files_, job.group()); };
+    switch (job.kind()) {
+        case pb::ShardJob::OPEN:
+            directory().discard_copy();
+            return open(job.group());
+        case pb::ShardJob::CLOSE:
+            return close(job.group());
+        case pb::ShardJob::ERASE:
+            close(job.group());
+            return directory().erase();
+        case pb::ShardJob::BEGIN_COPY:
+            return directory().discard_copy();
+        case pb::ShardJob::WRITE_FILE:
+            return directory().write_copy(job.file(), job.offset(), turn->parts.at(0));
+        case pb::ShardJob::END_COPY: {
+            std::vector<std::string> names;
+            for (const pb::DiskFile& file : job.files()) names.push_back(file.name());
+            directory().verify_copy(names);
+            close(job.group());
+            directory().use_copy(names);
+            return open(job.group());
+        }
+        default:
+            return;
+    }
+}
+
+void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
+    const pb::ShardJob& job = turn->job;
+    const int64_t wall_ms = turn->inputs.wall_ms;
+    std::optional<uint64_t> held_batches;
+    switch (job.kind()) {
+        case pb::ShardJob::DECIDE: {
+            Shard::Decision decision = shard->decide(turn->parts, turn->inputs);
+            for (std::string& response : decision.responses) turn->add_part(std::move(response));
+            turn->add_part(std::move(decision.batch));
+            turn->done.set_refreshes(decision.refreshes);
+            break;
+        }
+        case pb::ShardJob::APPLY:
+            for (const std::string_view batch : turn->parts) shard->apply(batch, wall_ms);
+            break;
+        case pb::ShardJob::FLUSH:
+            shard->flush();
+            break;
+        case pb::ShardJob::MERGE:
+            shard->store().merge(turn->inputs.is_expired);
+            break;
+        case pb::ShardJob::SERVE:
+        case pb::ShardJob::MAINTAIN:
+            turn->add_part(shard->serve(turn->parts.at(0), turn->inputs));
+            break;
+        case pb::ShardJob::LIST_FILES: {
+            std::vector<FileSystem::Entry> files;
+            turn->done.set_hold(job.random() | 1);
+            held_batches = shard->hold_files(turn->done.hold(), wall_ms, &files);
+            for (const FileSystem::Entry& file : files) {
+                pb::DiskFile* listed = turn->done.add_files();
+                listed->set_name(file.name);
+                listed->set_size(file.bytes);
+            }
+            break;
+        }
+        case pb::ShardJob::READ_FILE:
+            turn->add_part(shard->read_held_file(job.hold(), job.file(), job.offset(), wall_ms));
+            break;
+        case pb::ShardJob::EXPIRE:
+            shard->expire(wall_ms);
+            break;
+        default:
+            break;
+    }
+    const ShardProgress progress = shard->progress();
+    turn->done.set_applied(progress.applied);
+    turn->done.set_history(progress.history);
+    turn->done.set_durable(held_batches.value_or(progress.durable));
+    turn->done.set_unflushed_bytes(progress.unflushed_bytes);
+    turn->done.set_has_contexts(shard->has_contexts());
+    if (job.kind() != pb::ShardJob::SERVE) turn->done.set_wants_merge(shard->store().wants_merge());
+}
+
+std::shared_ptr<Shard> JobRunner::find(uint32_t group) {
+    const std::lock_guard lock(mutex_);
+    const auto shard = shards_.find(group);
+    return shard == shards_.end() ? nullptr : shard->second;
+}
+
+void JobRunner::open(uint32_t group) {
+    close(group);
+    auto shard = std::make_shared<Shard>(files_, cache_, ShardDirectory(files_, group).path(), options_);
+    const std::lock_guard lock(mutex_);
+    shards_[group] = std::move(shard);
+}
+
+void JobRunner::close(uint32_t group) {
+    const std::shared_ptr<Shard> shard = find(group);
+    if (shard == nullptr) return;
+    shard->store().abandon();
+    const std::lock_guard lock(mutex_);
+    shards_.erase(group);
+}
+
+}  // namespace sandstore::search

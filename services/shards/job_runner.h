@@ -1,0 +1,49 @@
+// Carries out ShardJobs (messages/search.proto) on the shards of one node. The real port calls it from worker threads,
+// and the simulated one directly.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+
+#include "runtime/message.h"
+#include "search/store/block_cache.h"
+#include "search/store/store_options.h"
+#include "services/shards/disk_file_system.h"
+
+namespace sandstore::search {
+
+class Shard;
+
+class JobRunner {
+ public:
+    JobRunner(DiskFileSystem::Execute disk, uint64_t cache_bytes, const StoreOptions& options = {});
+    ~JobRunner();
+
+    // Whether the job changes its shard. Such jobs of one group must run one at a time, in the order sent. All others
+    // may run at any time.
+    static bool is_ordered(const Message& job);
+
+    // Blocks, and returns the ShardJobDone. Thread-safe. `is_expired` ends a search or a merge early; it may be empty.
+    Message run(const Message& job, const std::function<bool()>& is_expired);
+
+    BlockCache::Stats cache_stats() const { return cache_.stats(); }
+
+ private:
+    struct Turn;
+
+    void run_on_directory(Turn* turn);
+    void run_on_shard(Shard* shard, Turn* turn);
+    std::shared_ptr<Shard> find(uint32_t group);
+    void open(uint32_t group);
+    void close(uint32_t group);
+
+    DiskFileSystem files_;
+    BlockCache cache_;
+    const StoreOptions options_;
+    std::mutex mutex_;
+    std::map<uint32_t, std::shared_ptr<Shard>> shards_;
+};
+
+}  // namespace sandstore::search

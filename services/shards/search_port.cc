@@ -1,0 +1,108 @@
+#include "services/shards/search_port.h"
+
+#include <chrono>
+#include <deque>
+#include <map>
+#include <utility>
+
+#include "actors/shard/shard_service.h"
+#include "runtime/event_runtime.h"
+#include "runtime/metrics.h"
+#include "services/shards/job_runner.h"
+
+namespace sandstore::search {
+namespace {
+
+using Lane = WorkerPool::Lane;
+
+Lane lane_of_job(pb::ShardJob::Kind kind) {
+    switch (kind) {
+        case pb::ShardJob::SERVE:
+        case pb::ShardJob::EXPIRE:
+        case pb::ShardJob::LIST_FILES:
+        case pb::ShardJob::READ_FILE:
+            return Lane::kRequests;
+        case pb::ShardJob::MERGE:
+        case pb::ShardJob::MAINTAIN:
+            return Lane::kBackground;
+        default:
+            return Lane::kWrites;
+    }
+}
+
+class SearchPort final : public Port {
+ public:
+    SearchPort(PortHost& host, std::shared_ptr<WorkerPool> pool, const ShardServiceOptions& options)
+        : host_(host),
+          pool_(std::move(pool)),
+          disk_(options.data_directory, options.faults, options.cipher),
+          runner_(std::bind_front(&DiskFiles::execute, &disk_), options.cache_bytes),
+          jobs_(host.metrics().gauge("sandstore_search_jobs", "Jobs that wait for or run on search's worker threads.")),
+          cache_bytes_(host.metrics().gauge("sandstore_search_cache_bytes", "Memory in use by search's block cache.")) {
+        host.metrics().before_render([this] { cache_bytes_.set(static_cast<double>(runner_.cache_stats().bytes)); });
+    }
+    ~SearchPort() override {
+        is_stopping_ = true;
+        pool_->stop();
+    }
+
+    void handle(Message message) override {
+        auto job = std::make_shared<Job>(Job{std::move(message), {}, Clock::now()});
+        jobs_.set(static_cast<double>(++job_count_));
+        if (!JobRunner::is_ordered(job->request)) return start(job);
+        std::deque<std::shared_ptr<Job>>& queue = ordered_[job->request->shard_job().group()];
+        queue.push_back(job);
+        if (queue.size() == 1) start(job);
+    }
+
+ private:
+    using Clock = std::chrono::steady_clock;
+    struct Job {
+        Message request;
+        std::optional<Message> reply;
+        Clock::time_point arrived;
+    };
+
+    void start(const std::shared_ptr<Job>& job) {
+        const auto work = [this, job] {
+            const std::chrono::microseconds timeout(job->request->shard_job().timeout_us());
+            const auto is_expired = [&] {
+                return is_stopping_ || (timeout.count() != 0 && Clock::now() - job->arrived > timeout);
+            };
+            job->reply = runner_.run(job->request, is_expired);
+        };
+        pool_->post(lane_of_job(job->request->shard_job().kind()), work, [this, job] { finish(job.get()); });
+    }
+
+    void finish(Job* job) {
+        jobs_.set(static_cast<double>(--job_count_));
+        host_.reply(reply_to(job->request), {pb::PORT_SEARCH}, std::move(*job->reply));
+        if (!JobRunner::is_ordered(job->request)) return;
+        const auto queue = ordered_.find(job->request->shard_job().group());
+        queue->second.pop_front();
+        if (queue->second.empty()) {
+            ordered_.erase(queue);
+        } else {
+            start(queue->second.front());
+        }
+    }
+
+    PortHost& host_;
+    const std::shared_ptr<WorkerPool> pool_;
+    DiskFiles disk_;
+    JobRunner runner_;
+    Gauge& jobs_;
+    Gauge& cache_bytes_;
+    size_t job_count_ = 0;
+    std::atomic<bool> is_stopping_ = false;
+    std::map<uint32_t, std::deque<std::shared_ptr<Job>>> ordered_;  // By group. The first job of each is running.
+};
+
+}  // namespace
+
+void add_shard_service(EventRuntime& runtime, std::shared_ptr<WorkerPool> pool, const ShardServiceOptions& options) {
+    runtime.own_port({pb::PORT_SEARCH}, std::make_unique<SearchPort>(runtime.dispatcher(), std::move(pool), options));
+    runtime.dispatcher().add_actor({{pb::ACTOR_SHARDS}, [] { return std::make_unique<ShardService>(); }});
+}
+
+}  // namespace sandstore::search
