@@ -9,7 +9,7 @@ namespace sandstore {
 void ShardReplica::begin_rebuild(Context& context) {
     if (!was_confirmed_ || decision_ || !activities_[kRebuild].is_idle()) return;
     if (copies_.dropped() == 0) {
-        copy_.emplace();
+        copy_ = Copy();
         return run_rebuild_job(job(pb::ShardJob::BEGIN_COPY, context), {}, context);
     }
     std::vector<std::string> sources;
@@ -17,7 +17,7 @@ void ShardReplica::begin_rebuild(Context& context) {
         if (!replica.witness() && replica.node() != node_.id) sources.push_back(replica.node());
     }
     if (sources.empty()) return;
-    copy_.emplace().source = sources[sources_tried_++ % sources.size()];
+    copy_.emplace(Copy()).source = sources[sources_tried_++ % sources.size()];
     pb::ShardCall call;
     call.set_group(record_.id());
     call.set_kind(pb::ShardCall::LIST_FILES);

@@ -54,7 +54,7 @@ void ShardReplica::decide(Context& context) {
 void ShardReplica::on_decided(const Message& message, Context& context) {
     const pb::ShardJobDone& done = message->shard_job_done();
     if (applied_ != head_.batches) return;  // Another replica was faster.
-    Decision& decision = decision_.emplace();
+    Decision& decision = decision_.emplace(Decision());
     size_t offset = 0;
     for (const uint64_t length : done.lengths()) {
         decision.replies.push_back(message.payload.slice(offset, length));
