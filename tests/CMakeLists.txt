@@ -128,6 +128,9 @@ sandstore_test(sim_mounts_test sim/mounts sim LINK sandstore_planted)
 # The etcd gateway's client and watches on simulated nodes.
 sandstore_test(sim_keyspace_test sim/keyspace sim LINK sandstore_sim sandstore_services_etcd)
 
+# A search shard with the real engine on simulated nodes.
+sandstore_test(sim_search_test sim/search sim LINK sandstore_planted sandstore_services_search_core)
+
 # An operator who destroys nodes in turn and trusts the health checks.
 sandstore_test(sim_operator_test sim/careful sim LINK sandstore_planted)
 
