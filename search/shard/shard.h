@@ -23,7 +23,8 @@ namespace sandstore::search {
 struct JobInputs {
     int64_t wall_ms = 0;
     uint64_t random = 0;
-    std::function<bool()> is_expired;  // Empty: never.
+    std::function<bool()> is_expired;        // Empty: never.
+    std::function<int64_t()> clock_ms = {};  // Monotonic, for a search's own `timeout`. Empty: it has no effect.
 };
 
 struct ShardProgress {

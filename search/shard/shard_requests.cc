@@ -42,8 +42,8 @@ std::string Shard::answer(const ShardRequest& request, const JobInputs& inputs) 
                 const std::lock_guard lock(mutex_);
                 ++counters_.search_total;
             }
-            return searcher_.handle(request.body,
-                                    {store_.reader(), newest_definition(), &budget, inputs.wall_ms, inputs.random});
+            return searcher_.handle(request.body, {store_.reader(), newest_definition(), &budget, inputs.wall_ms,
+                                                   inputs.random, inputs.clock_ms});
         }
         case ShardRequest::Kind::kGet:
             return get(GetRequest::decode(request.body), inputs.wall_ms).encode();

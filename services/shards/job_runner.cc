@@ -40,13 +40,14 @@ bool JobRunner::is_ordered(const Message& job) {
     }
 }
 
-Message JobRunner::run(const Message& request, const std::function<bool()>& is_expired) {
+Message JobRunner::run(const Message& request, const std::function<bool()>& is_expired,
+                       const std::function<int64_t()>& clock_ms) {
     const pb::ShardJob& job = request->shard_job();
     Message reply;
     Turn turn{job,
               *reply->mutable_shard_job_done(),
               reply.payload,
-              {static_cast<int64_t>(job.wall_us() / 1000), job.random(), is_expired},
+              {static_cast<int64_t>(job.wall_us() / 1000), job.random(), is_expired, clock_ms},
               {}};
     const Payload flat = request.payload.flat();
     std::string_view rest = flat.flat_view();

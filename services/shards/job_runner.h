@@ -26,7 +26,8 @@ class JobRunner {
     static bool is_ordered(const Message& job);
 
     // Blocks, and returns the ShardJobDone. Thread-safe. `is_expired` ends a search or a merge early; it may be empty.
-    Message run(const Message& job, const std::function<bool()>& is_expired);
+    Message run(const Message& job, const std::function<bool()>& is_expired,
+                const std::function<int64_t()>& clock_ms = {});
 
     BlockCache::Stats cache_stats() const { return cache_.stats(); }
 

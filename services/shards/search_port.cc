@@ -69,7 +69,8 @@ class SearchPort final : public Port {
             const auto is_expired = [&] {
                 return is_stopping_ || (timeout.count() != 0 && Clock::now() - job->arrived > timeout);
             };
-            job->reply = runner_.run(job->request, is_expired);
+            const auto clock_ms = [] { return Clock::now().time_since_epoch() / std::chrono::milliseconds(1); };
+            job->reply = runner_.run(job->request, is_expired, clock_ms);
         };
         pool_->post(lane_of_job(job->request->shard_job().kind()), work, [this, job] { finish(job.get()); });
     }

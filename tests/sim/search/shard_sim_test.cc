@@ -198,13 +198,13 @@ class ShardRun {
             cluster_.runtime().run_for(kSecond);
             const pb::Group group = record();
             const auto status = finish(any_node().router.status(false));
-            why = str_cat(group.ShortDebugString(), " ", status.groups_report().ShortDebugString());
+            why = str_cat(group.ShortDebugString(), " ", status.groups().ShortDebugString());
             const auto stays = [](const pb::GroupReplica& replica) {
                 return replica.phase() == pb::GroupReplica::STAYS;
             };
             const auto can_spare = [this](const std::string& id) { return cluster_.can_spare(id); };
             if (!std::ranges::all_of(group.replicas(), stays) || !std::ranges::all_of(cluster_.ids(), can_spare) ||
-                status.groups_report().under_replicated().count() + status.groups_report().with_node_down() > 0) {
+                status.groups().under_replicated().count() + status.groups().with_node_down() > 0) {
                 continue;
             }
             std::vector<ShardAnswer> answers;
