@@ -65,6 +65,7 @@ class DictionaryCursor {
     uint64_t leaf_offset_ = 0;
     uint64_t leaf_bytes_ = 0;
     uint64_t leaf_end_ordinal_ = 0;
+    bool has_key_ = false;
     std::string key_;
     std::string_view payload_;
 };

@@ -71,8 +71,8 @@ class SegmentReader {
     StoredDocument document(DocId doc) const;  // Decompresses a block, unless it is cached.
 
     bool is_in_memory() const;
-    uint64_t bytes() const;         // Of the file, or of the content in memory.
-    uint64_t memory_bytes() const;  // Not counting the BlockCache.
+    uint64_t bytes() const;                                  // Of the file, or of the content in memory.
+    uint64_t memory_bytes() const { return memory_bytes_; }  // Not counting the BlockCache.
 
     // For the store itself.
     const SegmentInfo& info() const { return info_; }
@@ -83,6 +83,7 @@ class SegmentReader {
  private:
     std::shared_ptr<const PagedFile> file_;
     SegmentInfo info_;
+    uint64_t memory_bytes_ = 0;
 };
 
 }  // namespace sandstore::search

@@ -1,0 +1,94 @@
+#include "search/store/store_directory.h"
+
+#include "search/base/error.h"
+
+namespace sandstore::search {
+
+std::string FileRecord::name() const {
+    return str_cat(number, kind == Kind::kSegment ? ".seg" : ".del");
+}
+
+std::string StoreDirectory::path_of(std::string_view name) const {
+    return str_cat(path_, "/", name);
+}
+
+std::shared_lock<std::shared_mutex> StoreDirectory::enter() {
+    // The first check keeps a stream of failing calls from starving abandon().
+    if (!is_abandoned_) {
+        std::shared_lock lock(calls_mutex_);
+        if (!is_abandoned_) return lock;
+    }
+    fail(503, "already_closed_exception", "the shard replica in ", path_, " has been closed");
+}
+
+void StoreDirectory::create() {
+    if (is_created_) return;
+    files_.make_directory(path_);
+    is_created_ = true;
+}
+
+std::vector<FileSystem::Entry> StoreDirectory::list() {
+    const auto lock = enter();
+    return files_.list(path_);
+}
+
+std::string StoreDirectory::read(std::string_view name, uint64_t offset, uint64_t length) {
+    const auto lock = enter();
+    std::string bytes = files_.read(path_of(name), offset, length);
+    if (bytes.size() != length) corrupt("the file ", path_of(name), " is truncated before byte ", offset + length);
+    return bytes;
+}
+
+void StoreDirectory::write(std::string_view name, uint64_t offset, std::string_view bytes) {
+    const auto lock = enter();
+    create();
+    files_.write(path_of(name), offset, bytes);
+}
+
+void StoreDirectory::sync(std::string_view name) {
+    const auto lock = enter();
+    files_.sync(path_of(name));
+}
+
+void StoreDirectory::replace(std::string_view name, std::string_view bytes) {
+    const auto lock = enter();
+    create();
+    files_.replace(path_of(name), bytes);
+}
+
+void StoreDirectory::remove(std::string_view name) {
+    const auto lock = enter();
+    files_.remove(path_of(name));
+}
+
+void StoreDirectory::mark_unused(std::string name) {
+    const std::lock_guard lock(unused_mutex_);
+    unused_.push_back(std::move(name));
+}
+
+bool StoreDirectory::has_unused() const {
+    const std::lock_guard lock(unused_mutex_);
+    return !unused_.empty();
+}
+
+void StoreDirectory::remove_unused() {
+    std::vector<std::string> names;
+    {
+        const std::lock_guard lock(unused_mutex_);
+        names.swap(unused_);
+    }
+    for (const std::string& name : names) {
+        try {
+            remove(name);
+        } catch (const Error&) {
+            continue;
+        }
+    }
+}
+
+void StoreDirectory::abandon() {
+    is_abandoned_ = true;
+    const std::lock_guard wait_for_calls(calls_mutex_);
+}
+
+}  // namespace sandstore::search

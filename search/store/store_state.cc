@@ -1,0 +1,265 @@
+#include "search/store/store_state.h"
+
+#include <algorithm>
+
+#include "runtime/check.h"
+#include "search/base/error.h"
+#include "search/store/segment_merger.h"
+
+namespace sandstore::search {
+
+namespace {
+
+// A merge reads each page about once. It has a cache of its own so that it does not evict the pages of searches.
+constexpr uint64_t kMergeCachePagesPerInput = 32;
+
+void check_store_options(const StoreOptions& options) {
+    SANDSTORE_CHECK(options.page_bytes >= kPageBytesMin && options.page_bytes <= kPageBytesMax, options.page_bytes);
+    SANDSTORE_CHECK(options.dictionary_block_keys >= 2 && options.dictionary_block_keys <= 256,
+                    options.dictionary_block_keys);
+    SANDSTORE_CHECK(options.postings_group_blocks >= 1 && options.postings_group_blocks <= 256,
+                    options.postings_group_blocks);
+    SANDSTORE_CHECK(std::has_single_bit(options.column_block_docs) && options.column_block_docs <= kColumnBlockDocsMax,
+                    options.column_block_docs);
+    SANDSTORE_CHECK(options.stored_block_bytes <= kStoredBlockTargetBytesMax, options.stored_block_bytes);
+    SANDSTORE_CHECK(options.merge_factor >= 2 && options.memory_merge_factor >= 2, options.merge_factor, " ",
+                    options.memory_merge_factor);
+}
+
+// Replaces the range with `merged`, or with nothing if that has no reader.
+void replace_segments(std::vector<ShardSegment>& segments, MergeRange range, const ShardSegment& merged) {
+    const auto first = segments.begin() + static_cast<ptrdiff_t>(range.first);
+    const auto after = segments.erase(first, first + static_cast<ptrdiff_t>(range.count));
+    if (merged.reader != nullptr) segments.insert(after, merged);
+}
+
+}  // namespace
+
+ShardStore::State::State(FileSystem& files, BlockCache& block_cache, std::string path,
+                         const StoreOptions& store_options)
+    : cache(block_cache), options(store_options), directory(std::make_shared<StoreDirectory>(files, std::move(path))) {
+    check_store_options(options);
+    const std::vector<FileSystem::Entry> listing = directory->list();
+    committed = Commit::open(directory, cache, listing);
+    std::vector<std::string> used = {std::string(kCommitFileName)};
+    if (committed != nullptr) {
+        next_file_number_ = committed->record.next_file_number;
+        for (const FileRecord& file : committed->record.files) used.push_back(file.name());
+    }
+    for (const FileSystem::Entry& entry : listing) {
+        if (std::find(used.begin(), used.end(), entry.name) == used.end()) directory->remove(entry.name);
+    }
+    replace_view(committed == nullptr ? std::vector<ShardSegment>() : committed->segments, nullptr);
+    visible = snapshot();
+}
+
+std::optional<ShardStore::State::Found> ShardStore::State::find(std::string_view id, bool wants_record) const {
+    std::unique_lock lock(mutex);
+    const std::shared_ptr<const View> current = view;
+    const auto find_buffered = [&] { return current->buffer == nullptr ? nullptr : current->buffer->find(id); };
+    const WriteBuffer::Document* buffered = find_buffered();
+    Found found;
+    if (buffered == nullptr) {
+        lock.unlock();
+        // Only the newest document with the id can be live.
+        for (size_t index = current->segments.size(); index-- > 0 && found.segment == nullptr;) {
+            const std::shared_ptr<const SegmentReader>& reader = current->segments[index].reader;
+            if (const std::optional<DocId> doc = reader->find_id(id)) found = {reader, index, *doc, {}, {}};
+        }
+        lock.lock();
+        buffered = find_buffered();  // A concurrent put may have replaced the document.
+    }
+    if (buffered != nullptr) {
+        if (!buffered->is_live) return std::nullopt;
+        return Found{nullptr, 0, 0, buffered->version, wants_record ? buffered->record : std::string()};
+    }
+    if (found.segment == nullptr || !current->segments[found.segment_index].is_live(found.doc)) return std::nullopt;
+    return found;
+}
+
+std::shared_ptr<const Commit> ShardStore::State::last_commit() const {
+    const std::lock_guard lock(mutex);
+    return committed;
+}
+
+MergeLimits ShardStore::State::file_merge_limits() const {
+    return {options.merge_factor, options.merge_floor_bytes, options.merged_bytes_max, options.deleted_percent_max};
+}
+
+void ShardStore::State::remove(const Found& found, std::string_view id) {
+    has_invisible_writes = true;
+    if (found.segment == nullptr) return view->buffer->remove(id);
+    ShardSegment& segment = view->segments[found.segment_index];
+    LiveDocs*& writable = view->writable[found.segment_index];
+    if (writable == nullptr) {
+        auto copy = segment.live == nullptr ? std::make_shared<LiveDocs>(segment.reader->doc_count())
+                                            : std::make_shared<LiveDocs>(*segment.live);
+        writable = copy.get();
+        segment.live = std::move(copy);
+    }
+    writable->remove(found.doc);
+}
+
+void ShardStore::State::replace_view(std::vector<ShardSegment> segments, std::shared_ptr<WriteBuffer> buffer) {
+    auto next = std::make_shared<View>();
+    next->writable.resize(segments.size());
+    for (const ShardSegment& segment : segments) next->segment_docs += segment.reader->doc_count();
+    next->segments = std::move(segments);
+    next->buffer = std::move(buffer);
+    view = std::move(next);
+}
+
+std::shared_ptr<const ShardReader> ShardStore::State::snapshot() {
+    std::fill(view->writable.begin(), view->writable.end(), nullptr);
+    std::vector<ShardSegment> segments;
+    segments.reserve(view->segments.size());
+    for (const ShardSegment& segment : view->segments) {
+        if (segment.live_count() > 0) segments.push_back(segment);
+    }
+    return std::make_shared<ShardReader>(std::move(segments), cache.new_owner());
+}
+
+// Returns a segment without a reader if no input document is live.
+ShardSegment ShardStore::State::merge_into(PagedWriter out, std::span<const ShardSegment> inputs,
+                                           const IsCancelled& is_cancelled) {
+    if (live_count_of(inputs) == 0) return {};
+    if (inputs.size() == 1 && inputs[0].live == nullptr && inputs[0].reader->is_in_memory()) {
+        out.append(inputs[0].reader->file().memory());
+    } else {
+        merge_segments(inputs, options, is_cancelled, &out);
+    }
+    return {std::make_shared<SegmentReader>(out.finish_and_open(cache)), nullptr, 0};
+}
+
+// Turns the write buffer into a segment in memory, and merges small ones there.
+void ShardStore::State::seal_buffer() {
+    const size_t files = committed == nullptr ? 0 : committed->segments.size();
+    std::vector<ShardSegment> segments = view->segments;
+    if (view->buffer != nullptr && view->buffer->live_count() > 0) {
+        PagedWriter out;
+        std::shared_ptr<const LiveDocs> live = view->buffer->write(options, &out);
+        segments.push_back({std::make_shared<SegmentReader>(out.finish_and_open(cache)), std::move(live), 0});
+    }
+    const auto is_empty = [](const ShardSegment& segment) { return segment.live_count() == 0; };
+    segments.erase(std::remove_if(segments.begin() + static_cast<ptrdiff_t>(files), segments.end(), is_empty),
+                   segments.end());
+    const MergeLimits limits{options.memory_merge_factor, 0, options.memory_merged_bytes_max, 100};
+    while (std::optional<MergeRange> range = choose_merge(std::span(segments).subspan(files), limits)) {
+        range->first += files;
+        replace_segments(segments, *range, merge_into({}, std::span(segments).subspan(range->first, range->count)));
+    }
+    const std::shared_ptr<View> old = view;  // Frees the buffer after the mutex is released.
+    const std::lock_guard lock(mutex);
+    replace_view(std::move(segments), nullptr);
+}
+
+std::shared_ptr<StoreFile> ShardStore::State::new_file(FileRecord::Kind kind) {
+    return std::make_shared<StoreFile>(directory, FileRecord{kind, next_file_number_++, options.page_bytes, 0, 0});
+}
+
+std::shared_ptr<const StoreFile> ShardStore::State::new_deletes_file(const ShardSegment& segment) {
+    if (segment.live == nullptr) return nullptr;
+    std::shared_ptr<StoreFile> file = new_file(FileRecord::Kind::kDeletes);
+    write_deletes(segment, file);
+    return file;
+}
+
+bool ShardStore::State::is_commit_file_unchanged() {
+    try {
+        const std::optional<std::string> bytes = read_commit_file(*directory, directory->list());
+        return committed == nullptr ? !bytes : bytes == committed->record.encode();
+    } catch (const Error&) {
+        return false;
+    }
+}
+
+// Makes `commit`, whose files are synced, the last one, and `segments` the current view.
+void ShardStore::State::write_commit(const std::shared_ptr<Commit>& commit, std::vector<ShardSegment> segments) {
+    commit->record.next_file_number = next_file_number_;
+    commit->record.files = commit->files();
+    try {
+        directory->replace(kCommitFileName, commit->record.encode());
+    } catch (const Error&) {
+        if (!is_commit_file_unchanged()) doubtful_commits_.push_back(commit);
+        throw;
+    }
+    doubtful_commits_.clear();
+    const std::lock_guard lock(mutex);
+    committed = commit;
+    replace_view(std::move(segments), view->buffer);
+    // The same documents in other segments. Otherwise the old segments stay in use until the next refresh.
+    if (!has_invisible_writes) visible = snapshot();
+}
+
+void ShardStore::State::commit(std::string_view user_data) {
+    seal_buffer();
+    auto next = std::make_shared<Commit>();
+    next->record.user_data = user_data;
+    const size_t files = committed == nullptr ? 0 : committed->segments.size();
+    for (size_t i = 0; i < files; ++i) {
+        const ShardSegment& segment = view->segments[i];
+        if (segment.live_count() == 0 && !is_merging_) continue;
+        const bool is_unchanged = segment.live_count() == committed->segments[i].live_count();
+        next->add(segment, is_unchanged ? committed->deletes_files[i] : new_deletes_file(segment));
+    }
+    if (view->segments.size() > files) {
+        PagedWriter out(new_file(FileRecord::Kind::kSegment));
+        next->add(merge_into(std::move(out), std::span(view->segments).subspan(files)), nullptr);
+    }
+    write_commit(next, next->segments);
+}
+
+bool ShardStore::State::run_merges(const std::function<void()>& work) {
+    const auto set_merging = [this](bool is_merging) {
+        directory->remove_unused();
+        const std::lock_guard lock(writer_mutex);
+        is_merging_ = is_merging;
+    };
+    set_merging(true);
+    bool is_complete = true;
+    try {
+        work();
+    } catch (const MergeCancelled&) {
+        is_complete = false;
+    } catch (...) {
+        set_merging(false);
+        throw;
+    }
+    set_merging(false);
+    return is_complete;
+}
+
+void ShardStore::State::merge_files(MergeRange range, const IsCancelled& is_cancelled) {
+    directory->remove_unused();
+    // Only committed deletes are dropped, so the result can replace the inputs in the last commit without changing it.
+    BlockCache merge_cache(range.count * kMergeCachePagesPerInput * options.page_bytes);
+    std::vector<ShardSegment> inputs;
+    {
+        const std::shared_ptr<const Commit> commit = last_commit();
+        for (const ShardSegment& segment : std::span(commit->segments).subspan(range.first, range.count)) {
+            auto file = std::make_shared<PagedFile>(merge_cache, segment.reader->file().file());
+            inputs.push_back({std::make_shared<SegmentReader>(std::move(file)), segment.live, 0});
+        }
+    }
+    ShardSegment merged = merge_into(PagedWriter(new_file(FileRecord::Kind::kSegment)), inputs, is_cancelled);
+
+    const std::lock_guard writer_lock(writer_mutex);
+    auto next = std::make_shared<Commit>();
+    next->record.user_data = committed->record.user_data;
+    merged.live = deletes_since_merge(inputs, std::span(committed->segments).subspan(range.first, range.count));
+    for (size_t i = 0; i < committed->segments.size(); ++i) {
+        if (i < range.first || i >= range.first + range.count) {
+            next->add(committed->segments[i], committed->deletes_files[i]);
+        } else if (i == range.first && merged.reader != nullptr) {
+            next->add(merged, new_deletes_file(merged));
+        }
+    }
+    std::vector<ShardSegment> segments = view->segments;
+    merged.live = deletes_since_merge(inputs, std::span(segments).subspan(range.first, range.count));
+    replace_segments(segments, range, merged);
+    write_commit(next, std::move(segments));
+    const std::lock_guard lock(mutex);
+    ++merge_count;
+}
+
+}  // namespace sandstore::search
