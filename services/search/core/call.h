@@ -15,6 +15,7 @@
 #include "runtime/task.h"
 #include "search/base/error.h"
 #include "search/base/json.h"
+#include "services/search/core/errors.h"
 #include "services/search/core/route.h"
 #include "services/search/core/shard_client.h"
 
@@ -94,6 +95,8 @@ class Call {
     // Counts `bytes` against the node's limit on buffered bytes, until release() or the end of the call. Throws 429.
     void hold(size_t bytes);
     void release(size_t bytes);
+    // Runs `work`, which handles about `bytes`: at once up to kInlineBytesMax, and otherwise on the WorkerPool.
+    Task<> compute(size_t bytes, std::function<void()> work);
     void demand_client() const;  // For long waits: throws ConnectionLost if the client has gone.
 
     Shared& shared;
@@ -101,17 +104,35 @@ class Call {
  private:
     friend class Gateway;
 
+    // The Gateway's steps, in this order.
+    void parse_target();
+    Task<> authenticate();
+    Task<> admit(const Route& route, Values path_values);
+    Task<std::optional<std::string>> open_body();  // Returns why its Content-Type is not acceptable.
+    Task<> refuse(const Error& error);
+    Task<> refuse_plainly(int status, const std::string& message);  // With a string as "error".
+
+    void check_parameters() const;
+    Task<std::string> read_piece();
+    Task<> compress_and_send(std::string bytes, std::string_view content_type, int status);
+    Task<> send(std::string bytes, std::string_view content_type, int status, bool is_gzipped);
+    bool is_pretty() const;
+
     HttpExchange& exchange_;
+    const uint64_t since_us_;
+    const std::unique_ptr<CallAccess> access_;
+    const Route* route_ = nullptr;
     std::string path_;
+    std::vector<std::string> segments_;  // Of the path.
+    Values path_values_;
     Values parameters_;
+    std::unique_ptr<RequestBody> body_;  // Null: the request has none.
+    std::string unread_;                 // Of the body: read from the connection, but not yet by the handler.
+    std::string headers_;                // Of the response.
+    size_t held_bytes_ = 0;
+    size_t sent_bytes_ = 0;
+    bool is_refused_ = false;
+    int status_ = 0;  // Of the response, once it is being sent.
 };
-
-// Returns {"error":{"root_cause":[...],"type":...,"reason":...},"status":...}. A "root_cause" among the error's details
-// replaces the default one, which is the error itself without "caused_by".
-Json error_response(const Error& error);
-
-// Call only inside a catch block. Returns the current exception in OpenSearch's terms: an Error as it is, and the
-// Router's s3::Error as 429, 503 or 500. Rethrows any other exception.
-Error current_error();
 
 }  // namespace sandstore::search

@@ -47,4 +47,7 @@ struct Route {
     Task<> (*run)(Call&);  // Responds once, or throws Error or s3::Error, which the Gateway sends.
 };
 
+// Whether `word` is in a list that is separated by spaces.
+bool lists_word(std::string_view list, std::string_view word);
+
 }  // namespace sandstore::search

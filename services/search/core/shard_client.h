@@ -20,6 +20,8 @@ class Router;
 namespace sandstore::search {
 
 class IndexDefinition;
+class NodeCaller;
+class ShardDirectory;
 using IndexPointer = std::shared_ptr<const IndexDefinition>;
 
 // 503. The reason says whether a write may have been applied.
@@ -42,7 +44,8 @@ struct ShardWriteOptions {
     bool refresh = false;
     uint64_t timeout_us = 45'000'000;  // For each request to the shard, with its retries. At most this default is used.
     // Runs before each attempt, and before a mapping update. An Error that it throws fails the remaining items.
-    std::function<Task<>()> guard = {};
+    std::function<Task<>(bool is_retry)> guard = {};
+    std::function<void(size_t bytes)> on_reply = {};  // Receives the size of each reply. It may throw like the guard.
 };
 
 struct ShardWriteOutcome {
@@ -71,15 +74,24 @@ class ShardClient {
     // refreshes the shard on all replicas. It throws only what the guard throws other than Error.
     Task<ShardWriteOutcome> write(IndexPointer index, uint32_t shard, std::vector<WriteItem> items,
                                   ShardWriteOptions options);
-    // Returns one entry for each id. Throws Error.
+    // Returns one entry for each id. `on_reply` receives the size of each reply, and may throw. Throws Error.
     Task<std::vector<std::optional<StoredDocument>>> get(IndexPointer index, uint32_t shard,
-                                                         std::vector<std::string> ids, bool realtime = true);
+                                                         std::vector<std::string> ids, bool realtime = true,
+                                                         std::function<void(size_t bytes)> on_reply = {});
     // The nodes with a data replica, as of a few seconds ago; those that are still being added come last. Throws Error.
     Task<std::vector<std::string>> data_replicas(IndexPointer index, uint32_t shard);
+    Task<uint32_t> reachable_replicas(IndexPointer index, uint32_t shard);  // Of those. It throws nothing.
 
  private:
-    struct State;
-    const std::unique_ptr<State> state_;
+    struct Delivery;
+    class Writer;
+
+    Task<ShardAnswer> deliver(Delivery delivery);
+
+    s3::Router& router_;
+    const MappingUpdater update_mapping_;
+    const std::unique_ptr<ShardDirectory> directory_;
+    const std::unique_ptr<NodeCaller> nodes_;
 };
 
 }  // namespace sandstore::search

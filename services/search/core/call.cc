@@ -1,0 +1,231 @@
+// Call: parameters, authorization and the memory limit.
+#include "services/search/core/call.h"
+
+#include <algorithm>
+#include <numeric>
+
+#include "search/base/values.h"
+#include "services/objects/router.h"
+#include "services/search/core/call_access.h"
+#include "services/search/core/filter_path.h"
+#include "services/search/core/request_body.h"
+#include "services/search/core/url.h"
+#include "services/shards/worker_pool.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr std::string_view kCommonParameters = "pretty human error_trace filter_path format";
+constexpr size_t kSmallCallBytes = 32 << 10;  // Always granted, so that health checks pass when bulks use the rest.
+constexpr uint64_t kClientCheckAfterUs = 1'000'000;
+
+const std::string* find_value(const Call::Values& values, std::string_view name) {
+    for (const auto& [key, value] : values) {
+        if (key == name) return &value;
+    }
+    return nullptr;
+}
+
+size_t edit_distance(std::string_view one, std::string_view other) {
+    std::vector<size_t> row(other.size() + 1);
+    std::iota(row.begin(), row.end(), 0);
+    for (const char letter : one) {
+        size_t diagonal = row[0]++;
+        for (size_t i = 1; i < row.size(); ++i) {
+            const size_t replaced = std::exchange(diagonal, row[i]) + (letter == other[i - 1] ? 0 : 1);
+            row[i] = std::min({replaced, row[i] + 1, row[i - 1] + 1});
+        }
+    }
+    return row.back();
+}
+
+std::string suggestion_for(std::string_view name, std::string_view known) {
+    constexpr size_t kTyposMax = 2;
+    for (const std::string& candidate : split_list(known, ' ')) {
+        const bool is_comparable = name.size() > 2 * kTyposMax && name.size() <= candidate.size() + kTyposMax;
+        if (is_comparable && edit_distance(name, candidate) <= kTyposMax)
+            return str_cat(" -> did you mean [", candidate, "]?");
+    }
+    return "";
+}
+
+}  // namespace
+
+Call::Call(Shared& gateway, HttpExchange& connection, uint64_t number)
+    : shared(gateway),
+      exchange_(connection),
+      since_us_(gateway.router.now_us()),
+      access_(std::make_unique<CallAccess>(gateway, connection, number)) {
+    if (const std::string_view id = header("x-opaque-id"); !id.empty()) add_header("X-Opaque-Id", id);
+}
+
+Call::~Call() {
+    release(held_bytes_);
+    access_->finish(status_, sent_bytes_ + (body_ ? body_->bytes() : 0));
+}
+
+// --- The Gateway's steps
+
+void Call::parse_target() {
+    const std::string_view target = exchange_.head().target;
+    const size_t question = std::min(target.find('?'), target.size());
+    segments_ = parse_path(target.substr(0, question));
+    for (const std::string& segment : segments_) str_append(&path_, "/", segment);
+    if (path_.empty()) path_ = "/";
+    parameters_ = parse_query_string(target.substr(std::min(question + 1, target.size())));
+}
+
+Task<> Call::authenticate() {
+    return access_->authenticate();
+}
+
+Task<> Call::admit(const Route& route, Values path_values) {
+    route_ = &route;
+    path_values_ = std::move(path_values);
+    co_await access_->admit(route);
+    exchange_.welcome();
+    check_parameters();
+}
+
+void Call::check_parameters() const {
+    std::vector<std::string_view> unknown;
+    for (const auto& [name, value] : parameters_) {
+        const bool is_body = route_->body == Body::kQuery && (name == "source" || name == "source_content_type");
+        if (!is_body && !lists_word(route_->parameters, name) && !lists_word(kCommonParameters, name))
+            unknown.push_back(name);
+    }
+    if (!unknown.empty()) {
+        std::sort(unknown.begin(), unknown.end());
+        std::string list;
+        for (const std::string_view name : unknown)
+            str_append(&list, list.empty() ? "[" : ", [", name, "]", suggestion_for(name, route_->parameters));
+        illegal_argument("request [", path_, "] contains unrecognized parameter", unknown.size() > 1 ? "s" : "", ": ",
+                         list);
+    }
+    // Those of the response are checked now, before the request has any effect.
+    for (const std::string_view name : {"pretty", "human", "error_trace"}) bool_parameter(name, false);
+    if (const std::string* list = parameter("filter_path")) static_cast<void>(FilterPath(*list));
+    const std::string* format = parameter("format");
+    if (format != nullptr && *format != "json" && *format != "application/json" && !path_.starts_with("/_cat"))
+        unsupported("the response format [", *format, "]; use json");
+}
+
+// --- The request
+
+std::string_view Call::method() const {
+    return exchange_.head().method;
+}
+
+const std::string& Call::path_value(std::string_view placeholder) const {
+    static const std::string kNone;
+    const std::string* value = find_value(path_values_, placeholder);
+    return value == nullptr ? kNone : *value;
+}
+
+const std::string* Call::parameter(std::string_view name) const {
+    return find_value(parameters_, name);
+}
+
+std::string Call::text_parameter(std::string_view name, std::string_view otherwise) const {
+    const std::string* value = parameter(name);
+    return value == nullptr ? std::string(otherwise) : *value;
+}
+
+bool Call::bool_parameter(std::string_view name, bool otherwise) const {
+    const std::string* value = parameter(name);
+    if (value == nullptr) return otherwise;
+    if (!value->empty() && *value != "true" && *value != "false")
+        illegal_argument("Failed to parse value [", *value, "] as only [true] or [false] are allowed.");
+    return *value != "false";
+}
+
+std::optional<int64_t> Call::int_parameter(std::string_view name) const {
+    const std::string* value = parameter(name);
+    if (value == nullptr) return std::nullopt;
+    const std::optional<int64_t> number = parse_int64(*value);
+    if (!number) illegal_argument("Failed to parse int parameter [", name, "] with value [", *value, "]");
+    return number;
+}
+
+int64_t Call::duration_parameter_ms(std::string_view name, int64_t otherwise_ms) const {
+    const std::string* value = parameter(name);
+    return value == nullptr ? otherwise_ms : parse_duration_ms(*value, name);
+}
+
+std::vector<std::string> Call::list_parameter(std::string_view name) const {
+    return split_list(text_parameter(name));
+}
+
+std::string_view Call::header(std::string_view lower_case_name) const {
+    return value_in(exchange_.head().headers, lower_case_name);
+}
+
+uint64_t Call::elapsed_ms() const {
+    return (shared.router.now_us() - since_us_) / 1000;
+}
+
+// --- Authorization
+
+bool Call::may(Permission permission, std::string_view index) const {
+    return access_->may(permission, index);
+}
+
+void Call::authorize(Permission permission, std::string_view index) {
+    access_->authorize(permission, index);
+}
+
+// A client that has given up may already have sent a newer write to another node, which a late retry would overwrite.
+// The first attempts are exempt, because some clients close their sending side right after the request.
+Task<> Call::reauthorize(Permission permission, std::string index) {
+    co_await access_->reauthorize(permission, std::move(index));
+    if (shared.router.now_us() > since_us_ + kClientCheckAfterUs) demand_client();
+}
+
+void Call::audit(std::string_view subject) {
+    access_->audit(subject);
+}
+
+std::string Call::user() const {
+    return access_->user();
+}
+
+// --- Resources
+
+void Call::hold(size_t bytes) {
+    const uint64_t wanted = shared.buffered_bytes + bytes;
+    if (held_bytes_ + bytes > kSmallCallBytes && wanted > shared.buffered_bytes_max) {
+        const bool is_alone_too_large = held_bytes_ + bytes > shared.buffered_bytes_max;
+        Error error(429, "circuit_breaking_exception",
+                    str_cat("[in_flight_requests] Data too large, data for [<http_request>] would be [", wanted,
+                            "b], which is larger than the limit of [", shared.buffered_bytes_max, "b]; ",
+                            is_alone_too_large ? "send a smaller request" : "try again", ", or raise --search-buffer"));
+        error.with("bytes_wanted", wanted).with("bytes_limit", shared.buffered_bytes_max);
+        throw Error(error.with("durability", is_alone_too_large ? "PERMANENT" : "TRANSIENT"));
+    }
+    held_bytes_ += bytes;
+    shared.buffered_bytes = wanted;
+}
+
+void Call::release(size_t bytes) {
+    bytes = std::min(bytes, held_bytes_);
+    held_bytes_ -= bytes;
+    shared.buffered_bytes -= bytes;
+}
+
+Task<> Call::compute(size_t bytes, std::function<void()> work) {
+    const auto run = [&work] {
+        work();
+        return true;
+    };
+    if (bytes <= kInlineBytesMax) {
+        run();
+    } else {
+        co_await shared.pool.run(run);
+    }
+}
+
+void Call::demand_client() const {
+    exchange_.demand_client();
+}
+
+}  // namespace sandstore::search

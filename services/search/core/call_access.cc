@@ -1,0 +1,222 @@
+#include "services/search/core/call_access.h"
+
+#include <strings.h>
+
+#include <algorithm>
+
+#include "net/tls/signer.h"
+#include "services/objects/router.h"
+#include "services/policy/decision.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr std::string_view kIndexArnPrefix = "arn:aws:search:::";
+constexpr std::string_view kSecurityException = "security_exception";
+constexpr uint64_t kIdentitiesPatienceUs = 5'000'000;
+constexpr uint64_t kIdentitiesPauseUs = 50'000;
+constexpr size_t kAuditedPathBytesMax = 256;
+constexpr size_t kAuditedSubjectBytesMax = 1024;
+
+bool is_index_permission(Permission permission) {
+    return permission != Permission::kAuthenticated && permission != Permission::kMonitor &&
+           permission != Permission::kManageCluster;
+}
+
+Need search_need(Permission permission, std::string_view index = "") {
+    Need need;
+    need.door = "search";
+    const auto add = [&](Permission covered, const char* action) {
+        const bool is_on_index = is_index_permission(covered);
+        if (permission == covered || (permission == Permission::kViewIndex && is_on_index))
+            need.rights.push_back({action, is_on_index ? str_cat(kIndexArnPrefix, index) : "*"});
+    };
+    add(Permission::kManageIndex, "search:ManageIndex");
+    add(Permission::kWrite, "search:Write");
+    add(Permission::kRead, "search:Read");
+    add(Permission::kMonitor, "search:MonitorCluster");
+    add(Permission::kManageCluster, "search:ManageCluster");
+    need.one_is_enough = permission == Permission::kViewIndex;
+    return need;
+}
+
+void demand_access(const pb::Status& status) {
+    switch (status.code()) {
+        case pb::STATUS_OK:
+            return;
+        case pb::STATUS_EPERM:
+            fail(401, kSecurityException, status.message());
+        case pb::STATUS_EACCES:
+            fail(403, kSecurityException, "no permissions: ", status.message());
+        case pb::STATUS_RESOURCE_EXHAUSTED:
+            fail(429, "rejected_execution_exception", status.message());
+        default:
+            fail(503, "cluster_manager_not_discovered_exception", status.message());
+    }
+}
+
+// Returns nothing for invalid text.
+std::string decode_basic_credentials(std::string_view text) {
+    constexpr std::string_view kDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    while (text.ends_with('=')) text.remove_suffix(1);
+    std::string bytes;
+    uint32_t buffer = 0;
+    unsigned bits = 0;
+    for (const char letter : text) {
+        const size_t digit = kDigits.find(letter);
+        if (digit == std::string_view::npos) return "";
+        buffer = buffer << 6 | static_cast<uint32_t>(digit);
+        bits += 6;
+        if (bits >= 8) bytes += static_cast<char>(buffer >> (bits -= 8));
+    }
+    return bytes;
+}
+
+// Returns "KEY:SECRET", or nothing for another scheme.
+std::string credentials_in(std::string_view authorization) {
+    const std::string scheme(authorization.substr(0, authorization.find(' ')));
+    const std::string_view rest =
+        authorization.substr(std::min(authorization.find_first_not_of(' ', scheme.size()), authorization.size()));
+    if (strcasecmp(scheme.c_str(), "basic") == 0) return decode_basic_credentials(rest);
+    return std::string(strcasecmp(scheme.c_str(), "bearer") == 0 ? rest : "");
+}
+
+pb::StatusCode audit_code_of(int status) {
+    if (status == 0 || status >= 500) return pb::STATUS_UNAVAILABLE;
+    if (status < 400) return pb::STATUS_OK;
+    if (status == 401) return pb::STATUS_EPERM;
+    if (status == 403) return pb::STATUS_EACCES;
+    if (status == 404) return pb::STATUS_ENOENT;
+    return status == 429 ? pb::STATUS_RESOURCE_EXHAUSTED : pb::STATUS_EINVAL;
+}
+
+}  // namespace
+
+CallAccess::CallAccess(const Shared& shared, HttpExchange& exchange, uint64_t number)
+    : shared_(shared), exchange_(exchange), number_(number) {
+    if (shared.keeper == nullptr) return;
+    const std::string_view target = exchange.head().target;
+    guest_.emplace(exchange.remote(), exchange.is_secure());
+    guest_->route = str_cat("search ", exchange.head().method, " ",
+                            target.substr(0, std::min(target.find('?'), kAuditedPathBytesMax)));
+}
+
+Task<> CallAccess::authenticate() {
+    if (!guest_) co_return;
+    Gatekeeper& keeper = *shared_.keeper;
+    const std::string_view authorization = value_in(exchange_.head().headers, "authorization");
+    if (authorization.empty() && !keeper.options().required) co_return;
+    const std::string credentials = credentials_in(authorization);
+    const size_t colon = credentials.find(':');
+    if (colon == 0 || colon == std::string::npos) {
+        const pb::Status status = make_status(
+            pb::STATUS_EPERM, "authentication required: use HTTP Basic with an access key and its secret key");
+        keeper.note(*guest_, "login", status);
+        demand_access(status);
+    }
+    guest_->access_key = credentials.substr(0, colon);
+    co_await wait_for_identities();
+    const Awaited<pb::Status> decided;
+    keeper.log_in(*guest_, std::bind_front(same_secret, credentials.substr(colon + 1)), decided.callback());
+    const pb::Status status = co_await decided;
+    demand_access(status);
+}
+
+// Waits out an election in the root group.
+Task<> CallAccess::wait_for_identities() {
+    const uint64_t until_us = shared_.router.now_us() + kIdentitiesPatienceUs;
+    while (!shared_.keeper->can_decide(*guest_, Need())) {
+        const Awaited<bool> renewed;
+        shared_.keeper->cache().renew(renewed.callback());
+        const bool is_known = co_await renewed;
+        if (is_known) co_return;
+        if (shared_.router.now_us() >= until_us) {
+            demand_access(make_status(pb::STATUS_UNAVAILABLE,
+                                      "this node cannot reach a majority, so it cannot check permissions"));
+        }
+        co_await shared_.router.world().sleep(kIdentitiesPauseUs);
+    }
+}
+
+Task<> CallAccess::admit(const Route& route) {
+    if (!guest_) co_return;
+    co_await wait_for_identities();
+    const Permission permission = route.permission;
+    Need need = search_need(is_index_permission(permission) ? Permission::kAuthenticated : permission);
+    need.changes = permission == Permission::kWrite || permission == Permission::kManageIndex ||
+                   permission == Permission::kManageCluster;
+    pass_ = shared_.keeper->admit(*guest_, need, 0, true);
+    pass_->event.operation = str_cat("search:", route.name);
+    pass_->event.request = str_cat("search-", number_);
+    demand_access(pass_->status);
+    if (!is_index_permission(permission)) co_return;
+    pass_->event.action = search_need(permission).rights.back().action;
+    if (may_use_some_index(permission)) co_return;
+    pass_->event.resource = str_cat(kIndexArnPrefix, "*");
+    demand_access(make_status(pb::STATUS_EACCES, str_cat("no policy allows ", pass_->event.action,
+                                                         " on any index for user ", pass_->event.user)));
+}
+
+// Only in the turn in which the request was admitted.
+bool CallAccess::may_use_some_index(Permission permission) const {
+    const Account* account = pass_->account;
+    if (account == nullptr) return true;
+    return std::ranges::any_of(search_need(permission).rights, [account](const Need::Right& right) {
+        const AccessRequest request = access_request(account->principal, right.action, right.resource);
+        return decide_for_prefix(request, account->policies, nullptr) == Decision::kAllow;
+    });
+}
+
+bool CallAccess::may(Permission permission, std::string_view index) const {
+    return !guest_ || shared_.keeper->recheck(*guest_, search_need(permission, index)).code() == pb::STATUS_OK;
+}
+
+void CallAccess::authorize(Permission permission, std::string_view index) {
+    if (!pass_) return;
+    const Need need = search_need(permission, index);
+    const pb::Status status = shared_.keeper->recheck(*guest_, need);
+    audit(index);
+    const auto name_in = [&need](AuditEvent* event) {
+        if (need.rights.empty()) return;
+        event->action = need.rights.back().action;
+        event->resource = need.rights.back().resource.substr(0, kAuditedSubjectBytesMax);
+    };
+    if (!std::exchange(names_resource_, true)) name_in(&pass_->event);
+    if (status.code() == pb::STATUS_EACCES && !denial_) {
+        denial_ = pass_->event;
+        denial_->why = status.message();
+        name_in(&*denial_);
+    }
+    demand_access(status);
+}
+
+Task<> CallAccess::reauthorize(Permission permission, std::string index) {
+    if (!pass_) co_return;
+    co_await wait_for_identities();
+    authorize(permission, index);
+}
+
+void CallAccess::audit(std::string_view subject) {
+    if (!pass_ || subject.empty()) return;
+    std::string& all = pass_->event.subject;
+    if (all.size() >= kAuditedSubjectBytesMax || str_cat(",", all, ",").find(str_cat(",", subject, ",")) != all.npos)
+        return;
+    str_append(&all, all.empty() ? "" : ",", subject.substr(0, kAuditedSubjectBytesMax));
+}
+
+void CallAccess::finish(int status, uint64_t bytes) {
+    if (!pass_) return;
+    pb::Status outcome = make_status(audit_code_of(status), status == 0 ? "the connection was closed" : failure_);
+    outcome.set_retry_after_ms(retry_after_ms());
+    if (denial_ && status == 403) {
+        pass_->event.action = denial_->action;
+        pass_->event.resource = denial_->resource;
+    } else if (denial_) {
+        const pb::Status denied = make_status(pb::STATUS_EACCES, denial_->why);
+        shared_.keeper->note(*guest_, std::move(*denial_), denied);
+    }
+    shared_.keeper->finish(std::move(*pass_), outcome, bytes);
+    pass_.reset();
+}
+
+}  // namespace sandstore::search

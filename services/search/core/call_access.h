@@ -1,0 +1,51 @@
+// Authentication, authorization, rate limits and the audit record of one Call, through the node's Gatekeeper. Without a
+// Gatekeeper it allows everything. Failures are thrown as Error: 401, 403, 429 and 503.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "net/http_stream/http_door.h"
+#include "services/access/gatekeeper.h"
+#include "services/search/core/call.h"
+
+namespace sandstore::search {
+
+class CallAccess {
+ public:
+    CallAccess(const Shared& shared, HttpExchange& exchange, uint64_t number);
+
+    Task<> authenticate();
+    // Checks the rate limits, and the route's permission as far as it can without knowing the indices.
+    Task<> admit(const Route& route);
+    // Settles the rate limits and writes the audit record. `status` is 0 if there was no response.
+    void finish(int status, uint64_t bytes);
+
+    // As the functions of Call.
+    bool may(Permission permission, std::string_view index) const;
+    void authorize(Permission permission, std::string_view index);
+    Task<> reauthorize(Permission permission, std::string index);
+    void audit(std::string_view subject);
+    std::string user() const { return pass_ ? pass_->event.user : ""; }
+
+    void set_failure(std::string reason) { failure_ = std::move(reason); }
+    uint32_t retry_after_ms() const { return pass_ ? pass_->status.retry_after_ms() : 0; }
+
+ private:
+    Task<> wait_for_identities();
+    bool may_use_some_index(Permission permission) const;
+
+    const Shared& shared_;
+    HttpExchange& exchange_;
+    const uint64_t number_;
+    std::optional<Guest> guest_;  // Only with a Gatekeeper.
+    std::optional<Pass> pass_;
+    std::string failure_;
+    bool names_resource_ = false;
+    // The first refusal of an index. It has an audit record of its own if the request as a whole is not refused.
+    std::optional<AuditEvent> denial_;
+};
+
+}  // namespace sandstore::search

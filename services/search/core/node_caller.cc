@@ -1,0 +1,62 @@
+#include "services/search/core/node_caller.h"
+
+#include <vector>
+
+#include "services/objects/router.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr uint64_t kPingAfterUs = 500'000;
+constexpr uint64_t kPingTimeoutUs = 2'500'000;
+
+}  // namespace
+
+Task<Message> NodeCaller::ask(std::string node, Message call, uint64_t timeout_us) {
+    Dispatcher& dispatcher = world_.dispatcher;
+    const Awaited<Message> reply;
+    if (node == dispatcher.node_id()) {
+        dispatcher.ask(Address(pb::ACTOR_SHARDS), std::move(call), timeout_us, reply.callback());
+    } else {
+        const uint64_t id = ++last_id_;
+        calls_->open.emplace(id, OpenCall{node, dispatcher.now_us(), reply.callback()});
+        dispatcher.ask(Address(node, pb::ACTOR_SHARDS), std::move(call), timeout_us,
+                       [calls = calls_, id](Message message) { calls->finish(id, std::move(message)); });
+        if (!std::exchange(is_watching_, true)) watcher_.add(watch());
+    }
+    co_return co_await reply;
+}
+
+Task<> NodeCaller::watch() {
+    while (!calls_->open.empty()) {
+        co_await world_.sleep(kPingAfterUs);
+        const uint64_t now_us = world_.dispatcher.now_us();
+        for (const auto& [id, call] : calls_->open) {
+            if (now_us < call.since_us + kPingAfterUs || !calls_->pinged.insert(call.node).second) continue;
+            Message ping;
+            ping->mutable_shard_call();  // The root group is no shard, so the node answers ENOENT at once.
+            world_.dispatcher.ask(Address(call.node, pb::ACTOR_SHARDS), std::move(ping), kPingTimeoutUs,
+                                  [calls = calls_, node = call.node, now_us](const Message& reply) {
+                                      calls->pinged.erase(node);
+                                      if (reply->request_failed().status().code() == pb::STATUS_DEADLINE_EXCEEDED)
+                                          calls->fail_all(node, now_us);
+                                  });
+        }
+    }
+    is_watching_ = false;
+}
+
+void NodeCaller::Calls::finish(uint64_t id, Message reply) {
+    const auto call = open.extract(id);
+    if (!call.empty()) call.mapped().done(std::move(reply));
+}
+
+void NodeCaller::Calls::fail_all(const std::string& node, uint64_t until_us) {
+    std::vector<uint64_t> lost;
+    for (const auto& [id, call] : open) {
+        if (call.node == node && call.since_us <= until_us) lost.push_back(id);
+    }
+    for (const uint64_t id : lost) finish(id, request_failed(pb::STATUS_UNAVAILABLE, "the node does not respond"));
+}
+
+}  // namespace sandstore::search

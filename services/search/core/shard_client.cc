@@ -1,0 +1,245 @@
+// ShardClient: failover and retries, and all requests but writes.
+#include "services/search/core/shard_client.h"
+
+#include <algorithm>
+
+#include "actors/table/search_tables.h"
+#include "search/index/index_definition.h"
+#include "services/objects/router.h"
+#include "services/search/core/node_caller.h"
+#include "services/search/core/shard_delivery.h"
+#include "services/search/core/shard_directory.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr uint64_t kShardPauseMinUs = 5'000;
+constexpr uint64_t kShardPauseMaxUs = 200'000;
+constexpr uint64_t kWriteAttemptMinUs = 5'000'000;
+constexpr uint64_t kWriteAttemptMaxUs = 15'000'000;
+constexpr uint64_t kOverloadPatienceUs = 10'000'000;  // Waiting slows a fast writer down, which a 429 does less gently.
+constexpr uint64_t kGetRetryUs = 5'000'000;           // Outlasts an election.
+constexpr uint64_t kReplicasKnownUs = 2'000'000;
+constexpr size_t kIdsPerGetMax = 1000;
+
+pb::ShardCall::Kind shard_call_kind(ShardRequest::Kind kind, bool realtime) {
+    switch (kind) {
+        case ShardRequest::Kind::kWrite:
+            return pb::ShardCall::WRITE;
+        case ShardRequest::Kind::kGet:
+            return realtime ? pb::ShardCall::GET : pb::ShardCall::SEARCH;
+        case ShardRequest::Kind::kSearch:
+            return pb::ShardCall::SEARCH;
+        case ShardRequest::Kind::kStats:
+            return pb::ShardCall::LOCAL;
+        case ShardRequest::Kind::kExport:
+            return pb::ShardCall::GET;
+        default:
+            return pb::ShardCall::MAINTAIN;
+    }
+}
+
+// What the failed attempts of one request have shown.
+class ShardFailures {
+ public:
+    void note(const std::string& node, const pb::Status& status) {
+        const pb::StatusCode code = status.code();
+        const bool is_refusal = code == pb::STATUS_RESOURCE_EXHAUSTED || code == pb::STATUS_ENOSPC;
+        if (!is_refusal && code != pb::STATUS_ENOENT) may_have_effect_ = true;
+        // A replica that refuses says more than one that is down.
+        if (refusal_ != pb::STATUS_OK && !is_refusal) return;
+        refusal_ = is_refusal ? code : pb::STATUS_OK;
+        why_ = str_cat(node, ": ", status.message());
+    }
+    void begin_round() { refusal_ = pb::STATUS_OK; }
+    pb::StatusCode refusal() const { return refusal_; }
+    bool may_have_effect() const { return may_have_effect_; }
+
+    Error error(const IndexDefinition& index, uint32_t shard, bool is_write) const {
+        const std::string name = str_cat("[", index.name, "][", shard, "] ");
+        const bool is_unknown = is_write && may_have_effect_;
+        if (refusal_ == pb::STATUS_ENOSPC && !is_unknown)
+            return {429, "cluster_block_exception", str_cat(name, "disk usage exceeded the limit (", why_, ")")};
+        if (refusal_ != pb::STATUS_OK && !is_unknown)
+            return {429, "rejected_execution_exception", str_cat(name, "rejected the request (", why_, ")")};
+        Error error(503, std::string(kUnavailableShards), str_cat(name, "is not available (", why_, ")"));
+        if (is_write) error.reason += is_unknown ? kOutcomeUnknown : "; the write was not applied";
+        return error.with("index", index.name).with("shard", str_cat(shard)).with("index_uuid", index.uuid);
+    }
+
+    static constexpr const char* kOutcomeUnknown = "; the outcome is unknown: the write may or may not be applied";
+
+ private:
+    std::string why_ = "no node has a data replica";
+    pb::StatusCode refusal_ = pb::STATUS_OK;
+    bool may_have_effect_ = false;
+};
+
+// Sends one request to one node, and again with the index's definition if the replica asks for that.
+Task<Message> ask_replica(NodeCaller& nodes, const std::string& node, const pb::ShardCall& call,
+                          const IndexDefinition& index, ShardRequest request, uint64_t timeout_us) {
+    std::string definition;
+    while (true) {
+        Message message;
+        *message->mutable_shard_call() = call;
+        message.payload = Payload(request.encode());
+        Message reply = co_await nodes.ask(node, std::move(message), timeout_us);
+        if (!reply->has_shard_reply() || reply->shard_reply().status().code() != pb::STATUS_OK) co_return reply;
+        reply.payload = reply.payload.flat();
+        if (ShardResponse::decode(reply.payload.flat_view()).status != ShardResponse::Status::kNeedsDefinition)
+            co_return reply;
+        if (!definition.empty())
+            co_return request_failed(pb::STATUS_UNAVAILABLE, "the replica did not accept the index's definition");
+        definition = index.encode();
+        request.definition = definition;
+    }
+}
+
+ShardAnswer answer_of(const std::string& node, const Message& reply) {
+    const ShardResponse response = ShardResponse::decode(reply.payload.flat_view());
+    if (response.status == ShardResponse::Status::kFailed) return {node, Error::decode(response.body), ""};
+    return {node, std::nullopt, std::string(response.body)};
+}
+
+}  // namespace
+
+ShardClient::ShardClient(s3::Router& router, MappingUpdater update_mapping)
+    : router_(router),
+      update_mapping_(std::move(update_mapping)),
+      directory_(std::make_unique<ShardDirectory>(router)),
+      nodes_(std::make_unique<NodeCaller>(router.world())) {}
+
+ShardClient::~ShardClient() = default;
+
+// Each round tries every replica once.
+Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
+    const IndexDefinition& index = *delivery.index;
+    const ShardCallOptions& options = delivery.options;
+    const bool is_write = delivery.kind == ShardRequest::Kind::kWrite;
+    const auto order = is_write ? ShardDirectory::Order::kWrite : ShardDirectory::Order::kRead;
+    const std::string table = shard_table(index.uuid, delivery.shard);
+    const uint64_t since_us = router_.now_us();
+    const uint64_t until_us = since_us + options.retry_us;
+    const ShardRequest request{delivery.kind, index.version, {}, delivery.body};
+    pb::ShardCall call;
+    call.set_kind(shard_call_kind(delivery.kind, options.realtime));
+    ShardFailures failures;
+    ShardAnswer answer;
+    bool is_retry = false;
+    try {
+        for (uint64_t pause_us = kShardPauseMinUs;; pause_us = std::min(2 * pause_us, kShardPauseMaxUs)) {
+            ShardDirectory::Location location = co_await directory_->locate(table, order);
+            if (delivery.reachable != nullptr) *delivery.reachable = location.reachable;
+            if (!options.node.empty() && location.group != 0) location.nodes = {options.node};
+            call.set_group(location.group);
+            failures.begin_round();
+            if (location.nodes.empty() && delivery.guard) co_await delivery.guard(true);
+            for (const std::string& node : location.nodes) {
+                if (delivery.guard) co_await delivery.guard(is_retry);
+                const uint64_t left_us = until_us - std::min(until_us, router_.now_us());
+                // A shard remembers a request id only for so long, and a later retry would be applied again.
+                if (is_write && is_retry && left_us == 0) break;
+                is_retry = true;
+                const uint64_t timeout_us =
+                    is_write ? std::clamp(left_us, kWriteAttemptMinUs, kWriteAttemptMaxUs) : options.timeout_us;
+                const Message reply = co_await ask_replica(*nodes_, node, call, index, request, timeout_us);
+                const pb::Status& status =
+                    reply->has_shard_reply() ? reply->shard_reply().status() : reply->request_failed().status();
+                if (reply->has_shard_reply() && status.code() == pb::STATUS_OK) {
+                    answer = answer_of(node, reply);
+                    // Another replica's files may be intact.
+                    const bool is_damaged = !is_write && answer.error && answer.error->status == 500 &&
+                                            (answer.error->type == kCorruptIndex || answer.error->type == kIoFailure);
+                    if (is_damaged) continue;
+                    directory_->note_success(table, node, reply->shard_reply().leader_id());
+                    co_return answer;
+                }
+                if (!answer.error) answer.node = node;
+                failures.note(node, status);
+                if (failures.refusal() == pb::STATUS_OK) directory_->note_failure(table, node);
+            }
+            if (answer.error) co_return answer;
+            const uint64_t now_us = router_.now_us();
+            const bool is_refused = failures.refusal() == pb::STATUS_ENOSPC ||
+                                    (failures.refusal() != pb::STATUS_OK && now_us >= since_us + kOverloadPatienceUs);
+            if (now_us + pause_us >= until_us || (is_refused && !(is_write && failures.may_have_effect()))) break;
+            co_await router_.world().sleep(pause_us);
+        }
+        answer.error = failures.error(index, delivery.shard, is_write);
+    } catch (const Error& error) {
+        answer.error = error;
+        if (is_write && failures.may_have_effect()) answer.error->reason += ShardFailures::kOutcomeUnknown;
+    }
+    co_return answer;
+}
+
+Task<ShardAnswer> ShardClient::call(IndexPointer index, uint32_t shard, ShardRequest::Kind kind, std::string body,
+                                    ShardCallOptions options) {
+    return deliver({std::move(index), shard, kind, std::move(body), std::move(options), {}, nullptr});
+}
+
+Task<std::vector<ShardAnswer>> ShardClient::call_all(IndexPointer index, uint32_t shard, ShardRequest::Kind kind,
+                                                     std::string body, ShardCallOptions options) {
+    std::vector<ShardAnswer> answers;
+    std::vector<std::string> nodes;
+    try {
+        nodes = co_await data_replicas(index, shard);
+    } catch (const Error& error) {
+        answers.push_back({"", error, ""});
+    }
+    const s3::World& world = router_.world();
+    std::vector<Task<ShardAnswer>> calls;
+    for (const std::string& node : nodes) {
+        ShardCallOptions own = options;
+        own.node = node;
+        if (node != world.dispatcher.node_id() && world.is_connected && !world.is_connected(node)) own.retry_us = 0;
+        calls.push_back(call(index, shard, kind, body, std::move(own)));
+    }
+    for (const Task<ShardAnswer>& pending : calls) {
+        ShardAnswer answer = co_await pending;
+        answers.push_back(std::move(answer));
+    }
+    co_return answers;
+}
+
+Task<std::vector<std::optional<StoredDocument>>> ShardClient::get(IndexPointer index, uint32_t shard,
+                                                                  std::vector<std::string> ids, bool realtime,
+                                                                  std::function<void(size_t bytes)> on_reply) {
+    ShardCallOptions options;
+    options.retry_us = kGetRetryUs;
+    options.realtime = realtime;
+    std::vector<std::optional<StoredDocument>> documents;
+    while (documents.size() < ids.size()) {
+        const size_t count = std::min(ids.size() - documents.size(), kIdsPerGetMax);
+        GetRequest request;
+        request.realtime = realtime;
+        request.ids.assign(ids.begin() + documents.size(), ids.begin() + documents.size() + count);
+        const ShardAnswer answer = co_await call(index, shard, ShardRequest::Kind::kGet, request.encode(), options);
+        if (answer.error) throw Error(*answer.error);
+        if (on_reply) on_reply(answer.body.size());
+        GetReply reply = GetReply::decode(answer.body);
+        if (reply.documents.empty() || reply.documents.size() > count)
+            corrupt(answer.node, " returned ", reply.documents.size(), " documents for ", count, " ids");
+        for (std::optional<StoredDocument>& document : reply.documents) documents.push_back(std::move(document));
+    }
+    co_return documents;
+}
+
+Task<std::vector<std::string>> ShardClient::data_replicas(IndexPointer index, uint32_t shard) {
+    const std::string table = shard_table(index->uuid, shard);
+    const uint64_t until_us = router_.now_us() + kReplicasKnownUs;
+    for (uint64_t pause_us = kShardPauseMinUs;; pause_us = std::min(2 * pause_us, kShardPauseMaxUs)) {
+        ShardDirectory::Location location = co_await directory_->locate(table, ShardDirectory::Order::kStable);
+        if (!location.nodes.empty()) co_return std::move(location.nodes);
+        if (router_.now_us() >= until_us) throw ShardFailures().error(*index, shard, false);
+        co_await router_.world().sleep(pause_us);
+    }
+}
+
+Task<uint32_t> ShardClient::reachable_replicas(IndexPointer index, uint32_t shard) {
+    const std::string table = shard_table(index->uuid, shard);
+    const ShardDirectory::Location location = co_await directory_->locate(table, ShardDirectory::Order::kStable);
+    co_return location.reachable;
+}
+
+}  // namespace sandstore::search

@@ -1,0 +1,116 @@
+#include "services/search/core/shard_directory.h"
+
+#include <algorithm>
+
+#include "runtime/crc32c.h"
+#include "runtime/random.h"
+#include "services/objects/router.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr uint64_t kLocationFreshUs = 1'000'000;
+constexpr uint64_t kLocationIdleUs = 600'000'000;
+constexpr uint64_t kLookupPauseUs = 100'000;
+constexpr uint64_t kReplicaAvoidedUs = 5'000'000;
+
+}  // namespace
+
+Task<ShardDirectory::Location> ShardDirectory::locate(std::string table, Order order) {
+    forget_idle();
+    Entry* entry = &entries_[table];
+    if (entry->replicas.empty() || router_.now_us() > entry->read_us + kLocationFreshUs) {
+        entry->read_us = router_.now_us();
+        Message query;
+        query->mutable_query()->set_stale(true);
+        query->mutable_query()->mutable_list_groups()->set_table(table);
+        const Message reply = co_await router_.ask_node("", pb::ACTOR_FILES, 0, std::move(query));
+        entry = &entries_[table];
+        const auto& groups = reply->query_result().groups();
+        if (groups.empty()) {
+            begin_lookup(table);
+        } else if (groups[0].epoch() >= entry->epoch) {
+            learn(groups[0], entry);
+        }
+    }
+    co_return location_of(*entry, order);
+}
+
+void ShardDirectory::learn(const pb::Group& group, Entry* entry) {
+    if (group.id() == entry->group && group.epoch() == entry->epoch) return;
+    entry->group = group.id();
+    entry->epoch = group.epoch();
+    entry->replicas.clear();
+    for (const pb::GroupReplica& replica : group.replicas()) {
+        if (!replica.witness()) entry->replicas.push_back({replica.node(), replica.phase() == pb::GroupReplica::COMES});
+    }
+    // Rendezvous hashing spreads the shards over the nodes, and keeps a shard's first node when others come and go.
+    std::ranges::stable_sort(entry->replicas, {}, [&group](const Replica& replica) {
+        return std::pair(replica.is_joining, mix64(uint64_t{group.id()} << 32 | crc32c(replica.node)));
+    });
+}
+
+ShardDirectory::Location ShardDirectory::location_of(const Entry& entry, Order order) const {
+    const s3::World& world = router_.world();
+    const std::string& self = world.dispatcher.node_id();
+    const uint64_t now_us = router_.now_us();
+    Location location;
+    location.group = entry.group;
+    std::vector<std::pair<int, const std::string*>> ranked;
+    for (const Replica& replica : entry.replicas) {
+        const bool is_self = replica.node == self;
+        const bool is_down = !is_self && world.is_connected && !world.is_connected(replica.node);
+        const bool is_avoided = now_us < replica.failed_until_us;
+        if (!is_down && !replica.is_joining) ++location.reachable;
+        const bool is_preferred = order == Order::kWrite && replica.node == entry.leader;
+        int rank = is_preferred ? 0 : is_self ? 1 : 2;
+        if (replica.is_joining) rank = 3;
+        if (is_avoided) rank = 4;
+        if (is_down) rank = 5;
+        ranked.emplace_back(order == Order::kStable ? 0 : rank, &replica.node);
+    }
+    std::ranges::stable_sort(ranked, {}, [](const auto& one) { return one.first; });
+    for (const auto& [rank, node] : ranked) location.nodes.push_back(*node);
+    return location;
+}
+
+void ShardDirectory::note_failure(const std::string& table, const std::string& node) {
+    for (Replica& replica : entries_[table].replicas) {
+        if (replica.node == node) replica.failed_until_us = router_.now_us() + kReplicaAvoidedUs;
+    }
+    begin_lookup(table);
+}
+
+void ShardDirectory::note_success(const std::string& table, const std::string& node, const std::string& leader) {
+    Entry& entry = entries_[table];
+    if (!leader.empty()) entry.leader = leader;
+    for (Replica& replica : entry.replicas) {
+        if (replica.node == node) replica.failed_until_us = 0;
+    }
+}
+
+void ShardDirectory::begin_lookup(const std::string& table) {
+    Entry& entry = entries_[table];
+    if (router_.now_us() < entry.next_lookup_us) return;
+    entry.next_lookup_us = router_.now_us() + router_.world().timeout_us;
+    lookups_.add(look_up(table));
+}
+
+Task<> ShardDirectory::look_up(std::string table) {
+    try {
+        const std::vector<pb::Group> groups = co_await router_.groups(table);
+        if (!groups.empty()) learn(groups[0], &entries_[table]);
+    } catch (const s3::Error&) {
+        // Without a majority in the root group, the last known replicas stay in use.
+    }
+    entries_[table].next_lookup_us = router_.now_us() + kLookupPauseUs;
+}
+
+void ShardDirectory::forget_idle() {
+    const uint64_t now_us = router_.now_us();
+    if (now_us < forgot_us_ + kLocationIdleUs) return;
+    forgot_us_ = now_us;
+    std::erase_if(entries_, [now_us](const auto& entry) { return entry.second.read_us + kLocationIdleUs < now_us; });
+}
+
+}  // namespace sandstore::search
