@@ -68,8 +68,9 @@ constexpr std::string_view kRecordSummaries[][5] = {
 constexpr std::string_view kNotes =
     "A change is in effect on every node when the command returns. See docs/authentication.md.";
 constexpr std::string_view kLimitNotes =
-    "NAME is user:ada, source:10.0.0.7, api:fs, api:kv, api:s3, api:cluster or api:iam. `user` and `source` alone set\n"
-    "the default for each user or address without its own limit. Root is exempt from rate limits.";
+    "NAME is user:ada, source:10.0.0.7, api:fs, api:kv, api:s3, api:search, api:cluster or api:iam. `user` and\n"
+    "`source` alone set the default for each user or address without its own limit. Root is exempt from rate\n"
+    "limits.";
 
 Json::Value call(const std::string& method, const std::string& path, const Json::Value& body = {}) {
     const ClientOptions options = client_options_from_flags();

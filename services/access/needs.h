@@ -21,7 +21,7 @@ struct Need {
     std::vector<Right> not_denied = {};  // No Allow is needed for these, but a Deny of any of them refuses the request.
     bool renews_lease = false;           // It must not wait for the caller's own transfers under a byte limit.
 
-    std::string_view api() const;  // "fs", "kv", "s3", "cluster" or "iam": what limits count by.
+    std::string_view api() const;  // "fs", "kv", "s3", "search", "cluster" or "iam": what limits count by.
     bool only_looks_at_cluster() const;
 };
 

@@ -63,7 +63,8 @@ bool is_limit_name(std::string_view name) {
     if (name == "user" || name == "source") return true;
     const std::string_view whose = name.substr(name.find(':') + 1);
     if (name.starts_with("api:"))
-        return whose == "fs" || whose == "kv" || whose == "s3" || whose == "cluster" || whose == "iam";
+        return whose == "fs" || whose == "kv" || whose == "s3" || whose == "search" || whose == "cluster" ||
+               whose == "iam";
     return (name.starts_with("user:") && is_name(whose)) ||
            (name.starts_with("source:") && is_address(std::string(whose)));
 }
@@ -121,7 +122,7 @@ std::string problem_with_name(const RecordKind& kind, std::string_view name) {
     if (kind.collection == "limits") {
         if (is_limit_name(name)) return "";
         return "a rate limit must be named user (each user), user:NAME, source (each address), source:ADDRESS, api:fs, "
-               "api:kv, api:s3, api:cluster or api:iam";
+               "api:kv, api:s3, api:search, api:cluster or api:iam";
     }
     if (kind.collection == "users" && name == kRootUser) return "root is a built-in user and cannot be changed";
     return is_name(name)

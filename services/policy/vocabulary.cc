@@ -18,12 +18,15 @@ using ResourceKinds = uint32_t;
 constexpr ResourceKinds kNoResource = 1;  // The request's resource is "*".
 constexpr ResourceKinds kBucketResource = 2, kObjectResource = 4, kOtherS3Resource = 8;
 constexpr ResourceKinds kTableResource = 16, kNodeResource = 32, kIamResource = 64, kForeignResource = 128;
+constexpr ResourceKinds kIndexResource = 256;
 constexpr ResourceKinds kS3Resources = kBucketResource | kObjectResource | kOtherS3Resource;
-constexpr ResourceKinds kAnyResource = 255;
+constexpr ResourceKinds kAnyResource = 511;
 
 // Sandstore's own actions. Those of the service "cluster" are in roles.cc.
 constexpr std::string_view kOwnS3Actions = "GetBucketConsistency PutBucketConsistency";
 constexpr std::string_view kOwnKvActions = "Read Write CreateTable DeleteTable";
+constexpr std::string_view kSearchIndexActions = "Read Write ManageIndex";
+constexpr std::string_view kSearchClusterActions = "MonitorCluster ManageCluster";
 constexpr std::string_view kOwnFsActions = "Read Write";
 constexpr std::string_view kOwnIamActions =
     "GetUser PutUser DeleteUser GetGroup PutGroup DeleteGroup GetPolicy PutPolicy DeletePolicy GetLimit PutLimit "
@@ -112,6 +115,8 @@ const std::vector<KnownAction>& known_actions() {
         add("iam:", aws_names::kIamActions, kIamResource | kForeignResource);
         add("iam:", kOwnIamActions, kIamResource);
         add("kv:", kOwnKvActions, kTableResource);
+        add("search:", kSearchIndexActions, kIndexResource);
+        add("search:", kSearchClusterActions, kNoResource);
         add("fs:", kOwnFsActions, kNoResource);
         add("", kInternalAction, kNoResource);
         for (const ClusterAction& action : cluster_actions()) {
@@ -177,6 +182,7 @@ ResourceKinds kinds_of_resource(const std::string& text) {
     if (!is_ours || !is_global) return kinds;
     const bool is_table = lower_case(name).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_*?") == name.npos;
     if (is_of("kv") && is_table) kinds |= kTableResource;
+    if (is_of("search") && !name.empty() && name.find_first_of("/\\\"<>|, #:") == name.npos) kinds |= kIndexResource;
     if (is_of("cluster") && can_start_with_one(name, "node/")) kinds |= kNodeResource;
     return kinds;
 }
@@ -224,8 +230,9 @@ std::string problem_with_statement(const PolicyStatement& statement) {
         const ResourceKinds kinds = kinds_of_action(statement.actions.texts[i], statement.actions.patterns[i]);
         of_actions |= kinds;
         if (kinds != 0) continue;
-        return str_cat("unknown action ", shown_name(statement.actions.texts[i]),
-                       "; examples: s3:GetObject, kv:Read, kv:Write, fs:Write, cluster:GetStatus, iam:PutUser");
+        return str_cat(
+            "unknown action ", shown_name(statement.actions.texts[i]),
+            "; examples: s3:GetObject, kv:Read, kv:Write, fs:Write, search:Read, cluster:GetStatus, iam:PutUser");
     }
     ResourceKinds of_resources = 0;
     for (const std::string& text : statement.resources.texts) {
@@ -234,14 +241,15 @@ std::string problem_with_statement(const PolicyStatement& statement) {
         if (kinds != 0) continue;
         return str_cat("no resource has the form ", shown_name(text),
                        "; expected *, arn:aws:s3:::BUCKET, arn:aws:s3:::BUCKET/KEY, arn:aws:kv:::TABLE (keys have no "
-                       "ARNs), arn:aws:iam:::user/NAME or arn:aws:cluster:::node/ID");
+                       "ARNs), arn:aws:search:::INDEX, arn:aws:iam:::user/NAME or arn:aws:cluster:::node/ID");
     }
     // An Allow that confuses a bucket with its objects only grants nothing, and existing tools write such ones.
     if (!statement.denies && (of_resources & kS3Resources) != 0) of_resources |= kS3Resources;
     if (!statement.actions.negated && !statement.resources.negated && (of_actions & of_resources) == 0) {
         return "none of its actions applies to any of its resources; object actions need arn:aws:s3:::BUCKET/KEY, "
                "bucket "
-               "actions arn:aws:s3:::BUCKET, kv actions arn:aws:kv:::TABLE, and fs actions *";
+               "actions arn:aws:s3:::BUCKET, kv actions arn:aws:kv:::TABLE, search actions on indices "
+               "arn:aws:search:::INDEX, and fs actions *";
     }
     const auto stranger = std::ranges::find_if_not(statement.principals, is_known_principal);
     if (stranger != statement.principals.end())
