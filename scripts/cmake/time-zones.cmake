@@ -1,11 +1,11 @@
 # sandstore_embed_time_zones(<target>): adds the IANA time zone database of the build machine (Debian's tzdata) to the
 # target, because the container image has no zone files. search/time/time_zone.cc describes the layout.
-set(SANDSTORE_ZONEINFO_DIR /usr/share/zoneinfo CACHE PATH "The compiled time zone database to embed")
+set(ZONEINFO_DIR /usr/share/zoneinfo CACHE PATH "The compiled time zone database to embed")
 
 function(sandstore_embed_time_zones target)
-    set(index ${SANDSTORE_ZONEINFO_DIR}/tzdata.zi)
+    set(index ${ZONEINFO_DIR}/tzdata.zi)
     if(NOT EXISTS ${index})
-        message(FATAL_ERROR "Search needs ${index}: install tzdata, or set SANDSTORE_ZONEINFO_DIR")
+        message(FATAL_ERROR "Search needs ${index}: install tzdata, or set ZONEINFO_DIR")
     endif()
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${index})
     file(STRINGS ${index} lines REGEX "^[ZL] ")
@@ -22,7 +22,7 @@ function(sandstore_embed_time_zones target)
     set(text "// ${hash}\nasm(R\"(\n.pushsection .rodata\n.globl sandstore_time_zones\nsandstore_time_zones:\n")
     foreach(zone ${zones})
         string(APPEND text ".asciz \" ${zone} ${links_${zone}}\"\n.4byte 2f - 1f\n"
-               "1: .incbin \"${SANDSTORE_ZONEINFO_DIR}/${zone}\"\n2:\n")
+               "1: .incbin \"${ZONEINFO_DIR}/${zone}\"\n2:\n")
     endforeach()
     string(APPEND text ".byte 0\n.popsection\n)\");\n")
     set(source ${PROJECT_BINARY_DIR}/generated/time_zones.cc)
