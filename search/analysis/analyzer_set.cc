@@ -62,11 +62,11 @@ struct ChainBuilder {
         const std::string& name = part.settings.name();
         if (made == nullptr) {
             refuse_if_unsupported_analysis(kind, part.type);
-            if (part.type != name) illegal_argument("Unknown ", kind, " type [", part.type, "] for [", name, "]");
             if (owner.empty()) {
-                illegal_argument("failed to find ", definitions.is_null() ? "global " : "", kind, " under [", name,
+                illegal_argument("failed to find ", definitions.is_null() ? "global " : "", kind, " under [", part.type,
                                  "]");
             }
+            if (part.type != name) illegal_argument("Unknown ", kind, " type [", part.type, "] for [", name, "]");
             illegal_argument("Custom ", is_normalizer ? "normalizer" : "Analyzer", " [", owner, "] failed to find ",
                              kind, " under name [", name, "]");
         }

@@ -12,30 +12,6 @@ namespace {
 
 constexpr size_t kMappedBytesMax = 1024;
 
-std::string unescape_mapping(std::string_view text) {
-    constexpr std::string_view kEscapes = "ntrbf";
-    std::string out;
-    for (size_t at = 0; at < text.size(); ++at) {
-        if (text[at] != '\\') {
-            out += text[at];
-            continue;
-        }
-        if (++at == text.size()) illegal_argument("Invalid escaped char in [", text, "]");
-        if (text[at] == 'u') {
-            const std::string_view digits = text.substr(at + 1, 4);
-            uint32_t character = 0;
-            const char* end = std::from_chars(digits.data(), digits.data() + digits.size(), character, 16).ptr;
-            if (end - digits.data() != 4) illegal_argument("Invalid escaped char in [", text, "]");
-            append_character(&out, character);
-            at += 4;
-        } else {
-            const size_t known = kEscapes.find(text[at]);
-            out += known == std::string_view::npos ? text[at] : "\n\t\r\b\f"[known];
-        }
-    }
-    return out;
-}
-
 // Replaces the longest match at each place.
 class MappingCharFilter : public CharFilter {
  public:
@@ -47,10 +23,10 @@ class MappingCharFilter : public CharFilter {
         for (const std::string_view rule : settings.list("mappings")) {
             const size_t arrow = rule.rfind("=>");
             if (arrow == std::string_view::npos) illegal_argument("Invalid mapping rule : [", rule, "]");
-            const std::string from = unescape_mapping(trim_whitespace(rule.substr(0, arrow)));
+            const std::string from = unescape_rule(trim_whitespace(rule.substr(0, arrow)));
             if (from.empty()) illegal_argument("cannot match the empty string");
             if (from.size() > kMappedBytesMax) unsupported("mapping rules of more than ", kMappedBytesMax, " bytes");
-            if (!replacements_.emplace(from, unescape_mapping(trim_whitespace(rule.substr(arrow + 2)))).second) {
+            if (!replacements_.emplace(from, unescape_rule(trim_whitespace(rule.substr(arrow + 2)))).second) {
                 illegal_argument("match \"", from, "\" was already added");
             }
             uint16_t& longest = longest_[static_cast<uint8_t>(from[0])];
@@ -106,6 +82,30 @@ class PatternCharFilter : public CharFilter {
 };
 
 }  // namespace
+
+std::string unescape_rule(std::string_view text) {
+    constexpr std::string_view kEscapes = "ntrbf";
+    std::string out;
+    for (size_t at = 0; at < text.size(); ++at) {
+        if (text[at] != '\\') {
+            out += text[at];
+            continue;
+        }
+        if (++at == text.size()) illegal_argument("Invalid escaped char in [", text, "]");
+        if (text[at] == 'u') {
+            const std::string_view digits = text.substr(at + 1, 4);
+            uint32_t character = 0;
+            const char* end = std::from_chars(digits.data(), digits.data() + digits.size(), character, 16).ptr;
+            if (end - digits.data() != 4) illegal_argument("Invalid escaped char in [", text, "]");
+            append_character(&out, character);
+            at += 4;
+        } else {
+            const size_t known = kEscapes.find(text[at]);
+            out += known == std::string_view::npos ? text[at] : "\n\t\r\b\f"[known];
+        }
+    }
+    return out;
+}
 
 std::shared_ptr<CharFilter> make_char_filter(std::string_view type, const ComponentSettings& settings) {
     if (type == "html_strip") return make_html_strip_filter(settings);

@@ -47,7 +47,10 @@ std::optional<TokenType> type_of_segment(std::string_view segment, uint32_t clas
     if (classes & word_bit(kHiragana)) return TokenType::kHiragana;
     if (classes & word_bit(kSA)) return TokenType::kSoutheastAsian;
     if (word_bits_of(first) & word_bit(kExtendedPictographic)) return TokenType::kEmoji;
-    if ((classes & word_bit(kRegionalIndicator)) && segment.size() >= 2 * first_end) return TokenType::kEmoji;
+    if (classes == word_bit(kRegionalIndicator) && first_end < segment.size() &&
+        word_bits_of(next_character(segment, &first_end)) == classes) {
+        return TokenType::kEmoji;  // A flag.
+    }
     return std::nullopt;
 }
 

@@ -208,7 +208,8 @@ class SynonymFilter : public TokenFilter {
         uint32_t next_position = 0;
         for (size_t at = 0; at < input.size();) {
             const Match match = longest_match(input, at, *list);
-            next_position = std::max(next_position + increment_at(input, at), 1U);
+            // As in OpenSearch, a match closes the gap that removed tokens left before it.
+            next_position = std::max(next_position + (match.node != nullptr ? 1 : increment_at(input, at)), 1U);
             if (match.node == nullptr) {
                 add_token(list, input[at++]);
                 list->tokens.back().position = next_position - 1;

@@ -343,7 +343,12 @@ FilterPtr make_token_filter(std::string_view type, const ComponentSettings& sett
     if (type == "stemmer") return make_stemmer(settings.text("language", settings.text("name", "porter")));
     if (type == "snowball") return make_snowball_stemmer(settings.text("language", settings.text("name", "English")));
     if (type == "ngram" || type == "nGram") return make_gram_filter(settings, false);
-    if (type == "edge_ngram" || type == "edgeNGram") return make_gram_filter(settings, true);
+    if (type == "edge_ngram" || type == "edgeNGram") {
+        if (settings.has("type")) return make_gram_filter(settings, true);
+        return make_gram_filter({type, Json::object({{"max_gram", 1}}), settings.limits()}, true);  // The built-in one.
+    }
+    if (type == "word_delimiter") return make_word_delimiter(settings, false);
+    if (type == "word_delimiter_graph") return make_word_delimiter(settings, true);
     if (type == "shingle") return make_shingle_filter(settings);
     if (type == "synonym" || type == "synonym_graph") return make_synonym_filter(settings, before, type != "synonym");
     return make_selecting_filter(type, settings);

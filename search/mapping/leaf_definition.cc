@@ -238,6 +238,7 @@ struct LeafParser {
     bool is_hidden(const FieldParameter& parameter, const Json& value, const Json& definition) const {
         const std::string_view key = parameter.name;
         if (value.is_null() || (key == "doc_values" && type.type == FieldType::kText)) return true;
+        if (key == "index" && type.type == FieldType::kGeoPoint) return true;
         if (key == "boost" && type.parameters == kNumberParameters) return true;
         if (key == "ignore_malformed" && (type.type == FieldType::kDate || type.type == FieldType::kIp)) {
             return value.as_bool(key) == context->settings.ignore_malformed;
