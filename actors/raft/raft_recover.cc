@@ -89,6 +89,10 @@ void RaftCore::go_on_alone() {
     for (const pb::RaftMember& member : before.addresses()) {
         if (member.id() == options_.node_id) *alone.add_addresses() = member;
     }
+    for (const pb::NodeProfile& profile : before.profiles()) {
+        if (profile.id() != options_.node_id) continue;
+        *alone.add_profiles() = profile;
+    }
     alone.set_founding(options_.recover_founding);
     alone.set_feature_level(before.feature_level());
     *alone.mutable_recovered() = before.recovered();

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/groups/table_label.h"
 #include "apps/cluster/cluster_tools.h"
 #include "apps/common/client_flags.h"
 #include "apps/operator/cluster_operator.h"
@@ -33,6 +34,7 @@ CommandSpec groups_spec() {
 // One without keys only answers for what it was asked before.
 std::string content_of(const Json::Value& group) {
     if (group["kind"] == "files") return "files";
+    if (is_search_table(group["table"].asString())) return table_label(group["table"].asString());
     return str_cat("table ", group["table"].asString(), group["merged"].asBool() ? " (merged)" : "");
 }
 
@@ -42,7 +44,8 @@ void print_groups(const Json::Value& groups) {
         std::string nodes;
         for (const Json::Value& replica : group["replicas"]) {
             str_append(&nodes, nodes.empty() ? "" : " ", replica["phase"] == "comes" ? "+" : "",
-                       replica["node"].asString(), replica["phase"] == "goes" ? "-" : "");
+                       replica["node"].asString(), replica["phase"] == "goes" ? "-" : "",
+                       replica["witness"].asBool() ? "(witness)" : "");
         }
         const std::string leader = group["leader"].asString();
         rows.push_back({group["id"].asString(), content_of(group), leader.empty() ? "-" : leader, std::move(nodes)});

@@ -15,6 +15,7 @@
 #include "apps/terminal/units.h"
 #include "net/channel.h"
 #include "runtime/flags.h"
+#include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
 #include "services/status/readiness.h"
@@ -147,6 +148,23 @@ void print_disks(const pb::ClusterStatus& status) {
     print_table(rows, {"CHUNKS", "STORED", "FREE"});
 }
 
+// Only if some node has other than the default roles, or holds search shards.
+void print_roles(const pb::ClusterStatus& status) {
+    std::vector<std::vector<std::string>> rows = {{"NODE", "ROLES", "TIER", "SHARDS", "LIMIT", "WITNESSES"}};
+    bool is_of_interest = false;
+    for (const pb::NodeStatus& node : status.nodes()) {
+        const pb::NodeProfile& profile = node.node_profile();
+        is_of_interest = is_of_interest || !have_same_flags(profile, pb::NodeProfile()) || node.groups().shards() > 0;
+        rows.push_back({node.id(), roles_text(profile), profile.tier().empty() ? "-" : profile.tier(),
+                        node.up() ? str_cat(node.groups().shards()) : "-",
+                        profile.max_shards() == 0 ? "-" : str_cat(profile.max_shards()),
+                        node.up() ? str_cat(node.groups().witnesses()) : "-"});
+    }
+    if (!is_of_interest) return;
+    std::puts("");
+    print_table(rows, {"SHARDS", "LIMIT", "WITNESSES"});
+}
+
 void print_status(const pb::ClusterStatus& status) {
     std::printf("cluster %s   leader %s   term %llu\n", status.cluster_id().c_str(),
                 status.leader_id().empty() ? "none" : status.leader_id().c_str(),
@@ -158,6 +176,7 @@ void print_status(const pb::ClusterStatus& status) {
     for (const pb::NodeStatus& node : status.nodes()) rows.push_back(row_of(node, status));
     print_table(rows, {"TERM", "COMMITTED", "APPLIED", "LAG", "SNAPSHOT", "CHUNKS", "STORED", "FREE", "UPTIME"});
     print_disks(status);
+    print_roles(status);
     if (const std::string hint = feature_hint(status); !hint.empty()) std::printf("\n%s\n", hint.c_str());
     if (const Verdict verdict = cluster_serves(status); !verdict.yes) std::printf("\n%s\n", verdict.why.c_str());
     if (const Verdict verdict = copies_are_intact(status); !verdict.yes) std::printf("\n%s\n", verdict.why.c_str());

@@ -6,6 +6,7 @@
 #include "apps/terminal/units.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
+#include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/status_json.h"
 
@@ -14,6 +15,7 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kStatusTimeoutUs = 5'000'000;
+constexpr uint64_t kRolesTimeoutUs = 1'000'000;
 constexpr uint64_t kRequestTimeoutUs = 20'000'000;
 constexpr uint64_t kSnapshotTimeoutUs = 3600ull * 1'000'000;
 constexpr uint64_t kPauseUs = 200'000;
@@ -165,16 +167,35 @@ bool ClusterOperator::has_its_voters() const {
     return has_enough && feature_level_of(now.feature_level()) >= kHostsLevel;
 }
 
+// A node that is no member has no recorded profile, as after `cluster recover`, so it is asked.
+bool ClusterOperator::lacks_master_role(const std::string& node, const std::string& address) {
+    const pb::RaftConfiguration& now = leader().configuration();
+    const auto line = std::ranges::find(status_.nodes(), node, &pb::NodeStatus::id);
+    if (line != status_.nodes().end()) return line->node_profile().no_master();
+    if (address.empty() || now.feature_level() < kProfilesLevel) return false;
+    pb::ClusterStatusRequest request;
+    request.set_local(true);
+    std::vector<NodeCalls::Question> questions;
+    questions.push_back({address, pb::ACTOR_STATUS, message_of(request)});
+    const std::vector<Message> answers = calls_.ask_all(std::move(questions), kRolesTimeoutUs);
+    const auto& lines = answers.front()->cluster_status().nodes();
+    return !lines.empty() && lines.begin()->node_profile().no_master();
+}
+
 std::string ClusterOperator::add_host(const std::string& node, const std::string& address) {
     if (standing_of(leader().configuration(), node) == Standing::kNone) {
         std::string problem = change({{Change::ADD_HOST, node, address}}, [&](const pb::RaftConfiguration& now) {
             return standing_of(now, node) != Standing::kNone;
         });
         if (!problem.empty()) return problem;
-        note(str_cat(node,
-                     " is now a non-voting data node (host) that stores chunks and tables, because there are already ",
-                     leader().configuration().voters_size(), " voters; run `sandstore cluster promote ", node,
-                     "` to make it a voter"));
+        if (lacks_master_role(node, address)) {
+            note(str_cat(node, " is now a non-voting member (host), because it does not have the master role"));
+        } else {
+            note(str_cat(
+                node, " is now a non-voting data node (host) that stores chunks and tables, because there are already ",
+                leader().configuration().voters_size(), " voters; run `sandstore cluster promote ", node,
+                "` to make it a voter"));
+        }
     }
     if (std::string problem = take_back(node); !problem.empty()) return problem;
     while (true) {
@@ -215,6 +236,9 @@ std::string ClusterOperator::await_caught_up(const std::string& node) {
         if (standing_of(raft.configuration(), node) == Standing::kVoter) return "";
         if (peer == raft.peers().end())
             return str_cat(node, " is not a member; run `sandstore cluster add ", node, "` to add it");
+        if (lacks_master_role(node, "")) {
+            return str_cat(node, " does not have the master role, so it cannot vote; restart it with other --roles");
+        }
         const uint32_t level = feature_level_of(raft.configuration().feature_level());
         if (peer->feature_level() != 0 && peer->feature_level() < level) {
             return str_cat(node, " runs a version that supports feature level ", peer->feature_level(),
@@ -260,7 +284,7 @@ std::string ClusterOperator::add(const std::string& node, const std::string& add
     if (std::string problem = look_with_leader(); !problem.empty()) return problem;
     const Standing standing = standing_of(leader().configuration(), node);
     const bool is_new = standing == Standing::kNone || standing == Standing::kHost;
-    if (!as_learner && is_new && has_its_voters()) return add_host(node, address);
+    if (!as_learner && is_new && (has_its_voters() || lacks_master_role(node, address))) return add_host(node, address);
     if (std::string problem = add_learner(node, address); !problem.empty()) return problem;
     return as_learner ? "" : promote(node);
 }
@@ -288,9 +312,11 @@ std::string ClusterOperator::remove(const std::string& node, bool force) {
     if (!problem.empty()) return problem;
     note(str_cat(node, was_member ? " is no longer a member" : " is not a member; nothing was changed"));
     const pb::RaftConfiguration& now = leader().configuration();
-    if (static_cast<uint32_t>(now.voters_size()) < status_.voters() && !now.hosts().empty()) {
+    const auto master =
+        std::ranges::find_if(now.hosts(), [&now](const std::string& id) { return !profile_of(now, id).no_master(); });
+    if (static_cast<uint32_t>(now.voters_size()) < status_.voters() && master != now.hosts().end()) {
         note(str_cat(now.voters_size(), " voters remain, of a target of ", status_.voters(),
-                     "; run `sandstore cluster promote ", now.hosts(0), "` to make that non-voting data node a voter"));
+                     "; run `sandstore cluster promote ", *master, "` to make that non-voting data node a voter"));
     }
     return "";
 }

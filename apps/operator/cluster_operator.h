@@ -67,6 +67,7 @@ class ClusterOperator {
     std::string change(const std::vector<Step>& steps, const IsDone& is_done);
     std::string change(const pb::ChangeMembership& request, const IsDone& is_done);
     bool has_its_voters() const;
+    bool lacks_master_role(const std::string& node, const std::string& address);  // False if that is unknown.
     std::string add_host(const std::string& node, const std::string& address);
     std::string add_learner(const std::string& node, const std::string& address);
     std::string await_caught_up(const std::string& node);

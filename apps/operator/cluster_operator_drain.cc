@@ -86,6 +86,10 @@ std::string ClusterOperator::move_chunks_off(const std::string& node, bool force
     const bool alone = members_of(members).size() < 2;
     if (alone || standing_of(members, node) == Standing::kNone) return "";  // What follows judges that.
     if (force) return say_what_is_lost(node);
+    if (ranges_on(status_, node).shards() > 0 && data_nodes_of(members) == std::set{node}) {
+        return str_cat("cannot remove ", node, ": it is the last data node and holds search shards. Add a data node, ",
+                       "or use --force to accept the loss");
+    }
     if (std::string problem = begin_leaving(node); !problem.empty()) return problem;
     std::string stuck;
     if (std::string problem = await_moved(node, &stuck); !problem.empty()) return problem;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
 #include "services/status/readiness.h"
@@ -162,6 +163,8 @@ Json::Value ranges_json(const pb::GroupsReport& report) {
     json["refusing_writes"] = finding_json(report.refusing_writes());
     json["under_replicated"] = finding_json(report.under_replicated());
     json["exposed"] = finding_json(report.exposed());
+    json["shards"] = number(report.shards());
+    json["single_copy"] = finding_json(report.single_copy());
     return json;
 }
 
@@ -197,6 +200,11 @@ Json::Value node_json(const pb::NodeStatus& node) {
     json["http_address"] = node.http_address();
     json["zone"] = node.zone();
     json["rack"] = node.rack();
+    json["roles"] = roles_text(node.node_profile());
+    json["storage_tier"] = node.node_profile().tier();
+    json["max_shards"] = node.node_profile().max_shards();
+    json["shards"] = node.groups().shards();
+    json["witnesses"] = node.groups().witnesses();
     json["role"] = std::string(role_name(node));
     json["up"] = node.up();
     json["term"] = number(node.raft().term());
@@ -358,7 +366,7 @@ Json::Value groups_json(const pb::ClusterStatus& status, const std::vector<pb::G
     for (const pb::Group& group : groups) {
         Json::Value& line = json.append(Json::objectValue);
         line["id"] = group.id();
-        line["kind"] = group.kind() == pb::GROUP_ROOT ? "files" : "table";
+        line["kind"] = group.kind() == pb::GROUP_ROOT ? "files" : group.has_shard() ? "shard" : "table";
         line["table"] = group.name();
         line["merged"] = group.gone_at_us() != 0;
         line["leader"] = leaders[group.id()];
@@ -366,6 +374,7 @@ Json::Value groups_json(const pb::ClusterStatus& status, const std::vector<pb::G
         for (const pb::GroupReplica& replica : group.replicas()) {
             Json::Value& node = line["replicas"].append(Json::objectValue);
             node["node"] = replica.node();
+            if (group.has_shard()) node["witness"] = replica.witness();
             node["phase"] = replica.phase() == pb::GroupReplica::COMES  ? "comes"
                             : replica.phase() == pb::GroupReplica::GOES ? "goes"
                                                                         : "stays";
