@@ -335,7 +335,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     endforeach()
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
-        set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_https fstab input tls)
+        set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_https fstab input roles tls)
         sandstore_process_test(compat compat/compat_test.py)
         foreach(name api authorization backup clients client_safety cluster commands consistency data memory operations
                 protocol)

@@ -193,5 +193,69 @@ TEST(ChunkDigests, follow_the_chunks_of_each_node) {
     EXPECT_EQ(digest("n2"), digest_of({1, 2}));
 }
 
+TEST_F(RecoveredGroup, a_shard_keeps_its_placement_and_witness_in_snapshots) {
+    const auto make = [this](const char* name, uint32_t data_replicas, const char* witness) {
+        pb::Mutation mutation;
+        pb::MakeTable& table = *mutation.mutable_make_table();
+        table.set_name(name);
+        for (const char* node : {"n1", "n2", "n3"}) table.add_replicas()->set_id(node);
+        if (data_replicas != 0) table.mutable_shard()->set_data_replicas(data_replicas);
+        table.add_witnesses(witness);
+        return apply(std::move(mutation));
+    };
+    for (const char* name : {"a:b", "search:", "search:other", "search:u:x", "search:u:v:0", "search::0", "plain"}) {
+        EXPECT_NE(make(name, 2, "n3").status().code(), pb::STATUS_OK) << name;
+    }
+    EXPECT_NE(make("search:u:0", 0, "").status().code(), pb::STATUS_OK);
+    EXPECT_NE(make("search:catalog", 0, "n3").status().code(), pb::STATUS_OK);
+    group_ = make("search:u:0", 2, "n3").groups(0);
+    EXPECT_EQ(recover("n3", group_.epoch()).status().code(), pb::STATUS_INVALID_ARGUMENT);
+    pb::Mutation place;
+    place.mutable_place_shards()->set_index_uuid("u");
+    place.mutable_place_shards()->mutable_placement()->set_data_replicas(3);
+    place.mutable_place_shards()->mutable_placement()->add_tiers("warm");
+    EXPECT_EQ(apply(place).status().code(), pb::STATUS_OK);
+
+    FileStateWriter writer(state_);
+    FileStateRestorer restorer(test_settings());
+    while (!writer.done()) ASSERT_TRUE(restorer.read(writer.next_piece())) << restorer.problem();
+    ASSERT_TRUE(restorer.finish(state_.applied_index())) << restorer.problem();
+    EXPECT_EQ(restorer.state().hash(), state_.hash());
+    google::protobuf::RepeatedPtrField<pb::Group> groups;
+    restorer.state().fill_groups(&groups);
+    EXPECT_EQ(groups[1].shard().SerializeAsString(), place.place_shards().placement().SerializeAsString());
+    EXPECT_TRUE(groups[1].replicas(2).witness() && !groups[1].replicas(1).witness());
+    EXPECT_FALSE(groups[0].has_shard());
+}
+
+TEST(ShardFileService, admits_only_the_changes_of_a_shard_service) {
+    StepKit kit(std::make_unique<FileService>(), {pb::ACTOR_FILES, 7});
+    pb::StartFiles start;
+    start.set_kind(pb::GROUP_TABLE);
+    start.set_requests_max(4);
+    start.set_is_shard(true);
+    kit.deliver(message_of(start), pb::ACTOR_GROUPS);
+    pb::RoleChanged follows;
+    kit.deliver(message_of(follows), pb::ACTOR_RAFT);
+    const auto outcome = [&kit](const pb::Mutation& mutation, const Address& from) {
+        return kit.take_answer(kit.request(message_of(pb::Mutation(mutation)), from))
+            ->mutation_result()
+            .status()
+            .code();
+    };
+    pb::Mutation change;
+    pb::TableRow& row = *change.mutable_change_shard_rows()->add_changes()->mutable_put();
+    EXPECT_EQ(outcome(change, {"n2", pb::ACTOR_SHARDS}), pb::STATUS_NOT_LEADER);
+    EXPECT_EQ(outcome(change, {"~1", pb::ACTOR_SHARDS}), pb::STATUS_EPERM);
+    EXPECT_EQ(outcome(change, {"n2", pb::ACTOR_EXTERNAL}), pb::STATUS_EPERM);
+    EXPECT_TRUE(may_go_on_full_disk(change, true));
+    row.set_value(std::string(4096, 'x'));
+    EXPECT_FALSE(may_go_on_full_disk(change, true));
+    change.mutable_change_rows();
+    change.set_session_id(5);
+    change.set_sequence(1);
+    EXPECT_EQ(outcome(change, {"n2", pb::ACTOR_SHARDS}), pb::STATUS_EPERM);
+}
+
 }  // namespace
 }  // namespace sandstore

@@ -381,5 +381,52 @@ TEST_F(LargeBalancerTest, hosts_are_reminded_also_when_no_group_is_left) {
     EXPECT_EQ(kit_.take(Body::kGroupsChanged)->groups_changed().changes().index(), 30u);
 }
 
+TEST_F(BalancerTest, a_data_replica_is_removed_only_after_its_successor_has_all_documents) {
+    group_.set_name("search:u:0");
+    group_.mutable_shard()->set_data_replicas(2);
+    group_.mutable_replicas(0)->set_witness(true);
+    tell();
+    leaves("n3");
+    for (int second = 0; second < 10 && !kit_.has(Body::kPropose); ++second) kit_.advance(1'000'000);
+    EXPECT_EQ(proposed(), "n1 n2 n3- n4+");
+    EXPECT_EQ(asked_of_leader({"n1", "n2", "n3"}), "ADD_LEARNER n4");
+    for (const pb::StatusCode code : {pb::STATUS_UNAVAILABLE, pb::STATUS_OK}) {
+        for (int tenth = 0; tenth < 30 && !kit_.has(Body::kRaftStatusRequest); ++tenth) kit_.advance(100'000);
+        EXPECT_EQ(asked_of_leader({"n1", "n2", "n3"}, {"n4"}), "nothing");
+        const Message call = kit_.take_to(Body::kShardCall, "n4");
+        EXPECT_EQ(call->shard_call().epoch(), group_.epoch());
+        Message reply;
+        reply->mutable_shard_reply()->mutable_status()->set_code(code);
+        kit_.answer(call, std::move(reply));
+        EXPECT_EQ(kit_.has(Body::kChangeMembership), code == pb::STATUS_OK);
+    }
+}
+
+TEST_F(BalancerTest, concurrent_shards_are_spread_and_bound_to_the_storage_of_their_nodes) {
+    pb::ConfigurationChanged members;
+    pb::RaftConfiguration& root = *members.mutable_configuration();
+    root.add_voters("n1");
+    root.add_profiles()->set_id("n1");
+    root.mutable_profiles(0)->set_no_data(true);
+    for (const char* node : {"n2", "n3"}) root.add_hosts(node);
+    kit_.deliver(message_of(members), {pb::ACTOR_RAFT});
+    std::vector<uint64_t> requests;
+    for (const char* name : {"search:u:0", "search:u:1"}) {
+        pb::Mutation make;
+        make.mutable_make_table()->set_name(name);
+        make.mutable_make_table()->mutable_shard()->set_data_replicas(1);
+        requests.push_back(kit_.request(message_of(std::move(make)), {pb::ACTOR_FILES}));
+    }
+    for (size_t i = 0; i < 2; ++i) {
+        const std::string node = i == 0 ? "n2" : "n3";
+        pb::ClusterStatus status;
+        status.add_nodes()->mutable_founding()->set_storage(70 + i);
+        kit_.answer(kit_.take_to(Body::kClusterStatusRequest, node), message_of(std::move(status)));
+        const pb::RaftStorage founder = kit_.take_answer(requests[i])->mutation_result().groups(0).founders(0);
+        EXPECT_EQ(founder.id(), node);
+        EXPECT_EQ(founder.storage(), 70 + i);
+    }
+}
+
 }  // namespace
 }  // namespace sandstore

@@ -35,6 +35,10 @@ class GroupHostTest : public testing::Test {
         if (last.has_replace()) return "write " + last.replace().file();
         return "remove " + last.remove().file();
     }
+    // As a node without search answers for a group of unknown kind.
+    void skip_erasure() {
+        if (const auto erase = kit_.try_take(pb::Envelope::kHostShard)) kit_.fail(*erase, pb::STATUS_UNAVAILABLE);
+    }
     static pb::Group group(uint32_t id, uint64_t created, const std::vector<std::string>& nodes, uint64_t since = 0) {
         pb::Group group;
         group.set_id(id);

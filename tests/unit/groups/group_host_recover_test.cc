@@ -23,6 +23,7 @@ class GroupRecoverTest : public GroupHostTest {
     }
     void expect_removal() {
         EXPECT_EQ(disk(), "remove groups/3-20");
+        skip_erasure();
         kit_.answer(kit_.take(Body::kCloseGroupLog), message_of(pb::StatusReply()));
         EXPECT_EQ(disk(), "list group-3/snapshots");
         EXPECT_EQ(disk(), "remove groups/3-0");

@@ -103,6 +103,7 @@ TEST_F(GroupHostTest, a_removal_that_began_is_ended) {
     disk({"3-0"});
     tell_and_confirm(60, {group(3, 20, {"node-1"}, 60)});
     EXPECT_FALSE(kit_.has(Body::kHostGroup));
+    skip_erasure();
     kit_.answer(kit_.take(Body::kCloseGroupLog), message_of(pb::StatusReply()));
     EXPECT_EQ(disk(), "list group-3/snapshots");
     EXPECT_EQ(disk(), "remove groups/3-0");
@@ -447,6 +448,34 @@ TEST_F(GroupHostTest, groups_that_are_led_here_are_raised_to_the_committed_level
     EXPECT_LT(raises_within(60'000'000), 10) << "with backoff";
     configure(7, 10, false);
     EXPECT_EQ(raises_within(120'000'000), 0);
+}
+
+TEST_F(GroupHostTest, a_shard_runs_and_its_segments_are_erased_before_its_log) {
+    pb::Group shard = group(3, 20, {"node-1", "node-2"});
+    shard.set_name("search:u:0");
+    shard.mutable_shard()->set_data_replicas(2);
+    shard.mutable_replicas(0)->set_witness(true);
+    disk({"3-20"});
+    tell_and_confirm(20, {shard});
+    EXPECT_TRUE(kit_.take(Body::kStartStateMachine)->start_state_machine().is_shard());
+    EXPECT_EQ(kit_.take(Body::kStartRaft)->start_raft().election_priority(), 10u);
+    EXPECT_EQ(kit_.take(Body::kHostShard)->host_shard().group().epoch(), 20u);
+    tell(25, {shard});
+    EXPECT_FALSE(kit_.has(Body::kHostShard));
+    shard.set_epoch(26);
+    tell(26, {shard});
+    EXPECT_EQ(kit_.take(Body::kHostShard)->host_shard().group().epoch(), 26u);
+    while (kit_.has(Body::kDiskRequest)) disk();
+    tell_and_confirm(30, {});
+    EXPECT_EQ(kit_.take(Body::kHostShard)->host_shard().event(), pb::HostShard::END);
+    disk();
+    kit_.fail(kit_.take(Body::kHostShard), pb::STATUS_DEADLINE_EXCEEDED);
+    kit_.advance(GroupHost::kRetryUs);
+    EXPECT_FALSE(kit_.has(Body::kCloseGroupLog));
+    const Message erase = kit_.take(Body::kHostShard);
+    EXPECT_EQ(erase->host_shard().event(), pb::HostShard::ERASE);
+    kit_.answer(erase, message_of(pb::StatusReply()));
+    EXPECT_TRUE(kit_.has(Body::kCloseGroupLog));
 }
 
 }  // namespace

@@ -190,5 +190,46 @@ TEST_F(GroupsReportTest, a_range_refuses_writes_when_a_majority_of_its_disks_is_
     EXPECT_EQ(report().under_replicated().count(), 0U);
 }
 
+TEST_F(GroupsReportTest, a_shard_needs_a_complete_data_replica_besides_a_majority) {
+    pb::Group& shard = groups_[kGroup];
+    shard.set_name("search:u:0");
+    shard.mutable_shard()->set_data_replicas(2);
+    shard.mutable_replicas(2)->set_witness(true);
+    restart("a");
+    watches_["a"].expect_documents(kGroup);
+    tell("a", pb::REPLICA_SOUND);
+    EXPECT_TRUE(not_ready("a").starts_with("the replica of shard 0 of index u "));
+    watches_["a"].on_copy_state(kGroup, false, true, now_us_);
+    EXPECT_EQ(not_ready("a"), "");
+    EXPECT_EQ(needed(), "b");
+    EXPECT_EQ(report().under_replicated().shards(), 1U);
+    EXPECT_EQ(report().single_copy().count(), 1U);
+    EXPECT_EQ(report().unavailable().count(), 0U);
+    members_["b"].is_up = false;
+    EXPECT_EQ(report().unavailable().shards(), 1U);
+    watches_["a"].on_copy_state(kGroup, true, false, now_us_);
+    EXPECT_EQ(report().unavailable().count(), 0U);
+    EXPECT_EQ(report().single_copy().count(), 1U);
+    members_["b"].is_up = true;
+    EXPECT_EQ(needed(), "");
+    EXPECT_EQ(report().under_replicated().count() + report().single_copy().count(), 0U);
+}
+
+TEST(ShardSurvivor, is_never_a_witness) {
+    pb::Group shard;
+    pb::RaftStatus status;
+    for (const char* node : {"d1", "d2", "d3", "d4", "w"}) {
+        shard.add_replicas()->set_node(node);
+        status.mutable_configuration()->add_voters(node);
+    }
+    shard.mutable_replicas(4)->set_witness(true);
+    std::map<std::string, pb::RaftStatus> answers = {{"w", status}};
+    answers["w"].set_commit_index(9);
+    pb::Status why;
+    EXPECT_EQ(choose_survivor(shard, answers, &why), "");
+    answers["d2"] = status;
+    EXPECT_EQ(choose_survivor(shard, answers, &why), "d2");
+}
+
 }  // namespace
 }  // namespace sandstore
