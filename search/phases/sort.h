@@ -1,0 +1,52 @@
+// A request's `sort`, and hits with the values that they are sorted by. Nothing here needs a mapping.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "search/base/bytes.h"
+#include "search/base/json.h"
+
+namespace sandstore::search {
+
+struct SortField {
+    enum class Mode : uint8_t { kMin, kMax, kSum, kAvg, kMedian };  // Selects one of a document's values.
+
+    std::string name;
+    bool is_descending = false;
+    Mode mode = Mode::kMin;
+    bool is_missing_first = false;
+    Json missing;  // Replaces a missing value. Null: such documents come first or last.
+    std::string unmapped_type;
+    std::string numeric_type;
+    std::string format;
+};
+
+// The result is empty for the default order, which is by descending score. Throws 400.
+std::vector<SortField> parse_sort(const Json& sort);
+
+struct SortValue {
+    // kFirst and kLast stand for a missing string. They come first or last in either direction.
+    enum class Type : uint8_t { kInteger, kFloating, kString, kFirst, kLast };
+
+    Type type = Type::kInteger;
+    int64_t number = 0;  // Of kFloating: sortable_of() the value.
+    std::string text = {};
+};
+
+struct Hit {
+    void encode(ByteWriter* out) const;
+    void decode(ByteReader* in);  // Reuses the memory of `values`.
+
+    uint32_t document = 0;  // Its number in the ShardReader.
+    float score = 0;
+    std::vector<SortValue> values;  // One for each SortField.
+};
+
+// `directions` has an 'a' (ascending) or a 'd' for each SortField, and is empty for the default order. Returns a
+// negative number if `a` comes first, and zero for a tie. Throws 400 if a string meets a number.
+int compare_hits(std::string_view directions, const Hit& a, const Hit& b);
+
+}  // namespace sandstore::search
