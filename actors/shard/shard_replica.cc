@@ -43,6 +43,9 @@ void ShardReplica::on_call(Message message, Context& context) {
                       str_cat("node ", node_.id, " has ", node_.limits.node_calls, " shard requests in progress"),
                       context);
     }
+    if (call.request.kind() == pb::ShardCall::HAND_OVER && !is_complete()) {
+        return refuse(call, pb::STATUS_UNAVAILABLE, "the replica is still catching up", context);
+    }
     switch (call.request.kind()) {
         case pb::ShardCall::WRITE:
             queue_write(std::move(call), context);
