@@ -1,0 +1,57 @@
+// Parses the query DSL. With a builder that has no mapping, it only checks the syntax.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "search/query/builder.h"
+#include "search/query/parameters.h"
+
+namespace sandstore::search::queries {
+
+class QueryParser {
+ public:
+    explicit QueryParser(const QueryContext& context) : builder(context) {}
+
+    QueryPtr parse_root(const Json& json);
+    QueryPtr parse(const Json& json);
+    // Applies the parameters `boost` and `_name`.
+    QueryPtr finish(QueryPtr query, const Parameters& parameters);
+
+    QueryBuilder builder;
+
+ private:
+    uint32_t depth_ = 0;
+    std::vector<NamedQuery> named_;
+};
+
+// Each of these gets the object that follows the query's name.
+
+// term_level_parsers.cc
+QueryPtr parse_term(QueryParser* parser, const Json& body);
+QueryPtr parse_terms(QueryParser* parser, const Json& body);
+QueryPtr parse_range(QueryParser* parser, const Json& body);
+QueryPtr parse_exists(QueryParser* parser, const Json& body);
+QueryPtr parse_ids(QueryParser* parser, const Json& body);
+QueryPtr parse_prefix(QueryParser* parser, const Json& body);
+QueryPtr parse_wildcard(QueryParser* parser, const Json& body);
+QueryPtr parse_regexp(QueryParser* parser, const Json& body);
+QueryPtr parse_fuzzy(QueryParser* parser, const Json& body);
+
+// full_text_parsers.cc
+QueryPtr parse_match(QueryParser* parser, const Json& body);
+QueryPtr parse_match_phrase(QueryParser* parser, const Json& body);
+QueryPtr parse_match_phrase_prefix(QueryParser* parser, const Json& body);
+QueryPtr parse_match_bool_prefix(QueryParser* parser, const Json& body);
+QueryPtr parse_multi_match(QueryParser* parser, const Json& body);
+QueryPtr parse_query_string(QueryParser* parser, const Json& body);
+QueryPtr parse_simple_query_string(QueryParser* parser, const Json& body);
+
+struct FlagName {
+    std::string_view name;  // In lower case.
+    uint32_t bits;
+};
+// Reads the parameter `flags`, such as "OR|AND". Its default is "ALL".
+uint32_t parse_flags(const Parameters& parameters, std::span<const FlagName> names);
+
+}  // namespace sandstore::search::queries
