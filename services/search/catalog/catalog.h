@@ -25,8 +25,6 @@ class Catalog {
     struct Options {
         // Runs `job` on a worker thread and rethrows what it throws. The job owns all that it uses. Empty: inline.
         std::function<Task<>(std::function<void()> job)> run_job;
-        // Counts the data nodes, for cluster.max_shards_per_node. Empty: the limit is not checked.
-        std::function<Task<size_t>()> count_data_nodes;
         uint64_t read_patience_us = 2'000'000;     // How long read() waits for a majority.
         uint64_t repair_interval_us = 30'000'000;  // How often a node looks for work that another left unfinished.
     };
@@ -50,11 +48,15 @@ class Catalog {
     // For a write to an unknown name: creates the index if action.auto_create_index allows it, and otherwise throws
     // 404. Returns metadata in which `name` is an index or an alias.
     Task<MetadataPointer> create_if_missing(std::string name);
-    // Merges `update` into the index's mapping, and returns a definition that includes it. Throws 400 for a conflict or
+    // Adds `update`, the new fields that a shard has found in documents, to the index's mapping. A field that exists by
+    // now stays as it is. Returns a definition that has them all. Throws 400 for
     // a limit, and 404 if the index was deleted, even if another one now has its name.
     Task<IndexPointer> update_mapping(IndexPointer index, Json update);
     // Applies `edit` atomically, then removes or re-places the shards of the indices that it deleted or changed.
     Task<MetadataPointer> change(Edit edit);
+
+    // The members that may hold shard data, whether they are up or not. 0 if this node does not know them yet.
+    Task<size_t> count_data_nodes();
 
  private:
     struct Parts;

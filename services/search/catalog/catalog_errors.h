@@ -1,0 +1,23 @@
+// The Router's failures in OpenSearch's terms.
+#pragma once
+
+#include "search/base/error.h"
+#include "services/objects/errors.h"
+
+namespace sandstore::search {
+
+// 429 for overload and a full disk, 503 without a majority or below search's feature level, and otherwise 500.
+inline Error catalog_error(const s3::Error& error) {
+    const std::string_view why = error.what();
+    if (error.code == s3::kSlowDown) return {429, "rejected_execution_exception", std::string(why)};
+    if (error.code == s3::kInsufficientStorage) return {429, "cluster_block_exception", std::string(why)};
+    if (error.code != s3::kUnavailable && error.code != s3::kNoSuchBucket) return {500, "exception", std::string(why)};
+    if (why.find("feature level") != std::string_view::npos) {
+        return {503, "cluster_block_exception",
+                "search needs feature level 11: upgrade all nodes, then run `sandstore cluster raise-features`"};
+    }
+    return {503, "cluster_manager_not_discovered_exception",
+            str_cat("the search catalog is unavailable; it needs a majority of the master nodes: ", why)};
+}
+
+}  // namespace sandstore::search

@@ -1,0 +1,100 @@
+#include "services/search/catalog/catalog_writer.h"
+
+#include "actors/table/search_tables.h"
+#include "services/search/catalog/catalog_errors.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr size_t kWaitingChangesMax = 2000;
+constexpr uint64_t kChangeTimeoutUs = 30'000'000;  // OpenSearch's default cluster_manager_timeout.
+constexpr size_t kHeadBytes = 16;
+constexpr uint64_t kConflictPauseStepUs = 20;  // Times a random byte.
+
+}  // namespace
+
+// A place in the queue. Destroying it lets the next change run.
+class CatalogWriter::Turn {
+ public:
+    explicit Turn(std::list<std::function<void(bool)>>& turns)
+        : turns_(turns), position_(turns.insert(turns.end(), granted.callback())) {
+        if (position_ == turns_.begin()) (*position_)(true);
+    }
+    Turn(const Turn&) = delete;
+    ~Turn() {
+        const bool was_running = position_ == turns_.begin();
+        turns_.erase(position_);
+        if (!was_running || turns_.empty()) return;
+        const std::function<void(bool)> grant = turns_.front();
+        grant(true);
+    }
+
+    const Awaited<bool> granted;
+
+ private:
+    std::list<std::function<void(bool)>>& turns_;
+    const std::list<std::function<void(bool)>>::iterator position_;
+};
+
+Task<CatalogPointer> CatalogWriter::commit(Edit edit, std::string only_index) {
+    if (turns_.size() >= kWaitingChangesMax) {
+        fail(429, "rejected_execution_exception", "too many changes of indices and templates are waiting (limit ",
+             kWaitingChangesMax, "); try again");
+    }
+    const uint64_t until_us = router_.now_us() + kChangeTimeoutUs;
+    const Turn turn(turns_);
+    co_await turn.granted;
+    const auto shared_edit = std::make_shared<const Edit>(std::move(edit));
+    for (int attempt = 0;; ++attempt) {
+        if (router_.now_us() >= until_us) {
+            co_await router_.world().sleep(0);  // Otherwise a queue of expired changes would unwind recursively.
+            fail(503, "process_cluster_event_timeout_exception",
+                 "failed to process cluster event within 30s; the change was not applied");
+        }
+        const CatalogPointer base = co_await mirror_.read(false);
+        const auto request = std::make_shared<pb::ChangeRows>();
+        const auto plan = [base, shared_edit, request] {
+            CatalogState draft = *base;
+            (*shared_edit)(&draft);
+            *request = rows_between(*base, draft);
+        };
+        co_await mirror_.run_job(plan);
+        if (request->changes().empty()) co_return base;
+        // Every other attempt compares the head, in case another release encodes the same definition differently.
+        IndexPointer compared = attempt % 2 == 0 ? base->metadata.find(only_index) : nullptr;
+        const bool is_applied = co_await swap_rows(*base, std::move(*request), std::move(compared));
+        if (is_applied) break;
+        co_await router_.world().sleep(kConflictPauseStepUs * static_cast<uint8_t>(router_.world().random(1)[0]));
+    }
+    co_return co_await mirror_.read(false);
+}
+
+Task<bool> CatalogWriter::swap_rows(const CatalogState& base, pb::ChangeRows request, IndexPointer only_index) {
+    pb::ChangeRows::Condition& condition = *request.add_conditions();
+    condition.set_key(only_index ? index_row_key(only_index->name) : kCatalogHeadKey);
+    if (only_index) {
+        condition.set_value(only_index->encode_without_mapping());
+    } else if (base.head.empty()) {
+        condition.set_version(0);
+    } else {
+        condition.set_value(base.head);
+    }
+    pb::TableRow& head = *request.add_changes()->mutable_put();
+    head.set_key(kCatalogHeadKey);
+    head.set_value(router_.world().random(kHeadBytes));
+    Message change;
+    *change->mutable_mutation()->mutable_change_rows() = std::move(request);
+    try {
+        if (base.head.empty()) {
+            Message make;
+            make->mutable_mutation()->mutable_make_table()->set_name(kSearchCatalogTable);
+            co_await router_.ask_root(std::move(make), pb::STATUS_EEXIST);
+        }
+        const Message reply = co_await router_.ask_table(kSearchCatalogTable, kCatalogHeadKey, std::move(change));
+        co_return !reply->mutation_result().rows().refused();
+    } catch (const s3::Error& error) {
+        throw catalog_error(error);
+    }
+}
+
+}  // namespace sandstore::search

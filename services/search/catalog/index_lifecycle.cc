@@ -1,0 +1,186 @@
+#include "services/search/catalog/index_lifecycle.h"
+
+#include <algorithm>
+
+#include "actors/table/search_tables.h"
+#include "search/index/index_changes.h"
+#include "services/search/catalog/catalog_errors.h"
+#include "services/search/catalog/shard_tables.h"
+
+namespace sandstore::search {
+namespace {
+
+// A task stays for so many of the Router's timeouts, because a slower node may still be creating a table, or sending an
+// older placement, on the strength of what it read before.
+constexpr uint64_t kTaskLifetimeInTimeouts = 4;
+constexpr size_t kTasksEndedAtOnce = 500;
+constexpr uint64_t kRepairsPerUnload = 10;
+
+bool is_being_created(const CatalogState& state, const IndexDefinition& index) {
+    const auto found = state.creating.find(index.name);
+    return found != state.creating.end() && found->second->uuid == index.uuid;
+}
+
+ShardTask task_for(ShardTask::Kind kind, const IndexDefinition& index) {
+    return {kind, index.settings().shards, index.version};
+}
+
+std::map<std::string_view, IndexPointer> indices_by_uuid(const Metadata& metadata) {
+    std::map<std::string_view, IndexPointer> indices;
+    for (const auto& entry : metadata.indices()) indices.emplace(entry.second->uuid, entry.second);
+    return indices;
+}
+
+}  // namespace
+
+IndexLifecycle::IndexLifecycle(s3::Router& router, CatalogMirror& mirror, CatalogWriter& writer,
+                               uint64_t repair_interval_us)
+    : router_(router), mirror_(mirror), writer_(writer) {
+    repairer_.emplace(keep_repairing(repair_interval_us));
+}
+
+Task<CatalogPointer> IndexLifecycle::finish_creation(IndexPointer index) {
+    const auto refusal = std::make_shared<std::optional<Error>>();
+    for (uint32_t first = 0; first < index->settings().shards && !*refusal; first += kShardTablesAtOnce) {
+        const CatalogPointer state = co_await mirror_.read(false);
+        if (!is_being_created(*state, *index)) co_return state;
+        try {
+            co_await make_shard_tables(router_, index, first);
+        } catch (const s3::Error& error) {
+            if (error.code == s3::kUnavailable || error.code == s3::kSlowDown) throw catalog_error(error);
+            refusal->emplace(503, "unavailable_shards_exception",
+                             str_cat("cannot create the shards of index [", index->name, "]: ", error.what()));
+        }
+    }
+    const auto conflict = std::make_shared<std::optional<Error>>();
+    const auto finish = [index, is_refused = refusal->has_value(), conflict](CatalogState* draft) {
+        conflict->reset();
+        if (!is_being_created(*draft, *index)) return;
+        draft->creating.erase(index->name);
+        try {
+            check_can_add(draft->metadata, *index);
+        } catch (const Error& error) {
+            conflict->emplace(error);
+        }
+        if (is_refused || conflict->has_value()) {
+            draft->tasks[index->uuid] = task_for(ShardTask::Kind::kRemove, *index);
+        } else {
+            draft->metadata.put(index);
+        }
+    };
+    const CatalogPointer state = co_await writer_.commit(finish);
+    const IndexPointer visible = state->metadata.find(index->name);
+    if ((visible && visible->uuid == index->uuid) || (!*refusal && !*conflict)) co_return state;
+    co_await run_new_tasks(state);
+    throw *conflict ? **conflict : **refusal;
+}
+
+// --- Tasks
+
+void IndexLifecycle::add_tasks(const Metadata& before, CatalogState* draft) {
+    for (const auto& [name, old] : before.indices()) {
+        const IndexPointer now = draft->metadata.find(name);
+        if (!now) {
+            draft->tasks[old->uuid] = task_for(ShardTask::Kind::kRemove, *old);
+        } else if (now != old && !is_same_placement(placement_of(old->settings()), placement_of(now->settings()))) {
+            draft->tasks[old->uuid] = task_for(ShardTask::Kind::kPlace, *now);
+        }
+    }
+}
+
+bool IndexLifecycle::note_task(const std::string& uuid, const ShardTask& task) {
+    const auto seen = seen_.find(uuid);
+    if (seen != seen_.end() && seen->second.task == task) return false;
+    seen_[uuid] = {task, router_.now_us()};
+    return true;
+}
+
+Task<> IndexLifecycle::run_new_tasks(CatalogPointer state) {
+    if (state->tasks.empty()) co_return;
+    const auto live = indices_by_uuid(state->metadata);
+    std::vector<std::string> removed;
+    std::vector<Task<>> steps;
+    for (const auto& [uuid, task] : state->tasks) {
+        if (!note_task(uuid, task)) continue;
+        if (const auto index = live.find(uuid); index != live.end()) {
+            steps.push_back(place_shard_tables(router_, index->second));
+        } else if (task.kind == ShardTask::Kind::kRemove) {
+            for (uint32_t shard = 0; shard < task.shards; ++shard) removed.push_back(shard_table(uuid, shard));
+        }
+    }
+    steps.push_back(remove_shard_tables(router_, std::move(removed)));
+    try {
+        for (const Task<>& step : steps) co_await step;
+    } catch (const s3::Error&) {
+        // The change itself is stored, and so are its tasks.
+    }
+}
+
+// --- Repair
+
+Task<> IndexLifecycle::keep_repairing(uint64_t interval_us) {
+    for (uint64_t round = 1;; ++round) {
+        co_await router_.world().sleep(interval_us);
+        if (round % kRepairsPerUnload == 0) mirror_.unload_idle_mappings();
+        try {
+            co_await repair();
+        } catch (const Error&) {
+            // The next round tries again, here and on the other nodes.
+        } catch (const s3::Error&) {
+            // Likewise.
+        }
+    }
+}
+
+Task<> IndexLifecycle::repair() {
+    const CatalogPointer state = co_await mirror_.read(false);
+    std::erase_if(seen_, [&](const auto& seen) { return !state->tasks.contains(seen.first); });
+    if (!state->tasks.empty()) co_await check_tasks();
+    for (const auto& entry : state->creating) co_await finish_creation(entry.second);
+}
+
+// Compares the tables with the tasks, and ends the tasks that are old enough and leave nothing to do.
+Task<> IndexLifecycle::check_tasks() {
+    const uint64_t listed_us = router_.now_us();
+    const std::vector<pb::Group> groups = co_await router_.groups("");
+    const CatalogPointer state = co_await mirror_.read(false);
+    const auto live = indices_by_uuid(state->metadata);
+    std::set<std::string> unfinished;
+    std::vector<std::string> removed;
+    for (const pb::Group& group : groups) {
+        if (!is_shard_table(group.name()) || group.gone_at_us() != 0) continue;
+        const auto task = state->tasks.find(std::string(index_uuid_of(group.name())));
+        if (task == state->tasks.end()) continue;
+        if (const auto index = live.find(task->first); index != live.end()) {
+            if (!is_same_placement(group.shard(), placement_of(index->second->settings())))
+                unfinished.insert(task->first);
+        } else if (task->second.kind == ShardTask::Kind::kRemove) {
+            unfinished.insert(task->first);
+            removed.push_back(group.name());
+        }
+    }
+    std::map<std::string, ShardTask> ended;
+    for (const auto& [uuid, task] : state->tasks) {
+        if (unfinished.contains(uuid)) seen_.erase(uuid);
+        note_task(uuid, task);
+        const bool is_old = seen_[uuid].since_us + kTaskLifetimeInTimeouts * router_.world().timeout_us <= listed_us;
+        if (is_old && ended.size() < kTasksEndedAtOnce) ended.emplace(uuid, task);
+    }
+    std::vector<Task<>> steps;
+    for (const std::string& uuid : unfinished) {
+        if (const auto index = live.find(uuid); index != live.end())
+            steps.push_back(place_shard_tables(router_, index->second));
+    }
+    steps.push_back(remove_shard_tables(router_, std::move(removed)));
+    for (const Task<>& step : steps) co_await step;
+    if (ended.empty()) co_return;
+    const auto end = [ended](CatalogState* draft) {
+        std::erase_if(draft->tasks, [&](const auto& stored) {
+            const auto found = ended.find(stored.first);
+            return found != ended.end() && found->second == stored.second;
+        });
+    };
+    co_await writer_.commit(end);
+}
+
+}  // namespace sandstore::search

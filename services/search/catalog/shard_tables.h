@@ -1,0 +1,24 @@
+// Creates, places and removes the shard tables of an index, in the root group. Every step may be repeated. The tasks
+// throw the Router's s3::Error.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "search/index/index_definition.h"
+#include "services/objects/router.h"
+
+namespace sandstore::search {
+
+inline constexpr uint32_t kShardTablesAtOnce = 16;
+
+pb::ShardPlacement placement_of(const IndexSettings& settings);
+bool is_same_placement(const pb::ShardPlacement& a, const pb::ShardPlacement& b);
+
+// Creates the tables of up to kShardTablesAtOnce shards from `first` on, unless they exist.
+Task<> make_shard_tables(s3::Router& router, IndexPointer index, uint32_t first);
+Task<> place_shard_tables(s3::Router& router, IndexPointer index);
+Task<> remove_shard_tables(s3::Router& router, std::vector<std::string> tables);
+
+}  // namespace sandstore::search
