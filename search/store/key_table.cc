@@ -29,8 +29,27 @@ inline size_t KeyTable::probe(uint32_t set, std::string_view key, uint32_t hash)
 uint32_t KeyTable::add(uint32_t set, std::string_view key) {
     const uint32_t hash = hash_of(set, key);
     Slot& slot = slots_[probe(set, key, hash)];
-    if (slot.record != UINT32_MAX) return arena_[slot.record + kNumber];
+    return slot.record == UINT32_MAX ? insert(set, key, hash, slot) : arena_[slot.record + kNumber];
+}
 
+void KeyTable::add_batch(uint32_t set, std::span<const std::string_view> keys, uint32_t* numbers) {
+    uint32_t hashes[kBatchKeys];
+    const size_t mask = slots_.size() - 1;
+    for (size_t i = 0; i < keys.size(); ++i) {
+        hashes[i] = hash_of(set, keys[i]);
+        __builtin_prefetch(&slots_[hashes[i] & mask]);
+    }
+    for (size_t i = 0; i < keys.size(); ++i) {
+        const uint32_t record = slots_[hashes[i] & mask].record;
+        if (record != UINT32_MAX) __builtin_prefetch(&arena_[record]);
+    }
+    for (size_t i = 0; i < keys.size(); ++i) {
+        Slot& slot = slots_[probe(set, keys[i], hashes[i])];
+        numbers[i] = slot.record == UINT32_MAX ? insert(set, keys[i], hashes[i], slot) : arena_[slot.record + kNumber];
+    }
+}
+
+uint32_t KeyTable::insert(uint32_t set, std::string_view key, uint32_t hash, Slot& slot) {
     const auto record = static_cast<uint32_t>(arena_.size());
     const auto number = static_cast<uint32_t>(sets_[set].size());
     arena_.resize(arena_.size() + kHeaderWords + (key.size() + 3) / 4);

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -17,6 +18,9 @@ class KeyTable {
 
     // Returns the key's number in the set. That of a new key is the set's earlier size.
     uint32_t add(uint32_t set, std::string_view key);
+    // As add() for up to kBatchKeys keys. It is faster, because their cache misses overlap.
+    static constexpr size_t kBatchKeys = 32;
+    void add_batch(uint32_t set, std::span<const std::string_view> keys, uint32_t* numbers);
     std::optional<uint32_t> find(uint32_t set, std::string_view key) const;
 
     std::string_view key(uint32_t set, uint32_t number) const { return key_at(sets_[set][number]); }  // Until add().
@@ -37,6 +41,7 @@ class KeyTable {
     }
     uint32_t hash_of(uint32_t set, std::string_view key) const;
     size_t probe(uint32_t set, std::string_view key, uint32_t hash) const;
+    uint32_t insert(uint32_t set, std::string_view key, uint32_t hash, Slot& slot);
     void grow();
 
     uint64_t seed_;

@@ -9,6 +9,8 @@ namespace sandstore::search {
 
 namespace {
 
+constexpr uint32_t kCommonFrequencies = 16;
+
 void write_impacts(const Impacts& impacts, std::string* out) {
     const size_t length_at = out->size();
     out->push_back(0);  // At most 48 bytes follow, so their length is a one-byte varint.
@@ -62,7 +64,19 @@ void PostingsWriter::end_position_pack() {
 void PostingsWriter::end_block() {
     end_position_pack();
     Impacts impacts;
-    for (uint32_t i = 0; i < count_; ++i) impacts.add({frequencies_[i] + 1, static_cast<uint8_t>(norms_[i])});
+    // Low frequencies are the common case, and only the lowest norm of each can matter.
+    uint32_t lowest_norms[kCommonFrequencies];
+    std::fill_n(lowest_norms, kCommonFrequencies, UINT32_MAX);
+    for (uint32_t i = 0; i < count_; ++i) {
+        if (frequencies_[i] < kCommonFrequencies) {
+            lowest_norms[frequencies_[i]] = std::min(lowest_norms[frequencies_[i]], norms_[i]);
+        } else {
+            impacts.add({frequencies_[i] + 1, static_cast<uint8_t>(norms_[i])});
+        }
+    }
+    for (uint32_t i = 0; i < kCommonFrequencies; ++i) {
+        if (lowest_norms[i] != UINT32_MAX) impacts.add({i + 1, static_cast<uint8_t>(lowest_norms[i])});
+    }
     for (const Impacts::Pair& pair : impacts) group_impacts_.add(pair);
     const uint8_t lowest_norm = impacts.pairs[0].norm;
     for (uint32_t i = 0; i < count_; ++i) norms_[i] -= lowest_norm;

@@ -55,9 +55,16 @@ void WriteBuffer::add_field(DocId doc, const IndexedField& indexed) {
     // The caller promises unique names and rising positions. Either mistake would make the segment unreadable.
     if (!field.occurrences.empty() && field.occurrences.back().doc == doc) return;
     uint32_t position = 0;
-    for (const IndexedField::Term& term : indexed.terms) {
-        position = std::max(position, term.position);
-        field.tokens.push_back({keys_.add(field.term_set, indexed.term(term)), position});
+    for (size_t first = 0; first < indexed.terms.size(); first += KeyTable::kBatchKeys) {
+        const size_t count = std::min(KeyTable::kBatchKeys, indexed.terms.size() - first);
+        std::string_view terms[KeyTable::kBatchKeys];
+        uint32_t numbers[KeyTable::kBatchKeys];
+        for (size_t i = 0; i < count; ++i) terms[i] = indexed.term(indexed.terms[first + i]);
+        keys_.add_batch(field.term_set, {terms, count}, numbers);
+        for (size_t i = 0; i < count; ++i) {
+            position = std::max(position, indexed.terms[first + i].position);
+            field.tokens.push_back({numbers[i], position});
+        }
     }
     if (!indexed.terms.empty()) field.postings = std::min(field.postings, indexed.postings);
     const uint8_t norm = norm_of_length(indexed.has_norms ? indexed.length : 1);
