@@ -9,6 +9,11 @@
 
 namespace sandstore {
 
+namespace {
+// Short, because the Balancer does nothing else while it waits.
+constexpr uint64_t kHandOverTimeoutUs = 1'000'000;
+}  // namespace
+
 void Balancer::change_voters(const pb::Group& group, pb::ChangeMembership change, Context& context) {
     const auto removes_data = [&group](const pb::ChangeMembership::Change& one) {
         const auto replica = std::ranges::find(group.replicas(), one.node_id(), &pb::GroupReplica::node);
@@ -41,7 +46,9 @@ void Balancer::ask_to_take_over(Context& context) {
     call->mutable_shard_call()->set_group(group_);
     call->mutable_shard_call()->set_kind(pb::ShardCall::HAND_OVER);
     call->mutable_shard_call()->set_epoch(hand_over_.epoch);
-    ask(Step::kHandOver, Address(node == settings_->node_id() ? "" : node, pb::ACTOR_SHARDS), std::move(call), context);
+    step_ = Step::kHandOver;
+    const Address shards(node == settings_->node_id() ? "" : node, pb::ACTOR_SHARDS);
+    request_ = context.ask(shards, std::move(call), kHandOverTimeoutUs);
 }
 
 void Balancer::on_hand_over_answer(const Message& message, Context& context) {
@@ -51,7 +58,12 @@ void Balancer::on_hand_over_answer(const Message& message, Context& context) {
     const std::string node = std::move(hand_over_.nodes.back());
     hand_over_.nodes.pop_back();
     if (is_confirmed == hand_over_.needs_all && !hand_over_.nodes.empty()) return ask_to_take_over(context);
-    if (!is_confirmed) return put_off(str_cat(node, " cannot take over yet: ", status.message()), context);
+    if (!is_confirmed) {
+        put_off(str_cat(node, " cannot take over yet: ", status.message()), context);
+        // Replicas that copy segments for hours must leave time for every other move.
+        if (status.code() == pb::STATUS_DEADLINE_EXCEEDED) put_off_us_[group_] += moving_.size() * kHandOverTimeoutUs;
+        return;
+    }
     const auto group = groups_.find(group_);
     if (group == groups_.end() || group->second.epoch() != hand_over_.epoch) return go_on_soon(0, context);
     ask(Step::kMembership, raft_of(asked_last_, group_), message_of(std::move(hand_over_.change)), context);

@@ -188,6 +188,9 @@ ShardPlanner::ShardPlanner(std::span<const pb::Group* const> shards, const Group
             }
         }
     }
+    for (const auto& [id, node] : nodes) {
+        if (node.is_up && may_keep(node, false)) least_data_ = std::min(least_data_, loads_.at(id).data);
+    }
 }
 
 bool ShardPlanner::has_room(const std::string& node) const {
@@ -232,8 +235,10 @@ bool ShardPlanner::fix_witness(Draft* draft) const {
     const bool is_wanted = draft->nodes_of(false).size() % 2 == 0;
     bool has_one = false;
     bool has_changed = false;
+    const std::vector<std::string> witnesses = draft->nodes_of(true);
+    if (is_wanted && witnesses.size() == 1 && draft->suits(node_in(nodes_, witnesses.front()), true)) return false;
     const std::string successor = is_wanted ? best_witness(*draft) : "";
-    for (const std::string& id : draft->nodes_of(true)) {
+    for (const std::string& id : witnesses) {
         const GroupNode& node = node_in(nodes_, id);
         // A witness that is only down keeps its place until another node can take it.
         if (is_wanted && !has_one && may_keep(node, true) && (!node.is_away || successor.empty())) {
@@ -396,24 +401,31 @@ std::optional<GroupMove> ShardPlanner::relocate(const pb::Group& shard, const pb
     const bool witness = replica.witness();
     Draft draft(shard, *this);
     draft.set(from, ShardReplica::GOES, witness);
-    const std::string to = witness ? best_witness(draft) : best_data_node(draft);
-    if (to.empty()) return std::nullopt;
     const auto crowding = [&](const std::string& node) {
         return std::pair(witness ? Crowding{} : draft.crowding(node, true), draft.crowding(node, false));
     };
-    if (crowding(to) > crowding(from)) return std::nullopt;
+    const auto before = crowding(from);
+    const size_t load = loads_.at(from).data;
+    const size_t index_load = load_of_index(from, shard);
+    const uint32_t limit = nodes_.at(from).max_shards;
+    const bool is_over_limit = limit != 0 && load > limit;
+    // Most replicas are settled here, without a look at the other nodes.
+    const bool may_be_uneven =
+        !witness && (is_over_limit || index_load >= 2 || load - std::min(load, least_data_) >= 2);
+    if (!may_be_uneven && before == std::pair(Crowding{}, Crowding{})) return std::nullopt;
+    const std::string to = witness ? best_witness(draft) : best_data_node(draft);
+    if (to.empty() || crowding(to) > before) return std::nullopt;
     std::string why;
-    if (crowding(to) < crowding(from)) {
+    if (crowding(to) < before) {
         why = str_cat(from, " shares a zone or rack with another replica");
-    } else if (witness) {
+    } else if (!may_be_uneven) {
         return std::nullopt;
-    } else if (const uint32_t limit = nodes_.at(from).max_shards; limit != 0 && loads_.at(from).data > limit) {
+    } else if (is_over_limit) {
         why = str_cat(from, " has more shards than --max-shards=", limit);
     } else {
-        const size_t index_from = load_of_index(from, shard);
         const size_t index_to = load_of_index(to, shard);
-        const bool evens_all = index_from > index_to && loads_.at(from).data >= loads_.at(to).data + 2;
-        if (index_from < index_to + 2 && !evens_all) return std::nullopt;
+        const bool evens_all = index_load > index_to && load >= loads_.at(to).data + 2;
+        if (index_load < index_to + 2 && !evens_all) return std::nullopt;
         why = str_cat("rebalancing from ", from, " to ", to);
     }
     draft.set(to, ShardReplica::COMES, witness);

@@ -68,6 +68,7 @@ class ShardPlanner {
     const GroupNodes& nodes_;
     FailureDomains domains_;
     std::map<std::string, Load> loads_;  // Of every node in `nodes_`.
+    size_t least_data_ = SIZE_MAX;       // The fewest data replicas on a data node that is up.
 };
 
 }  // namespace sandstore

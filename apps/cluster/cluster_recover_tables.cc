@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/groups/table_label.h"
 #include "actors/objects/object_keys.h"
 #include "actors/root/group_table.h"
 #include "apps/backup/namespace_export.h"
@@ -423,8 +424,8 @@ class TableRecovery {
 };
 
 std::string sentence_for(uint32_t group, const RangeOutcome& outcome) {
-    std::string text =
-        str_cat(outcome.table.empty() ? "" : str_cat("table ", outcome.table, ", "), "group ", group, ": ");
+    const std::string label = is_search_table(outcome.table) ? table_label(outcome.table) : "table " + outcome.table;
+    std::string text = str_cat(outcome.table.empty() ? "" : label + ", ", "group ", group, ": ");
     if (!outcome.problem.empty()) return str_cat(text, "not recovered: ", outcome.problem);
     str_append(&text, outcome.adoption);
     if (!outcome.is_dead) {

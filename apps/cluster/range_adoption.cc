@@ -131,6 +131,7 @@ class TableAdopter {
         for (int i = 1;; ++i) {
             const std::string suffix = i == 1 ? ".recovered" : str_cat(".recovered-", i);
             std::string name = table.substr(0, GroupTable::kNameBytesMax - suffix.size()) + suffix;
+            std::ranges::replace(name, ':', '-');  // The former search catalog becomes an ordinary table.
             if (records_of(name).empty()) return name;
         }
     }
@@ -143,13 +144,15 @@ class TableAdopter {
         if (known != nullptr && known->recovered_at() > known_index) return *known;  // It went on without these.
         const bool keeps_record = known != nullptr && (held_by(reports_, known->id()) != nullptr || !has_keys(*known));
         pb::Group record = keeps_record ? *known : newest.group();
-        const auto add_leaving = [&record](const std::string& node, uint64_t since) {
+        const auto add_leaving = [&record](const std::string& node, uint64_t since, const pb::Group& former) {
             const bool is_listed = std::ranges::count(record.replicas(), node, &pb::GroupReplica::node) > 0;
             if (is_listed || record.replicas_size() == 2 * GroupTable::kReplicasMax) return;
             pb::GroupReplica& added = *record.add_replicas();
             added.set_node(node);
             added.set_phase(pb::GroupReplica::GOES);
             added.set_since(since);
+            const auto before = std::ranges::find(former.replicas(), node, &pb::GroupReplica::node);
+            added.set_witness(before != former.replicas().end() && before->witness());
         };
         if (!keeps_record) {
             // Indexes of the lost log mean nothing in this one.
@@ -164,10 +167,12 @@ class TableAdopter {
         }
         const uint64_t life = newest.group().recovered_at();
         for (const OrphanReplica* orphan : replicas) {
-            if (orphan->replica.group().recovered_at() == life) add_leaving(orphan->node, 0);
+            if (orphan->replica.group().recovered_at() == life) add_leaving(orphan->node, 0, orphan->replica.group());
         }
         if (known != nullptr && (known->recovered_at() == life || known->created() > known_index)) {
-            for (const pb::GroupReplica& replica : known->replicas()) add_leaving(replica.node(), replica.since());
+            for (const pb::GroupReplica& replica : known->replicas()) {
+                add_leaving(replica.node(), replica.since(), *known);
+            }
         }
         return record;
     }

@@ -283,7 +283,9 @@ class RangeData final : public ReplicatedData {
         const std::string dead = finding_text(report.unavailable(), has_shards ? "is unavailable" : "has no majority");
         if (dead.empty()) return finding_text(report.refusing_writes(), "refuses writes");
         if (has_full_log(cluster)) return dead + ". Free some disk space";
-        return dead + ". Start the missing nodes, or run `sandstore cluster recover-tables` if their data is lost";
+        return str_cat(dead,
+                       ". Start the missing nodes, or run `sandstore cluster recover-tables` if their data is lost",
+                       has_shards ? "; an index that has lost all data replicas of a shard must be deleted" : "");
     }
 
     std::string under_replicated(const LedCluster& cluster) const override {
