@@ -9,7 +9,7 @@
 
 namespace sandstore::search {
 
-class Query;
+struct Query;
 struct QueryContext;
 
 // For one thread. The query, and the mapping of the context, must outlive it.
