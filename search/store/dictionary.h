@@ -26,7 +26,7 @@ struct DictionaryInfo {
     std::vector<Group> groups;
 };
 
-// Iterates in the order of unsigned bytes, and starts before the first key. For one thread; the segment must outlive it.
+// Iterates in unsigned byte order, and starts before the first key. For one thread; the segment must outlive it.
 // Every move throws corrupt() for damaged bytes.
 class DictionaryCursor {
  public:

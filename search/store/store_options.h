@@ -1,4 +1,4 @@
-// Sizes and merge settings of a shard's store. A file records the sizes that it was written with, so any store reads it.
+// Sizes and merge settings of a shard's store. A file records its own sizes, so any store can read it.
 #pragma once
 
 #include <cstdint>

@@ -17,7 +17,7 @@ namespace sandstore::search {
 // Lock order: merge_mutex, writer_mutex, mutex.
 class ShardStore::State {
  public:
-    // The current view. Its list of segments never changes; a refresh, commit or merge makes a new view. A replaced view
+    // The current view. Its list of segments is fixed; a refresh, commit or merge makes a new view. A replaced view
     // keeps its bitmaps as they were, so a lookup that is still using it sees a consistent recent state.
     struct View {
         // First those of the last commit, in the same order, then those in memory. `reader` may be used without a lock.

@@ -11,7 +11,7 @@
 
 namespace sandstore::search {
 
-// SANDSTORE_CHECK guards what the store promises even for damaged bytes. `mismatch` names the first disagreement between
+// SANDSTORE_CHECK guards what the store promises even after damage. `mismatch` names the first disagreement between
 // two access paths, which only a damaged segment may have.
 class SegmentWalker {
  public:
