@@ -1,0 +1,271 @@
+#include "services/search/search_runner.h"
+
+#include <algorithm>
+
+#include "search/base/values.h"
+#include "search/mapping/mapping.h"
+#include "services/objects/router.h"
+#include "services/search/core/permitted_indices.h"
+#include "services/shards/worker_pool.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr size_t kTermsLookupsMax = 100;
+constexpr size_t kLookupBytesMax = size_t{16} << 20;  // Of all sources that one search looks up.
+constexpr size_t kShardCallsInFlightMax = 256;
+constexpr int64_t kSearchTimeMsMax = 3'600'000;
+constexpr int64_t kFetchAllowanceMs = 10'000;  // A shard that has reached the search's timeout still has to reply.
+
+// Subtracts an estimate of the value's size from `*bytes_left`, and stops once that is negative.
+void charge_json_bytes(const Json& json, int64_t* bytes_left) {
+    *bytes_left -= static_cast<int64_t>(json.text().size()) + 32;
+    for (size_t i = 0; i < json.items().size() && *bytes_left >= 0; ++i) charge_json_bytes(json.items()[i], bytes_left);
+    for (size_t i = 0; i < json.members().size() && *bytes_left >= 0; ++i) {
+        *bytes_left -= static_cast<int64_t>(json.members()[i].key.size());
+        charge_json_bytes(json.members()[i].value, bytes_left);
+    }
+}
+
+// The source that a client would get, or null.
+Json visible_source(const IndexDefinition& index, std::optional<StoredDocument> document) {
+    const SourceOptions& options = index.mapping()->source_options();
+    if (!document || !options.is_enabled) return {};
+    const SourceFilter filter{true, options.includes, options.excludes};
+    return filter.selects_all() ? Json::parse(document->source) : filter.apply(std::move(document->source));
+}
+
+Task<std::vector<Json>> look_up_sources(Call& call, const Metadata& metadata, const std::vector<TermsLookup>& lookups) {
+    if (lookups.size() > kTermsLookupsMax) {
+        illegal_argument("the search has [", lookups.size(), "] terms lookups; the limit is [", kTermsLookupsMax, "]");
+    }
+    std::vector<Json> sources;
+    size_t bytes = 0;
+    for (const TermsLookup& lookup : lookups) {
+        // This comes first, so that a user without permission cannot learn whether the index exists.
+        resolve_permitted(call, Permission::kRead, metadata, lookup.index, {});
+        const auto now_ms = static_cast<int64_t>(call.shared.router.wall_us() / 1000);
+        const DocumentTarget target = resolve_read_target(metadata, resolve_date_math(lookup.index, now_ms));
+        call.authorize(Permission::kRead, target.index->name);
+        const std::string routing = target.routing(lookup.routing);
+        const uint32_t shard = target.index->shard_of(routing.empty() ? lookup.id : routing);
+        const std::vector<std::string> ids(1, lookup.id);
+        auto documents = co_await call.shared.shards.get(target.index, shard, ids);
+        bytes += documents[0] ? documents[0]->source.size() : 0;
+        if (bytes > kLookupBytesMax) {
+            illegal_argument("the documents of the terms lookups have more than [", kLookupBytesMax, "] bytes");
+        }
+        const std::function<void()> parse = [&] {
+            sources.push_back(visible_source(*target.index, std::move(documents[0])));
+        };
+        co_await run_search_work(call, true, parse);
+    }
+    co_return sources;
+}
+
+Task<> take_steps(size_t* next, size_t count, const std::function<Task<>(size_t)>& step) {
+    while (*next < count) {
+        const size_t number = (*next)++;
+        co_await step(number);
+    }
+}
+
+// Counts the shards' replies against the node's limit on buffered bytes while one search runs.
+class HeldReplies {
+ public:
+    explicit HeldReplies(Call& call) : call_(call) {}
+    HeldReplies(const HeldReplies&) = delete;
+    ~HeldReplies() { call_.release(bytes_); }
+
+    void add(size_t bytes) {
+        call_.hold(bytes);
+        bytes_ += bytes;
+    }
+    size_t bytes() const { return bytes_; }
+
+ private:
+    Call& call_;
+    size_t bytes_ = 0;
+};
+
+Task<> call_for_coordinator(Call& call, Coordinator* coordinator, size_t number, const ChosenShard& shard,
+                            ShardCallOptions options, HeldReplies* held) {
+    options.node = coordinator->address(number).node;
+    ShardAnswer answer = co_await call_search_shard(call, shard, coordinator->request(number), std::move(options));
+    if (answer.error) {
+        coordinator->on_failure(number, answer.node, std::move(*answer.error));
+        co_return;
+    }
+    try {
+        held->add(answer.body.size());
+    } catch (const Error& error) {
+        coordinator->abort(error);
+    }
+    coordinator->on_reply(number, answer.node, std::move(answer.body));
+}
+
+void refuse_with_point_in_time(std::string_view expression, const SearchParameters& parameters) {
+    if (!expression.empty()) validation_failed("[indices] cannot be used with point in time");
+    for (const std::string_view name : {"routing", "preference"}) {
+        if (parameters.find(name) != nullptr)
+            validation_failed(str_cat("[", name, "] cannot be used with point in time"));
+    }
+}
+
+}  // namespace
+
+Task<> run_search_work(Call& call, bool is_heavy, const std::function<void()>& work) {
+    const auto run = [&work] {
+        work();
+        return true;
+    };
+    if (is_heavy) {
+        co_await call.shared.pool.run(run);
+    } else {
+        work();
+    }
+}
+
+Task<> for_each_concurrently(size_t count, size_t in_flight_max, const std::function<Task<>(size_t)>& step) {
+    size_t next = 0;
+    std::vector<Task<>> workers;
+    while (next < count && workers.size() < in_flight_max) workers.push_back(take_steps(&next, count, step));
+    for (const Task<>& worker : workers) co_await worker;
+}
+
+SearchOptions search_options(Call& call, const SearchParameters& parameters) {
+    SearchOptions options;
+    options.token = call.shared.router.world().random(kSearchTokenBytes);
+    options.owner = call.user();
+    options.now_ms = static_cast<int64_t>(call.shared.router.wall_us() / 1000);
+    if (const std::string* scroll = parameters.find("scroll"))
+        options.scroll_ms = parse_keep_alive_ms(*scroll, "scroll");
+    if (const std::string* type = parameters.find("search_type")) {
+        options.uses_global_statistics = *type == "dfs_query_then_fetch";
+        if (!options.uses_global_statistics && *type != "query_then_fetch") {
+            illegal_argument("No search type for [", *type, "]");
+        }
+    }
+    options.allows_partial_results = parameters.flag("allow_partial_search_results", true);
+    options.has_plain_total = parameters.flag("rest_total_hits_as_int", false);
+    options.has_typed_keys = parameters.flag("typed_keys", false);
+    for (const std::string_view name : {"phase_took", "verbose_pipeline"}) {
+        if (parameters.flag(name, false)) unsupported("the parameter [", name, "]");
+    }
+    // These hints have no effect on the result, but their values must be valid.
+    for (const std::string_view name : {"request_cache", "ccs_minimize_roundtrips", "ignore_throttled"}) {
+        parameters.flag(name, false);
+    }
+    for (const std::string_view name : {"batched_reduce_size", "pre_filter_shard_size"}) parameters.positive(name, 1);
+    return options;
+}
+
+Task<CheckedSearch> check_search(Call& call, const Metadata& metadata, Json body, const SearchOptions& options) {
+    int64_t bytes_left = Call::kInlineBytesMax;
+    charge_json_bytes(body, &bytes_left);
+    std::optional<CheckedSearch> search;
+    const std::function<void()> check = [&] { search.emplace(std::move(body), options); };
+    co_await run_search_work(call, bytes_left < 0, check);
+    if (search->lookups.empty()) co_return std::move(*search);
+    std::vector<Json> sources = co_await look_up_sources(call, metadata, search->lookups);
+    const std::function<void()> substitute = [&] {
+        Json complete = Json::parse(search->text);
+        substitute_terms_lookups(&complete, std::exchange(sources, {}));
+        search.emplace(std::move(complete), options);
+    };
+    co_await run_search_work(call, true, substitute);
+    co_return std::move(*search);
+}
+
+Task<ShardAnswer> call_search_shard(Call& call, const ChosenShard& shard, std::string request,
+                                    ShardCallOptions options) {
+    const ShardAddress& address = shard.target.address;
+    ShardAnswer answer;
+    if (shard.index == nullptr) {
+        answer.error.emplace(404, std::string(kContextMissing),
+                             str_cat("No search context found: the index [", address.index, "] was deleted"));
+        co_return answer;
+    }
+    ShardClient& client = call.shared.shards;
+    if (options.node.empty() && !shard.preferred_node.empty()) {
+        ShardCallOptions preferred = options;
+        preferred.node = shard.preferred_node;
+        preferred.retry_us = 0;
+        answer = co_await client.call(shard.index, address.shard, ShardRequest::Kind::kSearch, request, preferred);
+        if (!answer.error || answer.error->status < 429) co_return answer;
+    }
+    co_return co_await client.call(shard.index, address.shard, ShardRequest::Kind::kSearch, std::move(request),
+                                   std::move(options));
+}
+
+Task<ShardAnswer> ask_search_shard(Call& call, const ChosenShard& shard, PhaseRequest request) {
+    ShardCallOptions options;
+    options.node = shard.target.address.node;
+    request.alias_filter = shard.target.alias_filter;
+    std::string whole;
+    while (true) {
+        ShardAnswer answer = co_await call_search_shard(call, shard, request.encode(), options);
+        if (answer.error) co_return answer;
+        const bool continues = take_continuation_flag(&answer.body);
+        call.hold(answer.body.size());
+        whole += answer.body;
+        if (!continues) {
+            answer.body = std::move(whole);
+            co_return answer;
+        }
+        options.node = answer.node;
+        request.kind = PhaseRequest::Kind::kContinue;
+        request.first = whole.size();
+    }
+}
+
+Task<std::string> run_rounds(Call& call, Coordinator* coordinator, const std::vector<ChosenShard>& shards,
+                             size_t calls_max, ShardCallOptions options) {
+    const uint64_t start_ms = call.elapsed_ms();
+    HeldReplies held(call);
+    std::vector<size_t> round;
+    const std::function<void()> plan = [&] { round = coordinator->next_round(); };
+    const std::function<Task<>(size_t)> step = [&](size_t at) {
+        return call_for_coordinator(call, coordinator, round[at], shards[round[at]], options, &held);
+    };
+    do {
+        co_await run_search_work(call, !coordinator->is_next_round_light(), plan);
+        co_await for_each_concurrently(round.size(), calls_max, step);
+    } while (!round.empty());
+    const uint64_t took_ms = call.elapsed_ms() - start_ms;
+    std::string response;
+    const std::function<void()> finish = [&] { response = coordinator->finish(took_ms); };
+    co_await run_search_work(call, held.bytes() > 32 * Call::kInlineBytesMax, finish);  // It only moves bytes.
+    co_return response;
+}
+
+Task<std::string> run_search(Call& call, const Metadata& metadata, std::string_view expression,
+                             const SearchParameters& parameters, Json body, SearchOptions options) {
+    CheckedSearch search = co_await check_search(call, metadata, std::move(body), options);
+    std::vector<ChosenShard> shards;
+    if (search.point_in_time) {
+        refuse_with_point_in_time(expression, parameters);
+        shards = shards_of_id(call, metadata, *search.point_in_time);
+    } else {
+        shards = co_await choose_shards(call, metadata, expression, parameters);
+    }
+    apply_index_boosts(call, metadata, search.request, parameters, &shards);
+
+    ShardCallOptions call_options;
+    const int64_t timeout_ms = std::min(search.request.timeout_ms, kSearchTimeMsMax);
+    call_options.timeout_us = std::max<uint64_t>(call_options.timeout_us, (timeout_ms + kFetchAllowanceMs) * 1000);
+    if (const std::string* text = parameters.find("cancel_after_time_interval")) {
+        const int64_t cancel_ms = parse_duration_ms(*text, "cancel_after_time_interval");
+        if (cancel_ms > 0) call_options.timeout_us = std::min(cancel_ms, kSearchTimeMsMax) * 1000;
+    }
+    const size_t calls_max = std::min<size_t>(parameters.positive("max_concurrent_shard_requests", kShardCallsInFlight),
+                                              kShardCallsInFlightMax);
+    std::vector<SearchTarget> targets;
+    targets.reserve(shards.size());
+    for (const ChosenShard& shard : shards) targets.push_back(shard.target);
+    options.buckets_max = metadata.settings.max_buckets;
+    Coordinator coordinator(std::move(search), std::move(targets), std::move(options));
+    co_return co_await run_rounds(call, &coordinator, shards, calls_max, call_options);
+}
+
+}  // namespace sandstore::search
