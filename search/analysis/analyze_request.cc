@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::string_view kAnalyzeKeys[] = {"text",  "analyzer",   "tokenizer", "filter",    "char_filter",
                                              "field", "normalizer", "explain",   "attributes"};
+constexpr size_t kAnalyzeTextBytesMax = size_t{1} << 20;
 constexpr size_t kAnalyzeResponseBytesMax = size_t{16} << 20;
 
 // Converts byte offsets to UTF-16 units. Each call costs the distance from the offset before.
@@ -153,6 +154,11 @@ Json analyze_request(const Json& request, const AnalyzerSet* analyzers, const An
     const AnalyzerSet& set = analyzers != nullptr ? *analyzers : *AnalyzerSet::built_in();
     AnalyzeJob job;
     job.texts = request.get("text").as_strings("text");
+    size_t text_bytes = 0;
+    for (const std::string& text : job.texts) text_bytes += text.size() + 1;
+    if (text_bytes > kAnalyzeTextBytesMax) {
+        illegal_argument("the [text] of an _analyze request may have at most ", kAnalyzeTextBytesMax, " bytes");
+    }
     job.token_count_max = set.limits().max_token_count;
     if (const Json* value = request.find("explain")) job.explains = value->as_bool("explain");
     if (const Json* value = request.find("attributes")) job.attributes = value->as_strings("attributes");

@@ -9,7 +9,19 @@
 
 namespace sandstore::search {
 
+namespace {
+
 constexpr size_t kTokensReservedMax = 4096;
+
+// N-grams and paths share bytes, so their total length can grow with the square of the text's.
+void check_term_bytes(const AnalysisComponent& producer, const TokenList& list) {
+    if (producer.is_bounded) return;
+    size_t bytes = 0;
+    for (const Token& token : list.tokens) bytes += token.length;
+    if (bytes > TokenList::kBytesMax) refuse_token_list();
+}
+
+}  // namespace
 
 std::string_view token_type_name(TokenType type) {
     static constexpr std::string_view kNames[] = {"word",          "<ALPHANUM>", "<NUM>",      "<SOUTHEAST_ASIAN>",
@@ -87,13 +99,17 @@ void Analyzer::analyze(std::string_view text, TokenList* out) const {
     out->tokens.reserve(std::min(text.size() / 4, kTokensReservedMax));
     out->end_position = 0;
     chain_.tokenizer->tokenize(text, out);
+    check_term_bytes(*chain_.tokenizer, *out);
     for (auto step = steps.rbegin(); step != steps.rend(); ++step) {
         for (Token& token : out->tokens) {
             token.start = step->original_offset(token.start);
             token.end = step->original_offset(token.end);
         }
     }
-    for (const auto& filter : chain_.filters) filter->filter(out);
+    for (const auto& filter : chain_.filters) {
+        filter->filter(out);
+        check_term_bytes(*filter, *out);
+    }
 }
 
 std::string Analyzer::normalize(std::string_view text) const {

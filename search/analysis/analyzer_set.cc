@@ -29,6 +29,9 @@ void nest_settings(const Json& from, Json* to) {
         Json* target = to;
         for (const std::string& key : keys) {
             if (!target->is_object()) *target = Json::object();
+            if (target->members().size() > kAnalyzersMax) {
+                unsupported("more than ", kAnalyzersMax, " entries in one group of [index.analysis]");
+            }
             target = &(*target)[key];
         }
         if (member.value.is_object()) {
@@ -212,11 +215,6 @@ std::shared_ptr<const AnalyzerSet> AnalyzerSet::make(const Json& analysis, const
     set->definitions_ = Json::object();
     nest_settings(analysis, &set->definitions_);
     const Json& definitions = set->definitions_;
-    for (const Json::Member& group : definitions.members()) {
-        if (group.value.members().size() > kAnalyzersMax) {
-            unsupported("more than ", kAnalyzersMax, " entries in [index.analysis.", group.key, "]");
-        }
-    }
     // Parts that no analyzer uses must be valid too.
     for (const std::string_view kind : {"char_filter", "tokenizer", "filter"}) {
         for (const Json::Member& entry : definitions.get(kind).members()) {

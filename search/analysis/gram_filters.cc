@@ -10,6 +10,7 @@ namespace sandstore::search {
 namespace {
 
 constexpr int kShingleSizeMax = 64;
+constexpr int kShortestGramMax = 255;
 
 // The grams have the position and the offsets of their token.
 class GramFilter : public TokenFilter {
@@ -138,6 +139,7 @@ GramSizes::GramSizes(const ComponentSettings& settings, bool is_edge) {
     const int least = settings.integer("min_gram", 1);
     const int most = settings.integer("max_gram", 2);
     if (least < 1) illegal_argument("minGram must be greater than zero");
+    if (least > kShortestGramMax) unsupported("a [min_gram] above ", kShortestGramMax);
     if (least > most) illegal_argument("minGram must not be greater than maxGram");
     if (!is_edge && most - least > settings.limits().max_ngram_diff) {
         illegal_argument(

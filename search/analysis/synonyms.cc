@@ -13,6 +13,7 @@ namespace {
 
 constexpr size_t kSynonymPairsMax = 1 << 20;
 constexpr size_t kSynonymWordsMax = 64;
+constexpr size_t kSynonymsPerPhraseMax = 256;
 
 // Splits at each `separator` that no backslash precedes.
 std::vector<std::string> split_rule(std::string_view rule, std::string_view separator) {
@@ -124,6 +125,9 @@ class SynonymFilter : public TokenFilter {
             for (const size_t output : outputs) {
                 const auto is_same = [&](size_t other) { return phrases_[other] == phrases_[output]; };
                 if (expands && output == input) continue;
+                if (node.replacements.size() >= kSynonymsPerPhraseMax) {
+                    unsupported("more than ", kSynonymsPerPhraseMax, " synonyms of one phrase");
+                }
                 if (std::none_of(node.replacements.begin(), node.replacements.end(), is_same)) {
                     node.replacements.push_back(output);
                 }

@@ -81,7 +81,7 @@ struct BoundaryScanner {
             const size_t closed = skip(place, U".．)]}\"'”’»");
             const size_t next = skip_spaces(closed);
             const bool is_capital = has_class(next, kLetterClass) && !has_class(next, kLowerCaseClass);
-            if (next > closed + 1 || (next > closed && is_capital)) return next;
+            if (next > closed && is_capital) return next;
             place = next;
             if (opens_sentence(&place)) return next;
         }

@@ -10,6 +10,7 @@ namespace sandstore::search {
 namespace {
 
 constexpr size_t kPreviewBytesMax = 4096;
+constexpr size_t kFieldPathBytesMax = 8192;  // Every field below an object repeats its path.
 constexpr size_t kDynamicDateFormatsMax = 64;
 
 void append_preview(const Json& value, std::string* out) {
@@ -169,6 +170,10 @@ bool is_metadata_name(std::string_view name) {
 }
 
 std::string child_path(std::string_view parent, std::string_view name) {
+    if (parent.size() + name.size() > kFieldPathBytesMax) {
+        illegal_argument("the path of field [", utf16_prefix(name, 100), "] is longer than ", kFieldPathBytesMax,
+                         " bytes");
+    }
     return parent.empty() ? std::string(name) : str_cat(parent, ".", name);
 }
 

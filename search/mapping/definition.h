@@ -60,7 +60,7 @@ std::string_view parameter_text(const Json& canonical, std::string_view name);
 const Json& without_type_name(const Json& mappings);  // Unwraps {"_doc": ...}.
 void sort_members(Json* object);
 bool is_metadata_name(std::string_view name);
-std::string child_path(std::string_view parent, std::string_view name);
+std::string child_path(std::string_view parent, std::string_view name);  // Throws 400 if it is too long.
 std::string java_preview(const Json& value);  // As Java prints maps and lists, for messages. Long values are cut.
 
 }  // namespace sandstore::search

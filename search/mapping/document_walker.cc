@@ -8,6 +8,8 @@
 namespace sandstore::search {
 namespace {
 
+constexpr size_t kCopiedValuesMax = size_t{4} << 20;
+
 [[noreturn]] void refuse_document(std::string cause) {
     throw Error(400, std::string(kMapperParsing), "failed to parse")
         .caused_by(Error(400, "illegal_argument_exception", std::move(cause)));
@@ -148,6 +150,10 @@ void DocumentWalker::walk_field(const FieldNode& field, const Json& value, bool 
     }
     values_.add(field, value, id_);
     if (field.copy_to.empty() || is_copying_) return;  // Copies are not copied again.
+    copy_count_ += field.copy_to.size();
+    if (copy_count_ > kCopiedValuesMax) {
+        illegal_argument("[copy_to] would copy more than ", kCopiedValuesMax, " values of one document");
+    }
     is_copying_ = true;
     for (const std::string& target : field.copy_to) walk_dotted(tree_.root(), target, value);
     is_copying_ = false;

@@ -77,6 +77,7 @@ class DocumentWalker {
     ValueIndexer values_;
     bool is_copying_ = false;
     int64_t nested_count_ = 0;
+    size_t copy_count_ = 0;
     std::map<std::string, Added, std::less<>> added_;  // By path.
     FieldNodes added_nodes_;
 };
