@@ -44,7 +44,8 @@ std::string describe_indexed(const Mapping& mapping, const IndexedDocument& docu
 }
 
 constexpr std::string_view kEveryType = R"({
-    "t": {"type": "text", "analyzer": "stop", "copy_to": "all", "fields": {"k": {"type": "keyword", "ignore_above": 3}}},
+    "t": {"type": "text", "analyzer": "stop", "copy_to": "all",
+          "fields": {"k": {"type": "keyword", "ignore_above": 3}}},
     "all": {"type": "text"}, "k": {"type": "keyword", "normalizer": "lowercase", "null_value": "NONE"},
     "i": {"type": "integer", "ignore_malformed": true}, "l": {"type": "long"}, "f": {"type": "float"},
     "h": {"type": "half_float"}, "s": {"type": "scaled_float", "scaling_factor": 10}, "d": {"type": "date"},
@@ -160,6 +161,31 @@ TEST(Mapping, immense_terms_are_refused) {
     EXPECT_EQ(write("t", kTermBytesMax + 1), "accepted");
     EXPECT_EQ(write("k", kTermBytesMax + 1), "Document contains at least one immense term");
     EXPECT_EQ(write("whole", kTermBytesMax + 1), "Document contains at least one immense term");
+}
+
+TEST(Mapping, huge_and_deep_field_names_are_refused) {
+    const auto write = [](const std::string& name) {
+        return refusal_of([&] { after_writing(mapping_with("{}"), Json::object({{name, 1}})); }).substr(0, 17);
+    };
+    std::string dotted;
+    for (int level = 0; level < 10000; ++level) dotted += "a.";
+    EXPECT_EQ(write(dotted), "Limit of mapping ");
+    EXPECT_EQ(write(std::string(10000, 'a')), "the path of field");
+}
+
+TEST(Mapping, a_large_template_loads_with_a_raised_limit) {
+    Json mappings;
+    for (int group = 0; group < 65; ++group) {
+        Json fields = Json::parse(kEveryType);
+        fields["alias"]["path"] = str_cat("g", group, ".k");
+        mappings["properties"][str_cat("g", group)]["properties"] = std::move(fields);
+    }
+    MappingSettings settings;
+    settings.nested_fields_limit = 100;
+    EXPECT_EQ(refusal_of([&] { Mapping::make(mappings, nullptr, settings); }),
+              "Limit of total fields [1000] has been exceeded");
+    settings.total_fields_limit = 10000;
+    EXPECT_EQ(Mapping::make(mappings, nullptr, settings)->fields().size(), 65U * 19);
 }
 
 TEST(Mapping, later_templates_replace_fields_and_merge_objects) {
