@@ -88,8 +88,12 @@ void ShardReplica::on_reply(Message message, Context& context) {
         on_rebuild_reply(std::move(message), context);
     } else if (kind == kExpire) {
         has_contexts_ = has_contexts_ || message->shard_job_done().has_contexts();
+        wants_merge_ = wants_merge_ || message->shard_job_done().wants_merge();
     } else if (note_job(message, context)) {
         wants_merge_ = wants_merge_ || message->shard_job_done().wants_merge();
+    } else {
+        wants_merge_ = true;
+        activities_[kMerge].pause = context.arm_timer(kMergeRetryUs, kMerge, record_.id());
     }
     advance(context);
 }

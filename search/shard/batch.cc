@@ -41,8 +41,9 @@ std::string Batch::encode() const {
 
 Batch Batch::decode(std::string_view bytes) {
     ByteReader in(bytes);
-    if (in.raw(kBatchMagic.size()) != kBatchMagic || in.varint() != kBatchFormat) {
-        corrupt("a batch of writes has an unknown format");
+    if (in.raw(kBatchMagic.size()) != kBatchMagic) corrupt("a shard's row is not a batch of writes");
+    if (const uint64_t format = in.varint(); format != kBatchFormat) {
+        fail(500, "index_format_too_new_exception", "a batch of writes has format ", format, "; upgrade this node");
     }
     Batch batch;
     batch.number = in.varint();

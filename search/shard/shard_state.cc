@@ -10,8 +10,9 @@ constexpr uint64_t kShardStateFormat = 1;
 
 ByteReader open_shard_state(std::string_view bytes) {
     ByteReader in(bytes);
-    if (in.raw(kShardStateMagic.size()) != kShardStateMagic || in.varint() != kShardStateFormat) {
-        corrupt("a shard's commit has an unknown format");
+    if (in.raw(kShardStateMagic.size()) != kShardStateMagic) corrupt("a shard's commit has no state");
+    if (const uint64_t format = in.varint(); format != kShardStateFormat) {
+        fail(500, "index_format_too_new_exception", "a shard's state has format ", format, "; upgrade this node");
     }
     return in;
 }

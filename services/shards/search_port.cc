@@ -36,7 +36,8 @@ class SearchPort final : public Port {
         : host_(host),
           pool_(std::move(pool)),
           disk_(options.data_directory, options.faults, options.cipher),
-          runner_(std::bind_front(&DiskFiles::execute, &disk_), options.cache_bytes),
+          runner_(std::bind_front(&DiskFiles::execute, &disk_), options.cache_bytes,
+                  {.hash_seed = random_seed_of_system()}),
           jobs_(host.metrics().gauge("sandstore_search_jobs", "Jobs that wait for or run on search's worker threads.")),
           cache_bytes_(host.metrics().gauge("sandstore_search_cache_bytes", "Memory in use by search's block cache.")) {
         host.metrics().before_render([this] { cache_bytes_.set(static_cast<double>(runner_.cache_stats().bytes)); });
