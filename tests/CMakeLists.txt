@@ -183,7 +183,7 @@ add_library(sandstore_fuzz_kit STATIC fuzz/seals.cc fuzz/served_group.cc unit/ch
 sandstore_optimize(sandstore_fuzz_kit)
 target_link_libraries(sandstore_fuzz_kit PUBLIC sandstore_sim_disk sandstore_test_kit sandstore_actors_frontend
                                                 sandstore_apps_backup sandstore_apps_trace sandstore_actors_etcd
-                                                sandstore_services_s3 sandstore_search_store)
+                                                sandstore_services_s3 sandstore_search_query)
 file(GLOB fuzz_targets CONFIGURE_DEPENDS fuzz/targets/*.cc)
 if(SANDSTORE_SANITIZE MATCHES "fuzzer")
     foreach(source ${fuzz_targets})

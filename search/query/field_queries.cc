@@ -115,6 +115,9 @@ QueryPtr QueryBuilder::term_set(const Field& field, TermSetPtr set, Rewrite rewr
 }
 
 QueryPtr QueryBuilder::numbers(const Field& field, std::vector<NumberRange> ranges) {
+    if (field.type == FieldType::kBoolean) {
+        for (NumberRange& range : ranges) range = {std::max<int64_t>(range.min, 0), std::min<int64_t>(range.max, 1)};
+    }
     normalize_ranges(&ranges);
     if (ranges.empty()) return none(str_cat("no value of [", field.path, "] can match"));
     budget()->reserve(ranges.size() * sizeof(NumberRange), "the query");

@@ -61,6 +61,7 @@ class ClassicParser {
 
     bool is_plain_word(size_t ahead) const {
         const Kind next = peek(ahead + 1);
+        if (next == Kind::kWildcard && lexemes_[at_ + ahead + 1].text == "*") return false;
         return peek(ahead) == Kind::kTerm && next != Kind::kColon && next != Kind::kBoost && next != Kind::kTilde &&
                next != Kind::kAnd && next != Kind::kOr;
     }

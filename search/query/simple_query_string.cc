@@ -98,7 +98,7 @@ class SimpleParser {
         options.tie_breaker = 0;
         if (!text->empty() && is(text->front(), '~', kSimpleNear)) {
             options.slop = text->size() == 1 ? 0 : read_distance(text);
-            if (*text == "~") *text = {};
+            if (!text->empty()) text->remove_prefix(1);  // Lucene drops the character that ends the slop.
         }
         add(of_text(quoted_fields_, plain, options), group);
     }
