@@ -39,12 +39,16 @@ pb::ShardCall::Kind shard_call_kind(ShardRequest::Kind kind, bool realtime) {
     }
 }
 
+bool is_shard_refusal(pb::StatusCode code) {
+    return code == pb::STATUS_RESOURCE_EXHAUSTED || code == pb::STATUS_ENOSPC;
+}
+
 // What the failed attempts of one request have shown.
 class ShardFailures {
  public:
     void note(const std::string& node, const pb::Status& status) {
         const pb::StatusCode code = status.code();
-        const bool is_refusal = code == pb::STATUS_RESOURCE_EXHAUSTED || code == pb::STATUS_ENOSPC;
+        const bool is_refusal = is_shard_refusal(code);
         if (!is_refusal && code != pb::STATUS_ENOENT) may_have_effect_ = true;
         // A replica that refuses says more than one that is down.
         if (refusal_ != pb::STATUS_OK && !is_refusal) return;
@@ -156,7 +160,8 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                 }
                 if (!answer.error) answer.node = node;
                 failures.note(node, status);
-                if (failures.refusal() == pb::STATUS_OK) directory_->note_failure(table, node);
+                if (!is_shard_refusal(status.code())) directory_->note_failure(table, node);
+                if (!is_write && router_.now_us() >= since_us + options.timeout_us) break;
             }
             if (answer.error) co_return answer;
             const uint64_t now_us = router_.now_us();

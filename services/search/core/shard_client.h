@@ -34,6 +34,11 @@ struct ShardCallOptions {
     bool realtime = true;              // Of kGet: as in its GetRequest.
 };
 
+// For default arguments, where g++ 12 would miscompile `{}` in a statement with co_await.
+inline ShardCallOptions shard_call_defaults() {
+    return {};
+}
+
 struct ShardAnswer {
     std::string node;            // That answered or was tried last. Empty if the shard has no known replica.
     std::optional<Error> error;  // The shard's own, or 429 (overload, memory, disk), or 503 (kUnavailableShards).
@@ -65,11 +70,11 @@ class ShardClient {
 
     // Sends any request but a write to one replica. It throws nothing, so many can run side by side.
     Task<ShardAnswer> call(IndexPointer index, uint32_t shard, ShardRequest::Kind kind, std::string body,
-                           ShardCallOptions options = {});
+                           ShardCallOptions options = shard_call_defaults());
     // The same for every data replica, in the order of data_replicas(). If they are unknown, the one answer has the
     // error and no node. A node that is known to be unreachable fails at once.
     Task<std::vector<ShardAnswer>> call_all(IndexPointer index, uint32_t shard, ShardRequest::Kind kind,
-                                            std::string body, ShardCallOptions options = {});
+                                            std::string body, ShardCallOptions options = shard_call_defaults());
     // Applies the items in order, in as many requests as they need. Without items and with `options.refresh` it
     // refreshes the shard on all replicas. It throws only what the guard throws other than Error.
     Task<ShardWriteOutcome> write(IndexPointer index, uint32_t shard, std::vector<WriteItem> items,
@@ -77,7 +82,7 @@ class ShardClient {
     // Returns one entry for each id. `on_reply` receives the size of each reply, and may throw. Throws Error.
     Task<std::vector<std::optional<StoredDocument>>> get(IndexPointer index, uint32_t shard,
                                                          std::vector<std::string> ids, bool realtime = true,
-                                                         std::function<void(size_t bytes)> on_reply = {});
+                                                         std::function<void(size_t bytes)> on_reply = nullptr);
     // The nodes with a data replica, as of a few seconds ago; those that are still being added come last. Throws Error.
     Task<std::vector<std::string>> data_replicas(IndexPointer index, uint32_t shard);
     Task<uint32_t> reachable_replicas(IndexPointer index, uint32_t shard);  // Of those. It throws nothing.
