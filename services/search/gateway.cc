@@ -4,6 +4,7 @@
 #include "net/http_stream/http_door.h"
 #include "runtime/metrics.h"
 #include "services/objects/router.h"
+#include "services/search/admin/routes.h"
 #include "services/search/routes.h"
 #include "services/shards/worker_pool.h"
 
@@ -39,6 +40,9 @@ Gateway::Gateway(s3::Router& router, std::shared_ptr<WorkerPool> pool, GatewayOp
       shards_(router, std::bind_front(add_dynamic_fields, &catalog_, pool_.get())),
       shared_{router, catalog_, shards_, *pool_, options_.keeper.get(), options_.buffered_bytes_max} {
     routes_.add(document_routes());
+    routes_.add(search_routes());
+    routes_.add(cat_count_routes());
+    routes_.add(admin_routes());
 }
 
 // The API has no pages of its own, so a browser may only open a URL that its user has typed. Over plain HTTP browsers
