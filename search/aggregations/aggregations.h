@@ -40,7 +40,7 @@ class Aggregations {
 
     // Returns the response's "aggregations" from the results of AggregationCollector::finish(), in the order of the
     // shards. Throws too_many_buckets_exception (503), and 400 if a field's types differ too much between indices.
-    // OpenSearch wraps both in a search_phase_execution_exception.
+    // OpenSearch wraps both in a search_phase_execution_exception. The members of the result are raw JSON.
     Json reduce(const std::vector<std::string_view>& partial_results, const ReduceOptions& options) const;
 
  private:

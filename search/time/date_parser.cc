@@ -228,13 +228,7 @@ std::optional<int64_t> resolve_days(const ParsedDate& date) {
         return days;
     }
     if (civil.day > days_in_month(civil.year, civil.month)) return std::nullopt;
-    const int64_t days = days_of_date(civil);
-    const int64_t weekday = weekday_of_days(days);
-    if (date.has(DateElement::kYear) && date.has(DateElement::kDay) &&
-        date.get(DateElement::kWeekday, weekday) != weekday) {
-        return std::nullopt;
-    }
-    return days;
+    return days_of_date(civil);
 }
 
 int64_t resolve_time_of_day_ms(const ParsedDate& date, bool round_up) {

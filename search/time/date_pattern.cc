@@ -38,13 +38,14 @@ constexpr NamedDateFormat kNamedDateFormats[] = {
     {"basic_week_date", "YYYY'W'wwe"},
     {"basic_week_date_time", "YYYY'W'wwe'T'HHmmss.SSSXXX"},
     {"basic_week_date_time_no_millis", "YYYY'W'wwe'T'HHmmssXXX"},
-    {"date", "uuuu-MM-dd"},
+    {"strict_date", "uuuu-MM-dd", false},
+    {"date", "uuuu[-MM[-dd]]"},
     {"date_hour", "uuuu-MM-dd'T'HH"},
     {"date_hour_minute", "uuuu-MM-dd'T'HH:mm"},
     {"date_hour_minute_second", "uuuu-MM-dd'T'HH:mm:ss"},
     {"date_hour_minute_second_fraction", "uuuu-MM-dd'T'HH:mm:ss.SSS"},
     {"date_hour_minute_second_millis", "uuuu-MM-dd'T'HH:mm:ss.SSS"},
-    {"date_time", "uuuu-MM-dd'T'HH:mm:ss[.SSS]XXX"},
+    {"date_time", "uuuu-MM-dd'T'HH:mm[:ss[.SSS]]XXX"},
     {"date_time_no_millis", "uuuu-MM-dd'T'HH:mm:ssXXX"},
     {"hour", "HH"},
     {"hour_minute", "HH:mm"},
@@ -67,7 +68,7 @@ constexpr NamedDateFormat kNamedDateFormats[] = {
     {"weekyear_week_day", "YYYY-'W'ww-e"},
     {"year", "uuuu"},
     {"year_month", "uuuu-MM"},
-    {"year_month_day", "uuuu-MM-dd"},
+    {"year_month_day", "uuuu[-MM[-dd]]"},
 };
 
 struct DateLetter {

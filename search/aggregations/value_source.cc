@@ -1,0 +1,73 @@
+#include "search/aggregations/value_source.h"
+
+#include <numeric>
+
+#include "search/aggregations/tables.h"
+#include "search/mapping/field.h"
+#include "search/query/query.h"
+
+namespace sandstore::search::aggs {
+
+ValueSource::ValueSource(const Spec& spec, const AggregationContext& context)
+    : spec_(spec), binding_(spec, *context.query), budget_(context.query->budget) {
+    grow_charged(&values_, kBatchDocumentsMax, budget_);
+    grow_charged(&rows_, kBatchDocumentsMax, budget_);
+}
+
+void ValueSource::open(const SegmentReader& segment) {
+    const std::string_view path = binding_.field != nullptr ? std::string_view(binding_.field->path) : "";
+    if (is_string()) {
+        strings_ = spec_.field == "_id" ? segment.ids() : segment.strings(path);
+    } else {
+        numbers_ = segment.numbers(path);
+    }
+}
+
+ValueBatch ValueSource::read(std::span<const DocId> documents) {
+    NumericColumn& column = is_string() ? strings_.ordinals() : numbers_;
+    // A `missing` with a fraction makes doubles of an integer field's values.
+    const bool widens =
+        binding_.kind == ValueKind::kDouble && binding_.field != nullptr && !binding_.field->is_floating();
+    size_t size = 0;
+    if (column.is_dense() && !widens) {
+        column.read_dense(documents, values_.data());
+        if (!std::exchange(are_rows_consecutive_, true))
+            std::iota(rows_.begin(), rows_.begin() + kBatchDocumentsMax, 0);
+        size = documents.size();
+    } else if (!column.empty() || binding_.missing.kind != ValueKind::kNull) {
+        are_rows_consecutive_ = false;
+        const int64_t missing = is_string() ? static_cast<int64_t>(strings_.size()) : binding_.missing.number;
+        for (uint32_t row = 0; row < documents.size(); ++row) {
+            const std::span<const int64_t> values = column.values(documents[row]);
+            if (size + values.size() >= values_.size()) {
+                grow_charged(&values_, 2 * size + values.size() + 1, budget_);
+                grow_charged(&rows_, values_.size(), budget_);
+            }
+            for (const int64_t value : values) {
+                values_[size] = widens ? sortable_of(static_cast<double>(value)) : value;
+                rows_[size++] = row;
+            }
+            if (values.empty() && binding_.missing.kind != ValueKind::kNull) {
+                values_[size] = missing;
+                rows_[size++] = row;
+            }
+        }
+    }
+    budget_->work(std::max(size, documents.size()));
+    return {{values_.data(), size}, rows_.data(), !column.is_single_valued()};
+}
+
+std::string_view ValueSource::text(int64_t ordinal) {
+    return static_cast<uint64_t>(ordinal) < strings_.size() ? strings_.value(ordinal) : binding_.missing.text;
+}
+
+int64_t ValueSource::position_of(std::string_view text) {
+    auto ordinal = static_cast<int64_t>(strings_.lower_bound(text));
+    if (static_cast<uint64_t>(ordinal) == strings_.size()) {
+        if (binding_.missing.kind == ValueKind::kNull) return 2 * ordinal;
+        if (text > binding_.missing.text) return 2 * ordinal + 2;
+    }
+    return 2 * ordinal + (this->text(ordinal) == text ? 1 : 0);
+}
+
+}  // namespace sandstore::search::aggs
