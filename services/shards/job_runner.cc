@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "messages/envelope.pb.h"
+#include "search/shard/replica_files.h"
 #include "search/shard/shard.h"
-#include "search/shard/shard_directory.h"
 
 namespace sandstore::search {
 
@@ -76,7 +76,7 @@ Message JobRunner::run(const Message& request, const std::function<bool()>& is_e
 
 void JobRunner::run_on_directory(Turn* turn) {
     const pb::ShardJob& job = turn->job;
-    const auto directory = [&] { return ShardDirectory(files_, job.group()); };
+    const auto directory = [&] { return ReplicaFiles(files_, job.group()); };
     switch (job.kind()) {
         case pb::ShardJob::OPEN:
             directory().discard_copy();
@@ -165,7 +165,7 @@ std::shared_ptr<Shard> JobRunner::find(uint32_t group) {
 
 void JobRunner::open(uint32_t group) {
     close(group);
-    auto shard = std::make_shared<Shard>(files_, cache_, ShardDirectory(files_, group).path(), options_);
+    auto shard = std::make_shared<Shard>(files_, cache_, ReplicaFiles(files_, group).path(), options_);
     const std::lock_guard lock(mutex_);
     shards_[group] = std::move(shard);
 }

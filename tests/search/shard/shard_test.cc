@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "search/shard/shard_directory.h"
+#include "search/shard/replica_files.h"
 #include "tests/search/kit/memory_file_system.h"
 
 namespace sandstore::search {
@@ -14,7 +14,7 @@ class ShardTest : public testing::Test {
 
     void open(uint32_t group = 1) {
         if (shard) shard->store().abandon();
-        shard = std::make_unique<Shard>(files, cache, ShardDirectory(files, group).path(), StoreOptions::tiny());
+        shard = std::make_unique<Shard>(files, cache, ReplicaFiles(files, group).path(), StoreOptions::tiny());
     }
 
     // Each item is {"index"|"create"|"update"|"delete": ID, "body": ..., "version": N, "if_seq_no": N}.

@@ -11,9 +11,9 @@
 
 namespace sandstore::search {
 
-class ShardDirectory {
+class ReplicaFiles {
  public:
-    ShardDirectory(FileSystem& files, uint32_t group);
+    ReplicaFiles(FileSystem& files, uint32_t group);
 
     const std::string& path() const { return index_; }
     void erase();
