@@ -11,7 +11,7 @@ constexpr uint64_t kBatchFormat = 1;
 
 }  // namespace
 
-std::string Batch::encode() const {
+std::string WriteBatch::encode() const {
     std::string bytes;
     ByteWriter out(&bytes);
     out.raw(kBatchMagic);
@@ -39,13 +39,13 @@ std::string Batch::encode() const {
     return bytes;
 }
 
-Batch Batch::decode(std::string_view bytes) {
+WriteBatch WriteBatch::decode(std::string_view bytes) {
     ByteReader in(bytes);
     if (in.raw(kBatchMagic.size()) != kBatchMagic) corrupt("a shard's row is not a batch of writes");
     if (const uint64_t format = in.varint(); format != kBatchFormat) {
         fail(500, "index_format_too_new_exception", "a batch of writes has format ", format, "; upgrade this node");
     }
-    Batch batch;
+    WriteBatch batch;
     batch.number = in.varint();
     batch.id = in.fixed<uint64_t>();
     batch.previous_id = in.fixed<uint64_t>();

@@ -10,7 +10,7 @@
 namespace sandstore::search {
 
 // The views point into the encoded bytes, or into whatever the batch is made from.
-struct Batch {
+struct WriteBatch {
     struct Operation {
         enum class Kind : uint8_t { kAdd, kReplace, kDelete };  // kAdd: no live document has the id.
 
@@ -26,7 +26,7 @@ struct Batch {
     };
 
     std::string encode() const;
-    static Batch decode(std::string_view bytes);  // Throws corrupt().
+    static WriteBatch decode(std::string_view bytes);  // Throws corrupt().
 
     uint64_t number = 0;
     uint64_t id = 0;           // Random. With `previous_id`, it ties a replica's files to one history of the log.

@@ -51,7 +51,7 @@ Shard::Decision Shard::decide(std::span<const std::string_view> requests, const 
 
 void Shard::apply(std::string_view bytes, int64_t wall_ms) {
     const std::lock_guard lock(writer_mutex_);
-    const Batch batch = Batch::decode(bytes);
+    const WriteBatch batch = WriteBatch::decode(bytes);
     if (batch.number != state_.batches || batch.previous_id != state_.history) {
         corrupt("batch ", batch.number, " of the log does not follow the ", state_.batches, " batches in ", directory_);
     }
@@ -63,9 +63,9 @@ void Shard::apply(std::string_view bytes, int64_t wall_ms) {
     IndexedDocument indexed;
     uint64_t deletes = 0;
     state_.next_seq_no = batch.first_seq_no;
-    for (const Batch::Operation& operation : batch.operations) {
+    for (const WriteBatch::Operation& operation : batch.operations) {
         stored.seq_no = state_.next_seq_no++;
-        if (operation.kind == Batch::Operation::Kind::kDelete) {
+        if (operation.kind == WriteBatch::Operation::Kind::kDelete) {
             store_.remove(operation.id);
             state_.tombstones.put(operation.id, str_cat(operation.version), batch.wall_ms);
             ++deletes;
@@ -76,14 +76,15 @@ void Shard::apply(std::string_view bytes, int64_t wall_ms) {
         stored.version = operation.version;
         stored.source = operation.source;
         mapping.index(Json::parse(operation.source), &indexed, operation.routing);
-        store_.put(stored, indexed, operation.kind == Batch::Operation::Kind::kAdd);
+        store_.put(stored, indexed, operation.kind == WriteBatch::Operation::Kind::kAdd);
         state_.tombstones.erase(operation.id);
     }
     // The replies' age is measured by at most one minute per batch, so a clock that jumps does not expire them.
     constexpr int64_t kClockStepMaxMs = 60'000;
     state_.wall_ms +=
         std::clamp<int64_t>(batch.wall_ms - state_.wall_ms, 0, state_.batches == 0 ? INT64_MAX : kClockStepMaxMs);
-    for (const Batch::Reply& reply : batch.replies) state_.replies.put(reply.request_id, reply.bytes, state_.wall_ms);
+    for (const WriteBatch::Reply& reply : batch.replies)
+        state_.replies.put(reply.request_id, reply.bytes, state_.wall_ms);
     state_.replies.forget_before(state_.wall_ms - ShardState::kRepliesKeptMs);
     state_.tombstones.forget_before(batch.wall_ms - state_.definition->settings().gc_deletes_ms);
     state_.batches = batch.number + 1;

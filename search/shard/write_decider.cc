@@ -66,7 +66,7 @@ WriteDecider::WriteDecider(const ShardStore& store, const ShardState& state, uin
 std::string WriteDecider::decide(WriteRequest given, const IndexPointer& definition) {
     definition_ = definition;
     if (const std::string* earlier = state_.replies.find(given.request_id, INT64_MIN)) return *earlier;
-    const auto repeated = std::ranges::find(batch_.replies, given.request_id, &Batch::Reply::request_id);
+    const auto repeated = std::ranges::find(batch_.replies, given.request_id, &WriteBatch::Reply::request_id);
     if (repeated != batch_.replies.end()) return std::string(repeated->bytes);
 
     WriteRequest& request = requests_.emplace_back(std::move(given));
@@ -150,8 +150,8 @@ bool WriteDecider::prepare_update(WriteItem* item, const Current& current, Json*
 
 WriteDecider::Current WriteDecider::current_of(const std::string& id) const {
     if (const auto newest = newest_.find(id); newest != newest_.end()) {
-        const Batch::Operation& operation = batch_.operations[newest->second];
-        return {operation.kind != Batch::Operation::Kind::kDelete, operation.version,
+        const WriteBatch::Operation& operation = batch_.operations[newest->second];
+        return {operation.kind != WriteBatch::Operation::Kind::kDelete, operation.version,
                 batch_.first_seq_no + static_cast<int64_t>(newest->second), true};
     }
     if (const auto stored = store_.lookup(id)) return {true, stored->version, stored->seq_no, true};
@@ -198,7 +198,7 @@ void WriteDecider::fail_item(const WriteItem& item, int status, std::string_view
 }
 
 WriteResult WriteDecider::log(const WriteItem& item, const Current& current) {
-    using Kind = Batch::Operation::Kind;
+    using Kind = WriteBatch::Operation::Kind;
     using Outcome = WriteResult::Outcome;
     WriteResult result;
     result.version = item.versioning == WriteItem::Versioning::kInternal ? current.version + 1 : item.version;

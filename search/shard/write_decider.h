@@ -50,7 +50,7 @@ class WriteDecider {
     const ShardStore& store_;
     const ShardState& state_;
     IndexPointer definition_;
-    Batch batch_;
+    WriteBatch batch_;
     size_t bytes_ = 0;
     // These own the bytes that `batch_` points to.
     std::deque<WriteRequest> requests_;

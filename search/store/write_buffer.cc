@@ -55,10 +55,10 @@ void WriteBuffer::add_field(DocId doc, const IndexedField& indexed) {
     // The caller promises unique names and rising positions. Either mistake would make the segment unreadable.
     if (!field.occurrences.empty() && field.occurrences.back().doc == doc) return;
     uint32_t position = 0;
-    for (size_t first = 0; first < indexed.terms.size(); first += KeyTable::kBatchKeys) {
-        const size_t count = std::min(KeyTable::kBatchKeys, indexed.terms.size() - first);
-        std::string_view terms[KeyTable::kBatchKeys];
-        uint32_t numbers[KeyTable::kBatchKeys];
+    for (size_t first = 0; first < indexed.terms.size(); first += InternedKeys::kBatchKeys) {
+        const size_t count = std::min(InternedKeys::kBatchKeys, indexed.terms.size() - first);
+        std::string_view terms[InternedKeys::kBatchKeys];
+        uint32_t numbers[InternedKeys::kBatchKeys];
         for (size_t i = 0; i < count; ++i) terms[i] = indexed.term(indexed.terms[first + i]);
         keys_.add_batch(field.term_set, {terms, count}, numbers);
         for (size_t i = 0; i < count; ++i) {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "search/base/document.h"
-#include "search/store/key_table.h"
+#include "search/store/interned_keys.h"
 #include "search/store/segment_reader.h"
 #include "search/store/segment_writer.h"
 
@@ -22,7 +22,7 @@ class WriteBuffer {
     struct Document {
         std::string record;  // From encode_stored_record().
         DocumentVersion version;
-        uint32_t id = 0;  // In the KeyTable.
+        uint32_t id = 0;  // In the InternedKeys.
         bool is_live = true;
     };
 
@@ -53,7 +53,7 @@ class WriteBuffer {
     };
     struct Value {
         DocId doc;
-        int64_t value;  // A number, or a string's number in the KeyTable.
+        int64_t value;  // A number, or a string's number in the InternedKeys.
     };
     struct Field {
         uint32_t term_set = 0;
@@ -70,7 +70,7 @@ class WriteBuffer {
     void write_terms(const Field& field, SegmentWriter& writer, std::vector<uint8_t>& norms, FieldInfo* info) const;
     StringColumnInfo write_strings(const Field& field, const SegmentWriter& writer) const;
 
-    KeyTable keys_;
+    InternedKeys keys_;
     uint32_t name_set_;
     uint32_t id_set_;
     std::vector<Document> documents_;

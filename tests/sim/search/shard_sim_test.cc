@@ -65,7 +65,8 @@ class ShardRun {
 
     void lose_a_data_node_and_write() {
         await_health();
-        for (const pb::GroupReplica& replica : record().replicas()) {
+        const pb::Group group = record();
+        for (const pb::GroupReplica& replica : group.replicas()) {
             if (replica.witness()) continue;
             stop(replica.node(), &SimCluster::vanish);
             const uint64_t since_us = cluster_.runtime().now_us();
@@ -182,6 +183,7 @@ class ShardRun {
         if (kind == 0) {
             stop(id, &SimCluster::power_cut);
             disk.wipe();
+            cluster_.invariants().node_wiped(id);
         } else if (const std::string& file = files[dice_.below(files.size())]; kind == 1) {
             disk.flip_bit(file, dice_.below(disk.contents(file).size()));
         } else {

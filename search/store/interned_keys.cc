@@ -1,4 +1,4 @@
-#include "search/store/key_table.h"
+#include "search/store/interned_keys.h"
 
 #include <algorithm>
 #include <cstring>
@@ -7,17 +7,17 @@
 
 namespace sandstore::search {
 
-uint32_t KeyTable::new_set() {
+uint32_t InternedKeys::new_set() {
     sets_.emplace_back();
     return static_cast<uint32_t>(sets_.size() - 1);
 }
 
-inline uint32_t KeyTable::hash_of(uint32_t set, std::string_view key) const {
+inline uint32_t InternedKeys::hash_of(uint32_t set, std::string_view key) const {
     return static_cast<uint32_t>(store_hash(key, seed_ + set));
 }
 
 // Returns the key's slot, or the free slot where it belongs.
-inline size_t KeyTable::probe(uint32_t set, std::string_view key, uint32_t hash) const {
+inline size_t InternedKeys::probe(uint32_t set, std::string_view key, uint32_t hash) const {
     const size_t mask = slots_.size() - 1;
     for (size_t index = hash & mask;; index = (index + 1) & mask) {
         const Slot slot = slots_[index];
@@ -26,13 +26,13 @@ inline size_t KeyTable::probe(uint32_t set, std::string_view key, uint32_t hash)
     }
 }
 
-uint32_t KeyTable::add(uint32_t set, std::string_view key) {
+uint32_t InternedKeys::add(uint32_t set, std::string_view key) {
     const uint32_t hash = hash_of(set, key);
     Slot& slot = slots_[probe(set, key, hash)];
     return slot.record == UINT32_MAX ? insert(set, key, hash, slot) : arena_[slot.record + kNumber];
 }
 
-void KeyTable::add_batch(uint32_t set, std::span<const std::string_view> keys, uint32_t* numbers) {
+void InternedKeys::add_batch(uint32_t set, std::span<const std::string_view> keys, uint32_t* numbers) {
     uint32_t hashes[kBatchKeys];
     const size_t mask = slots_.size() - 1;
     for (size_t i = 0; i < keys.size(); ++i) {
@@ -49,7 +49,7 @@ void KeyTable::add_batch(uint32_t set, std::span<const std::string_view> keys, u
     }
 }
 
-uint32_t KeyTable::insert(uint32_t set, std::string_view key, uint32_t hash, Slot& slot) {
+uint32_t InternedKeys::insert(uint32_t set, std::string_view key, uint32_t hash, Slot& slot) {
     const auto record = static_cast<uint32_t>(arena_.size());
     const auto number = static_cast<uint32_t>(sets_[set].size());
     arena_.resize(arena_.size() + kHeaderWords + (key.size() + 3) / 4);
@@ -63,13 +63,13 @@ uint32_t KeyTable::insert(uint32_t set, std::string_view key, uint32_t hash, Slo
     return number;
 }
 
-std::optional<uint32_t> KeyTable::find(uint32_t set, std::string_view key) const {
+std::optional<uint32_t> InternedKeys::find(uint32_t set, std::string_view key) const {
     const Slot slot = slots_[probe(set, key, hash_of(set, key))];
     if (slot.record == UINT32_MAX) return std::nullopt;
     return arena_[slot.record + kNumber];
 }
 
-void KeyTable::grow() {
+void InternedKeys::grow() {
     std::vector<Slot> slots(slots_.size() * 2);
     const size_t mask = slots.size() - 1;
     for (const Slot slot : slots_) {
@@ -81,7 +81,7 @@ void KeyTable::grow() {
     slots_ = std::move(slots);
 }
 
-std::vector<uint32_t> KeyTable::sorted(uint32_t set) const {
+std::vector<uint32_t> InternedKeys::sorted(uint32_t set) const {
     struct Item {
         uint64_t prefix;  // The first eight bytes decide most comparisons without a visit to the arena.
         uint32_t record;
@@ -103,7 +103,7 @@ std::vector<uint32_t> KeyTable::sorted(uint32_t set) const {
     return numbers;
 }
 
-uint64_t KeyTable::memory_bytes() const {
+uint64_t InternedKeys::memory_bytes() const {
     return slots_.size() * sizeof(Slot) + (arena_.capacity() + size_) * sizeof(uint32_t);
 }
 

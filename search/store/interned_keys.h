@@ -10,9 +10,9 @@
 
 namespace sandstore::search {
 
-class KeyTable {
+class InternedKeys {
  public:
-    explicit KeyTable(uint64_t seed) : seed_(seed) {}
+    explicit InternedKeys(uint64_t seed) : seed_(seed) {}
 
     uint32_t new_set();  // Sets are numbered from 0.
 
