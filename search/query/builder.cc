@@ -125,7 +125,7 @@ void QueryBuilder::reserve_strings(const std::vector<std::string>& strings) {
 
 QueryPtr QueryBuilder::none(std::string reason) {
     if (!has_mapping()) return unchecked_;
-    const std::shared_ptr<Query> query = node(Query::Kind::kNone);
+    std::shared_ptr<Query> query = node(Query::Kind::kNone);
     query->terms.push_back(std::move(reason));
     reserve_strings(query->terms);
     return query;
@@ -135,9 +135,9 @@ QueryPtr QueryBuilder::all() {
     return has_mapping() ? node(Query::Kind::kAll) : unchecked_;
 }
 
-QueryPtr QueryBuilder::boosted(QueryPtr query, float boost) {
+QueryPtr QueryBuilder::boosted(const QueryPtr& query, float boost) {
     if (query == nullptr || boost == 1 || query->kind == Query::Kind::kNone) return query;
-    const std::shared_ptr<Query> copy = node(query->kind);
+    std::shared_ptr<Query> copy = node(query->kind);
     *copy = *query;
     copy->boost *= boost;
     if (!std::isfinite(copy->boost) || copy->boost < 0) {
@@ -152,7 +152,7 @@ QueryPtr QueryBuilder::compound(Query::Kind kind, std::vector<Clause> clauses, f
     if (kind != Query::Kind::kBoosting && (factor < 0 || factor > 1)) {
         illegal_argument("tieBreakerMultiplier must be in [0, 1]");
     }
-    const std::shared_ptr<Query> query = node(kind);
+    std::shared_ptr<Query> query = node(kind);
     for (const Clause& clause : clauses) query->depth = std::max(query->depth, clause.query->depth + 1);
     if (query->depth > kQueryDepthMax) fail_too_deep();
     query->clauses = std::move(clauses);
@@ -172,13 +172,13 @@ QueryPtr QueryBuilder::best_of(std::vector<Clause> clauses, float tie_breaker) {
     return compound(Query::Kind::kDisMax, std::move(clauses), tie_breaker);
 }
 
-QueryPtr QueryBuilder::with_minimum_should_match(QueryPtr query, std::string_view specification) {
+QueryPtr QueryBuilder::with_minimum_should_match(const QueryPtr& query, std::string_view specification) {
     if (query == nullptr || specification.empty() || !query->is_plain_bool()) return query;
     int64_t optional = 0;
     for (const Clause& clause : query->clauses) optional += clause.occur == Occur::kShould ? 1 : 0;
     const int64_t required = minimum_should_match_of(specification, optional);
     if (required <= 0) return query;
-    const std::shared_ptr<Query> copy = node(query->kind);
+    std::shared_ptr<Query> copy = node(query->kind);
     *copy = *query;
     copy->minimum_should_match = static_cast<uint32_t>(std::min<int64_t>(required, INT32_MAX));
     return copy;

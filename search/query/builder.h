@@ -89,14 +89,14 @@ class QueryBuilder {
     QueryPtr none(std::string reason);
     QueryPtr unmapped(std::string_view name) { return none(str_cat("unmapped fields [", name, "]")); }
     QueryPtr all();
-    QueryPtr boosted(QueryPtr query, float boost);  // Null stays null.
+    QueryPtr boosted(const QueryPtr& query, float boost);  // Null stays null.
     QueryPtr compound(Query::Kind kind, std::vector<Clause> clauses, float factor = 0);
     QueryPtr boolean(std::vector<Clause> clauses) { return compound(Query::Kind::kBool, std::move(clauses)); }
     // A bool query that, with nothing but must_not clauses, matches all other documents.
     QueryPtr boolean_or_complement(std::vector<Clause> clauses);
     QueryPtr best_of(std::vector<Clause> clauses, float tie_breaker);  // A dis_max; null without clauses.
     // Changes only a bool query without a boost, and only if `specification` is not empty.
-    QueryPtr with_minimum_should_match(QueryPtr query, std::string_view specification);
+    QueryPtr with_minimum_should_match(const QueryPtr& query, std::string_view specification);
 
  private:
     std::shared_ptr<Query> node(Query::Kind kind);

@@ -108,7 +108,7 @@ const Analyzer* QueryBuilder::analyzer(std::string_view name, std::string_view q
 }
 
 QueryPtr QueryBuilder::term_set(const Field& field, TermSetPtr set, Rewrite rewrite) {
-    const std::shared_ptr<Query> query = leaf(Query::Kind::kTermSet, &field);
+    std::shared_ptr<Query> query = leaf(Query::Kind::kTermSet, &field);
     query->term_set = std::move(set);
     query->rewrite = rewrite;
     return query;
@@ -121,7 +121,7 @@ QueryPtr QueryBuilder::numbers(const Field& field, std::vector<NumberRange> rang
     normalize_ranges(&ranges);
     if (ranges.empty()) return none(str_cat("no value of [", field.path, "] can match"));
     budget()->reserve(ranges.size() * sizeof(NumberRange), "the query");
-    const std::shared_ptr<Query> query = leaf(Query::Kind::kNumbers, &field);
+    std::shared_ptr<Query> query = leaf(Query::Kind::kNumbers, &field);
     if (field.type == FieldType::kBoolean && field.is_indexed && ranges[0].min == ranges[0].max) {
         query->terms.emplace_back(ranges[0].min == 0 ? "F" : "T");
     }
@@ -131,7 +131,7 @@ QueryPtr QueryBuilder::numbers(const Field& field, std::vector<NumberRange> rang
 
 QueryPtr QueryBuilder::addresses(const Field& field, std::vector<AddressRange> ranges) {
     budget()->reserve(ranges.size() * 2 * sizeof(AddressRange), "the query");
-    const std::shared_ptr<Query> query = leaf(Query::Kind::kAddresses, &field);
+    std::shared_ptr<Query> query = leaf(Query::Kind::kAddresses, &field);
     query->addresses = std::move(ranges);
     return query;
 }
@@ -182,7 +182,7 @@ QueryPtr QueryBuilder::analyzed_terms(const Field& field, std::vector<std::strin
     if (!field.is_indexed) return term_set(field, term_list(std::move(synonyms)));
     if (synonyms.size() > kClausesMax) fail_too_many_clauses();
     std::sort(synonyms.begin(), synonyms.end());
-    const std::shared_ptr<Query> query = leaf(Query::Kind::kTerm, &field);
+    std::shared_ptr<Query> query = leaf(Query::Kind::kTerm, &field);
     query->terms = std::move(synonyms);
     query->boost = query->is_term() ? field.boost : 1;
     return query;
@@ -199,7 +199,7 @@ QueryPtr QueryBuilder::phrase(const Field& field, HighlightTerms::Phrase phrase,
              "] was indexed without position data; cannot run PhraseQuery");
     }
     for (const HighlightTerms::Phrase::Slot& slot : phrase.slots) reserve_strings(slot.terms);
-    const std::shared_ptr<Query> query = leaf(Query::Kind::kPhrase, &field);
+    std::shared_ptr<Query> query = leaf(Query::Kind::kPhrase, &field);
     query->phrase = std::move(phrase);
     query->rewrite.size = expansions_max;
     return query;
@@ -305,7 +305,7 @@ QueryPtr QueryBuilder::exists(std::string_view pattern) {
     }
     if (paths.empty()) return unmapped(pattern);
     reserve_strings(paths);
-    const std::shared_ptr<Query> query = leaf(Query::Kind::kExists, nullptr);
+    std::shared_ptr<Query> query = leaf(Query::Kind::kExists, nullptr);
     query->terms = std::move(paths);
     return query;
 }
@@ -313,7 +313,7 @@ QueryPtr QueryBuilder::exists(std::string_view pattern) {
 QueryPtr QueryBuilder::ids(std::vector<std::string> values) {
     if (!has_mapping()) return unchecked_;
     reserve_strings(values);
-    const std::shared_ptr<Query> query = leaf(Query::Kind::kIds, nullptr);
+    std::shared_ptr<Query> query = leaf(Query::Kind::kIds, nullptr);
     query->terms = std::move(values);
     return query;
 }

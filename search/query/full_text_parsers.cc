@@ -211,11 +211,12 @@ QueryPtr parse_query_string(QueryParser* parser, const Json& body) {
     const std::string rewrite = parameters.text("rewrite");
     if (!builder.has_mapping()) return finish_query_string(parser, parameters, nullptr);
 
-    if (!options.default_field.empty() && !body.get("fields").items().empty()) {
+    const bool has_fields = !body.get("fields").items().empty() || body.get("fields").is_scalar();
+    if (has_fields && !options.default_field.empty()) {
         illegal_argument("Validation Failed: 1: [query_string] cannot use [fields] parameter in conjunction with ",
                          "[default_field];");
     }
-    if (std::find(options.fields.begin(), options.fields.end(), "*") != options.fields.end()) {
+    if (!has_fields && std::find(options.fields.begin(), options.fields.end(), "*") != options.fields.end()) {
         options.default_field = "*";
     }
     if (!rewrite.empty()) options.rewrite = parse_rewrite(rewrite);

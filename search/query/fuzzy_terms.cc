@@ -86,10 +86,8 @@ class FuzzyTermSet final : public TermSet {
             if (!cursor->next()) return false;
             for (int steps = 0; !dead.empty() && cursor->key().starts_with(dead); ++steps) {
                 // UTF-8 has no byte 0xFF, so this seeks past every term with the dead prefix.
-                if (!(steps == kStepsBeforeSeek && cursor->key() < dead + '\xFF' ? cursor->seek(dead + '\xFF')
-                                                                                 : cursor->next())) {
-                    return false;
-                }
+                const bool seeks = steps == kStepsBeforeSeek && cursor->key() < dead + '\xFF';
+                if (!(seeks ? cursor->seek(dead + '\xFF') : cursor->next())) return false;
             }
         }
         return false;

@@ -11,8 +11,8 @@ namespace sandstore::search::queries {
 // A parameter that is null counts as absent. The Json must outlive this object.
 class Parameters {
  public:
-    // For {"query": {parameters}}. `known` lists their names, separated by spaces; `boost` and `_name` are always known.
-    // Throws parsing_exception for any other name.
+    // For {"query": {parameters}}. `known` lists their names, separated by spaces; `boost` and `_name` are always
+    // known. Throws parsing_exception for any other name.
     Parameters(std::string_view query, const Json& object, std::string_view known);
     // For {"query": {"field": {parameters}}}, and for {"query": {"field": value}}, where the value is that of the first
     // parameter in `known`.

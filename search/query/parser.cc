@@ -180,7 +180,7 @@ QueryPtr QueryParser::finish(QueryPtr query, const Parameters& parameters) {
         illegal_argument("negative [boost] are not allowed in [", parameters.query(),
                          "], use a value between 0 and 1 to deboost");
     }
-    query = builder.boosted(std::move(query), boost);
+    query = builder.boosted(query, boost);
     const Json* name = parameters.scalar("_name");
     if (name != nullptr && builder.has_mapping()) {
         if (named_.size() == 2 * kClausesMax) fail_too_many_clauses();
@@ -224,7 +224,7 @@ QueryPtr parse_query(const Json& json, const QueryContext& context) {
         if (error.type == "query_shard_exception" || error.type == "parse_exception") throw;
         Error wrapped = parser.builder.shard_error("failed to create query: " + error.reason);
         wrapped.caused_by(error);
-        throw wrapped;
+        throw Error(std::move(wrapped));
     }
 }
 

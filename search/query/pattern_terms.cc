@@ -11,10 +11,14 @@ namespace {
 
 constexpr size_t kWildcardBytesMax = 4096;
 // What RE2 may use for a program and its cache of states. When the cache is full, it matches more slowly.
-constexpr int64_t kWildcardMemoryBytes = 96 << 10;
-constexpr int64_t kWildcardMemoryBytesPerByte = 1 << 10;
-constexpr int64_t kRegexpMemoryBytes = 1 << 20;
+constexpr int64_t kPatternMemoryBytes = 96 << 10;
+constexpr int64_t kPatternMemoryBytesPerByte = 1 << 10;
+constexpr int64_t kCountedPatternMemoryBytes = 1 << 20;  // A repetition such as {500} multiplies the program.
 constexpr int kPatternBoundBytes = 64;
+
+int64_t pattern_memory_bytes(std::string_view pattern) {
+    return kPatternMemoryBytes + kPatternMemoryBytesPerByte * static_cast<int64_t>(pattern.size());
+}
 
 class PatternTermSet final : public TermSet {
  public:
@@ -92,14 +96,14 @@ TermSetPtr wildcard_terms(std::string_view pattern, bool ignores_case, Budget* b
              kWildcardBytesMax);
     }
     const PatternFormula formula{PatternFormula::Kind::kPattern, translate_wildcard(pattern, ignores_case), {}};
-    const int64_t memory_bytes =
-        kWildcardMemoryBytes + kWildcardMemoryBytesPerByte * static_cast<int64_t>(pattern.size());
-    return std::make_shared<PatternTermSet>(formula, std::string(pattern), memory_bytes, budget);
+    return std::make_shared<PatternTermSet>(formula, std::string(pattern), pattern_memory_bytes(pattern), budget);
 }
 
 TermSetPtr regexp_terms(std::string_view pattern, uint32_t flags, bool ignores_case, Budget* budget) {
+    const bool has_count = pattern.find('{') != std::string_view::npos;
+    const int64_t memory_bytes = pattern_memory_bytes(pattern) + (has_count ? kCountedPatternMemoryBytes : 0);
     return std::make_shared<PatternTermSet>(translate_regexp(pattern, flags, ignores_case), str_cat('/', pattern, '/'),
-                                            kRegexpMemoryBytes, budget);
+                                            memory_bytes, budget);
 }
 
 std::string escape_wildcard(std::string_view literal) {

@@ -86,17 +86,17 @@ class PhraseMatcher final : public Matcher {
 
     void collect(DocId from, DocId to, float min_score, WindowHits* out) override {
         out->size = 0;
-        for (DocId doc = from; doc < to;) {
-            const DocId next = candidate(doc);
+        for (DocId doc = first(from); doc < to;) {
+            const DocId next = candidate(doc, 1);
             if (next == doc) consider(doc, min_score, out);
-            doc = std::max(next, doc + 1);
+            doc = first(std::max(next, doc + 1));
         }
     }
 
     void select(std::span<const DocId> docs, WindowHits* out) override {
         out->size = 0;
         for (const DocId doc : docs) {
-            if (candidate(doc) == doc) consider(doc, 0, out);
+            if (candidate(doc, 0) == doc) consider(doc, 0, out);
         }
     }
 
@@ -113,11 +113,12 @@ class PhraseMatcher final : public Matcher {
     Occurrence occurrence() override { return last_; }
 
  private:
-    // Returns `doc` if it has all terms, and otherwise a later document before which none has.
-    DocId candidate(DocId doc) {
+    // Returns `doc` if it has all terms, and otherwise a later document before which none has. The first `known`
+    // slots in order of rarity are on `doc` already.
+    DocId candidate(DocId doc, size_t known) {
         budget_->work(list_count_);
-        for (const size_t slot : order_) {
-            const DocId next = slots_[slot].advance(doc);
+        for (size_t i = known; i < order_.size(); ++i) {
+            const DocId next = slots_[order_[i]].advance(doc);
             if (next != doc) return next;
         }
         return doc;

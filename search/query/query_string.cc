@@ -256,7 +256,7 @@ QueryPtr classic_query(QueryBuilder* builder, const std::string& text, const Que
         if (error.type != kQuerySyntaxError) throw;
         Error failure = builder->shard_error(str_cat("Failed to parse query [", text, "]"));
         failure.caused_by(Error(400, "parse_exception", str_cat("Cannot parse '", text, "': ", error.reason)));
-        throw failure;
+        throw Error(std::move(failure));
     }
 }
 

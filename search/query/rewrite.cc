@@ -42,7 +42,7 @@ QueryPtr simplify_bool(const Query& query) {
     if (query.minimum_should_match > 1 || std::none_of(query.clauses.begin(), query.clauses.end(), is_nested)) {
         return nullptr;
     }
-    const std::shared_ptr<Query> flat = query_of_kind(Query::Kind::kBool);
+    std::shared_ptr<Query> flat = query_of_kind(Query::Kind::kBool);
     flat->minimum_should_match = query.minimum_should_match;
     for (const Clause& clause : query.clauses) {
         if (is_nested(clause)) {
@@ -117,11 +117,11 @@ QueryPtr Planner::expand_phrase(const Query& query) {
     }
     if (terms.empty()) return query_of_kind(Query::Kind::kNone);
     if (query.phrase.slots.size() == 1) {
-        const std::shared_ptr<Query> any = query_of_kind(Query::Kind::kBool);
+        std::shared_ptr<Query> any = query_of_kind(Query::Kind::kBool);
         for (std::string& term : terms) any->clauses.push_back({term_on_field_of(query, std::move(term))});
         return any;
     }
-    const auto phrase = std::make_shared<Query>(query);
+    auto phrase = std::make_shared<Query>(query);
     phrase->boost = 1;
     phrase->phrase.ends_with_prefix = false;
     phrase->phrase.slots.back().terms = std::move(terms);
@@ -140,7 +140,7 @@ QueryPtr Planner::blend(const Query& query) {
     std::vector<uint64_t> ranking = own;
     std::sort(ranking.begin(), ranking.end());
     ranking.erase(std::unique(ranking.begin(), ranking.end()), ranking.end());
-    const std::shared_ptr<Query> best = query_of_kind(Query::Kind::kDisMax);
+    std::shared_ptr<Query> best = query_of_kind(Query::Kind::kDisMax);
     best->factor = query.factor;
     for (size_t i = 0; i < own.size(); ++i) {
         const auto term = std::make_shared<Query>(*query.clauses[i].query);

@@ -55,6 +55,7 @@ class TokenQueries {
         const bool ends_with_prefix = options_.type == TextType::kBoolPrefix;
         if (slots.size() == 1) return of_slot(slots[0], ends_with_prefix);
         std::vector<Clause> clauses;
+        clauses.reserve(slots.size());
         for (const Slot& slot : slots) {
             clauses.push_back({of_slot(slot, ends_with_prefix && &slot == &slots.back()), options_.occur});
         }

@@ -1,5 +1,6 @@
 // Random queries on random documents, compared with a scan that shares no code with the engine. Sloppy phrases,
-// synonyms and the query strings are covered by recorded_test.cc instead. SANDSTORE_QUERY_SEEDS sets the number of runs.
+// synonyms and the query strings are covered by recorded_test.cc instead.
+// SANDSTORE_QUERY_SEEDS sets the number of runs.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -144,7 +145,8 @@ class NaiveScan {
         std::map<std::string, bool> known;
         return constant(queries[kind], [&](size_t doc) {
             return std::ranges::any_of(words_[field][doc], [&](const std::string& w) {
-                if (kind == 4) return known.contains(w) ? known[w] : known[w] = edit_distance(w, a + b) <= 1;
+                if (kind == 4 && !known.contains(w)) known[w] = edit_distance(w, a + b) <= 1;
+                if (kind == 4) return known[w];
                 const bool matches[] = {
                     w.starts_with(a), w != a && w.ends_with(a), w == a || w == b, w > a && w <= b, false, true};
                 return matches[kind];
