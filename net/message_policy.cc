@@ -212,6 +212,7 @@ bool is_open_to_peers(pb::ActorKind actor) {
         case pb::ACTOR_STATUS:
         case pb::ACTOR_GROUPS:
         case pb::ACTOR_BALANCER:
+        case pb::ACTOR_SHARDS:
             return true;
         default:
             return false;
