@@ -106,7 +106,7 @@ void ClusterSettings::check_auto_create(std::string_view index) const {
     Error error(404, "index_not_found_exception",
                 str_cat("no such index [", index, "] and [", kAutoCreateIndex, "] ", why));
     error.with("index", index).with("index_uuid", "_na_");
-    throw error;
+    throw Error(std::move(error));
 }
 
 }  // namespace sandstore::search

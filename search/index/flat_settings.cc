@@ -124,7 +124,7 @@ int64_t integer_setting(std::string_view name, const Json& value, int64_t min, i
     if (!number) {
         Error error(400, "illegal_argument_exception", failure);
         error.caused_by(Error(400, "number_format_exception", str_cat("For input string: \"", text, "\"")));
-        throw error;
+        throw Error(std::move(error));
     }
     if (*number < min) illegal_argument(failure, " must be >= ", min);
     if (*number > max) illegal_argument(failure, " must be <= ", max);

@@ -18,13 +18,13 @@ void check_index_name_is_free(const Metadata& metadata, const std::string& name)
     if (const IndexPointer other = metadata.find(name)) {
         Error error(400, std::string(kIndexExists), str_cat("index [", name, "/", other->uuid, "] already exists"));
         error.with("index", name).with("index_uuid", other->uuid);
-        throw error;
+        throw Error(std::move(error));
     }
     if (metadata.aliases().contains(name)) {
         Error error(400, "invalid_index_name_exception",
                     str_cat("Invalid index name [", name, "], already exists as alias"));
         error.with("index", name).with("index_uuid", "_na_");
-        throw error;
+        throw Error(std::move(error));
     }
 }
 
@@ -36,7 +36,7 @@ void check_alias_members(const Metadata& metadata, const std::string& name) {
         Error error(400, "invalid_alias_name_exception",
                     str_cat("Invalid alias name [", name, "], an index exists with the same name as the alias"));
         error.with("index", name).with("index_uuid", index->uuid);
-        throw error;
+        throw Error(std::move(error));
     }
     std::vector<std::string> writers;
     std::vector<std::string> hidden;
@@ -111,7 +111,7 @@ AliasAction parse_alias_action(const Json& entry) {
 [[noreturn]] void refuse_missing_aliases(const std::vector<std::string>& names) {
     Error error(404, "aliases_not_found_exception", str_cat("aliases [", join_names(names), "] missing"));
     error.with("resource.id", join_names(names)).with("resource.type", "aliases");
-    throw error;
+    throw Error(std::move(error));
 }
 
 }  // namespace
@@ -190,7 +190,7 @@ std::vector<AliasAction> parse_alias_actions(const Json& request) {
         } catch (const Error& cause) {
             Error error(400, "x_content_parse_exception", "[aliases] failed to parse field [actions]");
             error.with("root_cause", Json::array({cause.to_json()})).caused_by(cause);
-            throw error;
+            throw Error(std::move(error));
         }
     }
     if (actions.empty()) illegal_argument("No action specified");

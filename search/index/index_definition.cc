@@ -54,7 +54,7 @@ std::shared_ptr<const Mapping> make_new_mapping(const Json& mappings, const Inde
         if (cause.type != "mapper_parsing_exception" || cause.reason.starts_with(kFailed)) throw;
         Error error(400, cause.type, str_cat(kFailed, cause.reason));
         error.with("root_cause", Json::array({cause.to_json()})).caused_by(cause);
-        throw error;
+        throw Error(std::move(error));
     }
 }
 
@@ -225,7 +225,7 @@ void IndexDefinition::check_access(Access access) const {
     if (is_for_documents && !is_open()) {
         Error error(400, "index_closed_exception", "closed");
         error.with("index", name).with("index_uuid", uuid);
-        throw error;
+        throw Error(std::move(error));
     }
     const IndexSettings::Blocks& blocks = settings_.blocks;
     const bool changes = access == Access::kWrite || access == Access::kWriteMetadata;

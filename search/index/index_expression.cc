@@ -33,7 +33,7 @@ class ExpressionResolver {
             Error error(400, "invalid_index_name_exception",
                         str_cat("Invalid index name [", part, "], must not start with '_'."));
             error.with("index", part).with("index_uuid", "_na_");
-            throw error;
+            throw Error(std::move(error));
         }
         const bool excludes = part.front() == '-' && wildcards_ > 0;
         const std::string name = resolve_date_math(part.substr(excludes ? 1 : 0), options_.now_ms);

@@ -67,7 +67,7 @@ void check_index_name(std::string_view name) {
     if (problem.empty()) return;
     Error error(400, "invalid_index_name_exception", str_cat("Invalid index name [", name, "], ", problem));
     error.with("index", name).with("index_uuid", "_na_");
-    throw error;
+    throw Error(std::move(error));
 }
 
 void check_alias_name(std::string_view name) {

@@ -48,7 +48,7 @@ void index_not_found(std::string_view index) {
     Error error(404, "index_not_found_exception", str_cat("no such index [", index, "]"));
     error.with("index", index).with("resource.id", index).with("resource.type", "index_or_alias");
     error.with("index_uuid", "_na_");
-    throw error;
+    throw Error(std::move(error));
 }
 
 }  // namespace sandstore::search

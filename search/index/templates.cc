@@ -153,7 +153,7 @@ void check_composition(const Metadata& metadata, const Template& composable) {
         Json cause_json = cause.to_json();
         cause_json.erase("root_cause");
         error.with("caused_by", std::move(cause_json));
-        throw error;
+        throw Error(std::move(error));
     }
 }
 

@@ -1,4 +1,4 @@
-// GET /_cat/count. It is apart from the other _cat tables because it runs a search, which applies the filters of aliases.
+// GET /_cat/count. Unlike the other _cat tables it runs a search, which applies the filters of aliases.
 #include "services/search/admin/cat_table.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/routes.h"

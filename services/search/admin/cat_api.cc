@@ -1,4 +1,4 @@
-// The tables of the _cat API. Their columns have OpenSearch's names; those for which Sandstore has no value are left out.
+// The tables of the _cat API. They have those of OpenSearch's columns for which Sandstore has a value.
 #include <algorithm>
 
 #include "search/base/values.h"

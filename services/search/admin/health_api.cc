@@ -163,9 +163,10 @@ Task<> cluster_health(Call& call) {
             failure = current_error();
         }
         if (is_met) break;
-        if (failure && (failure->status != 503 || (!waits && call.elapsed_ms() > kElectionPatienceMs))) throw *failure;
+        if (failure && (failure->status != 503 || (!waits && call.elapsed_ms() > kElectionPatienceMs)))
+            throw Error(*failure);
         const bool has_time = co_await poller.pause();
-        if (!has_time && failure) throw *failure;
+        if (!has_time && failure) throw Error(*failure);
         if (!has_time) break;
     }
     const auto build = [&] { return health_json(view, !is_met, level); };

@@ -87,7 +87,7 @@ void check_alias_filter(const Alias& alias) {
     } catch (const Error& cause) {
         Error error(400, "illegal_argument_exception", str_cat("failed to parse filter for alias [", alias.name, "]"));
         error.caused_by(cause);
-        throw error;
+        throw Error(std::move(error));
     }
 }
 

@@ -23,8 +23,8 @@ struct Selection {
 // Accepts closed indices, and expands wildcards to the given comma-separated states.
 ResolveOptions expanding_to(std::string_view states);
 
-// Resolves the path's {index}, under the request's parameters and the user's permissions. With kManageIndex it needs the
-// catalog's majority; otherwise it may use the last known catalog.
+// Resolves the path's {index}, under the request's parameters and the user's permissions. With kManageIndex it needs
+// the catalog's majority; otherwise it may use the last known catalog.
 Task<Selection> select_indices(Call& call, Permission permission, ResolveOptions defaults);
 Task<Indices> all_indices(Call& call);  // Whatever the user may see; for sums over the cluster.
 void check_access(const Indices& indices, IndexDefinition::Access access);

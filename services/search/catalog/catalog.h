@@ -43,7 +43,7 @@ class Catalog {
     MetadataPointer last_known() const;  // Never null.
 
     // `body` has "settings", "mappings" and "aliases", or is null; matching templates are applied. When it returns, the
-    // index's shard tables exist, though they may not have elected leaders yet. Throws resource_already_exists_exception.
+    // index's shard tables exist, though they may not have elected leaders yet. Throws 400 if the name is taken.
     Task<IndexPointer> create_index(std::string name, Json body);
     // For a write to an unknown name: creates the index if action.auto_create_index allows it, and otherwise throws
     // 404. Returns metadata in which `name` is an index or an alias.

@@ -102,9 +102,9 @@ Task<CatalogPointer> CatalogMirror::read_any_replica(Error failure) {
     try {
         *copy = co_await read_all(&reading);
     } catch (const s3::Error&) {
-        throw failure;
+        throw Error(failure);
     }
-    if (copy->rows.empty()) throw failure;  // A replica that has just started may have applied nothing yet.
+    if (copy->rows.empty()) throw Error(failure);  // A replica that has just started may have applied nothing yet.
     const auto state = std::make_shared<CatalogState>();
     const auto decode = [copy, state] {
         std::set<std::string> keys;

@@ -1,5 +1,5 @@
-// Changes the catalog's rows by compare-and-swap, and retries when another node was faster. The changes of one node take
-// turns, so only as many compete as there are nodes.
+// Changes the catalog's rows by compare-and-swap, and retries when another node was faster. The changes of one node
+// take turns, so only as many compete as there are nodes.
 #pragma once
 
 #include <functional>

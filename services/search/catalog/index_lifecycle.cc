@@ -72,7 +72,7 @@ Task<CatalogPointer> IndexLifecycle::finish_creation(IndexPointer index) {
     const IndexPointer visible = state->metadata.find(index->name);
     if ((visible && visible->uuid == index->uuid) || (!*refusal && !*conflict)) co_return state;
     co_await run_new_tasks(state);
-    throw *conflict ? **conflict : **refusal;
+    throw Error(*conflict ? **conflict : **refusal);
 }
 
 // --- Tasks

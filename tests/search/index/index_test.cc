@@ -220,7 +220,8 @@ TEST(Templates, composable_ones_silence_legacy_ones) {
     add_template(&metadata, TemplateKind::kLegacy, "high", R"({"index_patterns":"log*","order":1,
         "settings":{"number_of_shards":3},"mappings":{"properties":{"a":{"type":"long"}}}})");
     add_template(&metadata, TemplateKind::kLegacy, "low", R"({"index_patterns":["*"],"aliases":{"{index}-all":{}},
-        "settings":{"number_of_shards":2,"number_of_replicas":0},"mappings":{"properties":{"a":{"type":"ip"},"b":{"type":"ip"}}}})");
+        "settings":{"number_of_shards":2,"number_of_replicas":0},
+        "mappings":{"properties":{"a":{"type":"ip"},"b":{"type":"ip"}}}})");
     add_template(&metadata, TemplateKind::kComponent, "c1", R"({"template":{"settings":{"number_of_shards":4},
         "mappings":{"properties":{"a":{"type":"date"}}}}})");
     add_template(&metadata, TemplateKind::kComponent, "c2", R"({"template":{"settings":{"number_of_shards":5}}})");
