@@ -1,4 +1,4 @@
-// Replays opensearch_answers.ndjson, which was recorded from OpenSearch 2.19.6. Each line creates an index, adds a
+// Replays query_cases.jsonl, which was recorded from OpenSearch 2.19.6. Each line creates an index, adds a
 // document, or has a query with its hits or its error. An error has no "reason" where Sandstore's wording differs.
 // SANDSTORE_QUERY_ANSWERS names another file.
 #include <gtest/gtest.h>
@@ -67,7 +67,7 @@ void check_recorded_answer(TestShard* shard, const Json& line) {
 TEST(RecordedQueryTest, hits_scores_and_errors_equal_those_of_opensearch) {
     const char* source = std::getenv("SANDSTORE_SOURCE_DIR");
     const char* other = std::getenv("SANDSTORE_QUERY_ANSWERS");
-    std::ifstream file(other ? other : str_cat(source ? source : ".", "/tests/search/query/opensearch_answers.ndjson"));
+    std::ifstream file(other ? other : str_cat(source ? source : ".", "/tests/search/query/query_cases.jsonl"));
     std::unique_ptr<TestShard> shard;
     int documents = 0;
     int queries = 0;
