@@ -21,6 +21,8 @@ CheckedSearch::CheckedSearch(Json body, const SearchOptions& options) : text(bod
     lookups = find_terms_lookups(body);
     request = SearchRequest::parse(std::move(body));
     request.validate(options.scroll_ms > 0);
+    request.query = Json();
+    request.post_filter = Json();
     const int64_t count_limit = request.track_total_hits.value_or(SearchRequest::kCountAll);
     if (options.has_plain_total && count_limit != SearchRequest::kCountAll &&
         count_limit != SearchRequest::kCountNone) {

@@ -50,8 +50,8 @@ struct CheckedSearch {
     // `body` is an object or null. Throws 400.
     CheckedSearch(Json body, const SearchOptions& options);
 
-    std::string text;  // For the shards.
-    SearchRequest request;
+    std::string text;       // For the shards.
+    SearchRequest request;  // Without its queries, which may be large and which only the shards need.
     std::optional<SearchId> point_in_time;
     std::vector<TermsLookup> lookups;  // The caller must substitute them, and check the search again.
 };

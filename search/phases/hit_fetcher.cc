@@ -13,6 +13,14 @@ namespace {
 constexpr uint64_t kWorkPerFetch = 1024;  // In the units of Budget::work().
 constexpr int64_t kHitPrimaryTerm = 1;
 
+// Adds `_ignored`: the fields whose values were malformed. They are indexed only as terms, of which there are few.
+void add_ignored_fields(const SegmentReader& segment, DocId doc, Budget* budget, Json* hit) {
+    if (segment.field("_ignored") == nullptr) return;
+    for (TermCursor terms = segment.terms("_ignored"); terms.next(); budget->work(1)) {
+        if (segment.postings(terms.info()).advance(doc) == doc) (*hit)["_ignored"].push(terms.term());
+    }
+}
+
 }  // namespace
 
 HitFetcher::HitFetcher(const ShardSearch& search, const HitOptions& options, const SortPlan& sort,
@@ -37,7 +45,9 @@ HitFetcher::HitFetcher(const ShardSearch& search, const HitOptions& options, con
     for (const auto& [pattern, format] : options.fields) want_fields(Wanted::From::kSource, pattern, format);
     if (!options.highlight.is_null()) {
         query_context_ = search.query_context(budget);
-        highlighter_ = std::make_unique<Highlighter>(options.highlight, *search.user_query, query_context_);
+        const auto analyzed_max = static_cast<size_t>(search.definition->settings().highlight_max_analyzed_offset);
+        highlighter_ =
+            std::make_unique<Highlighter>(options.highlight, *search.user_query, query_context_, analyzed_max);
         parses_source_ = true;
     }
     if (search.post_filter) {
@@ -66,12 +76,14 @@ void HitFetcher::want_fields(Wanted::From from, const std::string& pattern, cons
         }
         field.require_aggregatable();
         if (format.empty()) continue;
-        if (field.is_number()) unsupported("a [format] for the numeric field [", match.name, "] in [docvalue_fields]");
-        if (field.type != FieldType::kDate) {
+        if (field.is_number()) {
+            wanted.number_format.emplace(format);
+        } else if (field.type == FieldType::kDate) {
+            wanted.date_format.emplace(format);
+        } else {
             illegal_argument("Field [", match.name, "] of type [", field.type_name,
                              "] does not support custom formats");
         }
-        wanted.date_format.emplace(format);
     }
 }
 
@@ -139,7 +151,13 @@ Json HitFetcher::column_values(const Wanted& wanted, const DocAddress& address) 
     } else {
         NumericColumn column = segment.numbers(wanted.field->path);
         for (const int64_t number : column.values(address.doc)) {
-            values.push(wanted.date_format ? wanted.date_format->format(number) : wanted.field->number_to_json(number));
+            if (wanted.date_format) {
+                values.push(wanted.date_format->format(number));
+            } else if (wanted.number_format) {
+                values.push(wanted.number_format->format(wanted.field->to_double(number)));
+            } else {
+                values.push(wanted.field->number_to_json(number));
+            }
         }
     }
     return values;
@@ -193,10 +211,7 @@ Json HitFetcher::render(const Hit& hit, Json matched) {
     }
     json.add("_score", options_.tracks_scores || sort_.uses_scores() ? Json(hit.score) : Json());
     if (options_.shows_id && !document.routing.empty()) json.add("_routing", std::move(document.routing));
-    if (options_.shows_id && reader_.segments()[address.segment].reader->field("_ignored") != nullptr) {
-        Json ignored = column_values({Wanted::From::kColumn, "", mapping_.find("_ignored"), ""}, address);
-        if (!ignored.is_null()) json.add("_ignored", std::move(ignored));
-    }
+    if (options_.shows_id) add_ignored_fields(*reader_.segments()[address.segment].reader, address.doc, budget_, &json);
     add_content(address, std::move(document.source), &json);
     if (!hit.values.empty()) json.add("sort", sort_.values_to_json(hit));
     if (!matched.is_null()) json.add("matched_queries", std::move(matched));

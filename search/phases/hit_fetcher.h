@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "search/aggregations/value_format.h"
 #include "search/phases/shard_search.h"
 #include "search/store/shard_reader.h"
 
@@ -36,6 +37,7 @@ class HitFetcher {
         const Field* field;  // Null for metadata.
         std::string format;
         std::optional<DateFormat> date_format = {};
+        std::optional<aggs::DecimalPattern> number_format = {};
     };
 
     void want_fields(Wanted::From from, const std::string& pattern, const std::string& format);

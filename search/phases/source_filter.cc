@@ -8,7 +8,7 @@
 namespace sandstore::search {
 namespace {
 
-constexpr size_t kSourcePatternsMax = 10'000;
+constexpr size_t kSourcePatternsMax = 2048;
 
 // Whether a pattern matches `path` or one of the objects that it is in. Only the objects that end at or after `from`
 // are tried, because the caller has already tried the others.

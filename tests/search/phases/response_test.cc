@@ -1,0 +1,91 @@
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "tests/search/kit/recorded_cases.h"
+#include "tests/search/phases/test_index.h"
+
+namespace sandstore::search {
+namespace {
+
+// OpenSearch's order of the members of `fields` and of a filtered source is that of a hash table.
+void sort_unordered_members(Json* json, bool is_unordered) {
+    if (is_unordered) std::ranges::sort(json->members(), {}, &Json::Member::key);
+    for (Json& item : json->items()) sort_unordered_members(&item, is_unordered);
+    for (auto& [key, value] : json->members()) {
+        sort_unordered_members(&value, is_unordered || key == "_source" || key == "fields");
+    }
+}
+
+// The first line has the index. A case that does not depend on the shard also runs on three, with tiny replies.
+TEST(SearchPhases, responses_equal_those_of_opensearch) {
+    const std::vector<Json> lines = read_recorded_cases("phases/search_cases.jsonl");
+    SearcherLimits tiny;
+    tiny.fetch_bytes = 1;
+    tiny.reply_bytes_max = 50;
+    for (const size_t shards : {1, 3}) {
+        TestIndex index(shards, lines.at(0).get("mappings").dump(), shards == 1 ? SearcherLimits() : tiny);
+        size_t number = 0;
+        for (const Json& document : lines[0].get("documents").items()) {
+            // Neighbors share a shard, so ties break as they do on one.
+            TestShard& shard = index.replicas[number++ * shards / lines[0].get("documents").items().size()]->data;
+            shard.put(document.get("id").text(), document.get("source").dump(), document.get("routing").text());
+            if (number == 3) shard.end_segment();
+        }
+        for (Json recorded : std::span(lines).subspan(1)) {
+            if (shards > 1 && recorded.find("one_shard") != nullptr) continue;
+            sort_unordered_members(&recorded["expected"], false);
+            expect_recorded(recorded, [&]() -> Json {
+                UrlParameters parameters;
+                for (const auto& [key, value] : recorded.get("parameters").members()) {
+                    parameters.emplace_back(key, value.text());
+                }
+                SearchOptions options = index.new_options();
+                options.uses_global_statistics = true;
+                options.has_plain_total = recorded.get("parameters").find("rest_total_hits_as_int") != nullptr;
+                try {
+                    Json body = recorded.get("body");
+                    apply_search_parameters(parameters, &body);
+                    Json response = index.search(std::move(body), options);
+                    EXPECT_EQ(response.get("_shards").get("failed").text(), "0");
+                    for (const char* key : {"took", "timed_out", "_shards"}) response.erase(key);
+                    sort_unordered_members(&response, false);
+                    return response;
+                } catch (const Error& error) {
+                    return str_cat(error.status, " ", error.type);
+                }
+            });
+            EXPECT_EQ(index.shards_with_contexts(), 0U) << recorded.dump();
+        }
+    }
+}
+
+TEST(SearchPhases, an_unfiltered_source_keeps_its_bytes) {
+    const std::string source = "{ \"b\": 1.50,\n \"a\": \"\\u0041\" }";
+    EXPECT_EQ(SourceFilter().apply(source).dump(), source);
+    EXPECT_EQ(SourceFilter::parse("b").apply(source).dump(), R"({"b":1.50})");
+}
+
+TEST(SearchPhases, the_mapping_and_the_alias_limit_what_is_returned) {
+    TestIndex index(1, R"({"_source": {"excludes": ["secret"]},
+                           "properties": {"n": {"type": "long"}, "secret": {"type": "keyword"}}})");
+    index.replicas[0]->data.put("1", R"({"n": 1, "secret": "x"})");
+    index.replicas[0]->data.put("2", R"({"n": 2, "secret": "y"})");
+    index.alias_filter = R"({"term": {"n": 2}})";
+    const Json response = index.search(R"({"fields": ["*"], "aggs": {"all": {"global": {}}}})");
+    EXPECT_EQ(response.get("hits").get("hits").dump(),
+              R"([{"_index":"test","_id":"2","_score":1.0,"_source":{"n":2},"fields":{"n":[2]}}])");
+    EXPECT_EQ(response.get("aggregations").dump(), R"({"all":{"doc_count":1}})");
+}
+
+TEST(SearchPhases, a_sort_format_applies_to_hits_and_to_search_after) {
+    TestIndex index(1, R"({"properties": {"at": {"type": "date"}}})");
+    index.replicas[0]->data.put("1", R"({"at": "2024-01-01"})");
+    index.replicas[0]->data.put("2", R"({"at": "2024-03-01"})");
+    const Json response = index.search(R"({"sort": {"at": {"format": "yyyyMM"}}, "search_after": ["202401"]})");
+    ASSERT_EQ(ids_of(response), HitIds{"2"});
+    EXPECT_EQ(response.get("hits").get("hits").items()[0].get("sort").dump(), R"(["202403"])");
+}
+
+}  // namespace
+}  // namespace sandstore::search
