@@ -10,6 +10,12 @@ void prefix_with_length(size_t start, std::string* out) {
     out->insert(start, length);
 }
 
+bool has_terms_without_documents(const Spec& parent) {
+    return std::any_of(parent.children.begin(), parent.children.end(), [](const Spec& child) {
+        return (child.type == Type::kTerms && child.min_doc_count == 0) || has_terms_without_documents(child);
+    });
+}
+
 }  // namespace
 
 std::unique_ptr<Aggregator> Aggregator::make(const Spec& spec, bool has_one_owner, Collection* collection) {
@@ -50,7 +56,7 @@ double Aggregator::order_value(uint32_t /*owner*/, const SortCriterion& /*criter
 }
 
 BucketAggregator::BucketAggregator(const Spec& spec, bool has_one_owner, Collection* collection)
-    : Aggregator(spec, collection) {
+    : Aggregator(spec, collection), writes_empty_children_(has_terms_without_documents(spec)) {
     for (const Spec& child : spec.children) {
         if (child.is_pipeline()) break;
         children_.push_back({make(child, has_one_owner && spec.is_single_bucket(), collection), Child::State::kActive});
@@ -118,8 +124,7 @@ void BucketAggregator::write_bucket(uint32_t bucket, std::string* out) {
     reserve_charged(out, out->size() + kBucketBytesUsual, budget_);
     ByteWriter(out).varint(count_of(bucket));
     const size_t start = out->size();
-    // The coordinating node makes up the children of an empty bucket.
-    if (count_of(bucket) > 0) {
+    if (count_of(bucket) > 0 || writes_empty_children_) {
         for (const Child& child : children_) write_result(child.aggregator.get(), bucket, out, budget_);
     }
     prefix_with_length(start, out);

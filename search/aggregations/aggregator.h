@@ -124,6 +124,8 @@ class BucketAggregator : public Aggregator {
     bool finish_pass() final;
     void forward(const DocumentBatch& batch);
 
+    // The coordinating node can make up the children of an empty bucket, unless they list the shard's terms.
+    const bool writes_empty_children_;
     std::vector<DocId> documents_;
     std::vector<uint32_t> buckets_;
     std::vector<float> scores_;

@@ -109,6 +109,9 @@ Binding::Binding(const Spec& spec, const QueryContext& context) {
     if (spec.field == "_index" || spec.field == "_id") {
         type = FieldType::kKeyword;
         origin = Origin::kField;
+    } else if (spec.field == "_seq_no" || spec.field == "_version") {
+        type = FieldType::kLong;
+        origin = Origin::kField;
     } else if (context.mapping != nullptr && (field = context.mapping->find(spec.field)) != nullptr) {
         field->require_aggregatable();
         type = field->type;
@@ -117,7 +120,7 @@ Binding::Binding(const Spec& spec, const QueryContext& context) {
     bind_type(spec, type, this);
     if (spec.field == "_index") {
         missing = {ValueKind::kString, 0, context.index_name};
-    } else if (!spec.missing.is_null()) {
+    } else if (!spec.missing.is_null() && (field != nullptr || origin != Origin::kField)) {
         missing = format.parse(spec.missing.text(), kind, context.now_ms);
         kind = missing.kind;
         origin = std::max(origin, Origin::kMissingOnly);

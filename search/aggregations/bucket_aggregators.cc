@@ -1,6 +1,5 @@
 // The aggregators of histograms, and of the aggregations whose buckets the request lists.
 #include "search/aggregations/aggregator.h"
-#include "search/mapping/field.h"
 #include "search/query/query.h"
 
 namespace sandstore::search::aggs {
@@ -68,16 +67,9 @@ class RangeAggregator final : public FixedBucketsAggregator {
  public:
     RangeAggregator(const Spec& spec, bool has_one_owner, Collection* collection)
         : FixedBucketsAggregator(spec, has_one_owner, collection, spec.ranges.size()),
-          ranges_(source_->binding().ranges) {
-        // A float field's 0.1 belongs to the range from 0.1, although it is not that double.
-        const Field* field = source_->binding().field;
-        if (field == nullptr || field->type != FieldType::kFloat) return;
-        for (Binding::Range& range : ranges_) range = {nearest_float(range.from), nearest_float(range.to)};
-    }
+          ranges_(source_->binding().ranges) {}
 
  private:
-    static double nearest_float(double value) { return std::abs(value) < 0x1p127 ? static_cast<float>(value) : value; }
-
     void route(const DocumentBatch& batch) override {
         need_owners(batch);
         const ValueBatch read = source_->read(batch.documents);
@@ -94,7 +86,7 @@ class RangeAggregator final : public FixedBucketsAggregator {
         }
     }
 
-    std::vector<Binding::Range> ranges_;
+    const std::vector<Binding::Range>& ranges_;
 };
 
 // Serves `filter` and `filters`.

@@ -172,7 +172,9 @@ class Renderer {
                      std::string_view prefix = "") {
         for (const std::string_view name : names) {
             const double value = value_of(result, str_cat(prefix, name));
-            if (format != nullptr) {
+            if (format != nullptr && format->kind() == ValueFormat::Kind::kBoolean && prefix.empty()) {
+                raw(str_cat(name, "_as_string"), format->format(value));  // OpenSearch leaves out the quotes.
+            } else if (format != nullptr) {
                 text(str_cat(name, prefix.empty() ? "_as_string" : ""), format->format(value));
             } else if (result.stats.count == 0 && name != "sum") {
                 raw(name, "null");

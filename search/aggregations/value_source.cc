@@ -18,6 +18,8 @@ void ValueSource::open(const SegmentReader& segment) {
     const std::string_view path = binding_.field != nullptr ? std::string_view(binding_.field->path) : "";
     if (is_string()) {
         strings_ = spec_.field == "_id" ? segment.ids() : segment.strings(path);
+    } else if (spec_.field == "_seq_no" || spec_.field == "_version") {
+        numbers_ = spec_.field == "_seq_no" ? segment.seq_nos() : segment.versions();
     } else {
         numbers_ = segment.numbers(path);
     }
