@@ -24,6 +24,7 @@
 //           changes to groups instead of whole lists. Tickets and new secrets use the normalized cluster key.
 //      11   Mutations that are fenced, and renewals of KeepFiles. PublishFile keeps the target's inode. ChangeKeyspace,
 //           and the reserved table that it changes. Objects: quota checks, named versions, SHA-512 and MD5 checksums.
+//           The trash and reserved names are protected. Node profiles. Search tables, ChangeShardRows and PlaceShards.
 //           Search tables, with placements and witnesses. Node profiles (roles) in the configuration.
 //
 // Table groups follow the root group's level (actors/groups/group_host_levels.cc).
