@@ -59,7 +59,7 @@ sandstore_test(chunk_test unit/chunk unit LINK sandstore_actors_chunk sandstore_
 sandstore_test(stripe_test unit/stripe unit LINK sandstore_actors_stripe)
 sandstore_test(cluster_test unit/cluster unit LINK sandstore_actors_etcd sandstore_actors_status)
 sandstore_test(access_test unit/access unit LINK sandstore_services_policy)
-sandstore_test(groups_test unit/groups unit LINK sandstore_actors_groups)
+sandstore_test(groups_test unit/groups unit LINK sandstore_actors_groups sandstore_actors_shard)
 sandstore_test(client_test unit/client unit LINK sandstore_client sandstore_actors_root)
 sandstore_test(security_test unit/security unit LINK sandstore_services_crypto)
 sandstore_test(gates_test unit/gates unit LINK sandstore_services_access)

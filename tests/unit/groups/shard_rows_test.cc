@@ -1,0 +1,85 @@
+#include "actors/shard/shard_rows.h"
+
+#include <gtest/gtest.h>
+
+#include "actors/shard/copies_plan.h"
+#include "actors/table/shard_changes.h"
+
+namespace sandstore {
+namespace {
+
+class ShardRows : public testing::Test {
+ protected:
+    bool apply(const pb::ChangeRows& change) {
+        pb::RowsChanged result;
+        EXPECT_TRUE(change_shard_rows(change, ++index, &rows, &result).ok());
+        return !result.refused();
+    }
+
+    std::vector<std::string> read_from(uint64_t first) {
+        std::vector<std::string> batches;
+        TailReader reader(first);
+        for (bool more = true; more;) {
+            pb::QueryResult page;
+            rows.read(reader.next_query().read_rows(), &page);
+            more = page.rows().more();
+            for (const Payload& batch : reader.take(page.mutable_rows())) batches.push_back(batch.to_string());
+        }
+        return batches;
+    }
+
+    RowTable rows;
+    uint64_t index = 0;
+};
+
+TEST_F(ShardRows, of_two_large_batches_at_one_head_only_the_first_to_finish_counts) {
+    const std::string won = std::string(3 * kShardPartBytes, 'w') + "end";
+    const ShardHead next{1, 22, 0};
+    const auto loser = append_batch({}, {1, 11, 0}, Payload(std::string(2 * kShardPartBytes + 1, 'l')));
+    ASSERT_TRUE(apply(loser[0]) && apply(loser[1]));
+    for (const pb::ChangeRows& change : append_batch({}, next, Payload(won))) ASSERT_TRUE(apply(change));
+    EXPECT_FALSE(apply(loser[2]));
+    ASSERT_TRUE(apply(append_batch(next, {2, 33, 0}, Payload("small")).at(0)));
+    EXPECT_TRUE(read_from(0) == (std::vector<std::string>{won, "small"}));
+
+    pb::ChangeRows drop;
+    add_drop(&drop, 1);
+    ASSERT_TRUE(apply(drop));
+    EXPECT_TRUE(read_from(0).empty()) << "a reader must not skip a dropped batch";
+    EXPECT_EQ(read_from(1), std::vector<std::string>{"small"});
+    EXPECT_LT(rows.memory_bytes(), kShardPartBytes);
+}
+
+pb::Group shard_on_a_and_b(pb::GroupReplica::Phase phase_of_a) {
+    pb::Group group;
+    group.set_epoch(7);
+    for (const char* node : {"a", "b", "witness"}) group.add_replicas()->set_node(node);
+    group.mutable_replicas(0)->set_phase(phase_of_a);
+    group.mutable_replicas(2)->set_witness(true);
+    return group;
+}
+
+TEST(ShardCopies, batches_are_dropped_when_all_data_replicas_have_them_or_the_tail_is_too_large) {
+    const pb::Group group = shard_on_a_and_b(pb::GroupReplica::STAYS);
+    const pb::ShardCopies first = plan_copies({}, group, {"a", 9}).value();
+    EXPECT_EQ(first.dropped(), 0U);
+    EXPECT_FALSE(plan_copies(first, group, {"a", 9}));
+    EXPECT_EQ(plan_copies(first, group, {"b", 5})->dropped(), 5U);
+    const pb::ShardCopies forced = plan_copies(first, group, {"a", 9, true}).value();
+    EXPECT_EQ(forced.dropped(), 9U);
+    EXPECT_FALSE(plan_copies(forced, group, {"b", 5, true, true})) << "a replica that lacks batches cannot take over";
+}
+
+TEST(ShardCopies, a_leaving_replica_drops_nothing_after_the_hand_over) {
+    const pb::Group group = shard_on_a_and_b(pb::GroupReplica::GOES);
+    EXPECT_EQ(plan_copies({}, group, {"a", 9, true})->dropped(), 9U);
+    const pb::ShardCopies taken = plan_copies({}, group, {"b", 5, false, true}).value();
+    EXPECT_FALSE(plan_copies(taken, group, {"a", 9, true}));
+    pb::Group stale = shard_on_a_and_b(pb::GroupReplica::STAYS);
+    stale.set_epoch(6);
+    EXPECT_FALSE(plan_copies(taken, stale, {"a", 9, true}));
+    EXPECT_EQ(plan_copies(taken, group, {"b", 5})->dropped(), 5U);
+}
+
+}  // namespace
+}  // namespace sandstore
