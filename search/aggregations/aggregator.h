@@ -1,8 +1,8 @@
 // Aggregators collect documents on a shard. There is one for each aggregation of the request, and it serves all buckets
 // of its parent, which it calls owners. Documents pass through the tree in batches.
 //
-// A pass visits all matches in order. An aggregator may ask for further passes: terms and composite first find their top
-// buckets, and only then run their sub-aggregations.
+// A pass visits all matches in order. An aggregator may ask for further passes: terms and composite first find their
+// top buckets, and only then run their sub-aggregations.
 //
 // A result is encoded as follows, where "children" is a string (bytes.h) of one string for each sub-aggregation:
 //   filter, missing, global   count, children
