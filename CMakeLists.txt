@@ -116,7 +116,7 @@ sandstore_library(apps/cluster COLD USES apps/backup apps/node actors/etcd ALONE
 sandstore_library(apps/mount COLD USES apps/common actors/mount net/fuse NEEDS fuse)
 sandstore_library(apps/access COLD USES apps/common services/access NEEDS openssl)
 sandstore_library(apps/s3 COLD USES apps/common services/s3/protocol NEEDS openssl)
-sandstore_library(apps/gateways COLD USES apps/common services/api services/etcd NEEDS openssl)
+sandstore_library(apps/gateways COLD USES apps/common services/api services/etcd services/search NEEDS openssl)
 sandstore_library(apps/sandstore COLD USES apps/cluster apps/fs apps/smoke)
 
 # The web console is embedded in the program.

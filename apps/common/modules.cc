@@ -65,6 +65,11 @@ constexpr Belonging kFlags[] = {
     {"etcd_api_listen", "TLS", "on"},
     {"etcd_api_advertise", "TLS", "on"},
     {"etcd_api_progress_interval", "TLS", "on"},
+    {"search_listen", "TLS", "on"},
+    {"search_advertise", "TLS", "on"},
+    {"search_threads", "TLS", "on"},
+    {"search_cache", "TLS", "on"},
+    {"search_buffer", "TLS", "on"},
     {"trace_file", "TRACE", "on"},
     {"trace_content", "TRACE", "on"},
 };

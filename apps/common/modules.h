@@ -22,6 +22,7 @@
 namespace sandstore {
 
 class Actor;
+class DiskCipher;
 class Dispatcher;
 class EventRuntime;
 class Gatekeeper;
@@ -58,6 +59,8 @@ struct NodeDoors {
     const Transport& transport;
     HttpServer& http;
     std::shared_ptr<Gatekeeper> keeper;  // Null without identities.
+    const NodeOptions& options;
+    std::function<std::shared_ptr<DiskCipher>()> disk_cipher;  // Of the data directory. It returns null for none.
 };
 
 // What a module brings along. What it leaves empty it does not have.
@@ -73,6 +76,7 @@ struct Module {
     std::function<std::shared_ptr<void>(const NodeDoors&)> open_doors = {};  // As apps/gateways/node_s3.h says,
     std::vector<std::string_view> s3_flags = {};                             // by these flags of `sandstore node`.
     std::vector<std::string_view> etcd_api_flags = {};                       // Likewise, for the etcd gateway.
+    std::vector<std::string_view> search_flags = {};                         // Likewise. Empty: there is no search.
     void (*add_bucket_view)(EventRuntime& runtime, uint64_t timeout_us) = nullptr;
     // Makes cluster.key, and certificates for these nodes and a client of this name, in a directory, and this program
     // use them. Empty, or a sentence.

@@ -3,12 +3,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <gflags/gflags.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/signalfd.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -23,6 +21,8 @@
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
 #include "apps/demo/child_process.h"
+#include "apps/demo/demo_ports.h"
+#include "apps/demo/demo_search.h"
 #include "apps/demo/demo_users.h"
 #include "apps/operator/node_calls.h"
 #include "client/client.h"
@@ -74,7 +74,8 @@ const CommandSpec& spec() {
         .name = "demo",
         .summary = "Run a temporary cluster on this machine until Ctrl-C, then remove it.",
         .usage = "sandstore demo [flags]",
-        .groups = {{"Cluster", {"nodes", "port", "http_port", "s3_port", "etcd_api_port", "secure", "env_file"}},
+        .groups = {{"Cluster",
+                    {"nodes", "port", "http_port", "s3_port", "etcd_api_port", "search_port", "secure", "env_file"}},
                    {"Data", {"dir", "keep"}},
                    {"Logging", {"log_level"}}},
         .notes =
@@ -82,20 +83,6 @@ const CommandSpec& spec() {
             "immediately.",
     };
     return kSpec;
-}
-
-bool port_is_free(uint32_t port) {
-    const int probe = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (probe < 0) return true;  // The node will say what is wrong.
-    const int on = 1;
-    setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    address.sin_port = htons(static_cast<uint16_t>(port));
-    const bool free = bind(probe, reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0 || errno != EADDRINUSE;
-    close(probe);
-    return free;
 }
 
 // How the user calls this program: relative to where they are, if it lies below.
@@ -131,6 +118,7 @@ class Demo {
     std::string choose_etcd_api_ports();
     std::string etcd_api_settings(const DemoUser* user) const;
     std::string about_etcd_api() const;
+    std::string choose_search_ports();
     std::string make_directory();
     std::string make_secure();
     std::string settings_file() const;
@@ -171,6 +159,7 @@ class Demo {
     bool block_printed_ = false;
     bool output_gone_ = false;
     std::string leader_;
+    DemoSearch search_;
     DemoUser s3_user_;                    // Without --secure: the one key that S3 knows.
     std::vector<DemoUser> users_;         // With --secure, the administrator first.
     std::deque<std::string> held_lines_;  // What the nodes said before the block.
@@ -196,6 +185,7 @@ int Demo::run() {
     if (const std::string problem = make_secure(); !problem.empty()) return fail(problem);
     if (const std::string problem = prepare_s3(); !problem.empty()) return fail(problem);
     if (const std::string problem = choose_etcd_api_ports(); !problem.empty()) return fail(problem);
+    if (const std::string problem = choose_search_ports(); !problem.empty()) return fail(problem);
     if (const std::string problem = start_nodes(); !problem.empty()) return fail(problem);
     if (!wait_for_leader()) {
         for (const std::string& line : held_lines_) std::fprintf(stderr, "%s\n", line.c_str());
@@ -320,6 +310,13 @@ std::string Demo::about_etcd_api() const {
                    R"(/v3/kv/put -d '{"key": "aGVsbG8=", "value": "d29ybGQ="}')", "\n");
 }
 
+std::string Demo::choose_search_ports() {
+    std::vector<uint32_t> taken;
+    for (const NodeProcess& node : nodes_)
+        taken.insert(taken.end(), {node.port, node.http_port, node.s3_port, node.etcd_api_port});
+    return search_.choose_ports(nodes_.size(), taken);
+}
+
 std::string Demo::make_directory() {
     std::error_code error;
     if (!FLAGS_dir.empty()) {
@@ -395,7 +392,7 @@ std::string Demo::write_settings(const std::string& path, const DemoUser* user) 
                    user->access_key, "'\nexport SANDSTORE_SECRET_KEY='", user->secret, "'\n");
     }
     text += s3_settings(user != nullptr ? *user : s3_user_);
-    text += etcd_api_settings(user);
+    text += etcd_api_settings(user) + search_.settings(user);
     restrict_to_owner(path);
     const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     const int error = file < 0 ? errno : write_all(file, text);
@@ -425,6 +422,7 @@ std::string Demo::start_nodes() {
                                             str_cat("--log-level=", FLAGS_log_level)};
         if (node.s3_port != 0) command.push_back(str_cat("--s3-listen=127.0.0.1:", node.s3_port));
         if (node.etcd_api_port != 0) command.push_back(str_cat("--etcd-api-listen=127.0.0.1:", node.etcd_api_port));
+        for (std::string& flag : search_.flags_of(&node - nodes_.data())) command.push_back(std::move(flag));
         for (std::string& flag : security_flags_of(node.id)) command.push_back(std::move(flag));
         const std::string problem = node.process.start(command);
         if (!problem.empty()) return str_cat("cannot start ", node.id, ": ", problem);
@@ -480,7 +478,8 @@ void Demo::print_block() const {
             str_append(&text, "  kill -9 ", node.process.pid(), "      # the leader; the others elect another\n");
         }
     }
-    str_append(&text, about_s3(), about_etcd_api(), about_users(), "\nPress Ctrl-C to stop. Node logs:\n\n");
+    str_append(&text, about_s3(), search_.about(FLAGS_secure), about_etcd_api(), about_users(),
+               "\nPress Ctrl-C to stop. Node logs:\n\n");
     std::fputs(text.c_str(), stdout);
     std::fflush(stdout);
 }

@@ -4,6 +4,7 @@
 
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
+#include "apps/gateways/node_search.h"
 #include "apps/terminal/units.h"
 #include "client/client_actor.h"
 #include "net/http/browsers.h"
@@ -135,12 +136,14 @@ struct Doors {
         }
         node.http.set_api(&api.emplace(store, options, address));
         etcd_api = open_etcd_api(node, store.router());
+        search_api = search_hook().open(node, store.router());
     }
 
     s3::ObjectStore store;
     std::optional<S3Service> objects;
     std::optional<api::ClusterApi> api;
     std::shared_ptr<void> etcd_api;
+    std::shared_ptr<void> search_api;
 };
 
 }  // namespace

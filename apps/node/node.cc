@@ -89,6 +89,13 @@ struct Node::Parts {
                    .spin_us = options.spin_us},
                   logger, metrics) {}
 
+    // The first call may have to encrypt the directory's files.
+    std::shared_ptr<DiskCipher> disk_cipher(const std::string& directory, Logger& logger) {
+        if (!cipher) cipher = cipher_for_directory(directory, logger);
+        return *cipher;
+    }
+
+    std::optional<std::shared_ptr<DiskCipher>> cipher;
     LibraryLog library_log;
     FaultPoints faults;
     SystemClock system_clock;
@@ -329,7 +336,7 @@ std::string Node::start() {
         runtime.own_port(log_disk,
                          std::make_unique<ThreadDisk>(runtime.base(), dispatcher, log_disk, options_.data_directory,
                                                       kLogDiskThreads, options_.faults, options_.spin_us,
-                                                      cipher_for_directory(options_.data_directory, logger_)));
+                                                      parts_->disk_cipher(options_.data_directory, logger_)));
         for (const Module* module : modules()) {
             if (module->add_to_node) module->add_to_node(runtime, options_);
         }
@@ -377,8 +384,10 @@ std::string Node::listen() {
     if (const std::string problem = parts_->http->listen(options_.http_listen); !problem.empty()) {
         return str_cat(problem, " (use --http-listen to choose another address)");
     }
-    if (tls_module().open_doors)
-        parts_->s3 = tls_module().open_doors({runtime, descriptors, *parts_->transport, *parts_->http, gates.keeper});
+    if (!tls_module().open_doors) return "";
+    const auto cipher = [this] { return parts_->disk_cipher(options_.data_directory, logger_); };
+    parts_->s3 = tls_module().open_doors(
+        {runtime, descriptors, *parts_->transport, *parts_->http, gates.keeper, options_, cipher});
     return "";
 }
 

@@ -133,6 +133,7 @@ const CommandSpec& spec() {
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
                    {"S3", tls_module().s3_flags},
                    {"etcd gateway", tls_module().etcd_api_flags},
+                   {"Search", tls_module().search_flags},
                    group("Discovery", {&discovery_module()}, {"peers", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
                    group("Storage", {&chunk_store_module()},
@@ -159,6 +160,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.data_directory = FLAGS_data_dir;
     options.debug_faults = FLAGS_debug_faults;
     options.peers = std::move(peers);
+    options.has_search = false;  // Unless a module brings it.
     read_role_flags(&options);
     for (const Module* module : modules()) {
         if (module->read_flags) module->read_flags(&options);
@@ -226,7 +228,8 @@ int node_command(int argc, char** argv) {
     options.insecure = FLAGS_insecure;
     options.open_to_all =
         options.identities != IdentityUse::kRequired && !FLAGS_insecure &&
-        (is_reached_from_elsewhere(options.listen) || is_reached_from_elsewhere(options.etcd_api_listen));
+        (is_reached_from_elsewhere(options.listen) || is_reached_from_elsewhere(options.etcd_api_listen) ||
+         is_reached_from_elsewhere(options.search_listen));
     options.http_hosts = split_servers(FLAGS_http_hosts);
     const std::vector<std::string> problems = node_problems(options);
     for (const std::string& problem : problems) usage_error(spec(), problem);

@@ -7,6 +7,7 @@ foreach(part curl fuse openssl search)
         set(needs_${part} FALSE)
     endif()
 endforeach()
+set(needs_search ${needs_openssl})  # Search comes with TLS=on (apps/gateways/node_search.h).
 
 # Addresses stay randomized in a static program (static-pie).
 set(SANDSTORE_STATIC_LINK_OPTIONS -w -static-pie -Wl,-z,relro,-z,now)

@@ -78,6 +78,9 @@ class Demo(ClusterTest):
                     "-H", f"Authorization: Bearer {who['ORCHESTRATOR_USER']}:{who['ORCHESTRATOR_PASSWORD']}",
                     f"https://{addresses[2]}/v3/kv/put"])
         self.assertIn(b'"revision":"2"', done.stdout, done.stderr)
+        done = run(["curl", "-sS", "--noproxy", "*", "--cacert", who["SANDSTORE_TLS_CA"], "-d", "{}",
+                    "-H", "Content-Type: application/json", f"{who['OPENSEARCH_URL']}/books/_doc/1"])
+        self.assertIn(b'"result":"created"', done.stdout, done.stderr)
         self.assertIn(b"requires TLS", self.fs("ls", "--timeout=3s", "/").stderr)
         self.stop(demo)
         self.assertEqual(run(["grep", "-rl", "in the clear", data]).returncode, 1)

@@ -1,0 +1,116 @@
+#include "apps/gateways/node_search.h"
+
+#include <gflags/gflags.h>
+#include <sched.h>
+
+#include <algorithm>
+#include <stdexcept>
+
+#include "net/http/browsers.h"
+#include "net/http_stream/http_door.h"
+#include "runtime/event_runtime.h"
+#include "runtime/text.h"
+#include "services/search/gateway.h"
+#include "services/shards/search_port.h"
+#include "services/status/http_server.h"
+
+DEFINE_string(search_listen, "", "listen address for the OpenSearch-compatible REST API; empty: off");
+DEFINE_string(search_advertise, "",
+              "address of this node in the search API's node list, as host:port or :port; empty: --search-listen");
+DEFINE_uint32(search_threads, 0, "number of threads for searches, and again for indexing; 0: one per CPU, up to 32");
+DEFINE_string(search_cache, "256MiB", "size of the cache for blocks of search segments");
+DEFINE_string(search_buffer, "512MiB",
+              "memory for the search API's requests and responses in flight; beyond it, requests get HTTP 429");
+
+namespace sandstore {
+namespace {
+
+constexpr int kSearchThreadsDefaultMax = 32;
+
+const ValueRule kSearchAddress{"host:port or :port",
+                               [](std::string_view text) { return text.empty() || listen_address().accepts(text); }};
+const FlagRule kSearchListenRule("search_listen", kSearchAddress);
+const FlagRule kSearchAdvertiseRule("search_advertise", kSearchAddress);
+const FlagRule kSearchThreadsRule("search_threads", number_between(0, 256));
+const FlagRule kSearchCacheRule("search_cache", size_between(1 << 20, uint64_t{1} << 40));
+const FlagRule kSearchBufferRule("search_buffer", size_between(1 << 20, uint64_t{1} << 40));
+
+void read_search_flags(NodeOptions* options) {
+    options->has_search = true;
+    options->search_listen = FLAGS_search_listen;
+    if (FLAGS_search_listen.empty()) return;
+    std::string address = FLAGS_search_advertise.empty() ? FLAGS_search_listen : FLAGS_search_advertise;
+    if (address.starts_with("0.0.0.0:") || address.starts_with("[::]:")) address.erase(0, address.rfind(':'));
+    options->search_address = std::move(address);
+}
+
+std::string problem_with_search_flags(const NodeOptions& options) {
+    if (FLAGS_search_listen.empty())
+        return FLAGS_search_advertise.empty() ? "" : "--search-advertise needs --search-listen";
+    return options.profile.no_coordination() ? "--search-listen needs the coordination role in --roles" : "";
+}
+
+size_t search_threads() {
+    if (FLAGS_search_threads != 0) return FLAGS_search_threads;
+    cpu_set_t cpus;
+    CPU_ZERO(&cpus);
+    const int count = sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) : kSearchThreadsDefaultMax;
+    return std::clamp(count, 1, kSearchThreadsDefaultMax);
+}
+
+search::GatewayOptions search_gateway_options(const NodeDoors& node) {
+    const std::shared_ptr<Security> security = program_security();
+    std::vector<std::string> hosts = node.http.hosts();
+    if (!FLAGS_search_advertise.empty()) hosts.emplace_back(host_name_in(FLAGS_search_advertise));
+    return {.keeper = node.keeper,
+            .needs_tls = security && security->use() == Security::Use::kRequired,
+            .hosts = std::move(hosts),
+            .buffered_bytes_max = parse_size(FLAGS_search_buffer).value()};
+}
+
+HttpDoor::Options search_door_options(const DescriptorPlan& descriptors) {
+    HttpDoor::Options options{.accepted_below = descriptors.accepted_below, .security = program_security()};
+    options.connections_max = std::clamp<size_t>(descriptors.connections / 2, 2, options.connections_max);
+    return options;
+}
+
+struct SearchApiService {
+    SearchApiService(const NodeDoors& node, s3::Router& router, std::shared_ptr<search::WorkerPool> pool)
+        : gateway(router, std::move(pool), search_gateway_options(node)),
+          door(node.runtime.base(), node.runtime.dispatcher(), search_door_options(node.descriptors),
+               std::bind_front(&search::Gateway::serve, &gateway)) {}
+
+    search::Gateway gateway;
+    HttpDoor door;
+};
+
+std::shared_ptr<void> open_search(const NodeDoors& node, s3::Router& router) {
+    auto pool = std::make_shared<search::WorkerPool>(node.runtime.base(), search_threads());
+    std::shared_ptr<SearchApiService> service;
+    if (!FLAGS_search_listen.empty()) {
+        service = std::make_shared<SearchApiService>(node, router, pool);
+        const std::string problem = service->door.listener().listen(FLAGS_search_listen);
+        if (!problem.empty())
+            throw std::runtime_error(str_cat(problem, " (use --search-listen to choose another address)"));
+    }
+    search::add_shard_service(node.runtime, std::move(pool),
+                              {.data_directory = node.options.data_directory,
+                               .cipher = node.disk_cipher(),
+                               .faults = node.options.faults,
+                               .cache_bytes = parse_size(FLAGS_search_cache).value()});
+    return service;
+}
+
+}  // namespace
+
+const SearchHook& search_hook() {
+    static const SearchHook kHook = {
+        .flags = {"search_listen", "search_advertise", "search_threads", "search_cache", "search_buffer"},
+        .read_flags = read_search_flags,
+        .check = problem_with_search_flags,
+        .open = open_search,
+    };
+    return kHook;
+}
+
+}  // namespace sandstore
