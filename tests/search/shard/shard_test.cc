@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
+#include <fstream>
+
 #include "search/shard/replica_files.h"
 #include "tests/search/kit/memory_file_system.h"
 
@@ -161,6 +164,40 @@ TEST_F(ShardTest, an_export_has_the_documents_of_its_first_request) {
     EXPECT_TRUE(first.documents[0].source == large);
     EXPECT_EQ(second.documents[0].id, "b");
     EXPECT_EQ(second.cursor, "");
+}
+
+// The fixture holds a replica's files and the batch that follows them. SANDSTORE_RECORD_FIXTURE names a file to write.
+TEST_F(ShardTest, files_and_batches_of_format_1_stay_readable) {
+    if (const char* path = std::getenv("SANDSTORE_RECORD_FIXTURE")) {
+        write(R"([{"index":"a","body":{"n":1}}, {"index":"b","body":{"n":2}}, {"delete":"c","version":5}])", "first");
+        shard->flush();
+        write(R"([{"update":"a","body":{"doc":{"n":3}}}, {"delete":"b"}])");
+        std::string bytes;
+        ByteWriter out(&bytes);
+        out.string(batches.back());
+        for (const auto& [name, file] : files.files) {
+            out.string(name);
+            out.string(file.bytes);
+        }
+        std::ofstream(path, std::ios::binary) << bytes;
+        files.files.clear();
+    }
+    const char* sources = std::getenv("SANDSTORE_SOURCE_DIR");
+    std::ifstream fixture(str_cat(sources == nullptr ? "." : sources, "/tests/compat/fixtures/shard1.bin"),
+                          std::ios::binary);
+    const std::string bytes(std::istreambuf_iterator<char>(fixture), {});
+    ByteReader in(bytes);
+    const std::string_view batch = in.string();
+    while (!in.at_end()) {
+        const std::string name(in.string());
+        files.replace(name, in.string());
+    }
+    open();
+    EXPECT_EQ(source("b"), R"({"n":2})");
+    shard->apply(batch, wall_ms);
+    EXPECT_EQ(source("a") + source("b"), R"({"n":3}missing)");
+    EXPECT_EQ(write("[]", "first"), "created 1@0, created 1@1, not_found 5@2");
+    EXPECT_EQ(write(R"([{"index":"c","body":{},"version":5}, {"index":"b","body":{}}])", "third"), "409, created 3@5");
 }
 
 }  // namespace
