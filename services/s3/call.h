@@ -107,7 +107,7 @@ class Call {
  private:
     void isolate_content();
     void note_route();
-    void describe_in(AuditEvent* event) const;
+    void describe_in(AuditEvent* event);
     Authorization::Permission permission_for(std::string_view action, std::string resource,
                                              const pb::ObjectVersion* existing) const;
     uint64_t authorize_document(uint64_t bytes_max);

@@ -35,7 +35,13 @@ void Call::note_route() {
     if (!source.empty()) str_append(&guest_.route, " from ", source.substr(0, kAuditedNameBytesMax));
 }
 
-void Call::describe_in(AuditEvent* event) const {
+void Call::describe_in(AuditEvent* event) {
+    // A presigned URL has its headers in the query, which had not been decoded in note_route().
+    const std::string_view source = request.header("x-amz-copy-source").substr(0, kAuditedNameBytesMax);
+    if (!source.empty() && !guest_.route.ends_with(str_cat(" from ", source))) {
+        str_append(&guest_.route, " from ", source);
+        event->route = guest_.route;
+    }
     event->operation = operation == "Unknown" ? requested_operation(request) : operation;
     event->subject = str_cat(std::string_view(request.bucket).substr(0, kAuditedNameBytesMax), "/", request.key);
     // A request for many keys leaves the last one's version in the query.

@@ -114,6 +114,8 @@ class Records(AccessTest):
                 operation="GetObjectAcl", why="SignatureDoesNotMatch")
         audited(lambda: self.s3_of(ada).ask("PUT", "films/c", x_amz_copy_source="films/d"), user="ada",
                 route="s3 PUT /films/c from films/d", subject="films/c")
+        presigned = self.s3.presign("PUT", "films/g", **{"x-amz-copy-source": "films/d"})
+        audited(lambda: self.s3.send("PUT", presigned), route="s3 PUT /films/g from films/d")
         audited(lambda: self.s3.ask("DELETE", "films/e", {"versionId": "null"}), subject="films/e?versionId=null")
         audited(lambda: self.s3.delete_many("films", [{"Key": "f", "VersionId": "null"}]),
                 subject="films/f?versionId=null", action="s3:DeleteObjectVersion")
