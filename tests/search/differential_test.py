@@ -1,0 +1,161 @@
+"""Compares Sandstore's answers with those of the OpenSearch 2.19 at $OPENSEARCH_PEER_URL, which must be on 127.0.0.1.
+
+It creates and deletes the indices "differential-*" there. SANDSTORE_SEED selects the documents and the searches, and
+SANDSTORE_SEARCH_ROUNDS sets the number of each kind. Errors are compared by status and type, not by wording."""
+import json
+import math
+import os
+import random
+import unittest
+import urllib.parse
+
+from random_searches import MAPPINGS, TEXTS, Generator
+from search_kit import Search, SearchTest, ndjson
+
+PEER = urllib.parse.urlsplit(os.environ.get("OPENSEARCH_PEER_URL", ""))
+SEED = int(os.environ.get("SANDSTORE_SEED", "1"))
+ROUNDS = int(os.environ.get("SANDSTORE_SEARCH_ROUNDS", "300"))
+DOCUMENTS = 300
+# Scores depend on the shard and on deleted documents, so only ONE is compared by score. MANY has updates and deletes.
+ONE, MANY, DYNAMIC = "differential-one", "differential-many", "differential-dynamic"
+VOLATILE = {"took", "_shards", "_scroll_id", "_primary_term"}
+
+FIXED_DOCUMENTS = [
+    {"text": "Hello World", "number": 7, "decimal": 1.5, "flag": True, "day": "2024-05-06", "year": "2024"},
+    {"text": ["a", "b"], "number": "8", "decimal": 2, "a.b": {"c": 1}, "nothing": None, "empty": []},
+    {"number": 5.9, "day": 1714953600000, "slashes": "2024/05/06", "list": [{"x": 1}, {"x": 2, "y": "z"}]},
+    {"number": 9223372036854775807, "flag": "false", "text": "x" * 300}, {"number": "many"}, {"text": {"a": 1}}, {}]
+FIXED_REQUESTS = [
+    ("_mapping", None), ("_doc/1", None), ("_doc/1?_source_includes=a.*", None), ("_doc/99", None),
+    ("_count?q=number:>5", None), ("_search?q=hello&_source=text", None), ("_field_caps?fields=n*,t*,day", None),
+    ("_search?sort=number:desc&docvalue_fields=number,decimal,day,flag,text.keyword", None),
+    ("_search", {"fields": ["*"], "_source": False}), ("_validate/query?q=number:x", None),
+    ("_search?typed_keys", {"size": 0, "aggs": {
+        "flags": {"terms": {"field": "flag"}, "meta": {"a": 1}}, "words": {"terms": {"field": "text.keyword"}},
+        "none": {"stats": {"field": "absent"}}, "days": {"stats": {"field": "day"}},
+        "median": {"percentiles": {"field": "a.b.c", "percents": [50]}}}}),
+    *(("_search", {"query": query}) for query in [
+        {"match_none": {}}, {"match": {"absent": "x"}}, {"match": {"text": ""}}, {"term": {"number": "x"}},
+        {"match": {"number": {"query": "x", "lenient": True}}}, {"term": {"number": 5.5}}, {"bool": {}},
+        {"range": {"day": {"lte": "2024-05"}}}, {"range": {"day": {"gte": "soon"}}}, {"exists": {"field": "a"}},
+        {"query_string": {"query": "hello AND ("}}, {"query_string": {"query": "*"}}, {"prefix": {"number": "1"}},
+        {"term": {"_id": "1"}}, {"term": {"_index": DYNAMIC}}, {"unknown": {}}, {"match": {"text": {"what": 1}}},
+        {"regexp": {"text": "["}}, {"match": {"text": {"query": "helo", "fuzziness": "AUTO", "_name": "near"}}}]),
+    *(("_search", {"aggs": {"x": aggregation}}) for aggregation in [
+        {"terms": {"field": "text"}}, {"avg": {"field": "text.keyword"}}, {"unknown": {}}, {"terms": {}},
+        {"histogram": {"field": "number", "interval": 0}}, {"derivative": {"buckets_path": "_count"}}])]
+
+
+def first_difference(ours, theirs, path=""):
+    if isinstance(ours, dict) and isinstance(theirs, dict):
+        pairs = [(f"{path}.{key}", ours.get(key, "(absent)"), theirs.get(key, "(absent)"))
+                 for key in {**theirs, **ours} if key not in VOLATILE]
+    elif isinstance(ours, list) and isinstance(theirs, list) and len(ours) == len(theirs):
+        pairs = [(f"{path}[{index}]", *pair) for index, pair in enumerate(zip(ours, theirs))]
+    else:
+        are_floats = isinstance(ours, float) and isinstance(theirs, float)
+        is_close = are_floats and math.isclose(ours, theirs, rel_tol=1e-5, abs_tol=1e-9)
+        if is_close or (ours == theirs and type(ours) is type(theirs)):
+            return None
+        return f"{path}: ours {json.dumps(ours)[:200]}, theirs {json.dumps(theirs)[:200]}"
+    return next(filter(None, (first_difference(a, b, where) for where, a, b in pairs)), None)
+
+
+def hits_by_id(body):
+    """Scores that are nearly equal may come in either order."""
+    hits = body["hits"]["hits"]
+    scores = [hit["_score"] for hit in hits]
+    body["hits"].update(hits={hit["_id"]: hit for hit in hits}, is_ordered=scores == sorted(scores, reverse=True))
+    return body
+
+
+def best_scores(body):
+    return [hit["_score"] for hit in body["hits"]["hits"]]
+
+
+@unittest.skipUnless(PEER.port, "OPENSEARCH_PEER_URL is not set")
+class Differential(SearchTest):
+    @classmethod
+    def setUpClass(cls):
+        assert PEER.hostname in ("127.0.0.1", "localhost"), "the peer must be on this machine"
+        super().setUpClass()
+        cls.peer = Search(PEER.port)
+        cls.addClassCleanup(cls.peer.close)
+        cls.addClassCleanup(cls.peer.request, "DELETE", "/differential-*")
+        cls.peer.request("DELETE", "/differential-*")
+        generator = Generator(random.Random(SEED))
+        documents = [(n, generator.document()) for n in range(DOCUMENTS)]
+        updates = {n: generator.document() for n in range(0, DOCUMENTS, 7)}
+        for side in (cls.search, cls.peer):
+            for index, shards in [(ONE, 1), (MANY, 3)]:
+                side.ok("PUT", f"/{index}", {"mappings": MAPPINGS,
+                                             "settings": {"number_of_shards": shards, "number_of_replicas": 0}})
+                for start in range(0, DOCUMENTS, 130):
+                    side.load(index, dict(documents[start:start + 130]))
+            side.load(MANY, updates)
+            side.ok("POST", f"/{MANY}/_bulk?refresh=true",
+                    ndjson(*({"delete": {"_id": str(n)}} for n in range(0, DOCUMENTS, 11))))
+
+    def setUp(self):
+        self.generator = Generator(random.Random(f"{SEED} {self._testMethodName}"))
+        self.differences = []
+        self.addCleanup(self.report)
+
+    def report(self):
+        if self.differences:
+            shortest = sorted(self.differences, key=len)[:20]
+            self.fail("\n".join([f"{len(self.differences)} differences with SANDSTORE_SEED={SEED}", *shortest]))
+
+    def compare(self, path, body=None, view=None, method=None):
+        """Returns our answer if the two are equal and successful."""
+        answers = []
+        for side in (self.search, self.peer):
+            response = side.request(method or ("GET" if body is None else "POST"), path, body)
+            if "error" in response.body:
+                causes = response.body["error"]["root_cause"] or [response.body["error"]]
+                answers.append(f"{response.status} {causes[0]['type']}")
+            elif response.body.get("_shards", {}).get("failed"):
+                answers.append(f"failed shards: {response.body['_shards']['failures'][0]['reason']['type']}")
+            else:
+                answers.append(view(response.body) if view else response.body)
+        if isinstance(answers[1], str) and answers[1].startswith("500 ") and not isinstance(answers[0], str):
+            return None  # OpenSearch itself has failed, as it does for some sorts on IP addresses.
+        if difference := first_difference(*answers):
+            self.differences.append(f"{path} {json.dumps(body, ensure_ascii=False)}\n    {difference}")
+        return None if difference or isinstance(answers[0], str) else answers[0]
+
+    def test_fixed_documents_and_requests(self):
+        for number, document in enumerate(FIXED_DOCUMENTS):
+            self.compare(f"/{DYNAMIC}/_doc/{number}?refresh=true", document, method="PUT")
+        for path, body in FIXED_REQUESTS:
+            self.compare(f"/{DYNAMIC}/{path}", body)
+
+    def test_matches_and_scores(self):
+        for _ in range(ROUNDS):
+            body = {"query": self.generator.query(), "_source": False}
+            if self.compare(f"/{ONE}/_search", {**body, "size": DOCUMENTS}, hits_by_id):
+                self.compare(f"/{ONE}/_search", {**body, "size": 5, "track_total_hits": False}, best_scores)
+
+    def test_sorting_and_paging(self):
+        for _ in range(ROUNDS // 2):
+            body = {"query": self.generator.term_query(), "sort": self.generator.sort(), "_source": ["tag", "user.*"]}
+            page = self.compare(f"/{MANY}/_search", {**body, **self.generator.some(**{"from": [3, 40]})})
+            if page and page["hits"]["hits"]:
+                self.compare(f"/{MANY}/_search", {**body, "search_after": page["hits"]["hits"][-1]["sort"]})
+
+    def test_aggregations(self):
+        for _ in range(ROUNDS):
+            body = {"size": 0, "aggs": {"outer": self.generator.aggregation()},
+                    **self.generator.some(query=[self.generator.term_query()])}
+            self.compare(f"/{self.generator.pick([ONE, MANY])}/_search?typed_keys", body)
+
+    def test_highlights(self):
+        for _ in range(ROUNDS // 4):
+            kind, field = self.generator.pick(["match", "match_phrase"]), self.generator.pick(TEXTS)
+            query = {kind: {field: self.generator.words(1, 2)}}
+            highlight = {"fields": {"*": {}}, **self.generator.some(number_of_fragments=[0, 2], fragment_size=[30])}
+            self.compare(f"/{ONE}/_search", {"query": query, "highlight": highlight, "sort": "_id", "_source": False})
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
