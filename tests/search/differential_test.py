@@ -19,6 +19,7 @@ DOCUMENTS = 300
 # Scores depend on the shard and on deleted documents, so only ONE is compared by score. MANY has updates and deletes.
 ONE, MANY, DYNAMIC = "differential-one", "differential-many", "differential-dynamic"
 VOLATILE = {"took", "_shards", "_scroll_id", "_primary_term"}
+STRAY_META = ("meta", {})  # OpenSearch adds this to an aggregation when it rewrites a query below it.
 
 FIXED_DOCUMENTS = [
     {"text": "Hello World", "number": 7, "decimal": 1.5, "flag": True, "day": "2024-05-06", "year": "2024"},
@@ -49,7 +50,7 @@ FIXED_REQUESTS = [
 def first_difference(ours, theirs, path=""):
     if isinstance(ours, dict) and isinstance(theirs, dict):
         pairs = [(f"{path}.{key}", ours.get(key, "(absent)"), theirs.get(key, "(absent)"))
-                 for key in {**theirs, **ours} if key not in VOLATILE]
+                 for key in {**theirs, **ours} if key not in VOLATILE and (key, theirs.get(key)) != STRAY_META]
     elif isinstance(ours, list) and isinstance(theirs, list) and len(ours) == len(theirs):
         pairs = [(f"{path}[{index}]", *pair) for index, pair in enumerate(zip(ours, theirs))]
     else:

@@ -100,7 +100,8 @@ class Generator:
     def sort(self):
         def key(field):
             modes = ["min", "max", "avg", "sum", "median"] if field in NUMBERS else ["min", "max"]
-            missing = ["_first"] if field in ("at", "ok") else ["_first", self.value(field)]
+            # OpenSearch does not convert `missing` to a date, a boolean or an address.
+            missing = ["_first"] if field in ("at", "ok", "ip") else ["_first", self.value(field)]
             return {field: self.some(order=["asc", "desc", "desc"], mode=modes, missing=missing)}
         return [*map(key, self.random.sample(COLUMNS, self.pick([1, 2]))), "_id"]
 
