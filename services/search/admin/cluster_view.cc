@@ -191,6 +191,8 @@ Task<ClusterView> load_cluster_view(Call& call, Indices indices) {
 }
 
 Task<> add_indices(Call& call, Indices indices, ClusterView* view) {
+    // Without a leader any master can list the groups. Without any master the list could only time out.
+    if (!indices.empty() && view->select_nodes("cluster_manager:true").empty()) view->demand_manager();
     const auto groups = co_await list_shard_groups(call.shared.router, indices, view->status.leader_id().empty());
     const ReplicasByNode nodes = replicas_by_node(view->status);
     const auto data_nodes = static_cast<size_t>(std::ranges::count_if(view->status.nodes(), holds_shards));

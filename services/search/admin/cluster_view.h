@@ -71,7 +71,7 @@ struct ClusterView {
     ShardCounts counts;
 };
 
-// Asks every node for its state. Works without a majority.
+// Asks every node for its state. Works without a majority, but indices need at least one master.
 Task<ClusterView> load_cluster_view(Call& call, Indices indices);
 Task<ClusterView> load_cluster_view(Call& call);  // Without indices.
 Task<> add_indices(Call& call, Indices indices, ClusterView* view);
