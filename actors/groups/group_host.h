@@ -172,6 +172,7 @@ class GroupHost final : public Actor {
     void run_shard(const pb::Group& group, Context& context);
     void note_shard(const pb::Group& group, Context& context);
     void end_shard(uint32_t group, Context& context);
+    void pass_on_witness_leads(Context& context);
     void erase_shard(uint32_t group, Context& context);
     void on_shard_erased(const Message& answer, Context& context);
     void on_shard_copy_state(const pb::ShardCopyState& state, Context& context);

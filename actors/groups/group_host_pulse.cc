@@ -86,6 +86,7 @@ void GroupHost::on_role_changed(const Message& message, Context& context) {
 void GroupHost::spread_leaders(Context& context) {
     if (context.now_us() - spread_at_us_ < kSpreadEveryUs) return;
     spread_at_us_ = context.now_us();
+    pass_on_witness_leads(context);
     for (const GroupPulse::HandOver& move : pulse_.too_many(settings_->node_id(), led_, wanted_, kSpreadAtOnce)) {
         pb::TransferLeadership transfer;
         transfer.set_node_id(move.node);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "actors/groups/group_host.h"
+#include "runtime/message_of.h"
 
 namespace sandstore {
 
@@ -50,6 +51,21 @@ void GroupHost::note_shard(const pb::Group& group, Context& context) {
 void GroupHost::end_shard(uint32_t group, Context& context) {
     if (shards_.erase(group) == 0) return;
     context.send(pb::ACTOR_SHARDS, shard_event(pb::HostShard::END, group, settings_->node_id()));
+}
+
+// Raft would hand over to a higher priority only after ten election timeouts, and an idle group is asleep by then.
+void GroupHost::pass_on_witness_leads(Context& context) {
+    const auto can_lead = [this](const pb::GroupReplica& replica) {
+        const auto node = pulse_.neighbours().find(replica.node());
+        return !replica.witness() && node != pulse_.neighbours().end() && !node->second.is_silent;
+    };
+    for (const uint32_t id : led_) {
+        const auto shard = shards_.find(id);
+        const auto group = wanted_.find(id);
+        if (shard == shards_.end() || !shard->second.is_witness || group == wanted_.end()) continue;
+        if (std::ranges::none_of(group->second.replicas(), can_lead)) continue;
+        context.send({pb::ACTOR_RAFT, id}, message_of(pb::TransferLeadership()));
+    }
 }
 
 void GroupHost::erase_shard(uint32_t group, Context& context) {

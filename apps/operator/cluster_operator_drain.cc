@@ -192,7 +192,8 @@ std::string ClusterOperator::await_drained(const std::string& node, std::string*
         for (const std::string& down : members_down(status_)) {
             if (down != node) str_append(&awaited, awaited.empty() ? "; down: " : ", ", down);
         }
-        if (ranges.replicas() > 0) note(str_cat("moving table replicas off ", node, awaited));
+        if (ranges.replicas() > 0)
+            note(str_cat("moving ", ranges.shards() > 0 ? "shard and " : "", "table replicas off ", node, awaited));
         if (ranges.stuck().count() == 0) moving_at_us = calls_.now_us();
         const std::string dead = finding_text(ranges.stuck(), "has no majority and cannot be moved");
         if (calls_.now_us() - moving_at_us >= kRangeStuckUs) {

@@ -465,6 +465,14 @@ TEST_F(GroupHostTest, a_shard_runs_and_its_segments_are_erased_before_its_log) {
     shard.set_epoch(26);
     tell(26, {shard});
     EXPECT_EQ(kit_.take(Body::kHostShard)->host_shard().group().epoch(), 26u);
+    pb::RoleChanged leads;
+    leads.set_role(pb::RoleChanged::LEADER);
+    kit_.deliver(message_of(leads), {pb::ACTOR_RAFT, 3});
+    for (int tenth = 0; tenth < 12; ++tenth) {
+        kit_.deliver(message_of(pb::GroupsAlive()), {"node-2", pb::ACTOR_GROUPS});
+        kit_.advance(GroupHost::kSpreadEveryUs / 10);
+    }
+    EXPECT_EQ(kit_.take(Body::kTransferLeadership)->to_instance(), 3u) << "a witness does not keep the leadership";
     while (kit_.has(Body::kDiskRequest)) disk();
     tell_and_confirm(30, {});
     EXPECT_EQ(kit_.take(Body::kHostShard)->host_shard().event(), pb::HostShard::END);
