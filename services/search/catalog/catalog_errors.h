@@ -12,7 +12,7 @@ inline Error catalog_error(const s3::Error& error) {
     if (error.code == s3::kSlowDown) return {429, "rejected_execution_exception", std::string(why)};
     if (error.code == s3::kInsufficientStorage) return {429, "cluster_block_exception", std::string(why)};
     if (error.code != s3::kUnavailable && error.code != s3::kNoSuchBucket) return {500, "exception", std::string(why)};
-    if (why.find("feature level") != std::string_view::npos) {
+    if (why.starts_with("this operation requires a higher feature level")) {
         return {503, "cluster_block_exception",
                 "search needs feature level 11: upgrade all nodes, then run `sandstore cluster raise-features`"};
     }
