@@ -81,7 +81,8 @@ struct GroupMove {
     pb::ChangeGroup change;
     std::string why;
 };
-// Search shards follow their own placement (shard_plan.h). Groups in `blocked`, and those whose majority is down, cannot move. They are left alone and delay no others.
+// Search shards follow their own placement (shard_plan.h).
+// Groups in `blocked`, and those whose majority is down, cannot move. They are left alone and delay no others.
 std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, const GroupNodes& nodes,
                                          const std::set<uint32_t>& blocked = {});
 
