@@ -21,7 +21,7 @@ class ShardRows : public testing::Test {
         TailReader reader(first);
         for (bool more = true; more;) {
             pb::QueryResult page;
-            rows.read(reader.next_query().read_rows(), &page);
+            EXPECT_TRUE(rows.read(reader.next_query().read_rows(), &page).ok());
             more = page.rows().more();
             for (const Payload& batch : reader.take(page.mutable_rows())) batches.push_back(batch.to_string());
         }
