@@ -12,10 +12,10 @@ constexpr int64_t kMultiSearchesInFlight = 8;
 constexpr int64_t kMultiSearchesInFlightMax = 64;
 
 struct MultiSearchItem {
-    std::string expression;
-    SearchParameters parameters;
+    std::optional<std::string> expression;  // Of the header, as are the parameters. They override the URL's.
+    UrlParameters parameters;
     std::string_view body;  // Parsed again when it runs, because a tree takes many times the memory of its text.
-    std::string response = {};
+    std::string response;
 };
 
 void apply_search_header(const Json& header, MultiSearchItem* item) {
@@ -44,14 +44,12 @@ void apply_search_header(const Json& header, MultiSearchItem* item) {
         if (key == "index" || key == "indices") {
             item->expression = std::move(list);
         } else {
-            item->parameters.values.emplace_back(key, std::move(list));
+            item->parameters.emplace_back(key, std::move(list));
         }
     }
 }
 
-// `defaults` has the expression and the parameters of the URL.
-std::vector<MultiSearchItem> parse_multi_search(std::string_view text, const MultiSearchItem& defaults,
-                                                const SearchOptions& options) {
+std::vector<MultiSearchItem> parse_multi_search(std::string_view text, const SearchOptions& options) {
     if (text.empty()) fail(400, "parse_exception", "request body or source parameter is required");
     if (text.back() != '\n') illegal_argument("The msearch request must be terminated by a newline [\\n]");
     const auto take_line = [&text] {
@@ -68,7 +66,7 @@ std::vector<MultiSearchItem> parse_multi_search(std::string_view text, const Mul
         if (items.size() == kMultiSearchesMax) {
             illegal_argument("the msearch request has more than [", kMultiSearchesMax, "] searches");
         }
-        MultiSearchItem& item = items.emplace_back(defaults);
+        MultiSearchItem& item = items.emplace_back();
         if (!is_blank(header)) apply_search_header(Json::parse(header), &item);
         item.body = take_line();
         const CheckedSearch checked(Json::parse(item.body), options);
@@ -82,8 +80,12 @@ Task<> run_multi_search_item(Call& call, const Metadata& metadata, MultiSearchIt
         Json body;
         const std::function<void()> parse = [&] { body = Json::parse(item->body); };
         co_await run_search_work(call, item->body.size() > Call::kInlineBytesMax, parse);
-        item->response = co_await run_search(call, metadata, item->expression, item->parameters, std::move(body),
-                                             search_options(call, item->parameters));
+        SearchParameters parameters(call.parameters());
+        for (auto& parameter : item->parameters) parameters.values.push_back(std::move(parameter));
+        const std::string expression = item->expression.value_or(call.path_value("index"));
+        SearchOptions options = search_options(call, parameters);
+        item->response =
+            co_await run_search(call, metadata, expression, parameters, std::move(body), std::move(options));
         item->response.pop_back();
         item->response += ",\"status\":200}";
     } catch (...) {
@@ -95,13 +97,13 @@ Task<> run_multi_search_item(Call& call, const Metadata& metadata, MultiSearchIt
 }  // namespace
 
 Task<> handle_multi_search(Call& call) {
-    const MultiSearchItem defaults{call.path_value("index"), SearchParameters(call.parameters()), {}};
-    const SearchOptions options = search_options(call, defaults.parameters);
-    const int64_t in_flight = std::min(defaults.parameters.positive("max_concurrent_searches", kMultiSearchesInFlight),
-                                       kMultiSearchesInFlightMax);
+    const SearchParameters parameters(call.parameters());
+    const SearchOptions options = search_options(call, parameters);
+    const int64_t in_flight =
+        std::min(parameters.positive("max_concurrent_searches", kMultiSearchesInFlight), kMultiSearchesInFlightMax);
     const std::string text = co_await call.text_body();
     std::vector<MultiSearchItem> items;
-    const std::function<void()> parse = [&] { items = parse_multi_search(text, defaults, options); };
+    const std::function<void()> parse = [&] { items = parse_multi_search(text, options); };
     co_await run_search_work(call, text.size() > Call::kInlineBytesMax / 4, parse);
 
     const MetadataPointer metadata = co_await call.shared.catalog.read();

@@ -124,6 +124,21 @@ class Queries(SearchTest):
             hits = self.client(node).ok("GET", "/large/_search")["hits"]["hits"]
             self.assertEqual([hit["_source"]["filler"] == hit["_id"] * 9_000_000 for hit in hits], [True, True])
 
+    def test_searches_over_lost_shards_are_partial_and_say_so(self):
+        self.create("single", settings={"number_of_shards": 6, "number_of_replicas": 0})
+        hits = self.search.ok("GET", "/single/_search?explain=true&size=20")["hits"]["hits"]
+        leader = self.nodes.await_leader()
+        lost = self.nodes.node(next(hit["_node"] for hit in hits if self.nodes.node(hit["_node"]) is not leader))
+        client = self.client(leader)
+        self.assertEqual(client.ok("GET", "/single/_count")["count"], 20)
+        lost.kill()
+        self.addCleanup(self.search.close)
+        self.addCleanup(lost.start)
+        partial = client.ok("GET", "/single/_search?size=20")
+        kept = [int(hit["_id"]) for hit in hits if self.nodes.node(hit["_node"]) is not lost]
+        self.assertCountEqual(ids(partial), kept)
+        self.assertEqual(partial["_shards"]["failures"][0]["reason"]["type"], "unavailable_shards_exception")
+
 
 class Permissions(AccessTest):
     def client(self, who):
