@@ -1,8 +1,5 @@
 #include "search/time/time_zone.h"
 
-#include <cctz/time_zone.h>
-#include <cctz/zone_info_source.h>
-
 #include <cstdlib>
 #include <cstring>
 #include <map>
@@ -10,6 +7,7 @@
 
 #include "search/base/error.h"
 #include "search/time/calendar.h"
+#include "search/time/tzif.h"
 
 // From scripts/cmake/time-zones.cmake. For each zone: its names, each between spaces, and a zero byte; a 32-bit length;
 // and that many bytes of TZif data. A zero byte ends the list.
@@ -19,14 +17,14 @@ namespace sandstore::search {
 
 struct TimeZone::Rules {
     std::string name;
-    cctz::time_zone zone;
-    bool changes_forever = false;  // The zone still has daylight saving time.
+    std::vector<ZoneSpan> spans;
 };
 
 namespace {
 
-// cctz lists transitions for 400 years after 2037. The calendar repeats after 400 years, so later times are shifted.
-constexpr int64_t kZoneCycleBeginMs = 2'051'222'400'000;  // 2035-01-01
+// The calendar repeats after 400 years, so a zone lists one such cycle of its last rule, and later times are shifted.
+constexpr int64_t kZoneCycleBeginMs = 4'102'444'800'000;  // 2100-01-01, after the last irregular transition.
+constexpr int64_t kZoneLastListedYear = 2501;
 constexpr int64_t kZoneCycleMs = 146'097 * kMillisPerDay;
 constexpr int64_t kZoneOffsetMaxMs = 18 * kMillisPerHour;
 constexpr size_t kZoneNameBytesMax = 64;
@@ -44,31 +42,6 @@ std::string_view embedded_zone(std::string_view name) {
         at += length;
     }
     return {};
-}
-
-class EmbeddedZoneSource : public cctz::ZoneInfoSource {
- public:
-    explicit EmbeddedZoneSource(std::string_view bytes) : rest_(bytes) {}
-
-    size_t Read(void* out, size_t size) override {
-        size = rest_.copy(static_cast<char*>(out), size);
-        rest_.remove_prefix(size);
-        return size;
-    }
-    int Skip(size_t size) override {
-        rest_.remove_prefix(std::min(size, rest_.size()));
-        return 0;
-    }
-
- private:
-    std::string_view rest_;
-};
-
-std::unique_ptr<cctz::ZoneInfoSource> open_embedded_zone(
-    const std::string& name, const std::function<std::unique_ptr<cctz::ZoneInfoSource>(const std::string&)>&) {
-    const std::string_view bytes = embedded_zone(name);
-    if (bytes.empty()) return nullptr;
-    return std::make_unique<EmbeddedZoneSource>(bytes);
 }
 
 // +h, +hh, +hh:mm, +hhmm, +hh:mm:ss or +hhmmss.
@@ -93,12 +66,18 @@ std::optional<int64_t> parse_zone_offset(std::string_view text) {
     return text[0] == '-' ? -offset_ms : offset_ms;
 }
 
-cctz::time_point<cctz::seconds> zone_instant(int64_t utc_ms) {
-    return cctz::time_point<cctz::seconds>(cctz::seconds(divide_down(utc_ms, kMillisPerSecond)));
-}
+struct ZonePosition {
+    size_t index;      // Of the span.
+    int64_t shift_ms;  // Whole cycles that were subtracted.
+};
 
-int64_t transition_ms(const cctz::time_zone& zone, const cctz::time_zone::civil_transition& transition) {
-    return zone.lookup(transition.to).trans.time_since_epoch().count() * kMillisPerSecond;
+ZonePosition locate_in_zone(const std::vector<ZoneSpan>& spans, int64_t utc_ms) {
+    int64_t shift_ms = 0;
+    if (spans.back().begin_ms > kZoneCycleBeginMs + kZoneCycleMs && utc_ms >= kZoneCycleBeginMs + kZoneCycleMs) {
+        shift_ms = (std::min(utc_ms, 3 * kCalendarRangeMs) - kZoneCycleBeginMs) / kZoneCycleMs * kZoneCycleMs;
+    }
+    const auto next = std::ranges::upper_bound(spans, utc_ms - shift_ms, {}, &ZoneSpan::begin_ms);
+    return {static_cast<size_t>(next - spans.begin()) - 1, shift_ms};
 }
 
 }  // namespace
@@ -124,14 +103,9 @@ std::optional<TimeZone> TimeZone::find(std::string_view name) {
     const std::lock_guard lock(mutex);
     auto found = loaded.find(name);
     if (found == loaded.end()) {
-        Rules rules;
-        rules.name = name;
-        cctz_extension::zone_info_source_factory = open_embedded_zone;
-        if (embedded_zone(name).empty() || !cctz::load_time_zone(rules.name, &rules.zone)) return std::nullopt;
-        cctz::time_zone::civil_transition transition;
-        rules.changes_forever =
-            rules.zone.next_transition(zone_instant(kZoneCycleBeginMs + kZoneCycleMs / 2), &transition);
-        found = loaded.emplace(name, std::move(rules)).first;
+        const std::string_view data = embedded_zone(name);
+        if (data.empty()) return std::nullopt;
+        found = loaded.emplace(name, Rules{std::string(name), read_tzif(data, kZoneLastListedYear)}).first;
     }
     TimeZone zone;
     zone.rules_ = &found->second;
@@ -156,25 +130,16 @@ std::string TimeZone::name() const {
 }
 
 TimeZone::Period TimeZone::period(int64_t utc_ms) const {
-    Period period = {INT64_MIN, INT64_MAX, offset_ms_};
-    if (is_fixed()) return period;
-    int64_t shift_ms = 0;
-    if (rules_->changes_forever && utc_ms >= kZoneCycleBeginMs + kZoneCycleMs) {
-        shift_ms = (std::min(utc_ms, 3 * kCalendarRangeMs) - kZoneCycleBeginMs) / kZoneCycleMs * kZoneCycleMs;
-    }
-    const cctz::time_zone& zone = rules_->zone;
-    const auto instant = zone_instant(utc_ms - shift_ms);
-    period.offset_ms = zone.lookup(instant).offset * kMillisPerSecond;
-    cctz::time_zone::civil_transition transition;
-    if (zone.prev_transition(instant + cctz::seconds(1), &transition)) {
-        period.begin_ms = transition_ms(zone, transition) + shift_ms;
-    }
-    if (zone.next_transition(instant, &transition)) period.end_ms = transition_ms(zone, transition) + shift_ms;
-    return period;
+    if (is_fixed()) return {INT64_MIN, INT64_MAX, offset_ms_};
+    const std::vector<ZoneSpan>& spans = rules_->spans;
+    const auto [index, shift_ms] = locate_in_zone(spans, utc_ms);
+    const int64_t end_ms = index + 1 < spans.size() ? spans[index + 1].begin_ms + shift_ms : INT64_MAX;
+    return {spans[index].begin_ms + shift_ms, end_ms, spans[index].offset_ms};
 }
 
 std::string TimeZone::abbreviation(int64_t utc_ms) const {
-    return is_fixed() ? name() : rules_->zone.lookup(zone_instant(utc_ms)).abbr;
+    if (is_fixed()) return name();
+    return std::string(rules_->spans[locate_in_zone(rules_->spans, utc_ms).index].abbreviation);
 }
 
 int64_t TimeZone::to_utc(int64_t local_ms, std::optional<int64_t> preferred_offset_ms) const {
@@ -182,8 +147,14 @@ int64_t TimeZone::to_utc(int64_t local_ms, std::optional<int64_t> preferred_offs
     if (preferred_offset_ms && offset_ms(local_ms - *preferred_offset_ms) == *preferred_offset_ms) {
         return local_ms - *preferred_offset_ms;
     }
-    const auto found = rules_->zone.lookup(cctz::civil_second(1970) + divide_down(local_ms, kMillisPerSecond));
-    return found.pre.time_since_epoch().count() * kMillisPerSecond + remainder_down(local_ms, kMillisPerSecond);
+    // Takes the first period that shows this local time, or else the one that ends in the gap.
+    Period current = period(local_ms - kZoneOffsetMaxMs);
+    while (current.end_ms != INT64_MAX && local_ms - current.offset_ms >= current.end_ms) {
+        const Period next = period(current.end_ms);
+        if (local_ms - next.offset_ms < next.begin_ms) break;
+        current = next;
+    }
+    return local_ms - current.offset_ms;
 }
 
 }  // namespace sandstore::search
