@@ -14,8 +14,9 @@ ARG TRACE
 ARG TOOLS
 ARG MOUNT
 ARG TLS
+ARG SEARCH
 RUN set -- "PROFILE=$PROFILE" "COMMUNICATOR=$COMMUNICATOR" "DISCOVERY=$DISCOVERY" "REPLICATOR=$REPLICATOR" \
-        "CHUNK_STORE=$CHUNK_STORE" "TRACE=$TRACE" "TOOLS=$TOOLS" "MOUNT=$MOUNT" "TLS=$TLS" \
+        "CHUNK_STORE=$CHUNK_STORE" "TRACE=$TRACE" "TOOLS=$TOOLS" "MOUNT=$MOUNT" "TLS=$TLS" "SEARCH=$SEARCH" \
     && /source/scripts/build-profile "$@" \
     && printf '%s\n' "$@" | sed 's/^/-DSANDSTORE_/' >/selection
 
@@ -34,6 +35,7 @@ COPY messages /source/messages
 COPY runtime /source/runtime
 COPY net /source/net
 COPY actors /source/actors
+COPY search /source/search
 COPY client /source/client
 COPY services /source/services
 COPY apps /source/apps
@@ -44,7 +46,7 @@ COPY scripts/cmake /source/scripts/cmake
 # linked anew, and that is all.
 RUN cmake --toolchain /libraries/toolchain.cmake -S /source -B /build -G Ninja \
         -DCMAKE_BUILD_TYPE=Release -DSANDSTORE_STATIC=ON -DSANDSTORE_TESTS=OFF -DSANDSTORE_COMMIT=unknown \
-    && cmake --build /build --target sandstore_apps_sandstore
+    && cmake --build /build --target sandstore_apps_sandstore sandstore_apps_search
 COPY scripts/image-root scripts/sbom scripts/sbom.awk /source/scripts/
 COPY --from=selection /selection /selection
 ARG SANDSTORE_COMMIT=unknown
@@ -68,11 +70,12 @@ ARG TRACE
 ARG TOOLS
 ARG MOUNT
 ARG TLS
+ARG SEARCH
 ARG SANDSTORE_COMMIT=unknown
 ARG SANDSTORE_VERSION=0.1.0
 ARG CREATED=1970-01-01T00:00:00Z
 LABEL org.opencontainers.image.title="Sandstore" \
-      org.opencontainers.image.description="A distributed store for files, S3 objects and key-value tables" \
+      org.opencontainers.image.description="A distributed store for files, S3 objects, key-value tables and search" \
       org.opencontainers.image.licenses="MIT" \
       org.opencontainers.image.version="${SANDSTORE_VERSION}" \
       org.opencontainers.image.revision="${SANDSTORE_COMMIT}" \
@@ -86,9 +89,10 @@ LABEL org.opencontainers.image.title="Sandstore" \
       sandstore.trace="${TRACE}" \
       sandstore.tools="${TOOLS}" \
       sandstore.mount="${MOUNT}" \
-      sandstore.tls="${TLS}"
+      sandstore.tls="${TLS}" \
+      sandstore.search="${SEARCH}"
 USER 10001:10001
-EXPOSE 8080 9000 9400
+EXPOSE 8080 9000 9200 9400
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=1s --timeout=3s --start-period=30s --retries=5 CMD ["/usr/local/bin/sandstore", "health"]
 ENTRYPOINT ["/usr/local/bin/sandstore"]

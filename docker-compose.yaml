@@ -101,6 +101,7 @@ services:
         TOOLS: ${TOOLS:-}
         MOUNT: ${MOUNT:-}
         TLS: ${TLS:-}
+        SEARCH: ${SEARCH:-}
     command:
       - cluster
       - init

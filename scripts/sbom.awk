@@ -42,6 +42,7 @@ function package(id, name, version, source, license, copyright, more) {
 BEGIN {
     how["linked"] = "from the static archive of the Debian package"
     how["headers"] = "headers only, compiled into the program"
+    how["data"] = "data files, compiled into the program"
     how["built"] = "from the Debian source package, built by scripts/static-libraries"
     relate("SPDXRef-DOCUMENT", "DESCRIBES", "SPDXRef-Image")
     package("SPDXRef-Image", "sandstore", version, "commit " commit (options ? ", built with " options : ""), "MIT", \
@@ -77,6 +78,8 @@ END {
     print "  \"documentDescribes\": [\"SPDXRef-Image\"],"
     print list("packages", packages) ","
     print list("files", files) ","
+    print list("hasExtractedLicensingInfos", "    {" field("licenseId", "LicenseRef-public-domain") ", " \
+        field("name", "Public domain") ", " field("extractedText", "This database is in the public domain.") "}") ","
     print list("relationships", relations)
     print "}"
 }

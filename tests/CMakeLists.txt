@@ -254,7 +254,7 @@ set_tests_properties(reference lint_rules PROPERTIES LABELS tidy TIMEOUT 300
 
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/runtime/*.h
      ${CMAKE_SOURCE_DIR}/net/*.h ${CMAKE_SOURCE_DIR}/actors/*.h ${CMAKE_SOURCE_DIR}/client/*.h
-     ${CMAKE_SOURCE_DIR}/services/*.h
+     ${CMAKE_SOURCE_DIR}/search/*.h ${CMAKE_SOURCE_DIR}/services/*.h
      ${CMAKE_SOURCE_DIR}/apps/*.h ${CMAKE_SOURCE_DIR}/tests/*.h)
 set(header_checks)
 foreach(header ${headers})
@@ -273,10 +273,12 @@ target_link_libraries(header_check PRIVATE sandstore_runtime PkgConfig::LIBEVENT
 
 # Programs of other selections from the same objects, in profiles/<name>: what was not chosen is not in them, and they
 # work. Linked, not compiled, so they cost little.
-foreach(name default-etcd static single-node http-etcd minimal memory)
+foreach(name default-etcd static single-node http-etcd minimal memory no-search)
     set(choice PROFILE=${name})
     if(name STREQUAL "memory")
         set(choice PROFILE=static CHUNK_STORE=memory)
+    elseif(name STREQUAL "no-search")
+        set(choice SEARCH=off)
     endif()
     sandstore_resolve(OTHER ${choice})
     sandstore_programs(_${name} OTHER)
@@ -341,9 +343,11 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
                 protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()
-        foreach(name ${search_process_tests})
-            sandstore_process_test(search_${name} search/${name}_test.py)
-        endforeach()
+        if(SELECTED_SEARCH STREQUAL "on")
+            foreach(name ${search_process_tests})
+                sandstore_process_test(search_${name} search/${name}_test.py)
+            endforeach()
+        endif()
         sandstore_process_test(s3_origins s3/origins_test.py)
         sandstore_process_test(s3_records s3/records_test.py)
         add_dependencies(programs sandstore_http-etcd)  # For origins_test.py.

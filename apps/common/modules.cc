@@ -65,11 +65,11 @@ constexpr Belonging kFlags[] = {
     {"etcd_api_listen", "TLS", "on"},
     {"etcd_api_advertise", "TLS", "on"},
     {"etcd_api_progress_interval", "TLS", "on"},
-    {"search_listen", "TLS", "on"},
-    {"search_advertise", "TLS", "on"},
-    {"search_threads", "TLS", "on"},
-    {"search_cache", "TLS", "on"},
-    {"search_buffer", "TLS", "on"},
+    {"search_listen", "SEARCH", "on"},
+    {"search_advertise", "SEARCH", "on"},
+    {"search_threads", "SEARCH", "on"},
+    {"search_cache", "SEARCH", "on"},
+    {"search_buffer", "SEARCH", "on"},
     {"trace_file", "TRACE", "on"},
     {"trace_content", "TRACE", "on"},
 };
@@ -115,9 +115,9 @@ std::string why_absent(const Belonging& belonging) {
 }  // namespace
 
 std::span<const Module* const> modules() {
-    static const std::array<const Module*, 8> kModules = {
-        &communicator_module(), &discovery_module(), &replicator_module(), &chunk_store_module(),
-        &trace_module(),        &tools_module(),     &mount_module(),      &tls_module()};
+    static const std::array<const Module*, 9> kModules = {
+        &communicator_module(), &discovery_module(), &replicator_module(), &chunk_store_module(), &trace_module(),
+        &tools_module(),        &mount_module(),     &tls_module(),        &search_module()};
     return kModules;
 }
 

@@ -27,6 +27,10 @@ class Dispatcher;
 class EventRuntime;
 class Gatekeeper;
 
+namespace s3 {
+class Router;
+}
+
 // A command of the `sandstore` program, or of `sandstore cluster`.
 class HttpServer;
 class Transport;
@@ -76,7 +80,7 @@ struct Module {
     std::function<std::shared_ptr<void>(const NodeDoors&)> open_doors = {};  // As apps/gateways/node_s3.h says,
     std::vector<std::string_view> s3_flags = {};                             // by these flags of `sandstore node`.
     std::vector<std::string_view> etcd_api_flags = {};                       // Likewise, for the etcd gateway.
-    std::vector<std::string_view> search_flags = {};                         // Likewise. Empty: there is no search.
+    std::shared_ptr<void> (*open_search)(const NodeDoors&, s3::Router&) = nullptr;  // apps/search/node_search.h
     void (*add_bucket_view)(EventRuntime& runtime, uint64_t timeout_us) = nullptr;
     // Makes cluster.key, and certificates for these nodes and a client of this name, in a directory, and this program
     // use them. Empty, or a sentence.
@@ -97,8 +101,9 @@ const Module& trace_module();
 const Module& tools_module();
 const Module& mount_module();
 const Module& tls_module();
+const Module& search_module();
 
-std::span<const Module* const> modules();  // All eight, in the order of the table.
+std::span<const Module* const> modules();  // All nine, in the order of the table.
 
 // --- What other builds have -----------------------------------------------------------------------------------------
 

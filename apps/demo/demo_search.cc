@@ -29,7 +29,9 @@ std::string encoded_for_url(const std::string& text) {
 }  // namespace
 
 std::string DemoSearch::choose_ports(size_t nodes, const std::vector<uint32_t>& taken) {
-    if (tls_module().search_flags.empty()) return "";
+    if (search_module().open_search == nullptr) {
+        return flag_source("search_port") == "command line" ? "--search-port needs SEARCH=on; this build has off" : "";
+    }
     const auto is_taken = [&taken](uint32_t port) {
         return std::ranges::count(taken, port) > 0 || !port_is_free(port);
     };

@@ -4,7 +4,6 @@
 
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
-#include "apps/gateways/node_search.h"
 #include "apps/terminal/units.h"
 #include "client/client_actor.h"
 #include "net/http/browsers.h"
@@ -136,7 +135,7 @@ struct Doors {
         }
         node.http.set_api(&api.emplace(store, options, address));
         etcd_api = open_etcd_api(node, store.router());
-        search_api = search_hook().open(node, store.router());
+        if (search_module().open_search != nullptr) search_api = search_module().open_search(node, store.router());
     }
 
     s3::ObjectStore store;

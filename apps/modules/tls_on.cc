@@ -11,7 +11,6 @@
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
 #include "apps/gateways/node_s3.h"
-#include "apps/gateways/node_search.h"
 #include "apps/s3/s3_commands.h"
 #include "runtime/input_text.h"
 #include "runtime/text.h"
@@ -26,14 +25,12 @@ void read_node_flags(NodeOptions* options) {
     read_gate_flags(options);
     read_s3_flags(options);
     read_etcd_api_flags(options);
-    search_hook().read_flags(options);
 }
 
 std::string check_node(const NodeOptions& options) {
     std::string error = problem_with_gate_flags();
     if (error.empty()) error = problem_with_s3_flags();
     if (error.empty()) error = problem_with_etcd_api_flags();
-    if (error.empty()) error = search_hook().check(options);
     if (!error.empty() || !security_from_flags(&error)) return error;
     if (certificate_file().empty())
         return "a node with TLS needs --tls-cert and --tls-key; create them with `sandstore cert node`";
@@ -86,7 +83,6 @@ const Module& tls_module() {
         .open_doors = open_doors,
         .s3_flags = s3_flags(),
         .etcd_api_flags = etcd_api_flags(),
-        .search_flags = search_hook().flags,
         .add_bucket_view = add_bucket_view,
         .secure = secure,
         .commands = commands(),

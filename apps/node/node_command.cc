@@ -133,7 +133,7 @@ const CommandSpec& spec() {
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
                    {"S3", tls_module().s3_flags},
                    {"etcd gateway", tls_module().etcd_api_flags},
-                   {"Search", tls_module().search_flags},
+                   group("Search", {&search_module()}, {}),
                    group("Discovery", {&discovery_module()}, {"peers", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
                    group("Storage", {&chunk_store_module()},

@@ -12,7 +12,6 @@
 #include "actors/log/snapshot_store.h"
 #include "actors/placement/mover.h"
 #include "actors/root/file_state_machine.h"
-#include "actors/shard/shard_service.h"
 #include "actors/status/status_service.h"
 #include "actors/stripe/coder.h"
 #include "actors/stripe/stripe_service.h"
@@ -33,7 +32,6 @@ const std::map<std::string, ReplayableActor>& replayable_actors() {
     static const std::map<std::string, ReplayableActor> kActors = [] {
         std::vector<ReplayableActor> all = {
             {"Balancer", pb::ACTOR_BALANCER, make<Balancer>},
-            {"ShardService", pb::ACTOR_SHARDS, make<ShardService>},
             {"Bootstrap", pb::ACTOR_BOOTSTRAP, make<Bootstrap>},
             {"ChunkService", pb::ACTOR_CHUNKS, make<ChunkService>},
             {"ClientActor", pb::ACTOR_CLIENT, make<ClientActor>},

@@ -1,4 +1,5 @@
-# Finds the third-party libraries. needs_curl, needs_fuse and needs_openssl say which optional ones this build uses.
+# Finds the third-party libraries. needs_<part> says whether this build uses the optional ones of that part.
+# Those of search are in search-engine.cmake.
 find_package(Threads REQUIRED)
 foreach(part curl fuse openssl search)
     if(SANDSTORE_TESTS OR SELECTED_PARTS MATCHES "${part}")  # The tests try all modules.
@@ -7,7 +8,6 @@ foreach(part curl fuse openssl search)
         set(needs_${part} FALSE)
     endif()
 endforeach()
-set(needs_search ${needs_openssl})  # Search comes with TLS=on (apps/gateways/node_search.h).
 
 # Addresses stay randomized in a static program (static-pie).
 set(SANDSTORE_STATIC_LINK_OPTIONS -w -static-pie -Wl,-z,relro,-z,now)

@@ -24,7 +24,7 @@ install(CODE "
 set(CPACK_GENERATOR DEB)
 set(CPACK_VERBATIM_VARIABLES ON)
 set(CPACK_PACKAGE_CONTACT "The Sandstore authors")
-set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "distributed store for files, S3 objects and key-value tables")
+set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "distributed store for files, S3 objects, key-value tables and search")
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS

@@ -30,7 +30,7 @@ endfunction()
 # sandstore_library(<folder> ...): a static library of the folder's .cc files. A main.cc belongs to its program.
 #   USES <folder>...   our libraries that it depends on
 #   LINK <target>...   third-party libraries that it depends on
-#   NEEDS <part>       defines the library only in builds with curl, fuse or openssl
+#   NEEDS <part>       defines the library only in builds with curl, fuse, openssl or search
 #   COLD               optimizes less, because the code is not on the path of a request
 #   UNIT_FILES <n>     lowers the limit of files in a unit, for a folder that is slow to compile
 #   ALONE <name>...    files that keep an object of their own, so that the linker can leave them out or replace them
@@ -43,10 +43,6 @@ function(sandstore_library folder)
     sandstore_target_of(used ${ARG_USES})
     file(GLOB sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${folder}/*.cc)
     list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
-    if(NOT sources)  # SCAFFOLD
-        file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/generated/${target}_empty.cc CONTENT "\n")
-        set(sources ${PROJECT_BINARY_DIR}/generated/${target}_empty.cc)
-    endif()
     add_library(${target} STATIC ${sources})
     target_link_libraries(${target} PUBLIC ${used} ${ARG_LINK})
     if(ARG_COLD)

@@ -34,6 +34,9 @@ services:
         CHUNK_STORE: ${CHUNK_STORE:-}
         TRACE: ${TRACE:-}
         TOOLS: ${TOOLS:-}
+        MOUNT: ${MOUNT:-}
+        TLS: ${TLS:-}
+        SEARCH: ${SEARCH:-}
     command: ["node", "--replicator=noop"]
     environment:
       NODE_ID: node-1

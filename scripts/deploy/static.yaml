@@ -33,6 +33,9 @@ x-node: &node
       CHUNK_STORE: ${CHUNK_STORE:-}
       TRACE: ${TRACE:-}
       TOOLS: ${TOOLS:-}
+      MOUNT: ${MOUNT:-}
+      TLS: ${TLS:-}
+      SEARCH: ${SEARCH:-}
   command: node
   restart: unless-stopped
   stop_grace_period: 10s

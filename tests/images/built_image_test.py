@@ -95,7 +95,7 @@ class Image(unittest.TestCase):
         self.assertEqual(self.config["Entrypoint"], ["/usr/local/bin/sandstore"])
         self.assertEqual(self.config["StopSignal"], "SIGTERM")
         self.assertEqual(self.config["Healthcheck"]["Test"], ["CMD", "/usr/local/bin/sandstore", "health"])
-        self.assertEqual(sorted(self.config["ExposedPorts"]), ["8080/tcp", "9000/tcp", "9400/tcp"])
+        self.assertEqual(sorted(self.config["ExposedPorts"]), ["8080/tcp", "9000/tcp", "9200/tcp", "9400/tcp"])
 
     def test_its_labels(self):
         labels = self.config["Labels"]
@@ -122,6 +122,9 @@ class Image(unittest.TestCase):
         self.assertEqual(listed, actual)
         packages = {package["name"] for package in document["packages"]} - {"sandstore"}
         self.assertTrue({"libprotobuf-dev", "libevent-dev", "libspdlog-dev", "libisal", "libjsoncpp"} <= packages)
+        modules = json.loads(docker("run", "--rm", IMAGE, "version", "--json", check=True).stdout)["modules"]
+        for name in ("libre2-dev", "libzstd-dev", "tzdata", "unicode-data"):
+            self.assertEqual(name in packages, modules["SEARCH"] == "on", name)
         self.assertTrue(any(re.match(r"libc6-dev", name) for name in packages), packages)
         for name in packages:
             self.assertTrue(gzip.decompress(self.content(f"/usr/share/doc/{name}/copyright.gz")), name)

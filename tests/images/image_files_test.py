@@ -65,7 +65,12 @@ class Dockerfile(unittest.TestCase):
         needed = set(re.findall(r"(?<![\w/])(?:/source/)?(scripts/[\w.-]+)", "\n".join(instructions())))
         needed.update(re.findall(r"include\((scripts/[\w.-]+)[/)]", text_of("CMakeLists.txt")))
         self.assertIn("scripts/image-root", needed)
-        self.assertEqual(needed - allowed, set())
+        folders = set(re.findall(r"sandstore_(?:engine_)?library\((\w+)[/ ]",
+                                 text_of("CMakeLists.txt") + text_of("scripts/cmake/search-engine.cmake")))
+        self.assertIn("search", folders)
+        for folder in folders:
+            self.assertIn(f"COPY {folder} /source/{folder}", instructions())
+        self.assertEqual((needed | folders) - allowed, set())
         for name in allowed:
             self.assertTrue(name == "messages/*.proto" or os.path.exists(os.path.join(SOURCE_DIR, name)), name)
 
@@ -75,7 +80,8 @@ class BillOfMaterials(unittest.TestCase):
     MATERIALS = [("libstdc++-12-dev", "12.2.0-14+deb12u1", "amd64", "gcc-12", "12.2.0-14+deb12u1", "linked",
                   "GPL-3.0-or-later WITH GCC-exception-3.1"),
                  ("libspdlog-dev", "1:1.10.0+ds-0.4", "amd64", "spdlog", "1:1.10.0+ds-0.4", "headers", "MIT"),
-                 ("curl", "7.88.1-10+deb12u15", "source", "curl", "7.88.1-10+deb12u15", "built", "curl")]
+                 ("curl", "7.88.1-10+deb12u15", "source", "curl", "7.88.1-10+deb12u15", "built", "curl"),
+                 ("tzdata", "2025b-0+deb12u1", "all", "tzdata", "2025b-0+deb12u1", "data", "LicenseRef-public-domain")]
 
     def document(self, **variables):
         settings = {"version": "1.2.3", "commit": "0123456789ab", "options": 'PROFILE=a "b" \\\\ c',

@@ -5,7 +5,8 @@ import re
 IDENTIFIER = r"SPDXRef-[A-Za-z0-9.-]+"
 KINDS = {"DESCRIBES", "CONTAINS", "STATIC_LINK"}
 LICENSES = {"MIT", "BSL-1.0", "Apache-2.0", "BSD-3-Clause", "curl", "Zlib", "LGPL-2.1-or-later", "LGPL-2.1-only",
-            "GPL-3.0-or-later WITH GCC-exception-3.1", "GPL-2.0-only WITH Linux-syscall-note"}
+            "GPL-3.0-or-later WITH GCC-exception-3.1", "GPL-2.0-only WITH Linux-syscall-note",
+            "BSD-3-Clause OR GPL-2.0-only", "MIT AND Unicode-DFS-2015", "Unicode-DFS-2016"}
 
 
 def faults(document):
@@ -26,13 +27,14 @@ def faults(document):
     check(creation.get("creators") and all(re.match(r"(Tool|Person|Organization): \S", creator)
                                            for creator in creation["creators"]), "no creator of a known kind")
     known = ["SPDXRef-DOCUMENT"]
+    licenses = LICENSES | {each["licenseId"] for each in document.get("hasExtractedLicensingInfos", [])}
     for package in document.get("packages", []):
         name = package.get("name", "a package without a name")
         known.append(package.get("SPDXID", ""))
         check(package.get("versionInfo"), f"{name}: no version")
         check(package.get("downloadLocation"), f"{name}: no downloadLocation")
         check(package.get("filesAnalyzed") is False, f"{name}: filesAnalyzed would need a verification code")
-        check(package.get("licenseDeclared") in LICENSES, f"{name}: licence {package.get('licenseDeclared')}")
+        check(package.get("licenseDeclared") in licenses, f"{name}: licence {package.get('licenseDeclared')}")
         for reference in package.get("externalRefs", []):
             check(re.fullmatch(r"pkg:deb/debian/[^@\s:+]+@[^?\s:+]+\?arch=\w+&distro=debian-12",
                                reference.get("referenceLocator", "")), f"{name}: not a package URL: {reference}")

@@ -9,7 +9,7 @@ import unittest
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 TOOL = os.path.join(ROOT, "scripts", "build-profile")
 PROFILES = ["default-etcd", "production-raft", "static", "single-node", "http-etcd", "minimal"]
-OPTIONS = ["COMMUNICATOR", "DISCOVERY", "REPLICATOR", "CHUNK_STORE", "TRACE", "TOOLS", "MOUNT", "TLS"]
+OPTIONS = ["COMMUNICATOR", "DISCOVERY", "REPLICATOR", "CHUNK_STORE", "TRACE", "TOOLS", "MOUNT", "TLS", "SEARCH"]
 CLEAN = {name: value for name, value in os.environ.items()
          if name not in OPTIONS + ["PROFILE", "DEPLOY", "MAKEFLAGS", "MAKELEVEL", "MFLAGS"]}
 
@@ -119,8 +119,18 @@ class Refusals(unittest.TestCase):
                      "DISCOVERY=static")
         self.refused(["PROFILE=minimal", "DISCOVERY=etcd"], "REPLICATOR=noop (of PROFILE=minimal)")
 
+    def test_search_cannot_be_built_without_tls(self):
+        self.refused(["TLS=off", "SEARCH=on"], "SEARCH=on with TLS=off", "TLS=on", "it requires SEARCH=off")
+        self.refused(["PROFILE=minimal", "SEARCH=on"], "TLS=off (of PROFILE=minimal)")
+        self.assertEqual(selection("PROFILE=minimal", "TLS=on", "SEARCH=on")["SEARCH"], "on")
+
 
 class Additions(unittest.TestCase):
+    def test_no_tls_alone_means_no_search(self):
+        self.assertIn("TLS=off needs SEARCH=off: chosen", build_profile("TLS=off").stdout)
+        self.assertNotIn("search", selection("TLS=off")["PARTS"])
+        self.assertEqual(selection("SEARCH=off")["TLS"], "on")
+
     def test_what_a_choice_requires_is_added_and_said(self):
         said = build_profile("REPLICATOR=raft").stdout
         self.assertIn("REPLICATOR=raft needs a log store: added", said)
@@ -132,7 +142,8 @@ class Additions(unittest.TestCase):
         self.assertIn("DISCOVERY=static\n", done.stdout)
 
     def test_a_static_build_brings_no_curl_and_one_without_trace_no_replay(self):
-        self.assertEqual(selection("PROFILE=default-etcd")["PARTS"], "log-store snapshots curl replay fuse openssl")
+        self.assertEqual(selection("PROFILE=default-etcd")["PARTS"],
+                         "log-store snapshots curl replay fuse openssl search")
         self.assertEqual(selection("PROFILE=minimal")["PARTS"], "log-store snapshots")
 
 

@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import harness  # noqa: E402
 from harness import ClusterTest, clean_environment, lines_with, run, wait_until  # noqa: E402
 
-PROFILES = ["default-etcd", "static", "single-node", "http-etcd", "minimal", "memory"]
+PROFILES = ["default-etcd", "static", "single-node", "http-etcd", "minimal", "memory", "no-search"]
 # What only the code of a module says, in symbols and in strings. Each is looked for in both directions.
 SYMBOLS = {
     "DISCOVERY=etcd": ["sandstore::EtcdPoller::", "sandstore::HttpClient::", "sandstore::MemberWriter::",
@@ -25,6 +25,7 @@ SYMBOLS = {
     "TOOLS=all": ["sandstore::backup_command(", "sandstore::bench_command(", "sandstore::demo_command(",
                   "sandstore::doctor_command(", "sandstore::top_command("],
     "TLS=on": ["sandstore::cert_command(", "sandstore::make_authority(", "X509_sign"],
+    "SEARCH=on": ["sandstore::search::", "sandstore::ShardService::", "sandstore_time_zones", "ZSTD_"],
 }
 STRINGS = {
     "DISCOVERY=etcd": [b"the minimum that avoids overloading etcd"],
@@ -77,6 +78,12 @@ class Contents(unittest.TestCase):
             needed = subprocess.run(["readelf", "-d", binary(profile)], check=True, capture_output=True).stdout
             self.assertEqual(b"libcrypto" in needed, "TLS=on" in modules(profile), profile)
 
+    def test_only_search_needs_its_libraries(self):
+        for profile in PROFILES:
+            needed = subprocess.run(["readelf", "-d", binary(profile)], check=True, capture_output=True).stdout
+            for library in (b"libre2", b"libstemmer", b"libutf8proc", b"libzstd"):
+                self.assertEqual(library in needed, "SEARCH=on" in modules(profile), (profile, library))
+
     def test_each_module_left_out_makes_it_smaller(self):
         def stripped_size(profile):
             sections = subprocess.run(["size", "-B", binary(profile)], check=True, capture_output=True, text=True)
@@ -89,7 +96,7 @@ class Contents(unittest.TestCase):
         self.assertEqual(facts["profile"], "minimal")
         self.assertEqual(facts["modules"], {"COMMUNICATOR": "tcp", "DISCOVERY": "static", "REPLICATOR": "noop",
                                             "CHUNK_STORE": "disk", "TRACE": "off", "TOOLS": "basic", "MOUNT": "none",
-                                            "TLS": "off"})
+                                            "TLS": "off", "SEARCH": "off"})
         self.assertIn("profile static with CHUNK_STORE=memory", output(binary("memory"), "version"))
 
 
@@ -138,6 +145,10 @@ class Running(ClusterTest):
 
     def test_a_static_build_makes_a_cluster(self):
         self.use("static")
+        self.smoke(self.cluster().start())
+
+    def test_a_build_without_search_makes_a_cluster(self):
+        self.use("no-search")
         self.smoke(self.cluster().start())
 
     def test_a_minimal_build_keeps_files(self):

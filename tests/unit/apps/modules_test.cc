@@ -38,7 +38,7 @@ TEST(Modules, an_absent_flag_is_explained_and_a_variable_for_it_is_a_warning) {
 }
 
 TEST(Modules, each_has_a_name_and_brings_only_flags_that_exist) {
-    ASSERT_EQ(modules().size(), 8u);
+    ASSERT_EQ(modules().size(), 9u);
     for (const Module* module : modules()) {
         EXPECT_FALSE(module->option.empty());
         EXPECT_FALSE(module->value.empty());

@@ -1,4 +1,4 @@
-#include "apps/gateways/node_search.h"
+#include "apps/search/node_search.h"
 
 #include <gflags/gflags.h>
 #include <sched.h>
@@ -35,21 +35,6 @@ const FlagRule kSearchThreadsRule("search_threads", number_between(0, 256));
 const FlagRule kSearchCacheRule("search_cache", size_between(1 << 20, uint64_t{1} << 40));
 const FlagRule kSearchBufferRule("search_buffer", size_between(1 << 20, uint64_t{1} << 40));
 
-void read_search_flags(NodeOptions* options) {
-    options->has_search = true;
-    options->search_listen = FLAGS_search_listen;
-    if (FLAGS_search_listen.empty()) return;
-    std::string address = FLAGS_search_advertise.empty() ? FLAGS_search_listen : FLAGS_search_advertise;
-    if (address.starts_with("0.0.0.0:") || address.starts_with("[::]:")) address.erase(0, address.rfind(':'));
-    options->search_address = std::move(address);
-}
-
-std::string problem_with_search_flags(const NodeOptions& options) {
-    if (FLAGS_search_listen.empty())
-        return FLAGS_search_advertise.empty() ? "" : "--search-advertise needs --search-listen";
-    return options.profile.no_coordination() ? "--search-listen needs the coordination role in --roles" : "";
-}
-
 size_t search_threads() {
     if (FLAGS_search_threads != 0) return FLAGS_search_threads;
     cpu_set_t cpus;
@@ -84,6 +69,23 @@ struct SearchApiService {
     HttpDoor door;
 };
 
+}  // namespace
+
+void read_search_flags(NodeOptions* options) {
+    options->has_search = true;
+    options->search_listen = FLAGS_search_listen;
+    if (FLAGS_search_listen.empty()) return;
+    std::string address = FLAGS_search_advertise.empty() ? FLAGS_search_listen : FLAGS_search_advertise;
+    if (address.starts_with("0.0.0.0:") || address.starts_with("[::]:")) address.erase(0, address.rfind(':'));
+    options->search_address = std::move(address);
+}
+
+std::string problem_with_search_flags(const NodeOptions& options) {
+    if (FLAGS_search_listen.empty())
+        return FLAGS_search_advertise.empty() ? "" : "--search-advertise needs --search-listen";
+    return options.profile.no_coordination() ? "--search-listen needs the coordination role in --roles" : "";
+}
+
 std::shared_ptr<void> open_search(const NodeDoors& node, s3::Router& router) {
     auto pool = std::make_shared<search::WorkerPool>(node.runtime.base(), search_threads());
     std::shared_ptr<SearchApiService> service;
@@ -99,18 +101,6 @@ std::shared_ptr<void> open_search(const NodeDoors& node, s3::Router& router) {
                                .faults = node.options.faults,
                                .cache_bytes = parse_size(FLAGS_search_cache).value()});
     return service;
-}
-
-}  // namespace
-
-const SearchHook& search_hook() {
-    static const SearchHook kHook = {
-        .flags = {"search_listen", "search_advertise", "search_threads", "search_cache", "search_buffer"},
-        .read_flags = read_search_flags,
-        .check = problem_with_search_flags,
-        .open = open_search,
-    };
-    return kHook;
 }
 
 }  // namespace sandstore
