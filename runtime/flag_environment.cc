@@ -161,7 +161,7 @@ std::string apply_encryption_key(const CommandSpec& spec, const Environment& env
     }
     if (!is_on || has_encryption_key()) return "";
     const std::string source = flag_source("encryption");
-    return str_cat("--encryption=on", source.starts_with("environment") ? str_cat(" (", source, ")") : "",
+    return str_cat("--encryption=on", source == "command line" ? "" : str_cat(" (", source, ")"),
                    " needs a key: set --encryption-key-file, --encryption-key-command or ENCRYPTION_KEY");
 }
 

@@ -185,6 +185,7 @@ class Parser {
     ParsedCommandLine run(std::span<const std::string> arguments) {
         read_arguments(arguments);
         if (!done()) apply_environment();
+        if (!done()) apply_config_file();
         if (!done()) apply_protection();
         if (!done()) check_complete();
         warn_about_unknown_variables();
@@ -339,6 +340,67 @@ class Parser {
                 break;
             }
         }
+    }
+
+    void apply_config_file() {
+        const std::string path = spec_.read_config != nullptr ? flag_value("config") : "";
+        if (path.empty()) return;
+        std::vector<FileSetting> settings;
+        if (const std::string problem = spec_.read_config(path, &settings); !problem.empty()) return fail(problem);
+        std::map<std::string, int> lines;
+        for (const FileSetting& setting : settings) {
+            const std::string place = str_cat(path, ":", setting.line);
+            const auto [first, is_new] = lines.emplace(underscored(setting.key), setting.line);
+            const std::string problem = is_new ? apply_setting(setting, str_cat("file ", place))
+                                               : str_cat(setting.key, " is already set on line ", first->second);
+            if (!problem.empty()) return fail(str_cat(place, ": ", problem));
+        }
+    }
+
+    // Returns the problem with the setting, or an empty string. A value that is overridden must be valid too.
+    std::string apply_setting(const FileSetting& setting, const std::string& source) {
+        const std::string name = underscored(setting.key);
+        if (name == "config") return "a configuration file cannot name another one";
+        // A key that the node would refuse, such as force, must not take effect in another command.
+        if (std::ranges::count(spec_.not_in_config, name) > 0) return str_cat(setting.key, " is not a flag of a node");
+        const auto found = flags_.find(name == "http_listen" && flags_.contains("http") ? "http" : name);
+        if (found == flags_.end()) return problem_with_other_key(setting.key);
+        const FlagInfo& flag = found->second;
+        if (setting.is_unwanted_list) return str_cat(setting.key, " takes one value, not a list");
+        const std::optional<bool> is_on = flag.is_boolean() ? parse_switch(setting.value) : std::nullopt;
+        const std::string value = is_on ? (*is_on ? "true" : "false") : setting.value;
+        const std::string earlier = flag_value(flag.name);
+        if (value.find('\0') != std::string::npos || !try_set(flag, value)) {
+            return str_cat("bad value \"", value, "\" for ", setting.key, ": expected ", expected_value(flag));
+        }
+        if (sources()[flag.name] == "default") {
+            sources()[flag.name] = source;
+        } else {
+            gflags::SetCommandLineOption(flag.defined.c_str(), earlier.c_str());
+        }
+        return "";
+    }
+
+    // Unlike its variable, the key of an absent flag is an error, because it may ask for protection.
+    std::string problem_with_other_key(const std::string& key) const {
+        const std::string name = underscored(key);
+        for (const AbsentFlag& flag : spec_.absent) {
+            if (flag.name == name) return str_cat(key, " ", flag.why);
+        }
+        std::vector<std::string> names;
+        for (const auto& [defined, info] : flags_) names.push_back(hyphened(defined));
+        if (spec_.name != "node") {
+            std::vector<gflags::CommandLineFlagInfo> all;
+            gflags::GetAllFlags(&all);
+            for (const gflags::CommandLineFlagInfo& info : all) {
+                if (belongs_to_gflags(info)) continue;
+                if (info.name == name) return "";
+                names.push_back(hyphened(info.name));
+            }
+        }
+        const std::string_view match = nearest(hyphened(key), names);
+        return str_cat("unknown key \"", key, "\"", match.empty() ? "" : ": did you mean ", match,
+                       match.empty() ? "" : "?", " (the keys are the flags of `sandstore node`)");
     }
 
     void apply_protection() {
@@ -523,7 +585,7 @@ std::string flag_source(std::string_view flag) {
 std::string flag_with_source(std::string_view flag) {
     const std::string source = flag_source(flag);
     const std::string name = str_cat("--", hyphened(flag));
-    return source.starts_with("environment") ? str_cat(name, " (", source, ")") : name;
+    return source == "default" || source == "command line" ? name : str_cat(name, " (", source, ")");
 }
 
 }  // namespace sandstore

@@ -1,4 +1,4 @@
-// The command line, by one rule for every flag: command line > environment > default.
+// The command line, by one rule for every flag: command line > environment > configuration file > default.
 //
 // Flags are defined with gflags' DEFINE_* next to the code that uses them; each command says which of them it takes.
 // gflags registers the flags and converts their values; reading the command line, the environment and writing help is
@@ -66,6 +66,17 @@ struct AbsentFlag {
     std::string why;
 };
 
+// One "key: value" of a configuration file.
+struct FileSetting {
+    std::string key = {};  // As written.
+    std::string value = {};
+    int line = 0;                   // From 1.
+    bool is_unwanted_list = false;  // The file has a list here, but the key is not that of a comma-separated flag.
+};
+
+// Reads a configuration file. Returns an empty string, or else the problem.
+using ConfigReader = std::string (*)(const std::string& path, std::vector<FileSetting>* settings);
+
 struct CommandSpec {
     std::string_view name = {};     // "node"; "fs put". Stands in messages after "sandstore ".
     std::string_view summary = {};  // One sentence.
@@ -80,6 +91,9 @@ struct CommandSpec {
     std::string_view program = "sandstore";                       // "smoke" for the smoke client.
     std::vector<AbsentFlag> absent = {};
     std::vector<std::string_view> command_line_only = {};  // Flags that are not read from the environment: "in_flight".
+    // For a command that takes --config. The file is a node's, so other commands skip the flags that they do not take.
+    ConfigReader read_config = nullptr;
+    std::vector<std::string_view> not_in_config = {};  // The command's flags that a node does not have.
 };
 
 struct ParsedCommandLine {
@@ -106,7 +120,8 @@ int usage_error(const CommandSpec& spec, std::string_view what);
 
 std::string help_text(const CommandSpec& spec);
 
-// Where the flag's value came from, after parse_flags: "command line", "environment" (with the name) or "default".
+// Where the flag's value came from, after parse_flags: "command line", "environment NAME", "file PATH:LINE" or
+// "default".
 std::string flag_source(std::string_view flag);
 
 // "--peers", or "--peers (environment PEERS)": for messages about a value that passed its rule and is wrong all the

@@ -11,6 +11,7 @@
 #include "apps/cluster/cluster_tools.h"
 #include "apps/common/encryption_flags.h"
 #include "apps/common/variable_aliases.h"
+#include "apps/config/config_file.h"
 #include "apps/node/offline_directory.h"
 #include "runtime/event_runtime.h"
 #include "runtime/flags.h"
@@ -34,12 +35,15 @@ const CommandSpec& spec() {
             "Recover from the permanent loss of a majority of the voters by making one surviving node the only voter. "
             "Acknowledged writes may be lost. The node must be stopped.",
         .usage = "sandstore cluster recover --data-dir=DIR [--force [--founding=FOUNDING]]",
-        .groups = {{"Options", {"data_dir", "force=force_recovery", "founding"}}, {"Encryption", encryption_flags()}},
+        .groups = {{"Options", {"config", "data_dir", "force=force_recovery", "founding"}},
+                   {"Encryption", encryption_flags()}},
         .notes =
             "Without --force nothing is changed: run the command on each surviving node, then choose one. With "
             "--founding,\n"
             "another survivor joins the chosen node as a new member and keeps its file data.\n"
             "Exit status: 0 success, 1 failure, 2 usage error.",
+        .read_config = read_config_file,
+        .not_in_config = {"force", "founding"},
     };
     return kSpec;
 }

@@ -8,6 +8,7 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/variable_aliases.h"
+#include "apps/config/config_file.h"
 #include "apps/operator/http_call.h"
 #include "apps/operator/node_calls.h"
 #include "apps/terminal/repair_view.h"
@@ -49,10 +50,12 @@ const CommandSpec& health_spec() {
         .name = "health",
         .summary = "Check whether one node is ready: in contact with the leader, and able to write to its disk.",
         .usage = "sandstore health [flags]",
-        .groups = {with_security({"Node", {"http", "maintenance"}})},
+        .groups = {with_security({"Node", {"config", "http", "maintenance"}})},
         .notes =
             "Exit status: 0 if the node is ready (with --maintenance: safe to stop), 1 otherwise.\n"
             "Inside a node's container no flags are needed.",
+        .read_config = read_config_file,
+        .not_in_config = {"http", "maintenance"},
     };
     return kSpec;
 }

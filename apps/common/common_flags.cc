@@ -1,6 +1,9 @@
 #include "apps/common/common_flags.h"
 
 #include <gflags/gflags.h>
+#include <unistd.h>
+
+#include <array>
 
 #include <algorithm>
 
@@ -30,6 +33,15 @@ std::vector<std::string> split_list(const std::string& text) {
         start = comma + 1;
     }
     return parts;
+}
+
+std::string advertised_address(const std::string& listen) {
+    const size_t colon = listen.rfind(':');
+    const std::string_view host = std::string_view(listen).substr(0, colon);
+    if (!host.empty() && host != "0.0.0.0" && host != "[::]") return listen;
+    std::array<char, 256> name = {};
+    const bool has_name = gethostname(name.data(), name.size() - 1) == 0;
+    return (has_name ? name.data() : "localhost") + listen.substr(colon);
 }
 
 }  // namespace sandstore

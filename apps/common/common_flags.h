@@ -14,4 +14,7 @@ namespace sandstore {
 // "a:1,b:2" as {"a:1", "b:2"}, without "http://".
 std::vector<std::string> split_list(const std::string& text);
 
+// Returns the listen address, with this machine's host name in place of a missing host or a wildcard.
+std::string advertised_address(const std::string& listen);
+
 }  // namespace sandstore

@@ -6,9 +6,9 @@
 
 #include "actors/cluster/identity.h"
 #include "actors/cluster/member_record.h"
-#include "actors/cluster/view_cache.h"
 #include "apps/common/common_flags.h"
 #include "apps/common/files.h"
+#include "apps/common/search_variables.h"
 #include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
@@ -45,57 +45,37 @@ std::string port_in_address(const std::string& address) {
     return address.substr(address.rfind(':') + 1);
 }
 
-class VariableAliases {
+class VariableAliases : private AliasSetter {
  public:
-    explicit VariableAliases(const Environment& environment) : environment_(environment) {}
+    explicit VariableAliases(const Environment& environment) : AliasSetter(environment), environment_(environment) {}
 
     std::vector<std::string> apply() {
         apply_storage_path();
         if (command_takes_flag("peers")) {
             apply_members();
+            apply_search_member_variables(*this);
             apply_rpc_port();
             apply_other_ports();
             if (command_takes_flag("copies")) set("REPLICATION_FACTOR", "copies", value("REPLICATION_FACTOR"));
         }
         if (command_takes_flag("cluster_id")) apply_node_only();
-        return std::move(warnings_);
+        return take_warnings();
     }
 
  private:
-    std::string value(std::string_view variable) const { return plain_variable(environment_, variable); }
-    static bool is_default(std::string_view flag) { return command_takes_flag(flag) && flag_source(flag) == "default"; }
-
-    void ignore(std::string_view variable, std::string_view why) {
-        if (value(variable).empty()) return;
-        warnings_.push_back(str_cat("ignoring the environment variable ", variable, ": ", why));
-    }
-
-    void set(std::string_view variable, std::string_view flag, const std::string& text) {
-        if (value(variable).empty() || !is_default(flag)) return;
-        const std::string problem = set_flag(flag, text, str_cat("environment ", variable));
-        if (!problem.empty()) ignore(variable, problem);
-    }
-
     void apply_storage_path() {
         const std::string path = value("STORAGE_PATH");
         const std::string usual = flag_value("data_dir");
-        if (is_default("data_dir") && path != usual && exists(str_cat(usual, "/", kIdentityFile))) {
+        if (is_replaceable("data_dir") && path != usual && exists(str_cat(usual, "/", kIdentityFile))) {
             return ignore("STORAGE_PATH", str_cat(usual, " already contains a node; --data-dir selects another"));
         }
         set("STORAGE_PATH", "data_dir", path);
     }
 
-    // Only a node that discovers its cluster through etcd has a cached member list.
-    bool uses_etcd() const {
-        if (!flag_value("peers").empty() || !command_takes_flag("etcd_endpoints")) return false;
-        return !is_default("etcd_endpoints") || value("DISCOVERY_METHOD") == "etcd" ||
-               exists(str_cat(flag_value("data_dir"), "/", kViewCacheFile));
-    }
-
     void apply_members() {
         const bool is_alone = parse_switch(value("CLUSTER_ENABLED")) == false;
         const std::string_view list = value("CLUSTER_SEEDS").empty() ? "CLUSTER_NODES" : "CLUSTER_SEEDS";
-        if (uses_etcd() || !is_default("peers")) {
+        if (uses_etcd() || !is_replaceable("peers")) {
             const std::string_view why = "the members come from --peers or from etcd";
             if (is_alone) ignore("CLUSTER_ENABLED", why);
             return ignore(list, why);
@@ -139,14 +119,14 @@ class VariableAliases {
 
     // The other nodes connect to the port in the member list, so the alias must not contradict that list.
     void apply_rpc_port() {
-        if (!is_default("listen")) return;
+        if (!is_replaceable("listen")) return;
         if (uses_etcd()) return ignore("NODE_RPC_PORT", "with etcd, set --listen to the port in this node's record");
         const std::string port = value("NODE_RPC_PORT");
         std::string error;
         for (const pb::Member& member : parse_peers(flag_value("peers"), &error).value_or(std::vector<pb::Member>())) {
             if (member.id() != flag_value("node_id")) continue;
             const std::string listed = port_in_address(member.address());
-            if (port.empty() && flag_source("peers") == "environment CLUSTER_SEEDS") {
+            if (port.empty() && flag_source("peers") == "environment CLUSTER_SEEDS" && !is_set("listen")) {
                 return set("CLUSTER_SEEDS", "listen", str_cat(":", listed));
             }
             if (listed != port) return ignore("NODE_RPC_PORT", str_cat("the member list has ", member.address()));
@@ -164,7 +144,7 @@ class VariableAliases {
     }
 
     void set_port(std::string_view variable, std::string_view flag, const std::string& host) {
-        if (!is_default(flag)) return;
+        if (!is_replaceable(flag)) return;
         for (const std::string_view other : {"listen", "http_listen", "s3_listen"}) {
             if (other != flag && port_in_address(flag_value(other)) == value(variable)) {
                 return ignore(variable, str_cat("its port is taken by ", flag_with_source(other)));
@@ -192,11 +172,11 @@ class VariableAliases {
             const std::string level = directive.substr(kOwnTarget.size());
             set("RUST_LOG", "log_level", level == "trace" ? "debug" : level);
         }
+        apply_search_resource_variables(*this);
         for (const auto& [name, why] : kVariablesWithoutFlag) ignore(name, why);
     }
 
     const Environment& environment_;
-    std::vector<std::string> warnings_;
 };
 
 }  // namespace
@@ -215,7 +195,7 @@ void apply_variable_aliases(const CommandSpec& spec) {
 std::string http_address_alias(const Environment& environment) {
     for (const std::string_view variable : {"NODE_ADMIN_PORT", "METRICS_PORT"}) {
         std::string address = str_cat("127.0.0.1:", plain_variable(environment, variable));
-        if (flag_source("http") == "default" && host_and_port().accepts(address)) return address;
+        if (AliasSetter::is_replaceable("http") && host_and_port().accepts(address)) return address;
     }
     return "";
 }

@@ -1,9 +1,10 @@
 // The generic variable names of container deployments (STORAGE_PATH, CLUSTER_SEEDS, NODE_RPC_PORT, ...) as aliases of a
 // node's flags. docs/deployment.md lists them.
 //
-// Other software uses the same names, and earlier releases ignored them. So an alias only replaces a default, never
-// moves an existing node to another directory or member list, and causes a warning instead of an error when it cannot
-// be used. Variables that ask for protection are stricter: see runtime/flag_environment.h.
+// Other software uses the same names, and earlier releases ignored them. So an alias only replaces a default or a value
+// of the configuration file, never moves an existing node to another directory or member list, and causes a warning
+// instead of an error when it cannot be used. Variables that ask for protection are stricter: see
+// runtime/flag_environment.h.
 #pragma once
 
 #include <string>

@@ -16,9 +16,11 @@
 #include "actors/etcd/record_scan.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
+#include "apps/common/common_flags.h"
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
 #include "apps/common/variable_aliases.h"
+#include "apps/config/config_file.h"
 #include "apps/doctor/disk_probe.h"
 #include "apps/doctor/machine_probe.h"
 #include "apps/doctor/network_probe.h"
@@ -38,6 +40,7 @@ DECLARE_string(http_listen);
 DECLARE_string(data_dir);
 DECLARE_string(log_dir);
 DECLARE_string(peers);
+DECLARE_string(masters);
 
 namespace sandstore {
 
@@ -62,8 +65,7 @@ class Doctor {
         look_at_log_directory();
         judge_machine(machine_, &findings_);
         judge_clock(look_at_clock(clock_before_us), &findings_);
-        const std::vector<pb::Member> members = FLAGS_peers.empty() ? members_in_etcd() : members_in_peers();
-        look_at_peers(members);
+        look_at_peers(known_members());
         look_at_versions();
         if (!options_.single_node) {
             judge_election_timeout(options_.election_timeout_ms, options_.heartbeat_interval_ms,
@@ -186,6 +188,18 @@ class Doctor {
     }
 
     // --- The surroundings
+
+    std::vector<pb::Member> known_members() {
+        if (!FLAGS_peers.empty()) return members_in_peers();
+        if (FLAGS_masters.empty()) return members_in_etcd();
+        std::vector<pb::Member> masters;
+        for (const std::string& address : split_list(FLAGS_masters)) {
+            pb::Member& master = masters.emplace_back();
+            master.set_id("a master");
+            master.set_address(address);
+        }
+        return masters;
+    }
 
     std::vector<pb::Member> members_in_peers() {
         std::string error;
@@ -389,15 +403,17 @@ int doctor_command(int argc, char** argv) {
     spec.name = "doctor";
     spec.summary = "Check a node's machine, before or while the node runs, and suggest fixes.";
     spec.usage = "sandstore doctor [the node's flags]";
-    spec.groups = {with_security({"Node", {"node_id", "data_dir", "listen", "http_listen", "log_dir"}}),
+    spec.groups = {with_security({"Node", {"config", "node_id", "data_dir", "listen", "http_listen", "log_dir"}}),
                    {"Discovery", discovery_module().node_flags},
                    {"Replication", replicator_module().node_flags},
                    {"Output", {"json"}}};
-    spec.groups[1].names.push_back("peers");
+    spec.groups[1].names.insert(spec.groups[1].names.end(), {"peers", "roles", "masters"});
     spec.absent = absent_node_flags();
+    spec.read_config = read_config_file;
+    spec.not_in_config = {"json"};
     spec.notes =
-        "Use the same flags or environment as the node. The check takes a few seconds and writes only an unnamed\n"
-        "temporary file in the data directory, to measure the disk.\n"
+        "Use the same flags, environment or --config as the node. The check takes a few seconds and writes only an\n"
+        "unnamed temporary file in the data directory, to measure the disk.\n"
         "Exit status: 0 no check failed, 1 a check failed, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);

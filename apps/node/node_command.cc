@@ -13,6 +13,7 @@
 #include "apps/common/common_flags.h"
 #include "apps/common/modules.h"
 #include "apps/common/variable_aliases.h"
+#include "apps/config/config_file.h"
 #include "apps/node/node.h"
 #include "apps/node/node_checks.h"
 #include "apps/node/role_flags.h"
@@ -128,7 +129,7 @@ const CommandSpec& spec() {
         .name = "node",
         .summary = "Run one node of a cluster.",
         .usage = "sandstore node --node-id=ID [flags]",
-        .groups = {{"Node", {"node_id", "cluster_id", "data_dir", "listen", "http_listen"}},
+        .groups = {{"Node", {"config", "node_id", "cluster_id", "data_dir", "listen", "http_listen"}},
                    {"Roles", {"roles", "storage_tier", "max_shards", "masters"}},
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
                    {"S3", tls_module().s3_flags},
@@ -146,6 +147,7 @@ const CommandSpec& spec() {
         .required = {"node_id"},
         .notes = "SIGTERM shuts the node down gracefully within a second; a leader transfers leadership first.",
         .absent = absent_node_flags(),
+        .read_config = read_config_file,
     };
     return kSpec;
 }

@@ -1,13 +1,12 @@
 #include "apps/node/role_flags.h"
 
 #include <gflags/gflags.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <optional>
 
 #include "actors/cluster/member_record.h"
+#include "apps/common/common_flags.h"
 #include "client/client.h"
 #include "runtime/flags.h"
 #include "runtime/node_profile.h"
@@ -56,15 +55,6 @@ const FlagRule kStorageTierRule("storage_tier", {"hot, warm or cold", [](std::st
                                                      return text.empty() || is_storage_tier(text);
                                                  }});
 const FlagRule kMastersRule("masters", {"host:port,...", are_addresses});
-
-std::string advertised_address(const std::string& listen) {
-    const size_t colon = listen.rfind(':');
-    const std::string_view host = std::string_view(listen).substr(0, colon);
-    if (!host.empty() && host != "0.0.0.0" && host != "[::]") return listen;
-    std::array<char, 256> name = {};
-    const bool has_name = gethostname(name.data(), name.size() - 1) == 0;
-    return (has_name ? name.data() : "localhost") + listen.substr(colon);
-}
 
 }  // namespace
 

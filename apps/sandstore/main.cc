@@ -58,7 +58,8 @@ std::string general_help() {
     text +=
         "\n"
         "`sandstore COMMAND --help` lists a command's flags. Flags can also be set in the environment: --data-dir as\n"
-        "SANDSTORE_DATA_DIR. The command line takes precedence over the environment.\n\n"
+        "SANDSTORE_DATA_DIR. The command line takes precedence over the environment.\n"
+        "A node also reads flags from the YAML file that --config names.\n\n"
         "To start a local cluster, run `sandstore demo`.\n";
     return text;
 }

@@ -34,7 +34,8 @@ SANITIZED = os.path.basename(BINARY_DIR) in ("asan", "tsan", "fuzz")
 def clean_environment(**extra):
     """The caller's environment without what Sandstore reads from it."""
     short = {"NODE_ID", "LISTEN_ADDR", "HTTP_ADDR", "DATA_DIR", "ETCD_ENDPOINTS", "PEERS", "LOG_LEVEL", "LOG_DIR",
-             "CLUSTER_NAME", "ENABLE_ENCRYPTION", "ENABLE_TLS", "ENCRYPTION_KEY", "REPLICATION_FACTOR", "STORAGE_PATH"}
+             "CLUSTER_NAME", "ENABLE_ENCRYPTION", "ENABLE_TLS", "ENCRYPTION_KEY", "REPLICATION_FACTOR", "STORAGE_PATH",
+             "RAFT_PEERS", "BOOTSTRAP", "MASTER_ADDR", "STORAGE_TIER", "MAX_SHARDS", "NUM_THREADS", "MAX_MEMORY"}
     kept = {name: value for name, value in os.environ.items()
             if name not in short and not name.startswith("SANDSTORE_")}
     return {**kept, **extra}

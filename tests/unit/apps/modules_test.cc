@@ -54,6 +54,8 @@ class VariableAliases : public testing::Test {
         const CommandSpec spec = {
             .name = "node",
             .groups = {{"Node", {"node_id", "cluster_id", "data_dir", "listen", "http_listen", "peers", "log_level"}},
+                       {"Roles", {"roles", "storage_tier", "max_shards", "masters", "state_memory", "memory_budget"}},
+                       {"Search", search_module().node_flags},
                        {"Discovery", discovery_module().node_flags},
                        {"Replication", replicator_module().node_flags},
                        {"Security", tls_module().node_flags},
@@ -113,6 +115,70 @@ TEST_F(VariableAliases, that_make_no_sense_are_warnings) {
         EXPECT_EQ(warnings.find(name) == std::string::npos, name == "NODE_ID") << warnings;
     }
     EXPECT_EQ(flag_value("copies"), "3");
+}
+
+TEST_F(VariableAliases, raft_peers_takes_every_form_of_entry) {
+    const std::pair<const char*, const char*> cases[] = {{"m-1=a:1, m-2=b:2", "m-1=a:1,m-2=b:2"},
+                                                         {"m-1@a:1,m-2@b:2", "m-1=a:1,m-2=b:2"},
+                                                         {"m-1:1,m-2:2", "m-1=m-1:1,m-2=m-2:2"},
+                                                         {"m-1.svc:1,m-2.svc:2", "m-1=m-1.svc:1,m-2=m-2.svc:2"},
+                                                         {"127.0.0.1:1,127.0.0.1:2", "m-1=127.0.0.1:1,m-2=127.0.0.1:2"},
+                                                         {"m-1:1,m-3:2", ""},
+                                                         {"m-1,m-2", ""}};
+    for (const auto& [list, peers] : cases) {
+        environment = {{"NODE_ID", "m-2"}, {"RAFT_PEERS", list}};
+        EXPECT_EQ(apply().empty(), *peers != 0) << list;
+        EXPECT_EQ(flag_value("peers"), peers);
+        EXPECT_EQ(flag_value("listen"), *peers != 0 ? ":2" : ":8080");
+    }
+}
+
+TEST_F(VariableAliases, bootstrap_matters_only_to_a_master_that_lists_no_other) {
+    environment = {{"NODE_ID", "m-1"}, {"BOOTSTRAP", "true"}};
+    EXPECT_EQ(apply({"--roles=master", "--listen=a:1"}), "");
+    EXPECT_EQ(flag_value("peers"), "m-1=a:1");
+    for (const auto& [list, join] : {std::pair("m-1:1", "true"), {"m-1:1,m-2:1", "false"}}) {
+        environment = {{"NODE_ID", "m-1"}, {"BOOTSTRAP", "false"}, {"RAFT_PEERS", list}};
+        EXPECT_EQ(apply(), "");
+        EXPECT_EQ(flag_value("join"), join);
+    }
+}
+
+TEST_F(VariableAliases, configure_a_data_node) {
+    environment = {{"NODE_ID", "d"},
+                   {"MASTER_ADDR", "m:9301"},
+                   {"STORAGE_TIER", "WARM"},
+                   {"MAX_SHARDS", "7"},
+                   {"NUM_THREADS", "3"}};
+    for (const char* size : {"2G", "2GB", "2gib", "2048m", "2.0g", "2147483648"}) {
+        environment["MAX_MEMORY"] = size;
+        EXPECT_EQ(apply({"--roles=data", "--search-buffer=1GiB"}), "");
+        std::string values;
+        for (const char* flag : {"masters", "storage_tier", "max_shards", "search_threads", "state_memory",
+                                 "search_cache", "search_buffer", "memory_budget"}) {
+            str_append(&values, flag_value(flag), " ");
+        }
+        EXPECT_EQ(values, "m:9301 warm 7 3 768MiB 512MiB 1GiB 256MiB ");
+    }
+    for (const char* size : {"2048", "-2G", "2X", "nan", "2 G B", "9999T"}) {
+        environment["MAX_MEMORY"] = size;
+        EXPECT_NE(apply({"--roles=data"}).find("MAX_MEMORY: expected a size"), std::string::npos) << size;
+    }
+}
+
+TEST_F(VariableAliases, of_search_leave_an_earlier_deployment_alone) {
+    for (const std::string discovery : {"--peers=n=n:8080", "--etcd-endpoints=etcd:2379"}) {
+        environment = {{"NODE_ID", "n"},       {"RAFT_PEERS", "n:1,m:1"}, {"MASTER_ADDR", "m:1"},
+                       {"BOOTSTRAP", "false"}, {"MAX_MEMORY", "256m"},    {"STORAGE_TIER", "standard"},
+                       {"MAX_SHARDS", "-1"},   {"NUM_THREADS", "auto"},   {"DIAGON_ENABLED", "true"}};
+        const std::string warnings = apply({discovery});
+        for (const auto& [name, value] : environment) {
+            EXPECT_EQ(warnings.find(name + ":") == std::string::npos, name == "NODE_ID") << warnings;
+        }
+        for (const char* flag : {"listen", "masters", "join", "state_memory", "memory_budget", "storage_tier"}) {
+            EXPECT_EQ(flag_source(flag), "default") << flag;
+        }
+    }
 }
 
 }  // namespace
