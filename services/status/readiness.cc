@@ -84,7 +84,9 @@ std::string unrecorded_roles(const pb::NodeStatus& node, const pb::RaftConfigura
                        "--roles, or run `sandstore cluster demote ", node.id(), "`");
     }
     if (members.feature_level() < kProfilesLevel) {
-        return str_cat("--roles, --storage-tier and --max-shards require feature level ", kProfilesLevel,
+        // The tier and the shard limit affect only shards, which this level does not have.
+        if (has_all_roles(profile)) return "";
+        return str_cat("--roles requires feature level ", kProfilesLevel,
                        "; start all initial members, or run `sandstore cluster raise-features`");
     }
     return "the cluster has not recorded the node's roles yet";
