@@ -9,14 +9,20 @@ PREFIX ?= /usr/local
 .DEFAULT_GOAL := help
 .PHONY: help run setup build test test-containers asan tsan image up logs smoke down clean format tidy profiles check \
         bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients s3-up s3-health s3-down \
-        programs install package lint reference sim-up sim-down sim-status sim-test test-clouds
+        programs install package lint reference sim-up sim-down sim-status sim-test test-clouds \
+        search-up search-down health shell-master shell-coordination shell-data scan
 
 # --- The selection: checked before anything runs, whatever the target -------------------------------------------------
 # Variables that are no build options. A name that stands neither here nor in scripts/profiles.txt is refused.
-SETTINGS := SETUP JOBS ARGS COMPOSE DEPLOY SEEDS PREFIX DESTDIR
+SETTINGS := SETUP JOBS ARGS COMPOSE DEPLOY SEEDS PREFIX DESTDIR SCANNER
 # The settings of the simulated clouds, which scripts/clouds validates.
 ifneq ($(filter sim-% test-clouds,$(MAKECMDGOALS)),)
     SETTINGS += $(shell grep -ohE '[{][A-Z0-9_]+:-' scripts/deploy/clouds/*.yaml | tr -d '{:-')
+endif
+# The settings of the search cluster, which Compose reads from the environment.
+ifneq ($(filter search-%,$(MAKECMDGOALS)),)
+    SETTINGS += PATIENCE $(filter-out $(shell scripts/build-profile --names), \
+        $(shell grep -ohE '[{][A-Z0-9_]+:-' scripts/deploy/search.yaml | tr -d '{:-'))
 endif
 OPTIONS := $(shell scripts/build-profile --names)
 GIVEN := $(sort $(foreach name,$(OPTIONS),$(if $($(name)),$(name))) \
@@ -110,6 +116,7 @@ test-long: build ## run the long tests (hours): other builds, upgrades, SEEDS=20
 	@SANDSTORE_MOUNT_SEEDS=2000 build/release/tests/sim_mounts_test
 	@SANDSTORE_KEYSPACE_SEEDS=500 build/release/tests/sim_keyspace_test
 	@SANDSTORE_OPERATOR_SEEDS=2000 build/release/tests/sim_operator_test
+	@scripts/test-search-long
 	@scripts/chaos --duration 600s
 	@scripts/chaos --duration 600s --load=s3
 	@$(MAKE) --no-print-directory test-clouds
@@ -164,9 +171,9 @@ chaos: ## inject faults into a running cluster and check that nothing is lost; A
 	@$(call needs,scripts/chaos,scripts/chaos $(ARGS))
 
 # --- Containers -------------------------------------------------------------------------------------------------------
-image up size sbom shell monitoring-up check-arm64: \
+image up size sbom shell monitoring-up search-up check-arm64: \
     export SANDSTORE_COMMIT = $(shell git rev-parse --short=12 HEAD 2>/dev/null)
-image up size sbom shell monitoring-up check-arm64: export CREATED = \
+image up size sbom shell monitoring-up search-up check-arm64: export CREATED = \
     $(shell TZ=UTC git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null)
 export $(OPTIONS)
 # What scripts/compose runs: files of scripts/deploy/. docker-compose.yaml itself needs etcd.
@@ -193,6 +200,25 @@ s3-health: ## show the health of the two S3 nodes; fails unless they are healthy
 
 s3-down: ## stop the two S3 nodes and keep their data
 	@DEPLOY=s3-two-nodes scripts/compose down
+
+search-up: ## start a search cluster at http://localhost:9200: 3 masters, 1 coordination node and 2 data nodes
+	@$(if $(SELECTION),$(call needs,scripts/image,scripts/image build))
+	@scripts/search-cluster up
+
+search-down: ## stop the search cluster and keep its data; ARGS=--volumes deletes it
+	@scripts/search-cluster down $(ARGS)
+
+health: ## show the health of the search cluster; fails unless all its nodes are healthy
+	@scripts/search-cluster health
+
+shell-master: ## open a shell beside master-1 of the search cluster; ARGS runs a command instead
+	@scripts/search-cluster shell master-1 $(ARGS)
+
+shell-coordination: ## open a shell beside coordination-1 of the search cluster
+	@scripts/search-cluster shell coordination-1 $(ARGS)
+
+shell-data: ## open a shell beside data-1 of the search cluster
+	@scripts/search-cluster shell data-1 $(ARGS)
 
 sim-up: ## start three simulated clouds with a control plane, MapReduce workers and an object store
 	@scripts/clouds up
@@ -221,6 +247,9 @@ size: ## show the image's size and contents
 sbom: ## write the image's software bill of materials as SPDX JSON
 	@$(call needs,scripts/sbom,scripts/sbom)
 
+scan: ## check the image's packages for known vulnerabilities, with trivy, grype or debsecan
+	@scripts/scan $(ARGS)
+
 shell: ## open a shell on a node's files, with the debug image
 	@$(call needs,scripts/image,scripts/image shell)
 
@@ -229,6 +258,7 @@ check-arm64: ## build for arm64 and run the smoke check under qemu
 
 clean: ## remove containers, volumes, networks and build outputs
 	@scripts/compose clean
+	@scripts/search-cluster compose clean
 	@! docker version >/dev/null 2>&1 || scripts/clouds down --volumes
 	rm -rf build
 
