@@ -199,6 +199,7 @@ class Balancer final : public Actor {
         pb::Group group;
         std::map<RequestId, std::string> asked;  // Nodes that have yet to answer.
         std::map<std::string, pb::RaftStatus> answers;
+        std::set<std::string> with_segments = {};  // Data replicas of a shard whose files lack no dropped batch.
     };
     std::optional<Recovery> recovery_;  // Under way.
 };

@@ -20,7 +20,7 @@ Message held_range_query(const pb::Group& group) {
 }
 
 pb::RecoveryReport report_on(const pb::Group& group, const std::map<std::string, pb::RaftStatus>& answers,
-                             const std::set<std::string>& up) {
+                             const std::set<std::string>& with_segments, const std::set<std::string>& up) {
     pb::RecoveryReport report;
     for (const pb::GroupReplica& replica : group.replicas()) {
         const auto answer = answers.find(replica.node());
@@ -35,7 +35,7 @@ pb::RecoveryReport report_on(const pb::Group& group, const std::map<std::string,
         }
     }
     pb::Status why;
-    const std::string survivor = choose_survivor(group, answers, &why);
+    const std::string survivor = choose_survivor(group, answers, &why, with_segments);
     report.set_has_majority(why.code() == pb::STATUS_EEXIST);
     if (!report.holders().empty()) report.set_survivor(survivor);
     return report;
@@ -71,6 +71,12 @@ void Balancer::on_mutation(const Message& message, Context& context) {
         if (wanted.inspect() && !up_.contains(replica.node())) continue;  // Every group is inspected, so do not wait.
         const Address raft = raft_of(replica.node(), wanted.id());
         recovery_->asked[context.ask(raft, message_of(pb::RaftStatusRequest()), kAskTimeoutUs)] = replica.node();
+        if (!group->second.has_shard() || replica.witness()) continue;
+        pb::ShardCall files;
+        files.set_group(wanted.id());
+        files.set_kind(pb::ShardCall::LIST_FILES);
+        const Address shards(raft.node, pb::ACTOR_SHARDS);
+        recovery_->asked[context.ask(shards, message_of(std::move(files)), kAskTimeoutUs)] = replica.node();
     }
     if (recovery_->asked.empty()) end_recovery(nullptr, context);
 }
@@ -82,6 +88,7 @@ void Balancer::on_recovery_answer(const Message& message, Context& context) {
         if (!message->has_mutation_result()) return refuse(asker, pb::STATUS_EBUSY, "the node did not answer", context);
         return context.reply(asker, message_of(pb::MutationResult(message->mutation_result())));
     }
+    if (message->shard_reply().batches() > 0) recovery_->with_segments.insert(node);
     // One that says nothing of itself has yet to read its log.
     const bool has_started = message->has_raft_status() && message->raft_status().feature_level() != 0;
     if (has_started) recovery_->answers[node] = message->raft_status();
@@ -104,7 +111,7 @@ void Balancer::on_recovery_answer(const Message& message, Context& context) {
 
 void Balancer::end_recovery(const pb::HeldRange* held, Context& context) {
     const Recovery recovery = *std::exchange(recovery_, std::nullopt);
-    pb::RecoveryReport report = report_on(recovery.group, recovery.answers, up_);
+    pb::RecoveryReport report = report_on(recovery.group, recovery.answers, recovery.with_segments, up_);
     pb::MutationResult result;
     if (recovery.request.inspect()) {
         if (held != nullptr) {  // The other replicas were not waited for.
@@ -122,7 +129,7 @@ void Balancer::end_recovery(const pb::HeldRange* held, Context& context) {
         return refuse(recovery.asker, pb::STATUS_EBUSY, sentence, context);
     }
     pb::Status why;
-    const std::string survivor = choose_survivor(recovery.group, recovery.answers, &why);
+    const std::string survivor = choose_survivor(recovery.group, recovery.answers, &why, recovery.with_segments);
     if (survivor.empty()) return refuse(recovery.asker, why.code(), why.message(), context);
     result.add_groups()->add_replicas()->set_node(survivor);
     context.reply(recovery.asker, message_of(std::move(result)));

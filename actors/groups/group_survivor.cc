@@ -41,7 +41,7 @@ std::string founding_of_recovered(const pb::Group& group) {
 }
 
 std::string choose_survivor(const pb::Group& group, const std::map<std::string, pb::RaftStatus>& answers,
-                            pb::Status* why) {
+                            pb::Status* why, const std::set<std::string>& with_segments) {
     std::map<std::string, pb::RaftStatus> found;  // Those that have something of the group's present life.
     const pb::RaftStatus* newest = nullptr;
     for (const auto& [node, status] : answers) {
@@ -76,8 +76,8 @@ std::string choose_survivor(const pb::Group& group, const std::map<std::string, 
         const bool votes = std::ranges::count(members.voters(), each.first) +  //
                                std::ranges::count(members.old_voters(), each.first) >
                            0;
-        return std::tuple(holds_data_of(group, each.second), votes, each.second.commit_index(),
-                          each.second.last_index());
+        return std::tuple(holds_data_of(group, each.second), with_segments.contains(each.first), votes,
+                          each.second.commit_index(), each.second.last_index());
     };
     return std::ranges::max_element(found, {}, rank)->first;
 }

@@ -62,8 +62,9 @@ std::string founding_of_recovered(const pb::Group& group);
 bool holds_data_of(const pb::Group& group, const pb::RaftStatus& status);
 
 // Of a group without a majority: the replica that goes on alone, from what those that answer say. Empty: `why` not.
+// A shard's replica that is being rebuilt has the whole log but not the documents, so `with_segments` come first.
 std::string choose_survivor(const pb::Group& group, const std::map<std::string, pb::RaftStatus>& answers,
-                            pb::Status* why);
+                            pb::Status* why, const std::set<std::string>& with_segments = {});
 
 // Returns "" if the group's voters are spread over zones and racks as well as the members allow, and otherwise a clause
 // such as "2 of its 3 replicas are in zone a". Members that are down count as possible locations, leaving ones do not.

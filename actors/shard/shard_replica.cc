@@ -46,6 +46,10 @@ void ShardReplica::on_call(Message message, Context& context) {
     if (call.request.kind() == pb::ShardCall::HAND_OVER && !is_complete()) {
         return refuse(call, pb::STATUS_UNAVAILABLE, "the replica is still catching up", context);
     }
+    if (call.request.kind() == pb::ShardCall::READ_FILE && call.request.file().empty()) {  // See keep_tail().
+        keeps_tail_until_us_ = context.now_us() + kCopyTimeoutUs;
+        return answer(call, {}, {}, context);
+    }
     switch (call.request.kind()) {
         case pb::ShardCall::WRITE:
             queue_write(std::move(call), context);
@@ -134,10 +138,15 @@ void ShardReplica::advance(Context& context) {
             ask({pb::ACTOR_STATE_MACHINE, record_.id()}, message_of(query_head_and_copies()), kRaftTimeoutUs, context);
     }
     if (needs_rebuild()) {
+        if (decision_ && decision_->is_committed) decision_.reset();  // The rebuilt replica reads it from the tail.
         refuse_all(is_damaged_ ? "the replica's files are damaged, and it needs a copy from another replica"
                                : "the replica lacks documents, and needs a copy from another replica",
                    context);
     }
+    if (cannot_flush() && applied_ < head_.batches && !decision_) {
+        refuse_all(str_cat("the replica cannot write segments: ", flush_failure_.message()), context);
+    }
+    keep_tail(context);
     confirm(context);
     append_next(context);
     advance_engine(context);
@@ -170,12 +179,22 @@ void ShardReplica::advance_engine(Context& context) {
     if (wants_flush()) return run(job(pb::ShardJob::FLUSH, context), {}, context);
     if (applied_ >= head_.batches) {
         decide(context);
-    } else if (!is_tail_behind_) {
+    } else if (!is_tail_behind_ && !cannot_flush()) {
         tail_.emplace(applied_);
         is_tail_behind_ = true;  // Until the rows change, or this read finds the batch.
         activities_[kEngine].request =
             ask({pb::ACTOR_STATE_MACHINE, record_.id()}, message_of(tail_->next_query()), kRaftTimeoutUs, context);
     }
+}
+
+// Documents that exist only in this replica's memory do not make it a copy.
+bool ShardReplica::is_complete() const {
+    const bool is_only_in_memory = flush_failure_.code() != pb::STATUS_OK && durable_ < copies_.dropped();
+    return is_open_ && was_confirmed_ && !needs_rebuild() && !is_only_in_memory;
+}
+
+bool ShardReplica::cannot_flush() const {
+    return flush_failure_.code() != pb::STATUS_OK && unflushed_bytes_ > kUnflushedGrowthMax * node_.limits.flush_bytes;
 }
 
 bool ShardReplica::wants_flush() const {

@@ -49,6 +49,7 @@ class ShardReplica {
     static constexpr uint64_t kJobTimeoutUs = 86'400'000'000;  // The port always answers; a merge may take hours.
     static constexpr uint64_t kRaftTimeoutUs = 5'000'000;
     static constexpr uint64_t kCopyTimeoutUs = 30'000'000;
+    static constexpr uint64_t kCopyWithoutSpaceRetryUs = 15'000'000;
     static constexpr uint64_t kRetryMinUs = 10'000;
     static constexpr uint64_t kRetryMaxUs = 1'000'000;
     static constexpr uint64_t kLeaderWaitUs = 1'500'000;   // Longer than an election. Then calls fail or go stale.
@@ -71,7 +72,7 @@ class ShardReplica {
     void end(Context& context);  // Refuses what waits, and closes the engine's shard. The last call.
 
     uint64_t applied() const { return applied_; }
-    bool is_complete() const { return is_open_ && was_confirmed_ && !needs_rebuild(); }
+    bool is_complete() const;
 
  private:
     struct Call {
@@ -90,7 +91,19 @@ class ShardReplica {
         uint64_t failed_us = 0;
         bool is_idle() const { return request == 0 && pause == 0; }
     };
-    enum Kind : uint32_t { kEngine, kRows, kConfirm, kAppend, kCopies, kMerge, kFlushDue, kExpire, kRebuild, kKinds };
+    enum Kind : uint32_t {
+        kEngine,
+        kRows,
+        kConfirm,
+        kAppend,
+        kCopies,
+        kMerge,
+        kFlushDue,
+        kExpire,
+        kRebuild,
+        kKeepTail,
+        kKinds
+    };
 
     // shard_replica.cc
     void advance(Context& context);
@@ -102,6 +115,7 @@ class ShardReplica {
     void note_rows(const pb::RowsRead& rows);
     void note_head(const ShardHead& head);
     bool wants_flush() const;
+    bool cannot_flush() const;  // Flushes fail, and the engine holds as much as it may.
     void report(Context& context);
     pb::ShardJob job(pb::ShardJob::Kind kind, Context& context) const;
     void run(pb::ShardJob job, const std::vector<Payload>& parts, Context& context);
@@ -138,6 +152,7 @@ class ShardReplica {
     void begin_rebuild(Context& context);
     void on_rebuild_reply(Message message, Context& context);
     void copy_next(Context& context);
+    void keep_tail(Context& context);
     void run_rebuild_job(pb::ShardJob job, Payload payload, Context& context);
 
     ShardNode& node_;
@@ -191,7 +206,7 @@ class ShardReplica {
     std::optional<Decision> decision_;
     bool is_short_of_room_ = false;       // The group refused a batch, so the tail is dropped as soon as possible.
     std::optional<ShardHead> overtaken_;  // The log's head, if the engine is ahead of it after a forced recovery.
-    uint64_t copied_from_until_us_ = 0;
+    uint64_t keeps_tail_until_us_ = 0;
 
     // Rebuilding.
     struct Copy {
@@ -203,6 +218,7 @@ class ShardReplica {
     };
     std::optional<Copy> copy_;
     size_t sources_tried_ = 0;
+    bool needs_tail_ = false;  // From the start of a copy until the replica has applied what was written meanwhile.
 };
 
 // The status of any reply that a replica receives.

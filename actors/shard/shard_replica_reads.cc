@@ -85,9 +85,10 @@ void ShardReplica::serve(Call call, Context& context) {
         work.set_hold(request.hold());
         work.set_file(request.file());
         work.set_offset(request.offset());
-        copied_from_until_us_ = context.now_us() + kCopyTimeoutUs;
     }
-    if (call.asker.deadline_us != 0) work.set_timeout_us(call.asker.deadline_us - context.now_us());
+    // A merge goes on when its caller has stopped waiting.
+    if (call.asker.deadline_us != 0 && work.kind() == pb::ShardJob::SERVE)
+        work.set_timeout_us(call.asker.deadline_us - context.now_us());
     work.add_lengths(call.payload.size());
     Message message = message_of(std::move(work), std::exchange(call.payload, {}));
     serving_.emplace(ask(pb::PORT_SEARCH, std::move(message), kJobTimeoutUs, context), std::move(call));

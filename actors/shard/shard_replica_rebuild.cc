@@ -35,12 +35,19 @@ void ShardReplica::on_rebuild_reply(Message message, Context& context) {
         context.log(level, "Cannot copy a search shard's files; retrying",
                     {{"shard", record_.name()}, {"from", copy_->source}, {"error", status.message()}});
         if (copy_->job == pb::ShardJob::END_COPY) is_open_ = false;
+        if (copy_->listing.hold() != 0) {
+            context.send(pb::PORT_SEARCH, message_of(job(pb::ShardJob::BEGIN_COPY, context)));  // Frees the space.
+        }
         copy_.reset();
-        return retry_later(kRebuild, context);
+        needs_tail_ = false;
+        if (status.code() != pb::STATUS_ENOSPC) return retry_later(kRebuild, context);
+        activities_[kRebuild].pause = context.arm_timer(kCopyWithoutSpaceRetryUs, kRebuild, record_.id());
+        return;
     }
     if (is_listing) {
         context.info("Rebuilding a search shard", {{"shard", record_.name()}, {"from", copy_->source}});
         copy_->listing = message->shard_reply();
+        needs_tail_ = true;
         return run_rebuild_job(job(pb::ShardJob::BEGIN_COPY, context), {}, context);
     }
     if (message->has_shard_reply()) {
@@ -66,6 +73,21 @@ void ShardReplica::on_rebuild_reply(Message message, Context& context) {
     overtaken_.reset();
     flush_failure_.Clear();
     note_progress(message->shard_job_done());
+}
+
+// Asks every other data replica not to drop the batches that follow the copy. Otherwise a copy that takes longer than
+// the tail's limit allows would start again for as long as clients write.
+void ShardReplica::keep_tail(Context& context) {
+    if (!copy_ && (applied_ >= head_.batches || needs_rebuild() || cannot_flush())) needs_tail_ = false;
+    if (!needs_tail_ || !activities_[kKeepTail].is_idle()) return;
+    activities_[kKeepTail].pause = context.arm_timer(kCopyTimeoutUs / 4, kKeepTail, record_.id());
+    pb::ShardCall call;
+    call.set_group(record_.id());
+    call.set_kind(pb::ShardCall::READ_FILE);
+    for (const pb::GroupReplica& replica : record_.replicas()) {
+        if (replica.witness() || replica.node() == node_.id) continue;
+        context.ask({replica.node(), pb::ACTOR_SHARDS}, message_of(call), kRaftTimeoutUs);
+    }
 }
 
 void ShardReplica::copy_next(Context& context) {

@@ -15,7 +15,7 @@ void ShardReplica::queue_write(Call call, Context& context) {
         return refuse(call, pb::STATUS_RESOURCE_EXHAUSTED,
                       str_cat("node ", node_.id, " has ", node_.write_bytes, " bytes of writes waiting"), context);
     }
-    if (flush_failure_.code() != pb::STATUS_OK && unflushed_bytes_ > kUnflushedGrowthMax * node_.limits.flush_bytes) {
+    if (cannot_flush()) {
         return refuse(call, pb::STATUS_ENOSPC,
                       str_cat("node ", node_.id, " cannot write segments: ", flush_failure_.message()), context);
     }
@@ -145,9 +145,9 @@ void ShardReplica::update_copies(Context& context) {
         add_put(&change, kShardCopiesRow, copies.SerializeAsString());
         add_drop(&change, durable_);
     } else {
-        const bool is_source = context.now_us() < copied_from_until_us_;
-        const bool is_large = tail_bytes_ > node_.limits.tail_bytes * (is_source ? kTailGrowthDuringCopy : 1);
-        OwnCopy own{node_.id, durable_, is_large || (is_short_of_room_ && !is_source), !hand_overs_.empty()};
+        const bool is_needed = context.now_us() < keeps_tail_until_us_;
+        const bool is_large = tail_bytes_ > node_.limits.tail_bytes * (is_needed ? kTailGrowthDuringCopy : 1);
+        OwnCopy own{node_.id, durable_, is_large || (is_short_of_room_ && !is_needed), !hand_overs_.empty()};
         if (planted("shard-drops-unflushed-batches")) own.durable = applied_;
         const std::optional<pb::ShardCopies> next = plan_copies(copies_, record_, own);
         if (!next) {

@@ -12,7 +12,11 @@ void RecentValues::put(std::string_view key, std::string_view value, int64_t wal
     const auto entry = entries_.emplace(key, Entry{std::string(value), wall_ms, next_order_}).first;
     by_age_.emplace(next_order_++, entry);
     bytes_ += key.size() + value.size() + kRecentEntryOverheadBytes;
-    while (bytes_ > kBytesMax && entries_.size() > 1) erase(by_age_.begin()->second);
+    while (bytes_ > kBytesUsual && entries_.size() > 1) {
+        const Entries::iterator oldest = by_age_.begin()->second;
+        if (bytes_ <= kBytesMax && wall_ms - oldest->second.wall_ms <= kAgeMinMs) break;
+        erase(oldest);
+    }
 }
 
 void RecentValues::erase(std::string_view key) {

@@ -12,7 +12,10 @@ namespace sandstore::search {
 
 class RecentValues {
  public:
-    static constexpr uint64_t kBytesMax = uint64_t{16} << 20;  // Beyond, the oldest values are forgotten early.
+    // Beyond the first size, values that are older than a minute are forgotten early, and beyond the second any.
+    static constexpr uint64_t kBytesUsual = uint64_t{16} << 20;
+    static constexpr uint64_t kBytesMax = uint64_t{256} << 20;
+    static constexpr int64_t kAgeMinMs = 60'000;
 
     void put(std::string_view key, std::string_view value, int64_t wall_ms);
     void erase(std::string_view key);

@@ -79,13 +79,10 @@ void Shard::apply(std::string_view bytes, int64_t wall_ms) {
         store_.put(stored, indexed, operation.kind == WriteBatch::Operation::Kind::kAdd);
         state_.tombstones.erase(operation.id);
     }
-    // The replies' age is measured by at most one minute per batch, so a clock that jumps does not expire them.
-    constexpr int64_t kClockStepMaxMs = 60'000;
-    state_.wall_ms +=
-        std::clamp<int64_t>(batch.wall_ms - state_.wall_ms, 0, state_.batches == 0 ? INT64_MAX : kClockStepMaxMs);
+    state_.advance_clock(batch.wall_ms);
     for (const WriteBatch::Reply& reply : batch.replies)
-        state_.replies.put(reply.request_id, reply.bytes, state_.wall_ms);
-    state_.replies.forget_before(state_.wall_ms - ShardState::kRepliesKeptMs);
+        state_.replies.put(reply.request_id, reply.bytes, state_.clock_ms);
+    state_.replies.forget_before(state_.clock_ms - ShardState::kRepliesKeptMs);
     state_.tombstones.forget_before(batch.wall_ms - state_.definition->settings().gc_deletes_ms);
     state_.batches = batch.number + 1;
     state_.history = batch.id;

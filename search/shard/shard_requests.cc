@@ -55,7 +55,8 @@ std::string Shard::answer(const ShardRequest& request, const JobInputs& inputs) 
         case ShardRequest::Kind::kMerge: {
             const uint64_t segments_max = ByteReader(request.body).varint();
             flush();
-            store_.force_merge(static_cast<uint32_t>(std::min<uint64_t>(segments_max, UINT32_MAX)));
+            store_.force_merge(static_cast<uint32_t>(std::min<uint64_t>(segments_max, UINT32_MAX)), inputs.is_expired);
+            if (inputs.is_expired && inputs.is_expired()) fail(503, kIoFailure, "the node is stopping");
             return "";
         }
         case ShardRequest::Kind::kVerify:

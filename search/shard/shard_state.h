@@ -17,10 +17,15 @@ struct ShardState {
     void decode(std::string_view bytes);  // Into a new state. Throws corrupt().
     static uint64_t batches_in(std::string_view bytes);
 
+    // Moves `clock_ms` by the time since the last batch, but only a little at once, so that neither a pause nor a wall
+    // clock that jumps makes recent replies look old.
+    void advance_clock(int64_t batch_wall_ms);
+
     uint64_t batches = 0;
     uint64_t history = 0;  // The id of the last batch.
     int64_t next_seq_no = 0;
-    int64_t wall_ms = 0;      // Of the last batch.
+    int64_t wall_ms = 0;      // The latest time of a batch.
+    int64_t clock_ms = 0;     // For the age of replies.
     IndexPointer definition;  // The last one in the log. Null before the first batch.
     RecentValues tombstones;  // By id: the version, in decimal.
     RecentValues replies;     // By request id.

@@ -123,6 +123,15 @@ TEST_F(ShardTest, a_repeated_request_gets_its_first_results_even_after_a_restart
     EXPECT_EQ(batches.size(), 1U);
 }
 
+TEST_F(ShardTest, replies_outlive_many_batches_after_a_pause) {
+    write(R"([{"index":"before","body":{}}])");
+    wall_ms += 3'600'000;
+    EXPECT_EQ(write(R"([{"index":"a","body":{}}])", "first"), "created 1@1");
+    for (int batch = 0; batch < 50; ++batch) write(R"([{"delete":"a"}])");
+    EXPECT_EQ(write(R"([{"index":"a","body":{}}])", "first"), "created 1@1");
+    EXPECT_EQ(source("a"), "missing");
+}
+
 TEST_F(ShardTest, new_fields_stop_a_request_until_the_mapping_has_them) {
     EXPECT_EQ(write(R"([{"index":"a","body":{"n":1}}, {"index":"b","body":{"x":1}}, {"index":"c","body":{"y":true}}])"),
               "created 1@0");

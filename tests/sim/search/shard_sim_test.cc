@@ -145,6 +145,7 @@ class ShardRun {
         expect(stopped_.empty(), stopped_.empty() ? "" : cluster_.stops().at(stopped_[0]));
         for (const std::string& id : cluster_.ids()) {
             cluster_.disk(id).set_capacity(SimDisk::kCapacityBytes);
+            cluster_.disk(id).clear_faults();
             if (!nodes_.contains(id)) start(id);
         }
     }
@@ -156,12 +157,14 @@ class ShardRun {
                                        .delay_max_us = 100 + dice_.below(10 * kMs)});
         for (uint64_t count = 1 + dice_.below(3); count > 0; --count) {
             const std::string id = random_id();
-            const uint64_t kind = dice_.below(6);
+            const uint64_t kind = dice_.below(7);
             str_append(&faults_, " ", kind, ":", id);
             if (kind == 0) stop(id, &SimCluster::kill);
             if (kind == 1) stop(id, &SimCluster::vanish);
             if (kind == 2) cluster_.network().partition({id});
             if (kind == 3) cluster_.network().partition({id, random_id()});
+            if (kind == 6)
+                cluster_.disk(id).add_fault({pb::DiskOperation::kWrite, EIO, "group-1/index", 0, UINT64_MAX});
             if (kind == 4) cluster_.disk(id).set_capacity(cluster_.disk(id).used_bytes() + dice_.below(2000));
             for (size_t at = 0; kind == 5 && at < cluster_.ids().size(); ++at) {
                 stop(cluster_.ids()[at], &SimCluster::power_cut);
@@ -190,7 +193,16 @@ class ShardRun {
             disk.remove_file(file);
         }
         keep_busy(dice_.below(2 * kSecond));
+        if (kind != 0) find_damage_during_writes(id);
         heal();
+    }
+
+    void find_damage_during_writes(const std::string& id) {
+        ShardClient& client = nodes_.at(id).client;
+        std::list<Task<>> writes;
+        for (int count = 0; count < 3; ++count) writes.push_back(put_once(client));
+        cluster_.runtime().run_for(dice_.below(3 * kMs));
+        finish(client.call(index_, 0, ShardRequest::Kind::kVerify, "", {id}));
     }
 
     // Waits until every replica has verified its files, and the root group has all its voters again.

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "actors/placement/group_plan.h"
 #include "actors/shard/copies_plan.h"
 #include "actors/table/shard_changes.h"
 
@@ -79,6 +80,17 @@ TEST(ShardCopies, a_leaving_replica_drops_nothing_after_the_hand_over) {
     stale.set_epoch(6);
     EXPECT_FALSE(plan_copies(taken, stale, {"a", 9, true}));
     EXPECT_EQ(plan_copies(taken, group, {"b", 5})->dropped(), 5U);
+}
+
+TEST(ShardSurvivor, a_replica_with_segments_comes_before_one_with_a_longer_log) {
+    pb::RaftStatus status;
+    for (const char* node : {"a", "b", "c", "d", "witness"}) status.mutable_configuration()->add_voters(node);
+    std::map<std::string, pb::RaftStatus> answers{{"a", status}, {"b", status}};
+    answers["a"].set_commit_index(5);
+    const pb::Group group = shard_on_a_and_b(pb::GroupReplica::STAYS);
+    pb::Status why;
+    EXPECT_EQ(choose_survivor(group, answers, &why), "a");
+    EXPECT_EQ(choose_survivor(group, answers, &why, {"b"}), "b");
 }
 
 }  // namespace
