@@ -82,6 +82,8 @@ namespace {
 void keep_freed_memory() {
     mallopt(M_TRIM_THRESHOLD, 1 << 30);
     mallopt(M_MMAP_THRESHOLD, 32 << 20);
+    mallopt(M_MXFAST,
+            0);  // Fast bins are merged again before every larger allocation, which costs more than they save.
 }
 
 const FlagRule kNodeIdRule("node_id", {"letters, digits, '-', '_', '.'; at most 63",
