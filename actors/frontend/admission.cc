@@ -12,9 +12,8 @@ namespace {
 
 // Other groups on the node use up the same room for inline content at the same time.
 constexpr uint64_t kInlineShareInFlight = 4;
-constexpr uint64_t kMemoryPerRowByte = 4;  // For rows so small that the overhead dominates.
-// A shard drops its flushed rows with a change that also writes a little bookkeeping.
-constexpr uint64_t kShardBookkeepingBytes = 4096;
+constexpr uint64_t kMemoryPerRowByte = 4;        // For rows so small that the overhead dominates.
+constexpr size_t kCatalogBookkeepingBytes = 32;  // Of one value.
 
 // What a mutation does to the size of the state.
 enum class Effect {
@@ -60,17 +59,30 @@ bool replaces_one_row(const pb::ChangeRows& rows) {
            rows.conditions(0).key() == rows.changes(0).put().key();
 }
 
-Effect effect_of(const pb::ChangeRows& rows, bool from_node) {
-    const bool only_removes = std::ranges::none_of(rows.changes(), &pb::ChangeRows::Change::has_put);
-    return only_removes || (from_node && replaces_one_row(rows)) ? Effect::kFrees : Effect::kGrows;
+// A node deletes an index or a template with a change that also renews the search catalog's head and may record a task
+// (services/search/catalog/catalog_rows.h).
+bool deletes_from_catalog(const pb::ChangeRows& rows) {
+    const auto frees = [](const pb::ChangeRows::Change& change) {
+        const pb::TableRow& row = change.put();
+        const bool is_bookkeeping = row.key() == "head" || row.key().starts_with("task/");
+        return change.has_remove() || (is_bookkeeping && row.value().size() <= kCatalogBookkeepingBytes);
+    };
+    return rows.conditions_size() == 1 && rows.conditions(0).key() == "head" &&
+           std::ranges::any_of(rows.changes(), &pb::ChangeRows::Change::has_remove) &&
+           std::ranges::all_of(rows.changes(), frees);
 }
 
+Effect effect_of(const pb::ChangeRows& rows, bool from_node) {
+    const bool only_removes = std::ranges::none_of(rows.changes(), &pb::ChangeRows::Change::has_put);
+    const bool serves_delete = from_node && (replaces_one_row(rows) || deletes_from_catalog(rows));
+    return only_removes || serves_delete ? Effect::kFrees : Effect::kGrows;
+}
+
+// Batches of writes are the rows that begin with "t" (actors/shard/shard_rows.h). The other rows are the bookkeeping with
+// which a shard drops its flushed batches.
 Effect effect_on_shard(const pb::ChangeRows& rows) {
-    uint64_t bytes = 0;
-    for (const pb::ChangeRows::Change& change : rows.changes()) {
-        bytes += change.put().key().size() + change.put().value().size();
-    }
-    return bytes < kShardBookkeepingBytes ? Effect::kFrees : Effect::kGrows;
+    const auto adds_batch = [](const pb::ChangeRows::Change& change) { return change.put().key().starts_with('t'); };
+    return std::ranges::any_of(rows.changes(), adds_batch) ? Effect::kGrows : Effect::kFrees;
 }
 
 // The history that deletes add is trimmed to the leader's limit. A refused keepalive would delete the lease's keys.
