@@ -102,7 +102,7 @@ sandstore_library(services/api COLD USES services/s3 NEEDS openssl)
 
 sandstore_library(apps/terminal COLD USES services/status)
 sandstore_library(apps/operator COLD USES apps/terminal actors/raft runtime/json)
-sandstore_library(apps/common COLD USES apps/operator client services/objects)
+sandstore_library(apps/common COLD USES apps/operator client services/objects ALONE no_search_tools)
 sandstore_library(apps/config COLD USES runtime LINK PkgConfig::YAML)
 sandstore_library(apps/smoke COLD USES apps/common)
 sandstore_library(apps/fs COLD USES apps/common ALONE lock_command)
@@ -120,6 +120,7 @@ sandstore_library(apps/access COLD USES apps/common services/access NEEDS openss
 sandstore_library(apps/s3 COLD USES apps/common services/s3/protocol NEEDS openssl)
 sandstore_library(apps/gateways COLD USES apps/common services/api services/etcd NEEDS openssl)
 sandstore_library(apps/search COLD USES apps/common services/search NEEDS search)
+sandstore_library(apps/search_tools COLD USES apps/common services/search/core NEEDS search)
 sandstore_library(apps/sandstore COLD USES apps/cluster apps/fs apps/smoke)
 
 # The web console is embedded in the program.

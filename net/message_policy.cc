@@ -23,6 +23,7 @@ constexpr struct {
     {Body::kRequestSnapshot, pb::ACTOR_STATUS},  {Body::kAllowDeletions, pb::ACTOR_STATUS},
     {Body::kRunRepair, pb::ACTOR_STATUS},        {Body::kChunkList, pb::ACTOR_CHUNKS},
     {Body::kChunkGet, pb::ACTOR_STRIPES},        {Body::kAccessCall, pb::ACTOR_STATUS},
+    {Body::kShardCall, pb::ACTOR_SHARDS},
 };
 
 enum class Travels {
@@ -224,6 +225,13 @@ bool is_actor(pb::ActorKind actor) {
     return actor > pb::ACTOR_NONE && actor < pb::PORT_TRANSPORT;
 }
 
+// What backup, restore and fsck need. The other kinds belong to the gateway, or move replicas.
+bool is_open_to_clients(const pb::ShardCall& call) {
+    const bool is_ping = call.group() == 0 && call.kind() == pb::ShardCall::LOCAL;
+    return is_ping || call.kind() == pb::ShardCall::GET || call.kind() == pb::ShardCall::MAINTAIN ||
+           call.kind() == pb::ShardCall::WRITE;
+}
+
 std::string not_for(const pb::Envelope& envelope, std::string_view sender) {
     return str_cat(sender, " may not send ", body_name(envelope), " to ", actor_name(envelope.to_actor()));
 }
@@ -248,7 +256,7 @@ bool is_control_message(const pb::Envelope& envelope) {
 }
 
 std::string refuse_from_client(const pb::Envelope& envelope) {
-    if (envelope.reply_to() == 0) {
+    if (envelope.reply_to() == 0 && (!envelope.has_shard_call() || is_open_to_clients(envelope.shard_call()))) {
         for (const auto& allowed : kClientRequests) {
             if (allowed.body == envelope.body_case() && allowed.actor == envelope.to_actor()) return "";
         }

@@ -6,6 +6,7 @@
 #include "actors/frontend/file_service.h"
 #include "actors/placement/group_plan.h"
 #include "actors/state/state_hasher.h"
+#include "actors/table/search_maintenance.h"
 #include "actors/table/search_tables.h"
 #include "runtime/message_of.h"
 #include "runtime/node_profile.h"
@@ -52,7 +53,7 @@ void FileService::choose_replicas(pb::MakeTable* table) const {
     }
 }
 
-// Search keeps its own invariants in its tables, so clients may only read them.
+// Search keeps its own invariants in its tables, so clients other than the maintenance commands may only read them.
 Outcome FileService::check_search_access(const Message& request) const {
     const pb::Mutation& mutation = request->mutation();
     if (mutation.has_open_session() || mutation.has_close_session()) return {};
@@ -65,7 +66,7 @@ Outcome FileService::check_search_access(const Message& request) const {
     const bool is_about_search = settings_.is_search_table() || mutation.has_place_shards() ||
                                  is_search_table(mutation.make_table().name()) ||
                                  is_search_table(mutation.remove_table().name());
-    if (!from_client || !is_about_search) return {};
+    if (!from_client || !is_about_search || mutation.filler() == kSearchMaintenanceMark) return {};
     return {pb::STATUS_EPERM, "tables whose names begin with \"search:\" can be changed only through the search API"};
 }
 

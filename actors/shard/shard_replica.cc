@@ -347,6 +347,7 @@ void ShardReplica::answer(const Call& call, pb::ShardReply reply, Payload payloa
     context.reply(call.asker, message_of(std::move(reply), std::move(payload)));
 }
 
+// fsck tells a transient UNAVAILABLE from damage by its words: see kTransientRefusals in apps/search_tools.
 void ShardReplica::refuse(const Call& call, pb::StatusCode code, std::string_view why, Context& context) {
     pb::ShardReply reply;
     *reply.mutable_status() = make_status(code, why);

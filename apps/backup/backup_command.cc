@@ -1,4 +1,5 @@
 // sandstore backup: copies of a cluster's files and tables, taken while it runs.
+#include <algorithm>
 #include <cstdio>
 #include <string_view>
 
@@ -57,14 +58,21 @@ uint32_t default_copies_of(const pb::ClusterStatus& cluster) {
     return copies;
 }
 
+std::string omissions_in_words(const pb::BackupHeader& header) {
+    const bool has_shards = std::ranges::any_of(header.omitted(), [](const pb::BackupOmission& omission) {
+        return omission.path().starts_with(kIndexEntryPrefix);
+    });
+    return str_cat(header.omitted_size(), has_shards ? " files, objects or shards" : " files or objects",
+                   " that could not be read");
+}
+
 void report_omissions(const pb::BackupHeader& header) {
     constexpr int kShownMax = 100;
     for (int i = 0; i < std::min(header.omitted_size(), kShownMax); ++i) {
         backup_says(str_cat(one_line(header.omitted(i).path()), ": ", one_line(header.omitted(i).reason())));
     }
     if (header.omitted().empty()) return;
-    backup_says(str_cat("warning: backup ", header.backup_id(), " lacks ", header.omitted_size(),
-                        " files or objects that could not be read",
+    backup_says(str_cat("warning: backup ", header.backup_id(), " lacks ", omissions_in_words(header),
                         header.omitted_size() > kShownMax ? "; `sandstore backup list --json` names all" : ""));
 }
 
@@ -83,8 +91,11 @@ void tell_counts(const pb::BackupHeader& header, const std::vector<pb::BackupEnt
     (*line)["directories"] = Json::UInt64(header.directories());
     (*line)["files"] = Json::UInt64(header.files());
     (*line)["file_bytes"] = Json::UInt64(header.file_bytes());
-    (*line)["tables"] = Json::UInt64(tables.size());
-    (*line)["rows"] = Json::UInt64(rows_of(tables));
+    const TableCounts counts = count_tables(tables);
+    (*line)["tables"] = Json::UInt64(counts.tables);
+    (*line)["rows"] = Json::UInt64(counts.rows);
+    (*line)["indices"] = Json::UInt64(counts.indices);
+    (*line)["documents"] = Json::UInt64(counts.documents);
     (*line)["chunks"] = Json::UInt64(header.chunks());
     (*line)["chunk_bytes"] = Json::UInt64(header.chunk_bytes());
     (*line)["new_chunks"] = Json::UInt64(header.new_chunks());
@@ -98,9 +109,9 @@ void tell_counts(const pb::BackupHeader& header, const std::vector<pb::BackupEnt
 }
 
 int backup_command(int argc, char** argv) {
-    constexpr CommandFamily kFamily = {"backup", "back up and restore files and tables while the cluster runs.",
-                                       "[flags] ...",
-                                       "Run `sandstore backup COMMAND --help` for details, or see docs/backup.md."};
+    constexpr CommandFamily kFamily = {
+        "backup", "back up and restore files, tables and indices while the cluster runs.", "[flags] ...",
+        "Run `sandstore backup COMMAND --help` for details, or see docs/backup.md."};
     return run_subcommand(kFamily, kCommands, argc, argv);
 }
 

@@ -28,7 +28,8 @@
 #include "runtime/text.h"
 #include "runtime/version.h"
 
-DEFINE_bool(backup_strict, false, "exit with status 1 if a file or object is lost and therefore not in the backup");
+DEFINE_bool(backup_strict, false,
+            "exit with status 1 if a file, object or shard is lost and therefore not in the backup");
 
 namespace sandstore {
 
@@ -127,7 +128,7 @@ void record_omissions(Client& client, Snapshot& snapshot) {
 int report_gaps(const Snapshot& snapshot) {
     report_exclusions(snapshot.header);
     report_omissions(snapshot.header);
-    if (snapshot.lacks_unreachable_data) {
+    if (snapshot.lacks_unreachable_data || snapshot.source.lacks_unreachable_shards()) {
         return backup_failed("some of that data is on nodes that did not answer; back up again when they are running");
     }
     return FLAGS_backup_strict && !snapshot.header.omitted().empty() ? 1 : 0;
@@ -255,12 +256,14 @@ void tell_result(const Snapshot& snapshot, const std::string& path, uint64_t too
         return;
     }
     std::printf("%s\n", header.backup_id().c_str());
-    std::fprintf(stderr, "%s: %llu files, %s; %zu tables, %llu rows; %llu of %llu chunks are new (%s), %s\n",
-                 path.c_str(), static_cast<unsigned long long>(header.files()),
-                 format_bytes(header.file_bytes()).c_str(), snapshot.tables.size(),
-                 static_cast<unsigned long long>(rows_of(snapshot.tables)),
-                 static_cast<unsigned long long>(header.new_chunks()), static_cast<unsigned long long>(header.chunks()),
-                 format_bytes(header.new_chunk_bytes()).c_str(), format_duration(took_us).c_str());
+    const TableCounts counts = count_tables(snapshot.tables);
+    const std::string indices =
+        counts.indices == 0 ? "" : str_cat(counts.indices, " indices, ", counts.documents, " documents; ");
+    const std::string summary =
+        str_cat(path, ": ", header.files(), " files, ", format_bytes(header.file_bytes()), "; ", counts.tables,
+                " tables, ", counts.rows, " rows; ", indices, header.new_chunks(), " of ", header.chunks(),
+                " chunks are new (", format_bytes(header.new_chunk_bytes()), "), ", format_duration(took_us), "\n");
+    std::fputs(summary.c_str(), stderr);
 }
 
 int create_in_directory(const std::string& path, Client& client, const pb::ClusterStatus& cluster) {
@@ -286,7 +289,7 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
         return interrupted() ? kInterruptedStatus : 1;
     }
     snapshot.header.set_backup_id(directory->new_backup_id(snapshot.header.created_at_us()));
-    if (!snapshot.tables.empty()) snapshot.header.set_format(kBackupFormatWithTables);
+    snapshot.header.set_format(format_for(names_of(snapshot.tables)));
     record_omissions(client, snapshot);
     // The walk numbers the chunks of files from 0, so those of tables follow them.
     for (pb::BackupEntry& table : snapshot.tables) {
@@ -321,7 +324,8 @@ ClientStatus stream_tables(ClusterTables& source, TarWriter& tar) {
         };
         const ClientStatus status = source.give(name, add, [](size_t) { return false; });
         if (status.code == pb::STATUS_ENOENT && !has_rows) continue;  // Somebody has dropped it.
-        if (!status.ok()) return ClientStatus(status.code, str_cat("table ", name, ": ", table_error_text(status)));
+        if (!status.ok())
+            return ClientStatus(status.code, str_cat(label_of_entry(name), ": ", table_error_text(status)));
         if (!has_rows) tar.rows(name, "");
     }
     return source.finish();
@@ -401,7 +405,7 @@ ClientStatus stream_entries(Client& client, HoldKeeper& hold, Snapshot& snapshot
 
 ClientStatus stream_tree(Client& client, HoldKeeper& hold, Snapshot& snapshot, TarWriter& tar) {
     const std::vector<std::string>& tables = snapshot.source.names();
-    if (!tables.empty()) snapshot.header.set_format(kBackupFormatWithTables);
+    snapshot.header.set_format(format_for(tables));
     snapshot.restart_walk();  // For the counts in the header, which reading the buckets may still change.
     tar.begin(snapshot.header, tables);
     if (const ClientStatus status = stream_tables(snapshot.source, tar); !status.ok()) return status;
@@ -451,7 +455,7 @@ bool versions_agree(const pb::ClusterStatus& cluster) {
 int backup_create(int argc, char** argv) {
     CommandSpec spec;
     spec.name = "backup create";
-    spec.summary = "Back up a running cluster: a point-in-time copy of the namespace, its file data, and the tables.";
+    spec.summary = "Back up a running cluster: a point-in-time copy of the files, and the tables and search indices.";
     spec.usage = "sandstore backup create DIR|-";
     spec.groups = {{"Backup", {"strict=backup_strict"}}, cluster_flags(), {"Output", {"json"}}};
     add_encryption_flags(&spec);
@@ -460,7 +464,7 @@ int backup_create(int argc, char** argv) {
     spec.notes =
         "Clients may continue to write. DIR is created if necessary, and later backups into it are incremental. An\n"
         "interrupted backup is not listed; run the command again to resume it. With -, a tar stream is written to\n"
-        "standard output. Prints the backup ID. A file or object that cannot be read is reported and left out.\n"
+        "standard output. Prints the backup ID. An unreadable file, object or shard is reported and left out.\n"
         "Exit status: 0 success, 1 failure or data on unreachable nodes was left out, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);

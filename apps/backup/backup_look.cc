@@ -11,6 +11,7 @@
 #include <set>
 
 #include "apps/backup/backup_directory.h"
+#include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/manifest.h"
 #include "apps/common/files.h"
@@ -66,15 +67,17 @@ Json::Value json_of(const std::string& id, const ManifestReader* manifest, const
 }
 
 std::vector<std::string> row_of(const std::string& id, const ManifestReader* manifest) {
-    if (manifest == nullptr) return {id, "damaged", "", "", "", "", ""};
+    if (manifest == nullptr) return {id, "damaged", "", "", "", "", "", ""};
     const pb::BackupHeader& header = manifest->header();
+    const TableCounts counts = count_tables(manifest->tables());
     return {id,
             format_time(header.created_at_us()),
             std::to_string(header.applied_index()),
             std::to_string(header.files()),
             format_bytes(header.file_bytes()),
-            std::to_string(manifest->tables().size()),
-            format_bytes(header.new_chunk_bytes())};
+            std::to_string(counts.tables),
+            format_bytes(header.new_chunk_bytes()),
+            std::to_string(counts.indices)};
 }
 
 // --- verify ----------------------------------------------------------------------------------------------------------
@@ -104,7 +107,8 @@ class Verifier {
             return lost;
         };
         for (const pb::BackupEntry& table : manifest->tables()) {
-            if (lost_of(table) > 0) tell(id, str_cat("table ", table.name(), ": rows are lost"));
+            const char* what = table.name().starts_with(kIndexEntryPrefix) ? "documents" : "rows";
+            if (lost_of(table) > 0) tell(id, str_cat(label_of_entry(table.name()), ": ", what, " are lost"));
         }
         EntryChecker paths(chunks);
         pb::BackupEntry entry;
@@ -232,7 +236,8 @@ int backup_list(int argc, char** argv) {
     const std::unique_ptr<BackupDirectory> directory = open_directory(parsed, BackupDirectory::Use::kRead);
     if (directory == nullptr) return 1;
     Json::Value lines(Json::arrayValue);
-    std::vector<std::vector<std::string>> rows{{"BACKUP", "CREATED", "INDEX", "FILES", "SIZE", "TABLES", "NEW"}};
+    std::vector<std::vector<std::string>> rows{
+        {"BACKUP", "CREATED", "INDEX", "FILES", "SIZE", "TABLES", "NEW", "INDICES"}};
     bool damaged = false;
     for (const std::string& id : directory->backup_ids()) {
         std::string error;
@@ -243,8 +248,8 @@ int backup_list(int argc, char** argv) {
         rows.push_back(row_of(id, manifest.get()));
         if (manifest == nullptr) backup_says(error);
         if (manifest != nullptr && !FLAGS_json && !manifest->header().omitted().empty()) {
-            backup_says(str_cat("warning: backup ", id, " lacks ", manifest->header().omitted_size(),
-                                " files or objects that could not be read; --json names them"));
+            backup_says(str_cat("warning: backup ", id, " lacks ", omissions_in_words(manifest->header()),
+                                "; --json names them"));
         }
     }
     if (FLAGS_json) {

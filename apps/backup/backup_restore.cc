@@ -29,48 +29,59 @@
 
 DEFINE_string(backup, "", "ID of the backup to restore; empty: the newest");
 DEFINE_string(into, "/", "destination directory, which must be new or empty; / needs an empty cluster");
-DEFINE_string(restore_only, "",
-              "restore only files, or only the tables and buckets that are missing; empty: both, or only files with "
-              "--into");
+DEFINE_string(
+    restore_only, "",
+    "files: restore only files; tables: only the missing tables, buckets and indices; indices: only the missing "
+    "indices; empty: everything, or only files with --into");
 DEFINE_string(restore_table, "", "restore only these tables, separated by commas, next to the existing data");
 DEFINE_string(restore_bucket, "", "restore only these buckets, separated by commas, next to the existing data");
-DEFINE_string(restore_as, "", "new name of the one restored table or bucket; empty: its name in the backup");
+DEFINE_string(restore_index, "", "restore only these search indices, separated by commas, next to the existing data");
+DEFINE_string(restore_as, "", "new name of the one restored table, bucket or index; empty: its name in the backup");
 
 namespace sandstore {
 
 namespace {
 
-const FlagRule kOnlyRule("restore_only", one_of({"files", "tables"}));
+const FlagRule kOnlyRule("restore_only", one_of({"files", "tables", "indices"}));
 
 RestoreSelection selection_from_flags() {
     RestoreSelection selection;
     selection.tables = split_list(FLAGS_restore_table);
     selection.buckets = split_list(FLAGS_restore_bucket);
+    selection.indices = split_list(FLAGS_restore_index);
     selection.new_name = FLAGS_restore_as;
-    if (!selection.tables.empty() || !selection.buckets.empty()) return selection;
+    if (!selection.tables.empty() || !selection.buckets.empty() || !selection.indices.empty()) return selection;
+    selection.all_indices = FLAGS_restore_only == "indices";
+    if (selection.all_indices) return selection;
     selection.files = FLAGS_restore_only != "tables";
     selection.into = tidy_path(FLAGS_into);
     selection.all_tables = !selection.files || (FLAGS_restore_only.empty() && selection.into == "/");
+    selection.all_indices = selection.all_tables;
     return selection;
 }
 
 // Empty, or why the flags contradict each other.
 std::string problem_with(const RestoreSelection& selection) {
-    const size_t names = selection.tables.size() + selection.buckets.size();
+    const size_t names = selection.tables.size() + selection.buckets.size() + selection.indices.size();
     // An unset shell variable must not turn the restore of one table into the restore of everything.
     const auto is_blank = [](std::string_view flag, const std::vector<std::string>& list) {
         return list.empty() && flag_source(flag) != "default";
     };
     if (is_blank("table", selection.tables)) return "--table needs the name of a table";
     if (is_blank("bucket", selection.buckets)) return "--bucket needs the name of a bucket";
+    if (is_blank("index", selection.indices)) return "--index needs the name of an index";
+    if (FLAGS_restore_only == "indices" && (names > selection.indices.size() || FLAGS_into != "/")) {
+        return "--only=indices cannot be combined with --table, --bucket or --into";
+    }
     if (names > 0 && (FLAGS_restore_only == "files" || FLAGS_into != "/")) {
-        return "--table and --bucket cannot be combined with --into or --only=files; use --as for another name";
+        return "--index, --table and --bucket cannot be combined with --into or --only=files; use --as for another "
+               "name";
     }
     if (std::ranges::any_of(selection.tables, [](const std::string& name) { return is_object_table(name); })) {
         return "tables whose names begin with s3. belong to S3; restore a bucket with --bucket=NAME";
     }
     if (selection.new_name.empty()) return {};
-    if (names != 1) return "--as needs exactly one --table or --bucket";
+    if (names != 1) return "--as needs exactly one --table or --bucket or --index";
     if (!selection.buckets.empty() && !is_valid_bucket_name(selection.new_name)) {
         return str_cat("--as: ", one_line(selection.new_name),
                        " is not a valid bucket name; use 3 to 63 lower-case letters, digits, dots and hyphens");
@@ -226,7 +237,7 @@ bool restore_tables(const OpenBackup& backup, RestoreJob& job, std::string* erro
             if (status.ok()) status = job.add_rows(piece);
         }
         if (status.ok()) continue;
-        *error = str_cat("table ", table.name(), ": ", table_error_text(status));
+        *error = str_cat(label_of_entry(table.name()), ": ", table_error_text(status));
         return false;
     }
     return true;
@@ -363,7 +374,7 @@ bool restore_rows(TarReader& tar, RestoreJob& job, TarMember* member, std::strin
         if (!tar.read(&piece, member->entry.size())) break;
         if (status.ok()) status = job.add_rows(piece);
         if (status.ok()) continue;
-        *error = str_cat("table ", table, ": ", table_error_text(status));
+        *error = str_cat(label_of_entry(table), ": ", table_error_text(status));
         return false;
     }
     *error = tar.problem().empty() ? "the stream has no root directory" : tar.problem();
@@ -471,19 +482,21 @@ int backup_restore(int argc, char** argv) {
     spec.name = "backup restore";
     spec.summary = "Restore a backup into a cluster and verify it.";
     spec.usage =
-        "sandstore backup restore DIR|- [--table=NAME] [--bucket=NAME] [--into=/DIRECTORY] [--only=files|tables]";
-    spec.groups = {
-        {"Restore",
-         {"backup", "table=restore_table", "bucket=restore_bucket", "as=restore_as", "into", "only=restore_only"}},
-        cluster_flags()};
-    spec.command_line_only = {"table", "bucket", "as"};
+        "sandstore backup restore DIR|- [--table=NAME] [--bucket=NAME] [--index=NAME] [--into=/DIRECTORY] "
+        "[--only=KIND]";
+    spec.groups = {{"Restore",
+                    {"backup", "table=restore_table", "bucket=restore_bucket", "index=restore_index", "as=restore_as",
+                     "into", "only=restore_only"}},
+                   cluster_flags()};
+    spec.command_line_only = {"table", "bucket", "index", "as"};
     add_encryption_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
     spec.notes =
-        "Restores everything into a cluster without user data, or with --table, --bucket or --into next to existing\n"
-        "data. Nothing is overwritten. Files and buckets appear only when they are complete. Lifecycle rules are\n"
-        "disabled. Run an interrupted restore again to resume it. With -, a tar stream is read from standard input.\n"
+        "Restores everything into a cluster without user data, or with --table, --bucket, --index or --into next to\n"
+        "existing data. Nothing is overwritten. Files and buckets appear, and indices open, only when they are\n"
+        "complete. Lifecycle rules are disabled. Run an interrupted restore again to resume it. With -, a tar stream\n"
+        "is read from standard input.\n"
         "Exit status: 0 success, 1 failure, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);

@@ -4,8 +4,10 @@
 #include <cstring>
 
 #include "actors/state/state_hasher.h"
+#include "actors/table/search_tables.h"
 #include "apps/backup/table_export.h"
 #include "apps/common/table_errors.h"
+#include "runtime/one_line.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -89,7 +91,8 @@ ClientStatus save_tables(BackupDirectory& directory, ClusterTables& source, std:
             saver.take_back(saver.pieces());
             continue;
         }
-        if (!status.ok()) return ClientStatus(status.code, str_cat("table ", name, ": ", table_error_text(status)));
+        if (!status.ok())
+            return ClientStatus(status.code, str_cat(label_of_entry(name), ": ", table_error_text(status)));
         tables->push_back(saver.entry(name));
     }
     std::ranges::sort(*tables, {}, [](const pb::BackupEntry& table) { return std::string_view(table.name()); });
@@ -102,10 +105,28 @@ std::vector<std::string> names_of(const std::vector<pb::BackupEntry>& tables) {
     return names;
 }
 
-uint64_t rows_of(const std::vector<pb::BackupEntry>& tables) {
-    uint64_t rows = 0;
-    for (const pb::BackupEntry& table : tables) rows += table.size();
-    return rows;
+uint32_t format_for(const std::vector<std::string>& tables) {
+    if (std::ranges::any_of(tables, is_search_table)) return kBackupFormatWithSearch;
+    return tables.empty() ? kBackupFormat : kBackupFormatWithTables;
+}
+
+std::string label_of_entry(std::string_view name) {
+    if (name.starts_with(kIndexEntryPrefix)) return "index " + one_line(name.substr(kIndexEntryPrefix.size()));
+    return name == kSearchMetadataEntry ? "search templates and settings" : str_cat("table ", name);
+}
+
+TableCounts count_tables(const std::vector<pb::BackupEntry>& tables) {
+    TableCounts counts;
+    for (const pb::BackupEntry& table : tables) {
+        if (table.name().starts_with(kIndexEntryPrefix)) {
+            ++counts.indices;
+            counts.documents += table.size();
+        } else if (!is_search_table(table.name())) {
+            ++counts.tables;
+            counts.rows += table.size();
+        }
+    }
+    return counts;
 }
 
 }  // namespace sandstore

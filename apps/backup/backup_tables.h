@@ -17,6 +17,15 @@ ClientStatus save_tables(BackupDirectory& directory, ClusterTables& source, std:
                          std::vector<size_t>* added, std::vector<pb::BackupEntry>* tables);
 
 std::vector<std::string> names_of(const std::vector<pb::BackupEntry>& tables);
-uint64_t rows_of(const std::vector<pb::BackupEntry>& tables);
+uint32_t format_for(const std::vector<std::string>& tables);  // The lowest one that can hold these.
+std::string label_of_entry(std::string_view name);            // "table jobs" or "index logs", for messages.
+
+struct TableCounts {
+    uint64_t tables = 0;
+    uint64_t rows = 0;
+    uint64_t indices = 0;
+    uint64_t documents = 0;
+};
+TableCounts count_tables(const std::vector<pb::BackupEntry>& tables);
 
 }  // namespace sandstore

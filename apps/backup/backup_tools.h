@@ -20,9 +20,10 @@ ClientOptions backup_client_options();
 void add_encryption_flags(CommandSpec* spec);
 // `sandstore: WHAT` on stderr; gives 1.
 int backup_failed(std::string_view what);
-void backup_says(std::string_view what);                       // The same, for what is no failure.
-std::string without_slashes(std::string path);                 // At its end; "/" stays.
-uint32_t default_copies_of(const pb::ClusterStatus& cluster);  // The nodes' --copies.
+void backup_says(std::string_view what);                         // The same, for what is no failure.
+std::string without_slashes(std::string path);                   // At its end; "/" stays.
+uint32_t default_copies_of(const pb::ClusterStatus& cluster);    // The nodes' --copies.
+std::string omissions_in_words(const pb::BackupHeader& header);  // "2 files or objects that could not be read"
 // Prints the files and objects that are not in a backup, up to a limit.
 void report_omissions(const pb::BackupHeader& header);
 // Prints how many snapshots, trash entries and leased rows the cluster had, if any. Backups never contain them.

@@ -2,6 +2,7 @@
 
 #include "actors/objects/bucket_name.h"
 #include "actors/objects/object_keys.h"
+#include "actors/table/search_tables.h"
 #include "apps/common/remote_path.h"
 #include "messages/buckets.pb.h"
 #include "runtime/one_line.h"
@@ -34,7 +35,30 @@ ClientStatus ClusterTables::begin() {
         bucket = is_saved ? std::next(bucket) : buckets_.erase(bucket);
     }
     if (std::erase(names_, kBucketsTable) != 0) names_.emplace_back(kBucketsTable);
-    return {};
+    const bool has_search =
+        std::ranges::any_of(*groups, [](const pb::Group& one) { return is_search_table(one.name()); });
+    return has_search ? begin_search() : ClientStatus();
+}
+
+ClientStatus ClusterTables::begin_search() {
+    if (search_tools() == nullptr) {
+        return ClientStatus(pb::STATUS_EOPNOTSUPP, str_cat("the cluster uses search, but ", kBuiltWithoutSearch,
+                                                           "; back up with a build that has search"));
+    }
+    indices_ = search_tools()->make_export(sources_.client.options());
+    const Result<std::vector<std::string>> entries = indices_->begin();
+    if (entries.ok()) names_.insert(names_.end(), entries->begin(), entries->end());
+    return entries.status();
+}
+
+ClientStatus ClusterTables::give_search(const std::string& name, const TableExport::Sink& sink,
+                                        const TableExport::Rewind& rewind) {
+    const auto omit = [this](const std::string& path, const std::string& reason, bool is_lost) {
+        lacks_unreachable_shards_ |= !is_lost;
+        return sources_.omissions.add(path, reason);
+    };
+    const auto take_back = [&rewind](size_t pieces) { return pieces == 0 || rewind(pieces); };
+    return indices_->give(name, {sink, take_back, sources_.between, omit});
 }
 
 ClientStatus ClusterTables::read_buckets() {
@@ -83,6 +107,7 @@ ClientStatus ClusterTables::check_bucket(const std::string& table, bool* is_save
 ClientStatus ClusterTables::give(const std::string& name, const TableExport::Sink& sink,
                                  const TableExport::Rewind& rewind) {
     if (name == kBucketsTable) return give_buckets(sink);
+    if (is_search_table(name)) return give_search(name, sink, rewind);
     if (!buckets_.contains(name)) {
         TableExport rows(sources_.client, name);
         const ClientStatus status = rows.run(sink, rewind, sources_.between);

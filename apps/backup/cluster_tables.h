@@ -9,6 +9,7 @@
 
 #include "apps/backup/object_content.h"
 #include "apps/backup/table_export.h"
+#include "apps/common/search_tools.h"
 
 namespace sandstore {
 
@@ -16,9 +17,10 @@ class ClusterTables {
  public:
     explicit ClusterTables(ContentSources sources) : sources_(std::move(sources)) {}
 
-    // Learns which tables and buckets exist.
+    // Learns which tables, buckets and search indices exist. In a build without search, the latter make it fail.
     ClientStatus begin();
-    // In order, except that the table of buckets comes last: it lists only the buckets that could be read.
+    // In order, except that the table of buckets and then search come last. That table lists only the buckets that
+    // could be read.
     const std::vector<std::string>& names() const { return names_; }
     // Passes on the rows of one of names(). Fails with ENOENT if the table has been dropped since begin().
     ClientStatus give(const std::string& name, const TableExport::Sink& sink, const TableExport::Rewind& rewind);
@@ -26,9 +28,12 @@ class ClusterTables {
     ClientStatus finish();
 
     uint64_t leased_rows() const { return leased_rows_; }  // That were left out.
+    bool lacks_unreachable_shards() const { return lacks_unreachable_shards_; }
 
  private:
     ClientStatus read_buckets();
+    ClientStatus begin_search();
+    ClientStatus give_search(const std::string& name, const TableExport::Sink& sink, const TableExport::Rewind& rewind);
     ClientStatus check_bucket(const std::string& table, bool* is_saved);
     ClientStatus give_buckets(const TableExport::Sink& sink) const;
     uint64_t blobs_inode() const;
@@ -40,6 +45,8 @@ class ClusterTables {
     std::vector<std::string> deleted_tables_;      // Of buckets whose deletion is in progress.
     std::unordered_set<uint64_t> saved_directories_;
     uint64_t leased_rows_ = 0;
+    std::unique_ptr<IndexExport> indices_;
+    bool lacks_unreachable_shards_ = false;
 };
 
 }  // namespace sandstore

@@ -181,10 +181,10 @@ std::unique_ptr<ManifestReader> ManifestReader::open(const std::string& path, st
     reader->header_ = first.header();
     if (!is_known_format(reader->header_.format())) {
         *error = str_cat(path, ": a backup of format ", reader->header_.format(), "; this program reads formats up to ",
-                         kBackupFormatWithTables);
+                         kBackupFormatWithSearch);
         return nullptr;
     }
-    if (reader->header_.format() == kBackupFormatWithTables && !reader->read_tables()) {
+    if (reader->header_.format() >= kBackupFormatWithTables && !reader->read_tables()) {
         *error = reader->problem_;
         return nullptr;
     }

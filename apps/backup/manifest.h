@@ -18,8 +18,9 @@ namespace sandstore {
 
 inline constexpr uint32_t kBackupFormat = 1;
 inline constexpr uint32_t kBackupFormatWithTables = 2;  // Behind the header come the tables.
+inline constexpr uint32_t kBackupFormatWithSearch = 3;  // Some of the tables hold search (apps/common/search_tools.h).
 constexpr bool is_known_format(uint64_t format) {
-    return format == kBackupFormat || format == kBackupFormatWithTables;
+    return format >= kBackupFormat && format <= kBackupFormatWithSearch;
 }
 inline constexpr char kManifestMagic[8] = {'S', 'A', 'N', 'D', 'B', 'K', 'U', 'P'};
 inline constexpr uint64_t kManifestRecordBytesMax = 64ull << 20;

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "actors/objects/bucket_name.h"
+#include "actors/table/search_tables.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/table_export.h"
 #include "apps/common/remote_path.h"
@@ -79,6 +80,7 @@ ClientStatus RestoreJob::plan(const std::vector<std::string>& tables) {
             return status;
         }
     }
+    if (ClientStatus status = plan_search(tables); !status.ok()) return status;
     if (ClientStatus status = plan_files(); !status.ok()) return status;
     if (ClientStatus status = check_conflicts(); !status.ok()) return status;
     return prepare();
@@ -87,27 +89,32 @@ ClientStatus RestoreJob::plan(const std::vector<std::string>& tables) {
 ClientStatus RestoreJob::check_selection(const std::vector<std::string>& tables) const {
     std::vector<std::string> plain;
     std::vector<std::string> buckets;
+    std::vector<std::string> indices;
     for (const std::string& name : tables) {
-        if (!bucket_of_table(name).empty()) {
+        if (name.starts_with(kIndexEntryPrefix)) {
+            indices.push_back(name.substr(kIndexEntryPrefix.size()));
+        } else if (!bucket_of_table(name).empty()) {
             buckets.emplace_back(bucket_of_table(name));
-        } else if (!is_object_table(name)) {
+        } else if (!is_object_table(name) && !is_search_table(name)) {
             plain.push_back(name);
         }
     }
-    const auto check = [this](std::string_view kind, const auto& wanted, const auto& found) {
+    const auto check = [this](std::string_view kind, std::string_view kinds, const auto& wanted, const auto& found) {
         for (const std::string& name : wanted) {
             if (has_name(found, name)) continue;
             return ClientStatus(pb::STATUS_ENOENT, str_cat("backup ", backup_id_, " has no ", kind, " ", one_line(name),
-                                                           "; its ", kind, "s are: ", names_for_message(found)));
+                                                           "; its ", kinds, " are: ", names_for_message(found)));
         }
         return ClientStatus();
     };
-    const ClientStatus status = check("table", selection_.tables, plain);
-    return status.ok() ? check("bucket", selection_.buckets, buckets) : status;
+    ClientStatus status = check("table", "tables", selection_.tables, plain);
+    if (status.ok()) status = check("bucket", "buckets", selection_.buckets, buckets);
+    return status.ok() ? check("index", "indices", selection_.indices, indices) : status;
 }
 
 bool RestoreJob::is_selected(const std::string& source) const {
     if (source == kBucketsTable) return false;  // Its rows are restored one by one, with their buckets.
+    if (is_search_table(source)) return false;  // See plan_search().
     return selection_.all_tables || has_name(selection_.tables, source) ||
            has_name(selection_.buckets, bucket_of_table(source));
 }
@@ -192,6 +199,33 @@ ClientStatus RestoreJob::choose_bucket_table(const std::string& source, Item* it
     return {};
 }
 
+ClientStatus RestoreJob::plan_search(const std::vector<std::string>& tables) {
+    for (const std::string& entry : tables) {
+        const bool is_index = entry.starts_with(kIndexEntryPrefix);
+        const std::string source = is_index ? entry.substr(kIndexEntryPrefix.size()) : "";
+        if (!is_search_table(entry) || (!selection_.all_indices && !has_name(selection_.indices, source))) continue;
+        if (search_tools() == nullptr) {
+            return ClientStatus(
+                pb::STATUS_EOPNOTSUPP,
+                str_cat("backup ", backup_id_, " has search indices or templates, but ", kBuiltWithoutSearch,
+                        "; use a build that has search, or --only=files, --table and --bucket"));
+        }
+        if (indices_ == nullptr) indices_ = search_tools()->make_restore(client_.options(), backup_id_);
+        search_entries_.insert(entry);
+        if (!is_index) continue;
+        const std::string& target = selection_.new_name.empty() ? source : selection_.new_name;
+        const Result<IndexRestore::State> state = indices_->plan(source, target);
+        if (!state.ok()) return failure_of("index", one_line(target), state.status());
+        is_resumed_ |= *state == IndexRestore::State::kBegun;
+        if (*state != IndexRestore::State::kInUse) continue;
+        search_entries_.erase(entry);
+        conflicts_["index " + one_line(target)] =
+            str_cat("restore it under another name with --index=", one_line(source), " --as=NAME, or delete it first");
+    }
+    if (!selection_.all_indices || selection_.all_tables || indices_ != nullptr) return {};
+    return ClientStatus(pb::STATUS_ENOENT, str_cat("backup ", backup_id_, " has no search indices or templates"));
+}
+
 ClientStatus RestoreJob::plan_files() {
     if (selection_.files) {
         target_ = std::make_unique<RestoreTarget>(client_, selection_.into, backup_id_);
@@ -220,10 +254,11 @@ ClientStatus RestoreJob::plan_files() {
 
 ClientStatus RestoreJob::check_conflicts() const {
     if (is_resumed_) return {};  // The interrupted run passed this check, and may have completed some tables.
-    const bool only_tables = selection_.all_tables && !selection_.files;
-    if (!conflicts_.empty() && (!only_tables || items_.empty())) {
+    const bool only_tables = selection_.all_indices && !selection_.files;
+    if (!conflicts_.empty() && (!only_tables || (items_.empty() && search_entries_.empty()))) {
         const auto& [what, advice] = *conflicts_.begin();
-        const char* others = only_tables        ? ", and so does every other table and bucket of the backup"
+        const char* others = only_tables && !selection_.all_tables ? ", and so does every other index of the backup"
+                             : only_tables      ? ", and so does every other table and bucket of the backup"
                              : selection_.files ? " (--only=tables restores just the missing tables and buckets)"
                                                 : "";
         return ClientStatus(pb::STATUS_EEXIST, str_cat(what, " already exists", others, ": ", advice));
@@ -260,6 +295,7 @@ ClientStatus RestoreJob::prepare() {
 // --- Writing ---------------------------------------------------------------------------------------------------------
 
 bool RestoreJob::wants_table(const std::string& name) const {
+    if (is_search_table(name)) return search_entries_.contains(name);
     if (name == kBucketsTable) {
         return std::ranges::any_of(items_, [](const auto& entry) { return !entry.second.bucket.empty(); });
     }
@@ -269,7 +305,8 @@ bool RestoreJob::wants_table(const std::string& name) const {
 
 ClientStatus RestoreJob::begin_table(const std::string& name) {
     current_.reset();
-    if (name == kBucketsTable) return {};
+    current_search_entry_ = is_search_table(name) ? name : "";
+    if (name == kBucketsTable || is_search_table(name)) return {};
     Item& item = items_.at(name);
     if (item.is_begun) return ClientStatus(pb::STATUS_CORRUPTED, "this table appears twice");
     current_.emplace(client_, item.table, mark_of(name, item.table));
@@ -278,6 +315,7 @@ ClientStatus RestoreJob::begin_table(const std::string& name) {
 }
 
 ClientStatus RestoreJob::add_rows(std::string_view piece) {
+    if (!current_search_entry_.empty()) return indices_->add(current_search_entry_, piece);
     return current_ ? current_->add(piece, &rows_) : read_settings(piece);
 }
 
@@ -299,6 +337,7 @@ Result<bool> RestoreJob::select(pb::BackupEntry* entry) {
 
 void RestoreJob::abandon() {
     if (target_ != nullptr) target_->abandon();
+    if (indices_ != nullptr) indices_->abandon();
     for (const auto& [source, item] : items_) {
         if (item.is_new) (void)Table(client_, item.table).remove();
     }
@@ -323,6 +362,11 @@ ClientStatus RestoreJob::finish(const pb::BackupHeader& header, const pb::Backup
     if (target_ != nullptr && !target_->move_into_place(root)) return ClientStatus(pb::STATUS_EIO, target_->error());
     ClientStatus status = finish_tables(header);
     if (!status.ok() && status.code != pb::STATUS_ESTALE) return status;
+    if (status.ok() && indices_ != nullptr) {
+        // The target's marker must outlast those of the indices, or an interrupted run could not be resumed.
+        status = indices_->finish();
+        if (!status.ok()) return status;
+    }
     if (target_ != nullptr && !target_->finish(root)) return ClientStatus(pb::STATUS_EIO, target_->error());
     if (status.ok()) report_settings(header);
     return status;
@@ -403,9 +447,12 @@ void RestoreJob::report_settings(const pb::BackupHeader& header) {
     pb::BackupHeader relevant = header;
     relevant.clear_omitted();
     for (const pb::BackupOmission& omission : header.omitted()) {
-        if (selection_.files || (selection_.all_tables && omission.path().starts_with(kBlobsDirectory))) {
-            *relevant.add_omitted() = omission;
-        }
+        const std::string& path = omission.path();
+        const bool is_relevant =
+            path.starts_with(kIndexEntryPrefix)
+                ? selection_.all_indices || search_entries_.contains(path.substr(0, path.find('/')))
+                : selection_.files || (selection_.all_tables && path.starts_with(kBlobsDirectory));
+        if (is_relevant) *relevant.add_omitted() = omission;
     }
     if (!selection_.files) relevant.clear_snapshots();
     if (!selection_.files) relevant.clear_trash_entries();

@@ -14,12 +14,14 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "apps/backup/bucket_restore.h"
 #include "apps/backup/restore_target.h"
 #include "apps/backup/table_restore.h"
+#include "apps/common/search_tools.h"
 
 namespace sandstore {
 
@@ -29,7 +31,9 @@ struct RestoreSelection {
     bool all_tables = false;  // And all buckets. Without `files`, those that exist are skipped instead of refused.
     std::vector<std::string> tables;
     std::vector<std::string> buckets;
-    std::string new_name;  // Of the one table or bucket. Empty: the name in the backup.
+    bool all_indices = false;  // With templates and cluster settings. Existing ones are treated as for `all_tables`.
+    std::vector<std::string> indices;
+    std::string new_name;  // Of the one table, bucket or index. Empty: the name in the backup.
 };
 
 class RestoreJob {
@@ -76,6 +80,7 @@ class RestoreJob {
     ClientStatus plan_table(const std::string& source);
     ClientStatus plan_bucket(const std::string& source);
     ClientStatus choose_bucket_table(const std::string& source, Item* item);
+    ClientStatus plan_search(const std::vector<std::string>& tables);
     ClientStatus plan_files();
     ClientStatus check_conflicts() const;
     ClientStatus prepare();
@@ -92,12 +97,15 @@ class RestoreJob {
     std::vector<std::string> cluster_tables_;
     std::map<std::string, BucketRecord> cluster_buckets_;
     std::map<std::string, Item> items_;             // By the name of the table in the backup.
-    std::map<std::string, std::string> conflicts_;  // "table NAME" or "bucket NAME" -> what the operator can do.
+    std::map<std::string, std::string> conflicts_;  // "table NAME" and the like -> what the operator can do.
     bool is_resumed_ = false;
     std::unique_ptr<RestoreTarget> target_;
     std::optional<BlobSelector> selector_;
     std::optional<TableRestore> current_;  // Empty while the table of buckets is read.
     uint64_t rows_ = 0;
+    std::unique_ptr<IndexRestore> indices_;  // Null if nothing of search is selected.
+    std::set<std::string> search_entries_;   // Those to restore.
+    std::string current_search_entry_;       // Empty while a table is read.
 };
 
 }  // namespace sandstore

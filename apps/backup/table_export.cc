@@ -27,7 +27,7 @@ constexpr size_t kBucketBatchBytesMax = 4 * kTablePieceBytes;
 std::vector<std::string> table_names(const std::vector<pb::Group>& groups) {
     std::vector<std::string> names;
     for (const pb::Group& group : groups) {
-        // A shard's rows are only its recent writes, and no client may restore them.
+        // A shard's rows are only its recent writes, so indices are exported as documents instead.
         if (!is_search_table(group.name())) names.push_back(group.name());
     }
     std::ranges::sort(names);

@@ -158,7 +158,7 @@ bool TarReader::begin(pb::BackupHeader* header, std::vector<std::string>* tables
     const uint64_t format = number_in(word_of(comment, "format")).value_or(0);
     if (!is_known_format(format)) {
         problem_ =
-            str_cat("the stream has format ", format, "; this program reads formats up to ", kBackupFormatWithTables);
+            str_cat("the stream has format ", format, "; this program reads formats up to ", kBackupFormatWithSearch);
         return false;
     }
     header->set_format(static_cast<uint32_t>(format));

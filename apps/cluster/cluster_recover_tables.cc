@@ -18,11 +18,13 @@
 #include "actors/groups/table_label.h"
 #include "actors/objects/object_keys.h"
 #include "actors/root/group_table.h"
+#include "actors/table/search_maintenance.h"
 #include "apps/backup/namespace_export.h"
 #include "apps/cluster/cluster_tools.h"
 #include "apps/cluster/range_adoption.h"
 #include "apps/common/client_flags.h"
 #include "apps/operator/cluster_operator.h"
+#include "client/calls.h"
 #include "client/table.h"
 #include "runtime/flags.h"
 #include "runtime/members.h"
@@ -32,6 +34,8 @@
 #include "services/status/status_json.h"
 
 DEFINE_bool(force_tables, false, "perform the recovery; without this flag the command is a dry run");
+DEFINE_bool(discard_lost_catalog, false,
+            "with --force: if no replica of the search catalog survives, continue with an empty one");
 
 namespace sandstore {
 
@@ -49,12 +53,13 @@ const CommandSpec& recover_tables_spec() {
             "continues from its most up-to-date surviving replica and gets new replicas. Acknowledged writes may be "
             "lost. After `cluster recover`, also adopt the ranges that the nodes have set aside.",
         .usage = "sandstore cluster recover-tables [--force] [flags] [TABLE...]",
-        .groups = {cluster_flags(), {"Options", {"force=force_tables", "json"}}},
+        .groups = {cluster_flags(), {"Options", {"force=force_tables", "discard_lost_catalog", "json"}}},
         .positionals_max = 10'000,
         .positionals_name = "TABLE",
         .notes =
-            "Without --force nothing is changed. Without TABLE all tables and buckets are checked. Ranges that have a\n"
-            "majority are left alone.\n"
+            "Without --force nothing is changed. Without TABLE all tables, buckets and search shards are checked. "
+            "Ranges\n"
+            "that have a majority are left alone.\n"
             "Exit status: 0 success or nothing to do, 1 failure or, with --force, lost keys, 2 usage error.",
     };
     return kSpec;
@@ -356,12 +361,37 @@ class TableRecovery {
         for (const RangeCoverage::Gap& gap : coverage.gaps) {
             if (!is_done) break;  // A range that is still recovering may hold these keys.
             RangeOutcome& outcome = outcome_of(gap.group, name);
+            if (is_search_table(name)) {
+                note_lost_search_table(&outcome);
+                continue;
+            }
             str_append(&outcome.problem, outcome.problem.empty() ? "" : "; ", "no surviving replica holds ",
                        words_for(gap.keys),
                        outcome.silent.empty() ? "" : str_cat(" (", outcome.silent, " not responding)"),
                        ". Bring back a node that had them, or restore the table from a backup");
         }
         return is_done;
+    }
+
+    void note_lost_search_table(RangeOutcome* outcome) {
+        const bool is_shard = is_shard_table(outcome->table);
+        if (is_shard || !FLAGS_force_tables || !FLAGS_discard_lost_catalog) {
+            outcome->problem = str_cat(
+                is_shard ? "no data replica survives" : "no replica survives",
+                outcome->silent.empty() ? "" : str_cat(" (", outcome->silent, " not responding)"),
+                ". Bring back a node that had one, or ",
+                is_shard
+                    ? "delete the index, which `sandstore fsck` names, and restore it with `backup restore --index`"
+                    : "give up all indices with --discard-lost-catalog and restore them from a backup");
+            return;
+        }
+        pb::Mutation mutation;
+        mutation.set_filler(std::string(kSearchMaintenanceMark));
+        mutation.mutable_remove_table()->set_name(outcome->table);
+        const pb::Status status = status_of_reply(ask_cluster(client_, message_of(std::move(mutation))));
+        if (status.code() != pb::STATUS_OK) outcome->problem = words_for(status);
+        outcome->adoption = "discarded; restore the indices with `sandstore backup restore DIR --only=indices`";
+        outcome->is_dead = false;
     }
 
     bool check_range(const pb::Group& group, const pb::RecoveryReport& report) {
@@ -487,6 +517,10 @@ int cluster_recover_tables(int argc, char** argv) {
         const auto is_bucket = [](const auto& entry) { return is_object_table(entry.second.table); };
         if (FLAGS_force_tables && std::ranges::any_of(outcomes, is_bucket)) {
             std::puts("Run `sandstore fsck` to find objects whose content is lost.");
+        }
+        const auto is_search = [](const auto& entry) { return is_search_table(entry.second.table); };
+        if (FLAGS_force_tables && std::ranges::any_of(outcomes, is_search)) {
+            std::puts("Run `sandstore fsck` to compare the search indices with their shards.");
         }
     }
     if (!problem.empty()) return fail(problem);

@@ -1,5 +1,5 @@
 // sandstore fsck: whether every chunk that files need is there, with all its copies, and nothing else; and
-// whether S3 objects and their content match.
+// whether S3 objects and their content match; and whether search indices are intact.
 #include <gflags/gflags.h>
 #include <json/json.h>
 
@@ -11,6 +11,7 @@
 #include "apps/common/commands.h"
 #include "apps/fsck/chunk_check.h"
 #include "apps/fsck/file_search.h"
+#include "apps/fsck/index_report.h"
 #include "apps/fsck/object_check.h"
 #include "apps/fsck/running_cluster.h"
 #include "apps/terminal/progress_bar.h"
@@ -19,6 +20,7 @@
 #include "runtime/text.h"
 
 DEFINE_bool(repair, false, "repair the problems found, then check again");
+DEFINE_bool(drop_orphaned_shards, false, "delete the search shards that belong to no index, with their documents");
 DEFINE_string(settle, "30s",
               "how long an inconsistency must persist to be reported; shorter ones may be operations in progress");
 
@@ -36,16 +38,16 @@ const CommandSpec& spec() {
     static const CommandSpec kSpec = {
         .name = "fsck",
         .summary =
-            "Check the namespace against the chunks on all nodes, and S3 objects against their content, while the "
-            "cluster is online.",
+            "Check the namespace against the chunks on all nodes, S3 objects against their content, and the shards "
+            "of search indices, while the cluster is online.",
         .usage = "sandstore fsck [flags]",
         .groups = {with_security({"Cluster", {"servers", "timeout"}}),
-                   {"Check", {"repair", "settle"}},
+                   {"Check", {"repair", "drop_orphaned_shards", "settle"}},
                    {"Output", {"json"}}},
         .notes =
-            "Exit status: 0 no problems, 1 problems found, 2 usage error, 3 some nodes or buckets could not be "
-            "checked\n"
-            "and the others have no problems.",
+            "Exit status: 0 no problems, 1 problems found, 2 usage error, 3 some nodes, buckets or shards could not "
+            "be\n"
+            "checked and the others have no problems.",
     };
     return kSpec;
 }
@@ -55,9 +57,10 @@ struct Outcome {
     std::vector<FileSearch::Hit> files;
     bool more_files = false;
     ObjectReport objects;
+    IndexReport indices;
 
-    bool any() const { return report.any() || objects.any(); }
-    bool complete() const { return report.complete() && objects.unchecked.empty(); }
+    bool any() const { return report.any() || objects.any() || !indices.findings.empty(); }
+    bool complete() const { return report.complete() && objects.unchecked.empty() && indices.unchecked.empty(); }
 };
 
 std::string counted(uint64_t count, std::string_view what) {
@@ -201,6 +204,7 @@ void print(const Outcome& outcome) {
     if (outcome.more_files) std::puts("and possibly more files: the search was incomplete");
     std::printf("%s\n", summary(report).c_str());
     print_objects(outcome.objects);
+    print_indices(outcome.indices, kShownMax);
     for (const auto& [node, why] : report.silent) {
         std::fprintf(stderr, "sandstore fsck: %s was not checked: %s\n", node.c_str(), one_line(why).c_str());
     }
@@ -215,6 +219,7 @@ void print_json(const Outcome& outcome) {
     json["in_order"] = !outcome.any() && outcome.complete();
     json["complete"] = outcome.complete();
     json["s3"] = json_of_objects(outcome.objects);
+    json["search"] = json_of_indices(outcome.indices);
     json["problem"] = report.problem;
     for (size_t i = 0; i < kChunkFaults; ++i) {
         json[std::string(name_of(static_cast<ChunkFault>(i)))] = number(report.counts[i]);
@@ -271,7 +276,10 @@ int fsck_command(int argc, char** argv) {
         repair(cluster, outcome.report);
         outcome = look(cluster);
     }
-    if (outcome.report.problem.empty()) outcome.objects = look_at_objects(outcome);
+    if (outcome.report.problem.empty()) {
+        outcome.objects = look_at_objects(outcome);
+        outcome.indices = look_at_indices(client_options_from_flags(), FLAGS_drop_orphaned_shards);
+    }
     if (FLAGS_json) {
         print_json(outcome);
     } else {

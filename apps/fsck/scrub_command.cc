@@ -1,9 +1,12 @@
-// sandstore scrub: whether the chunks on a disk still match their checksums.
+// sandstore scrub: whether the chunks and search segments on a disk still match their checksums.
 #include <cstdio>
 #include <filesystem>
 #include <map>
+#include <set>
 
 #include "apps/common/commands.h"
+#include "apps/common/encryption_flags.h"
+#include "apps/common/search_tools.h"
 #include "apps/fsck/volume_check.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
@@ -14,12 +17,23 @@ namespace {
 
 constexpr int kScrubIncomplete = 3;
 
+// Only segments need the key. A former key is not accepted, because it would start a key rotation.
+std::vector<FlagGroup> scrub_flags() {
+    std::vector<std::string_view> flags = encryption_flags();
+    std::erase_if(flags, [](std::string_view flag) { return !flag.starts_with("encryption_key"); });
+    if (flags.empty()) return {};
+    return {{"Encryption", std::move(flags)}};
+}
+
 const CommandSpec& scrub_spec() {
     static const CommandSpec kSpec = {
         .name = "scrub",
         .summary =
-            "Verify the checksums of all chunks on a disk. Read-only; needs no running node and no encryption key.",
+            "Verify the checksums of all chunks and search segments on a disk. Read-only; needs no running node, and "
+            "an "
+            "encryption key only for segments.",
         .usage = "sandstore scrub DIRECTORY",
+        .groups = scrub_flags(),
         .positionals_min = 1,
         .positionals_max = 1,
         .positionals_name = "DIRECTORY",
@@ -28,6 +42,38 @@ const CommandSpec& scrub_spec() {
             "Exit status: 0 intact, 1 damage found, 2 usage error, 3 some data could not be checked.",
     };
     return kSpec;
+}
+
+// Prints the findings, if the directory has search shards, and returns the exit status.
+int scrub_segments(const std::string& directory) {
+    std::set<std::string> replicas;
+    std::error_code ignored;
+    for (const auto& entry : std::filesystem::directory_iterator(directory, ignored)) {
+        const std::string name = entry.path().filename();
+        if (name.starts_with("group-") && std::filesystem::is_directory(entry.path() / "index", ignored)) {
+            replicas.insert(name + "/index");
+        }
+    }
+    if (replicas.empty()) return 0;
+    if (search_tools() == nullptr) {
+        std::puts(str_cat("Search segments were not checked: ", kBuiltWithoutSearch, ".").c_str());
+        return kScrubIncomplete;
+    }
+    uint64_t files = 0, bytes = 0, damaged = 0;
+    std::map<std::string, uint64_t> problems;  // With the number of replicas.
+    for (const std::string& replica : replicas) {
+        const SegmentReport report = search_tools()->check_segments(directory, replica);
+        for (const std::string& finding : report.damaged) std::puts(finding.c_str());
+        if (!report.problem.empty()) ++problems[report.problem];
+        files += report.files;
+        bytes += report.bytes;
+        damaged += report.damaged.size();
+    }
+    for (const auto& [problem, count] : problems) std::puts(str_cat(count, " shards not checked: ", problem).c_str());
+    std::puts(str_cat("Segment files: ", files, ", with ", format_bytes(bytes), ". Damaged: ", damaged, ".",
+                      damaged > 0 ? " Run `sandstore fsck` to name their indices and have the replicas rebuilt." : "")
+                  .c_str());
+    return damaged > 0 ? 1 : problems.empty() ? 0 : kScrubIncomplete;
 }
 
 }  // namespace
@@ -77,7 +123,8 @@ int scrub_command(int argc, char** argv) {
     std::puts(str_cat(findings, "Chunks: ", chunks, ", with ", format_bytes(bytes), ". Damaged: ", damaged, ".",
                       damaged > 0 ? " The node repairs them when its own scrub or a read reaches them." : "")
                   .c_str());
-    return damaged > 0 ? 1 : skipped > 0 ? kScrubIncomplete : 0;
+    const int segments = scrub_segments(directory);
+    return damaged > 0 || segments == 1 ? 1 : skipped > 0 ? kScrubIncomplete : segments;
 }
 
 }  // namespace sandstore

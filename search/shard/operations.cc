@@ -86,6 +86,7 @@ std::string WriteRequest::encode() const {
         out.signed_varint(item.if_seq_no.value_or(0));
         out.signed_varint(item.if_primary_term);
         out.boolean(item.wants_source);
+        out.boolean(item.is_restored);
         out.string(item.body);
     }
     return bytes;
@@ -109,6 +110,7 @@ WriteRequest WriteRequest::decode(std::string_view bytes) {
         if (has_condition) item.if_seq_no = seq_no;
         item.if_primary_term = in.signed_varint();
         item.wants_source = in.boolean();
+        item.is_restored = in.boolean();
         item.body = in.string();
     }
     return request;

@@ -21,6 +21,7 @@ inline constexpr int64_t kPrimaryTerm = 1;
 
 // Wraps every request. A shard that knows only an older version of the index's definition replies with the status
 // kNeedsDefinition; the caller then repeats the request with `definition` filled in.
+// services/access/needs.cc recognizes kVerify and kExport by the first three bytes of the encoding.
 struct ShardRequest {
     enum class Kind : uint8_t {
         kWrite,   // WriteRequest -> WriteReply; in a ShardCall of kind WRITE.
@@ -63,6 +64,7 @@ struct WriteItem {
     int64_t version = 0;  // With external versioning.
     std::optional<int64_t> if_seq_no;
     int64_t if_primary_term = 0;  // With if_seq_no.
+    bool is_restored = false;     // From a backup: the mapping indexes what it can, and refuses nothing.
     bool wants_source = false;    // Of an update: return the resulting source.
     // The document as the client sent it. For an update, the whole body, of which the shard reads "doc", "upsert",
     // "doc_as_upsert" and "detect_noop" and ignores other keys. The shard parses and checks it.

@@ -115,8 +115,8 @@ std::optional<WriteResult> WriteDecider::decide_item(WriteItem* item, Json* new_
         illegal_argument("document [", item->id, "] has ", item->body.size(), " bytes; the limit is ",
                          kDocumentBytesMax);
     }
-    const bool has_source = item->action != WriteItem::Action::kDelete;
-    if (has_source && !definition_->mapping()->check(source, new_fields, item->id)) return std::nullopt;
+    const bool is_checked = item->action != WriteItem::Action::kDelete && !item->is_restored;
+    if (is_checked && !definition_->mapping()->check(source, new_fields, item->id)) return std::nullopt;
     check_version(*item, current);
     return log(*item, current);
 }

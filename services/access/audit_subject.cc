@@ -57,6 +57,9 @@ std::string pathless_subject(const pb::Envelope& request) {
             if (request.query().has_read_rows()) return rows_subject(request.query().read_rows().range());
             if (request.query().has_watch_rows()) return rows_subject(request.query().watch_rows().range());
             return request.query().list_groups().table();
+        case pb::Envelope::kShardCall:
+            return str_cat(pb::ShardCall::Kind_Name(request.shard_call().kind()), " group ",
+                           request.shard_call().group());
         case pb::Envelope::kChunkGet:
             return chunk_subject(request.chunk_get().id());
         case pb::Envelope::kChunkPut:

@@ -49,6 +49,11 @@ void name_caller(const Pass& pass, auto* asked) {
     }
 }
 
+Need need_of_frame(const Message& request, const std::string* table) {
+    if (request->has_shard_call()) return need_of(request->shard_call(), request.payload);
+    return need_of(request.envelope(), table);
+}
+
 }  // namespace
 
 FrameGate::FrameGate(std::shared_ptr<Gatekeeper> keeper)
@@ -98,7 +103,7 @@ void FrameGate::take_request(uint64_t connection, Message request) {
     }
     const uint32_t group = request->to_instance();
     const std::string* table = keeper_->cache().directory().table_of(group);
-    Need need = need_of(request.envelope(), table);
+    Need need = need_of_frame(request, table);
     if ((group == 0 || table != nullptr) && keeper_->can_decide(guest, need))
         return decide(connection, std::move(request), std::move(need), true);
     const size_t bytes = request->ByteSizeLong();
@@ -113,7 +118,7 @@ void FrameGate::take_request(uint64_t connection, Message request) {
             if (known && group != 0 && name == nullptr) {
                 return refuse(reply_to(*kept), make_status(pb::STATUS_UNAVAILABLE, "no such Raft group"));
             }
-            Need needed = need_of(kept->envelope(), name);
+            Need needed = need_of_frame(*kept, name);
             decide(connection, std::move(*kept), std::move(needed), known || keeper_->is_root(guests_.at(connection)));
         });
 }

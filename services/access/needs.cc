@@ -50,6 +50,7 @@ Need need_in_object_table(std::string_view table, const char* kv_action) {
 
 Need need_in_table(const pb::Envelope& request, const std::string& table) {
     if (request.query().has_export_state()) return looks("cluster:Backup");
+    if (table == kSearchCatalogTable && request.has_query()) return looks("cluster:Backup");
     if (is_search_table(table)) return unnamed();  // Its rows would bypass the permissions of the indices.
     if (is_object_table(table)) return need_in_object_table(table, request.has_query() ? "kv:Read" : "kv:Write");
     if (request.mutation().has_change_object()) return unnamed();    // Only through S3.
@@ -209,6 +210,18 @@ std::string_view Need::api() const {
 
 bool Need::only_looks_at_cluster() const {
     return rights.size() == 1 && rights[0].action == "cluster:GetStatus";
+}
+
+// The payload is a ShardRequest (search/shard/operations.h). The kinds other than these two change the shard, and so
+// does an index definition in any request.
+Need need_of(const pb::ShardCall& call, const Payload& payload) {
+    constexpr std::string_view kVerifyWithoutDefinition("\6\0\0", 3);
+    constexpr std::string_view kExportWithoutDefinition("\7\0\0", 3);
+    if (call.group() == 0) return looks("cluster:GetStatus");  // A ping: the root group is no shard.
+    const std::string head = payload.slice(0, std::min(payload.size(), kExportWithoutDefinition.size())).to_string();
+    const bool only_reads = (call.kind() == pb::ShardCall::MAINTAIN && head == kVerifyWithoutDefinition) ||
+                            (call.kind() == pb::ShardCall::GET && head == kExportWithoutDefinition);
+    return only_reads ? changes("cluster:Backup") : unnamed();
 }
 
 Need need_of(const pb::Envelope& request, const std::string* table) {

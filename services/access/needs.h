@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "messages/envelope.pb.h"
+#include "runtime/payload.h"
 
 namespace sandstore {
 
@@ -27,6 +28,7 @@ struct Need {
 
 // `table`: whose group the request is for; null: it is for none.
 Need need_of(const pb::Envelope& request, const std::string* table);
+Need need_of(const pb::ShardCall& call, const Payload& payload);
 
 // For the audit log: "rename", and "/a -> /b". Never content, and never a row's value.
 std::string operation_name(const pb::Envelope& request);

@@ -108,9 +108,9 @@ class RawClient:
         self.input.close()
         self.socket.close()
 
-    def exchange(self, envelope):
+    def exchange(self, envelope, payload=b""):
         """The body of the answer; its status is in self.code, its payload in self.payload."""
-        self.socket.sendall(frame(envelope))
+        self.socket.sendall(frame(envelope, payload))
         body_bytes, payload_bytes = struct.unpack("<II", self.input.read(HEADER_BYTES)[8:16])
         answer = fields_of(self.input.read(body_bytes))
         self.payload = self.input.read(payload_bytes)

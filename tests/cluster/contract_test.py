@@ -2,6 +2,7 @@
 
 A new kind of replicated data adds a class here. One cluster holds all kinds at once, as a real one does.
 """
+import contextlib
 import json
 import os
 import shutil
@@ -10,7 +11,9 @@ import sys
 from harness import PATIENCE_S, ClusterTest, free_port, main, wait_until
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "s3"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "search"))
 from s3_kit import KEY, S3, SECRET, start_with_s3
+from search_kit import Search, serve_search
 
 FLAGS = {"election-timeout": "600", "code-after": "0s", "repair-delay": "10m"}
 LONG_S = 4 * PATIENCE_S
@@ -20,6 +23,11 @@ def succeed(cluster, *arguments):
     done = cluster.sandstore(*arguments, timeout=LONG_S)
     assert done.returncode == 0, f"{' '.join(arguments)}: {done.stderr.decode()}"
     return done.stdout
+
+
+def start_with_gateways(cluster):
+    start_with_s3(serve_search(cluster)).await_feature_level(11)
+    return cluster
 
 
 def s3_of(cluster):
@@ -94,13 +102,36 @@ class Bucket:
         return nodes_of_table(cluster, "s3.photos.")
 
 
-KINDS = (RootGroup(), Chunks(), Stripes(), Table(), Bucket())
+class Shard:
+    """Two data replicas and a witness. One document is in segment files, and the other only in the log."""
+    content = ("flushed", "logged")
+    named_as = b"shard 0 of index"
+
+    @staticmethod
+    def client(cluster):
+        return contextlib.closing(Search(cluster.running()[0].search_port))
+
+    def write(self, cluster):
+        with self.client(cluster) as search:
+            search.await_ready().ok("PUT", "/logs/_doc/0", {"text": self.content[0]})
+            search.ok("POST", "/logs/_flush")
+            search.ok("PUT", "/logs/_doc/1", {"text": self.content[1]})
+
+    def read(self, cluster):
+        with self.client(cluster) as search:
+            return tuple(search.ok("GET", f"/logs/_source/{number}")["text"] for number in (0, 1))
+
+    def nodes(self, cluster):
+        groups = json.loads(succeed(cluster, "cluster", "groups", "--json"))
+        return [replica["node"] for group in groups if group["kind"] == "shard" for replica in group["replicas"]]
+
+
+KINDS = (RootGroup(), Chunks(), Stripes(), Table(), Bucket(), Shard())
 
 
 class Contract(ClusterTest):
     def filled(self, size, **flags):
-        cluster = start_with_s3(self.cluster(size=size, **{**FLAGS, **flags}))
-        cluster.await_feature_level(8)
+        cluster = start_with_gateways(self.cluster(size=size, **{**FLAGS, **flags}))
         for kind in KINDS:
             kind.write(cluster)
         self.await_green(cluster.nodes[0], "/health")
@@ -122,6 +153,7 @@ class Contract(ClusterTest):
     @staticmethod
     def joined(cluster, node_id):
         node = cluster.join(node_id)
+        serve_search(cluster, [node])
         node.s3_port = free_port()
         node.flags.update({"s3-listen": f"127.0.0.1:{node.s3_port}", "root-access-key": KEY, "root-secret-key": SECRET})
         return node
@@ -140,8 +172,7 @@ class Contract(ClusterTest):
         succeed(cluster, "backup", "create", backup)
         for node in cluster.nodes:
             node.kill()
-        restored = start_with_s3(self.cluster(**FLAGS))
-        restored.await_feature_level(8)
+        restored = start_with_gateways(self.cluster(**FLAGS))
         succeed(restored, "backup", "restore", backup)
         self.assert_all_is_there(restored)
 
@@ -194,12 +225,11 @@ class Contract(ClusterTest):
         drained = cluster.node(Table().nodes(cluster)[0])
         succeed(cluster, "cluster", "drain", drained.node_id)
         self.destroy(drained)
-        self.assertNotIn(drained.node_id, Table().nodes(cluster) + Bucket().nodes(cluster))
+        self.assertNotIn(drained.node_id, Table().nodes(cluster) + Bucket().nodes(cluster) + Shard().nodes(cluster))
         self.assert_all_is_there(cluster)
 
     def test_a_cluster_that_grows_is_green_only_with_all_replicas(self):
-        cluster = start_with_s3(self.cluster(size=1, **FLAGS))
-        cluster.await_feature_level(8)
+        cluster = start_with_gateways(self.cluster(size=1, **FLAGS))
         kinds = [kind for kind in KINDS if not isinstance(kind, Stripes)]  # One node cannot hold a stripe.
         for kind in kinds:
             kind.write(cluster)

@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import tempfile
 
+import make_search_backup
 import surface
 from compat_kit import FILES_ONLY, HERE, RELEASES, Cli, CompatTest, cluster_of, pattern, s3_of, start, stop
 from harness import BINARY_DIR, SANDSTORE, main, run, wait_until
@@ -149,6 +150,22 @@ class StoredData(CompatTest):
                 if release != FILES_ONLY:
                     self.assert_later_data(cli, s3_of(cluster))
                 stop(cluster)
+
+    def test_backup_of_search_restores(self):
+        cluster = self.own(cluster_of(SANDSTORE, 1))
+        search, cli = make_search_backup.start_with_search(cluster), Cli(SANDSTORE, cluster)
+        self.addCleanup(search.close)
+        backup, stream = (unpack(make_search_backup.NAME, name, cluster.folder) for name in ("backup", "backup.tar"))
+        cli("backup", "verify", backup)
+        cli("backup", "restore", backup)
+        cli("backup", "restore", "-", "--index=logs", "--as=copy", input=pathlib.Path(stream).read_bytes())
+        for index in ("now", "copy"):
+            self.assertEqual(search.ok("GET", f"/{index}/_count?q=text:line")["count"], 10)
+            routed = search.ok("GET", f"/{index}/_doc/routed?routing=r")
+            self.assertEqual((routed["_version"], routed["_source"]), (42, {"number": 1}))
+        search.ok("PUT", "/logs-2")
+        self.assertEqual(search.ok("GET", "/logs-2/_count")["_shards"]["total"], 2)
+        self.assertEqual(search.ok("GET", "/_cluster/settings")["persistent"], {"search": {"max_buckets": "77"}})
 
     def test_traces_print(self):
         for release in RELEASES:

@@ -117,6 +117,23 @@ Task<IndexPointer> Catalog::create_index(std::string name, Json body) {
          "]; try again");
 }
 
+Task<IndexPointer> Catalog::add_index(IndexPointer index) {
+    const auto record = [index](CatalogState* draft) {
+        if (draft->creating.contains(index->name) || draft->metadata.find(index->name)) return;
+        check_can_add(draft->metadata, *index);
+        draft->creating.emplace(index->name, index);
+    };
+    CatalogPointer state = co_await parts_->writer.commit(record);
+    if (const auto pending = state->creating.find(index->name); pending != state->creating.end()) {
+        state = co_await parts_->lifecycle.finish_creation(pending->second);
+    }
+    co_return state->metadata.get(index->name);
+}
+
+std::string Catalog::new_uuid() const {
+    return make_index_uuid(parts_->router.world());
+}
+
 Task<MetadataPointer> Catalog::create_if_missing(std::string name) {
     CatalogPointer state = co_await parts_->mirror.read(false);
     for (int attempt = 0; !has_name(state->metadata, name); ++attempt) {
@@ -140,9 +157,11 @@ Task<IndexPointer> Catalog::update_mapping(IndexPointer index, Json update) {
         return found;
     };
     const auto fields = std::make_shared<const Json>(std::move(update));
-    const auto add_fields = [same_index, fields](CatalogState* draft) {
+    const auto add_fields = [same_index, fields, sent = index->version](CatalogState* draft) {
         IndexDefinition changed = *same_index(draft->metadata);
-        if (!changed.add_new_fields(*fields)) return;
+        // If the shard lacks fields of the very version that it was sent, it has another definition with as high a
+        // version, which a forced recovery of the catalog has lost. Raising the version replaces that one.
+        if (!changed.add_new_fields(*fields) && changed.version != sent) return;
         changed.check_access(IndexDefinition::Access::kWriteMetadata);
         draft->metadata.put_next_version(std::move(changed));
     };

@@ -9,6 +9,7 @@ namespace sandstore::search {
 // 429 for overload and a full disk, 503 without a majority or below search's feature level, and otherwise 500.
 inline Error catalog_error(const s3::Error& error) {
     const std::string_view why = error.what();
+    if (error.code == s3::kAccessDenied) return {403, "security_exception", std::string(why)};
     if (error.code == s3::kSlowDown) return {429, "rejected_execution_exception", std::string(why)};
     if (error.code == s3::kInsufficientStorage) return {429, "cluster_block_exception", std::string(why)};
     if (error.code != s3::kUnavailable && error.code != s3::kNoSuchBucket) return {500, "exception", std::string(why)};

@@ -10,17 +10,25 @@ namespace {
 constexpr uint64_t kPingAfterUs = 500'000;
 constexpr uint64_t kPingTimeoutUs = 2'500'000;
 
+// A client's transport knows nodes only by their addresses.
+Address shard_service_of(const s3::World& world, const std::string& node) {
+    return {world.is_outside ? "@" + world.nodes.at(node) : node, pb::ACTOR_SHARDS};
+}
+
 }  // namespace
 
 Task<Message> NodeCaller::ask(std::string node, Message call, uint64_t timeout_us) {
     Dispatcher& dispatcher = world_.dispatcher;
     const Awaited<Message> reply;
+    if (world_.is_outside && !world_.nodes.contains(node)) {
+        co_return request_failed(pb::STATUS_UNAVAILABLE, "the node is not a member of the cluster");
+    }
     if (node == dispatcher.node_id()) {
         dispatcher.ask(Address(pb::ACTOR_SHARDS), std::move(call), timeout_us, reply.callback());
     } else {
         const uint64_t id = ++last_id_;
         calls_->open.emplace(id, OpenCall{node, dispatcher.now_us(), reply.callback()});
-        dispatcher.ask(Address(node, pb::ACTOR_SHARDS), std::move(call), timeout_us,
+        dispatcher.ask(shard_service_of(world_, node), std::move(call), timeout_us,
                        [calls = calls_, id](Message message) { calls->finish(id, std::move(message)); });
         if (!std::exchange(is_watching_, true)) watcher_.add(watch());
     }
@@ -35,7 +43,7 @@ Task<> NodeCaller::watch() {
             if (now_us < call.since_us + kPingAfterUs || !calls_->pinged.insert(call.node).second) continue;
             Message ping;
             ping->mutable_shard_call();  // The root group is no shard, so the node answers ENOENT at once.
-            world_.dispatcher.ask(Address(call.node, pb::ACTOR_SHARDS), std::move(ping), kPingTimeoutUs,
+            world_.dispatcher.ask(shard_service_of(world_, call.node), std::move(ping), kPingTimeoutUs,
                                   [calls = calls_, node = call.node, now_us](const Message& reply) {
                                       calls->pinged.erase(node);
                                       if (reply->request_failed().status().code() == pb::STATUS_DEADLINE_EXCEEDED)

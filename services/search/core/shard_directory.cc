@@ -19,7 +19,12 @@ constexpr uint64_t kReplicaAvoidedUs = 5'000'000;
 Task<ShardDirectory::Location> ShardDirectory::locate(std::string table, Order order) {
     forget_idle();
     Entry* entry = &entries_[table];
-    if (entry->replicas.empty() || router_.now_us() > entry->read_us + kLocationFreshUs) {
+    const bool is_due = entry->replicas.empty() || router_.now_us() > entry->read_us + kLocationFreshUs;
+    if (is_due && router_.world().is_outside) {  // A client has no copy of the root group's state.
+        entry->read_us = router_.now_us();
+        co_await look_up(table);
+        entry = &entries_[table];
+    } else if (is_due) {
         entry->read_us = router_.now_us();
         Message query;
         query->mutable_query()->set_stale(true);

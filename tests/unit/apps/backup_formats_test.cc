@@ -142,7 +142,7 @@ TEST_F(BackupFormatsTest, what_contradicts_itself_is_refused_though_its_checksum
         const std::string said = read_changed(change);
         EXPECT_NE(said.find(why), std::string::npos) << "said: " << said;
     };
-    refused("of format 3", [](Records all) { (*all)[0].mutable_header()->set_format(3); });
+    refused("of format 4", [](Records all) { (*all)[0].mutable_header()->set_format(4); });
     refused("the header is missing", [](Records all) { all->erase(all->begin()); });
     refused("chunks do not match the header", [](Records all) { all->erase(all->begin() + 1); });
     refused("the counts in the header", [](Records all) { all->pop_back(); });

@@ -249,7 +249,7 @@ TEST(ShardFileService, admits_only_the_changes_of_a_shard_service) {
     EXPECT_EQ(outcome(change, {"~1", pb::ACTOR_SHARDS}), pb::STATUS_EPERM);
     EXPECT_EQ(outcome(change, {"n2", pb::ACTOR_EXTERNAL}), pb::STATUS_EPERM);
     EXPECT_TRUE(may_go_on_full_disk(change, true));
-    row.set_value(std::string(4096, 'x'));
+    row.set_key("t1");  // A batch of writes, however small.
     EXPECT_FALSE(may_go_on_full_disk(change, true));
     change.mutable_change_rows();
     change.set_session_id(5);

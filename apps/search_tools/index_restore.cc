@@ -1,0 +1,315 @@
+// Restores search through the ordinary write path. An index is created closed, with kRestoreSetting and without its
+// aliases and blocks, so clients can neither see it half full nor write to it. Its own definition replaces that at last.
+#include <algorithm>
+#include <cstdio>
+
+#include "actors/table/search_tables.h"
+#include "apps/common/files.h"
+#include "apps/search_tools/backup_rows.h"
+#include "apps/search_tools/search_connection.h"
+#include "apps/search_tools/tools.h"
+#include "runtime/one_line.h"
+#include "search/index/index_changes.h"
+#include "search/index/index_expression.h"
+#include "search/index/templates.h"
+#include "services/search/core/shard_client.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr uint64_t kRestorePauseUs = 500'000;
+
+void print_restore_notice(std::string_view text) {
+    std::fprintf(stderr, "sandstore: notice: %s\n", one_line(text).c_str());
+}
+
+// The backup's definition under another name and UUID.
+IndexDefinition with_identity(IndexDefinition index, const std::string& name, const std::string& uuid) {
+    FlatSettings values = index.settings().values;
+    values["index.uuid"] = uuid;
+    if (name != index.name) values["index.provided_name"] = name;
+    index.set_settings(std::move(values));
+    index.name = name;
+    index.uuid = uuid;
+    return index;
+}
+
+IndexDefinition while_restoring(IndexDefinition index, const std::string& mark) {
+    FlatSettings values = index.settings().values;
+    std::erase_if(values, [](const auto& setting) { return setting.first.starts_with("index.blocks."); });
+    values[kRestoreSetting] = mark;
+    index.set_settings(std::move(values));
+    index.aliases.clear();
+    index.state = IndexDefinition::State::kClosed;
+    return index;
+}
+
+// Throws if the index has been deleted, even if another one now has its name.
+IndexPointer same_index_in(const Metadata& metadata, const IndexDefinition& index) {
+    IndexPointer found = metadata.find(index.name);
+    if (!found || found->uuid != index.uuid) illegal_argument("the index was deleted during the restore");
+    return found;
+}
+
+// Removes the aliases that do not fit with those of `others`, and returns why.
+std::vector<std::string> drop_conflicting_aliases(const Metadata& others, IndexDefinition* index) {
+    std::vector<std::string> reasons;
+    std::vector<Alias> kept;
+    for (Alias& alias : std::exchange(index->aliases, {})) {
+        index->aliases = {alias};
+        try {
+            check_can_add(others, *index);
+            kept.push_back(std::move(alias));
+        } catch (const Error& error) {
+            reasons.push_back(str_cat("alias ", alias.name, " is not restored: ", error.reason));
+        }
+    }
+    index->aliases = std::move(kept);
+    return reasons;
+}
+
+class ClusterIndexRestore final : public IndexRestore {
+ public:
+    ClusterIndexRestore(ClientOptions options, std::string backup_id)
+        : options_(std::move(options)), backup_id_(std::move(backup_id)) {}
+
+    Result<State> plan(const std::string& source, const std::string& target) override {
+        State state = State::kAbsent;
+        const ClientStatus status = catch_search_errors([&] {
+            check_index_name(target);
+            connect();
+            Item item;
+            item.target = target;
+            item.mark = str_cat(backup_id_, " ", source);
+            const MetadataPointer metadata = connection_->wait(catalog_->read_latest());
+            item.staged = metadata->find(target);
+            if (item.staged || metadata->aliases().contains(target)) state = State::kInUse;
+            if (item.staged && item.staged->settings().values.contains(kRestoreSetting)) {
+                const std::string mark = item.staged->settings().values.find(kRestoreSetting)->second.text();
+                if (mark != item.mark) {
+                    return ClientStatus(pb::STATUS_EEXIST,
+                                        str_cat("another restore into it was interrupted; resume that with --backup=",
+                                                one_line(mark.substr(0, mark.find(' '))), ", or delete the index"));
+                }
+                state = State::kBegun;
+            }
+            if (state != State::kInUse) items_[str_cat(kIndexEntryPrefix, source)] = std::move(item);
+            return ClientStatus();
+        });
+        if (!status.ok()) return status;
+        return state;
+    }
+
+    ClientStatus add(const std::string& entry, std::string_view piece) override {
+        return catch_search_errors([&] {
+            connect();
+            pb::RowsRead rows;
+            if (!rows.ParseFromArray(piece.data(), static_cast<int>(piece.size()))) corrupt("its rows cannot be read");
+            if (entry == kSearchMetadataEntry) {
+                metadata_rows_.MergeFrom(rows);
+            } else if (rows.rows_size() == 1 && rows.rows(0).key().empty()) {
+                stage(IndexDefinition::decode(rows.rows(0).value()), &items_.at(entry));
+            } else if (!rows.rows().empty()) {
+                add_documents(rows, &items_.at(entry));
+            }
+            return ClientStatus();
+        });
+    }
+
+    ClientStatus finish() override {
+        const ClientStatus status = catch_search_errors([&] {
+            for (const pb::TableRow& row : metadata_rows_.rows()) {
+                if (row.key() == kBackupTemplateKey) add_template(Template::decode(row.value()));
+                if (row.key() == kBackupSettingsKey) add_settings(row.value());
+            }
+            return ClientStatus();
+        });
+        if (!status.ok()) return ClientStatus(status.code, str_cat("search templates and settings: ", status.message));
+        for (auto& entry : items_) {
+            Item& item = entry.second;
+            if (!item.saved) continue;  // It was deleted while a stream was written.
+            const ClientStatus published = catch_search_errors([&] {
+                publish(&item);
+                return ClientStatus();
+            });
+            if (published.ok()) continue;
+            return ClientStatus(published.code, str_cat("index ", item.target, ": ", published.message));
+        }
+        return {};
+    }
+
+    void abandon() override {
+        for (const auto& entry : items_) {
+            if (!entry.second.is_new) continue;
+            (void)catch_search_errors([&] {
+                change([index = entry.second.staged](Metadata* draft) {
+                    draft->remove(same_index_in(*draft, *index)->name);
+                });
+                return ClientStatus();
+            });
+        }
+    }
+
+ private:
+    struct Item {
+        std::string target;
+        std::string mark;
+        IndexPointer saved;   // The backup's latest definition so far.
+        IndexPointer staged;  // In the cluster.
+        uint64_t documents = 0;
+        bool is_new = false;  // This run has created it.
+    };
+
+    void connect() {
+        if (shards_) return;
+        s3::Router& router = connection_.emplace(options_).router();
+        if (connection_->feature_level() < kSearchLevel) {
+            illegal_argument("search needs feature level ", kSearchLevel,
+                             ": upgrade all nodes, then run `sandstore cluster raise-features`");
+        }
+        catalog_.emplace(router, connection_->catalog_options());
+        shards_.emplace(router, [this](IndexPointer index, const std::string& mapping) {
+            return catalog_->update_mapping(std::move(index), Json::parse(mapping));
+        });
+    }
+
+    MetadataPointer change(Catalog::Edit edit) { return connection_->wait(catalog_->change(std::move(edit))); }
+
+    void stage(IndexDefinition saved, Item* item) {
+        item->saved = std::make_shared<IndexDefinition>(std::move(saved));
+        const std::string uuid = item->staged ? item->staged->uuid : catalog_->new_uuid();
+        IndexDefinition next = while_restoring(with_identity(*item->saved, item->target, uuid), item->mark);
+        if (item->staged) {
+            const MetadataPointer metadata = change([next](Metadata* draft) {
+                IndexDefinition changed = next;
+                changed.version = same_index_in(*draft, next)->version;
+                draft->put_next_version(std::move(changed));
+            });
+            item->staged = same_index_in(*metadata, next);
+            return;
+        }
+        next.version = 1;
+        item->staged = connection_->wait(catalog_->add_index(std::make_shared<IndexDefinition>(std::move(next))));
+        // An interrupted run may have left the intent to create the index, which add_index() has now carried out.
+        const auto mark = item->staged->settings().values.find(kRestoreSetting);
+        if (mark == item->staged->settings().values.end() || mark->second.text() != item->mark) {
+            illegal_argument("another client has created it after the restore had started");
+        }
+        item->is_new = true;
+    }
+
+    void add_documents(const pb::RowsRead& rows, Item* item) {
+        if (!item->saved) corrupt("its documents come before its definition");
+        std::map<uint32_t, std::vector<WriteItem>> by_shard;
+        for (const pb::TableRow& row : rows.rows()) {
+            StoredDocument document = document_of_row(row);
+            const uint32_t shard = item->staged->shard_of(document.routing.empty() ? document.id : document.routing);
+            WriteItem& write = by_shard[shard].emplace_back();
+            write.action = WriteItem::Action::kCreate;
+            write.versioning = WriteItem::Versioning::kExternal;
+            write.version = document.version;
+            write.is_restored = true;  // The mapping may have become stricter since the document was written.
+            write.id = std::move(document.id);
+            write.routing = std::move(document.routing);
+            write.body = std::move(document.source);
+        }
+        for (const auto& [shard, writes] : by_shard) {
+            const std::vector<WriteResult> results = write(*item, shard, writes, false);
+            for (size_t at = 0; at < results.size(); ++at) {
+                // A conflict means that an earlier attempt has restored the document.
+                if (!results[at].error || results[at].error->status == 409) continue;
+                illegal_argument("document ", one_line(writes[at].id), " was refused: ", results[at].error->reason);
+            }
+            item->documents += results.size();
+        }
+    }
+
+    // Repeating the writes is harmless, so overload and outages are waited out.
+    std::vector<WriteResult> write(const Item& item, uint32_t shard, const std::vector<WriteItem>& writes,
+                                   bool refresh) {
+        const uint64_t until_us = connection_->router().now_us() + options_.timeout_us;
+        ShardWriteOptions options;
+        options.refresh = refresh;
+        options.timeout_us = options_.timeout_us / 4;
+        while (true) {
+            ShardWriteOutcome outcome = connection_->wait(shards_->write(item.staged, shard, writes, options));
+            if (!outcome.error) return std::move(outcome.results);
+            same_index_in(*connection_->wait(catalog_->read_latest()), *item.staged);
+            const bool gives_up = interrupted() || connection_->router().now_us() >= until_us;
+            if (outcome.error->status < 429 || gives_up) throw Error(*outcome.error);
+            connection_->pause(kRestorePauseUs);
+            connection_->learn_nodes();
+        }
+    }
+
+    void publish(Item* item) {
+        for (uint32_t shard = 0; shard < item->staged->settings().shards; ++shard) write(*item, shard, {}, true);
+        IndexDefinition saved = with_identity(*item->saved, item->target, item->staged->uuid);
+        // A copy next to the original would double the results of their aliases.
+        const bool drops_aliases = item->target != item->saved->name && !saved.aliases.empty();
+        if (drops_aliases) saved.aliases.clear();
+        const auto notices = std::make_shared<std::vector<std::string>>();
+        change([saved, notices](Metadata* draft) {
+            IndexDefinition index = *same_index_in(*draft, saved);
+            index.set_settings(saved.settings().values);
+            index.state = saved.state;
+            index.aliases = saved.aliases;
+            draft->remove(index.name);
+            *notices = drop_conflicting_aliases(*draft, &index);
+            draft->put_next_version(std::move(index));
+        });
+        item->is_new = false;
+        std::fputs(str_cat("index ", one_line(item->target), " restored: ", item->documents, " documents\n").c_str(),
+                   stderr);
+        if (drops_aliases) notices->emplace_back("aliases are not restored under a new name");
+        if (!saved.is_open()) notices->emplace_back("it is closed, as it was in the backup");
+        for (const std::string& notice : *notices) print_restore_notice(str_cat("index ", item->target, ": ", notice));
+    }
+
+    void add_template(const Template& saved) {
+        try {
+            change([saved](Metadata* draft) {
+                const Metadata::Templates& existing = draft->templates(saved.kind);
+                const auto found = existing.find(saved.name);
+                if (found == existing.end()) return put_template(draft, saved, true);
+                if (found->second->text != saved.text) illegal_argument("the cluster has another one of that name");
+            });
+        } catch (const Error& error) {
+            if (error.status != 400) throw;
+            print_restore_notice(str_cat("template ", saved.name, " is not restored: ", error.reason));
+        }
+    }
+
+    void add_settings(std::string_view encoded) {
+        ByteReader in(encoded);
+        const FlatSettings persistent = decode_settings(&in);
+        const FlatSettings transient = decode_settings(&in);
+        change([persistent, transient](Metadata* draft) {
+            const ClusterSettings& own = draft->settings;
+            const auto merged = [&own](FlatSettings scope, const FlatSettings& saved) {
+                for (const auto& [name, value] : saved) {
+                    if (!own.persistent.contains(name) && !own.transient.contains(name)) scope.emplace(name, value);
+                }
+                return scope;
+            };
+            draft->settings =
+                ClusterSettings::from(merged(own.persistent, persistent), merged(own.transient, transient));
+        });
+    }
+
+    const ClientOptions options_;
+    const std::string backup_id_;
+    std::optional<SearchConnection> connection_;
+    std::optional<Catalog> catalog_;
+    std::optional<ShardClient> shards_;
+    std::map<std::string, Item> items_;  // By the name of the backup's entry.
+    pb::RowsRead metadata_rows_;         // Kept until finish(), because a stream may turn out to be damaged.
+};
+
+}  // namespace
+
+std::unique_ptr<IndexRestore> make_index_restore(const ClientOptions& options, std::string backup_id) {
+    return std::make_unique<ClusterIndexRestore>(options, std::move(backup_id));
+}
+
+}  // namespace sandstore::search

@@ -1,0 +1,207 @@
+"""Shards on damaged, lost, encrypted and full disks: fsck, scrub, forced recovery and admission control."""
+import glob
+import json
+import os
+import pathlib
+import shutil
+import signal
+import urllib.request
+
+from search_kit import Search, serve_search  # isort: skip
+from access_kit import AccessTest
+from harness import ClusterTest, main, wait_until
+
+FLAGS = {"election-timeout": "400", "repair-interval": "1s", "repair-delay": "10m"}
+
+
+def lines(first, count=20):
+    return {number: {"text": f"line {number}"} for number in range(first, first + count)}
+
+
+class Recovery(ClusterTest):
+    def start(self, size, **flags):
+        self.nodes = serve_search(self.cluster(size=size, **{**FLAGS, **flags})).start()
+        self.nodes.await_leader()
+        return self.client(self.nodes.nodes[0]).await_ready()
+
+    def client(self, node):
+        wait_until(f"{node.node_id} has started", node.status)
+        search = Search(node.search_port)
+        self.addCleanup(search.close)
+        return search
+
+    def command(self, *words, status=0, says=""):
+        done = self.nodes.sandstore(*words)
+        text = (done.stdout + done.stderr).decode()
+        self.assertEqual(done.returncode, status, text)
+        self.assertIn(says, text)
+        return done.stdout
+
+    def shard_of(self, search, index):
+        """The group's directory, the nodes of its data replicas, and those of its witnesses."""
+        uuid = search.ok("GET", f"/{index}/_settings")[index]["settings"]["index"]["uuid"]
+        group = next(one for one in json.loads(self.command("cluster", "groups", "--json")) if uuid in one["table"])
+        return f"group-{group['id']}", *([self.nodes.node(replica["node"]) for replica in group["replicas"]
+                                          if bool(replica.get("witness")) == is_witness] for is_witness in (False, True))
+
+    def findings(self):
+        report = json.loads(self.nodes.sandstore("fsck", "--json").stdout)["search"]
+        return report["unchecked"] + [(one["fault"], one["index"], one["nodes"]) for one in report["findings"]]
+
+    @staticmethod
+    def await_count(search, index, count):
+        wait_until(f"{index} has {count} documents",
+                   lambda: search.request("GET", f"/{index}/_count").body.get("count") == count)
+
+    @staticmethod
+    def damage(node, directory):
+        segment = max(map(pathlib.Path, glob.glob(f"{node.data_dir}/{directory}/index/*.seg")), key=os.path.getsize)
+        with segment.open("r+b") as file:
+            file.seek(100)
+            file.write(b"damage")
+
+    def test_damage_is_named_and_rebuilt_and_a_lost_index_is_restored_alone(self):
+        search = self.start(3)
+        folder = f"{self.nodes.folder}/backup"
+        search.ok("PUT", "/single", {"settings": {"number_of_replicas": 0}})
+        for index in ("pair", "single"):
+            search.load(index, lines(0))
+        search.ok("POST", "/_flush")
+        self.command("backup", "create", folder)
+        directory, (victim, _), _ = self.shard_of(search, "pair")
+        self.command("scrub", victim.data_dir, says="Segment files: ")
+        self.damage(victim, directory)
+        self.command("scrub", victim.data_dir, status=1, says=f"{directory}/index/")
+        self.assertEqual(self.findings(), [("damaged", "pair", [victim.node_id])])
+        wait_until("the replica is rebuilt", lambda: not self.findings())
+        self.command("scrub", victim.data_dir)
+
+        _, (lost,), _ = self.shard_of(search, "single")
+        lost.kill()
+        self.nodes.await_leader()
+        search = self.client(self.nodes.running()[0])
+        self.command("backup", "create", folder, status=1, says="shard 0 of index single cannot be read")
+        self.assertIn(("unavailable", "single", [lost.node_id]), self.findings())
+        self.command("cluster", "recover-tables", "--force", status=1, says="no data replica survives")
+        self.assertEqual(search.request("GET", "/_cluster/health/single").body["status"], "red")
+        search.ok("DELETE", "/single")
+        complete, partial = (backup["id"] for backup in json.loads(self.command("backup", "list", folder, "--json")))
+        self.command("backup", "restore", folder, "--index=single", "--as=part", says=f"{partial} lacks 1")
+        self.command("backup", "restore", folder, "--index=single", f"--backup={complete}")
+        self.await_count(search, "single", 20)
+
+    def test_the_last_node_continues_from_files_that_are_newer_than_its_log(self):
+        search = self.start(3)
+        search.load("logs", lines(0))
+        directory, (survivor, other), (witness,) = self.shard_of(search, "logs")
+        search.ok("POST", "/_flush")
+        survivor.terminate()
+        shutil.copytree(survivor.data_dir, old := f"{self.nodes.folder}/old")
+        search = self.client(survivor.start()).await_ready()
+        search.load("logs", lines(20))
+        search.ok("PUT", "/logs/_doc/lost-field?refresh=true", {"lost": 1})
+        search.ok("POST", "/logs/_flush")
+        for node in (survivor, other, witness):
+            node.kill()
+        # Its logs, and with them the catalog, return to the earlier state. Its segments do not.
+        shutil.rmtree(f"{old}/{directory}/index")
+        os.rename(f"{survivor.data_dir}/{directory}/index", f"{old}/{directory}/index")
+        shutil.rmtree(survivor.data_dir)
+        os.rename(old, survivor.data_dir)
+
+        self.command("cluster", "recover", "--force", f"--data-dir={survivor.data_dir}")
+        search = self.client(survivor.start())
+        self.nodes.await_leader()
+        self.command("cluster", "recover-tables", "--force", says="the search catalog")
+        self.await_count(search, "logs", 41)
+        search.load("logs", {"new-field": {"found": 1}})
+        self.assertEqual(search.ok("GET", "/logs/_count?q=found:1")["count"], 1)
+        self.assertIn("continues from its files", survivor.log())
+        self.assertEqual(self.findings(), [])
+
+    def test_a_lost_catalog_is_discarded_and_its_shards_are_dropped_on_request(self):
+        search = self.start(5)
+        folder = f"{self.nodes.folder}/backup"
+        search.ok("PUT", "/logs", {"settings": {"number_of_replicas": 4}})
+        search.load("logs", lines(0))
+        self.command("backup", "create", folder)
+        groups = json.loads(self.command("cluster", "groups", "--json"))
+        holders = {one["node"] for group in groups if group["table"] == "search:catalog" for one in group["replicas"]}
+        survivor = next(node for node in self.nodes.nodes if node.node_id not in holders)
+        self.nodes.await_caught_up()
+        for node in self.nodes.nodes:
+            node.kill()
+        self.command("cluster", "recover", "--force", f"--data-dir={survivor.data_dir}")
+        search = self.client(survivor.start())
+        self.nodes.await_leader()
+        self.command("cluster", "recover-tables", "--force", status=1, says="--discard-lost-catalog")
+        self.command("cluster", "recover-tables", "--force", "--discard-lost-catalog", says="discarded")
+        self.command("backup", "restore", folder, "--only=indices")
+        self.await_count(search, "logs", 20)
+        self.command("fsck", status=1, says="orphaned")
+        self.command("fsck", "--drop-orphaned-shards", says="1 orphaned shards deleted")
+        self.assertEqual(self.findings(), [])
+        self.await_count(search, "logs", 20)
+
+    def test_segments_are_encrypted_converted_and_rotated(self):
+        search = self.start(1)
+        node, key = self.nodes.nodes[0], pathlib.Path(self.nodes.folder, "master.key")
+        search.load("logs", {1: {"text": "plainsecret"}})
+        search.ok("POST", "/_flush")
+        node.terminate()
+        self.assertRaises(AssertionError, AccessTest.assertNowhere, self, glob.glob(f"{node.data_dir}/*/index")[0],
+                          b"plainsecret")
+        key.write_text("the first master key")
+        node.flags["encryption-key-file"] = key
+        search = self.client(node.start()).await_ready()
+        key.write_text("the second master key")
+        node.child.send_signal(signal.SIGUSR1)
+        wait_until("the key is rotated", lambda: "Key rotation finished" in node.log())
+        search.load("logs", {2: {"text": "latersecret"}})
+        search.ok("POST", "/_flush")
+        node.kill()
+        AccessTest.assertNowhere(self, node.data_dir, b"plainsecret", b"latersecret")
+        self.command("scrub", node.data_dir, status=3, says="segments are encrypted")
+        self.command("scrub", node.data_dir, f"--encryption-key-file={key}", says="Segment files: 2,")
+        search = self.client(node.start())
+        self.await_count(search, "logs", 2)
+        self.assertEqual(search.ok("GET", "/logs/_count?q=plainsecret")["count"], 1)
+
+    def test_a_full_disk_and_the_memory_limit_give_429_until_they_clear(self):
+        search = self.start(1, **{"debug-faults": "true", "state-memory": "1MiB"})
+        node = self.nodes.nodes[0]
+        for index in ("logs", "spare", "other"):
+            search.load(index, lines(0))
+
+        def write():
+            status = search.request("PUT", "/logs/_doc/x", {"text": "small"}).status
+            self.assertIn(status, (200, 201, 429))
+            return status
+
+        def set_disk_full(is_full):
+            body = json.dumps({"disk_full": is_full}).encode()
+            urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}/debug/faults", body, timeout=10).close()
+
+        set_disk_full(True)
+        wait_until("the full disk refuses writes", lambda: write() == 429)
+        self.assertEqual(search.ok("GET", "/spare/_count")["count"], 20)
+        search.ok("DELETE", "/spare")
+        set_disk_full(False)
+        wait_until("writes resume", lambda: write() != 429)
+
+        keys = iter(range(1000))
+        wait_until("a table fills the memory",
+                   lambda: self.nodes.sandstore("kv", "put", str(next(keys)), "x" * 120_000).returncode != 0)
+        wait_until("the memory limit refuses writes", lambda: write() == 429)
+        search.ok("DELETE", "/other")
+        self.command("kv", "drop", "default")
+        wait_until("writes resume", lambda: write() != 429)
+        # The shard's own unflushed writes must not keep it at the limit.
+        search.ok("PUT", "/large", {"mappings": {"enabled": False}})
+        for number in range(4):
+            wait_until("a large document is accepted", lambda number=number: search.request(
+                "PUT", f"/large/_doc/{number}", {"blob": "x" * 600_000}).status == 201)
+
+
+if __name__ == "__main__":
+    main()
