@@ -26,6 +26,11 @@ bool renders_within(const Json& value, size_t* bytes_left) {
     return true;
 }
 
+// A response to HEAD has no body, and opensearch-js fails to decompress one that claims to be compressed.
+bool wants_gzip(const Call& call) {
+    return call.method() != "HEAD" && accepts_gzip(call.header("accept-encoding"));
+}
+
 }  // namespace
 
 bool Call::is_pretty() const {
@@ -42,7 +47,7 @@ void Call::add_header(std::string_view name, std::string_view value) {
 Task<> Call::respond(Json body, int status) {
     const std::string* filter = is_refused_ ? nullptr : parameter("filter_path");
     const bool pretty = is_pretty();
-    const bool compresses = accepts_gzip(header("accept-encoding"));
+    const bool compresses = wants_gzip(*this);
     const auto render = [&] {
         Json whole = std::move(body);  // Freeing a large tree takes time too.
         if (filter != nullptr) whole = FilterPath(*filter).apply(std::move(whole));
@@ -70,7 +75,7 @@ Task<> Call::respond_text(std::string text, int status) {
 }
 
 Task<> Call::compress_and_send(std::string bytes, std::string_view content_type, int status) {
-    const bool compresses = !bytes.empty() && accepts_gzip(header("accept-encoding"));
+    const bool compresses = !bytes.empty() && wants_gzip(*this);
     const auto compress = [&bytes] { bytes = gzip(bytes); };
     if (compresses) co_await compute(bytes.size(), compress);
     co_await send(std::move(bytes), content_type, status, compresses);
