@@ -4,6 +4,7 @@
 #include <rapidjson/reader.h>
 
 #include <algorithm>
+#include <charconv>
 
 #include "search/base/error.h"
 #include "search/base/json.h"
@@ -15,6 +16,7 @@ namespace {
 constexpr std::string_view kJsonParseFailure = "json_parse_exception";
 constexpr size_t kMembersComparedInPairs = 16;
 constexpr size_t kKeyBytesShown = 100;
+constexpr size_t kUnitEscapeBytes = 6;  // A backslash, "u" and four hexadecimal digits.
 
 // Returns a key that occurs twice, or null.
 const std::string* duplicate_key(const std::vector<Json::Member>& members) {
@@ -90,6 +92,30 @@ class TreeBuilder : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, TreeB
     size_t values_ = 0;
 };
 
+// Returns 0xd800 or 0xdc00 if the escape of a high or a low surrogate starts at `at`, and another value otherwise.
+uint32_t surrogate_escaped_at(std::string_view text, size_t at) {
+    if (text.size() - at < kUnitEscapeBytes || text.substr(at, 2) != "\\u") return 0;
+    uint32_t unit = 0;
+    std::from_chars(text.data() + at + 2, text.data() + at + kUnitEscapeBytes, unit, 16);
+    return unit & 0xfc00;
+}
+
+// Java and JavaScript programs write half of a surrogate pair when they cut a string short. OpenSearch indexes it as
+// U+FFFD, whereas RapidJSON refuses a high half and turns a low one into invalid UTF-8. Returns `text`, or if it has
+// such escapes, a view of `*copy`, which has the same length.
+std::string_view with_lone_surrogates_replaced(std::string_view text, std::string* copy) {
+    for (size_t at = text.find('\\'); at != std::string_view::npos; at = text.find('\\', at + 2)) {
+        const uint32_t half = surrogate_escaped_at(text, at);
+        if (half == 0xd800 && surrogate_escaped_at(text, at + kUnitEscapeBytes) == 0xdc00) {
+            at += kUnitEscapeBytes;
+        } else if (half == 0xd800 || half == 0xdc00) {
+            if (copy->empty()) *copy = text;
+            copy->replace(at, kUnitEscapeBytes, "\\ufffd");
+        }
+    }
+    return copy->empty() ? text : *copy;
+}
+
 [[noreturn]] void fail_at(std::string_view text, size_t offset, std::string_view problem) {
     const std::string_view before = text.substr(0, offset);
     const size_t line_start = before.rfind('\n') + 1;  // 0 without a newline.
@@ -102,6 +128,8 @@ class TreeBuilder : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, TreeB
 Json Json::parse(std::string_view text) {
     if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
     if (const size_t valid = valid_utf8_prefix(text); valid < text.size()) fail_at(text, valid, "Invalid UTF-8 byte");
+    std::string copy;
+    text = with_lone_surrogates_replaced(text, &copy);
     rapidjson::MemoryStream stream(text.data(), text.size());
     rapidjson::Reader reader;
     TreeBuilder builder;
