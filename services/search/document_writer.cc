@@ -144,6 +144,7 @@ Task<> DocumentWriter::resolve(Target* target) {
         target->resolved = authorized_target(call_, *metadata_, Permission::kWrite, target->name);
         if (!target->resolved.index && target->may_create) {
             check_index_name(target->name);
+            if (catalog_outage_) throw Error(*catalog_outage_);
             co_await call_.reauthorize(Permission::kWrite, target->name);
             metadata_ = co_await call_.shared.catalog.create_if_missing(target->name);
             target->resolved = authorized_target(call_, *metadata_, Permission::kWrite, target->name);
@@ -151,6 +152,7 @@ Task<> DocumentWriter::resolve(Target* target) {
         if (target->resolved.index) co_await load_mapping(call_, *target->resolved.index);
     } catch (const std::exception&) {
         target->error = std::make_shared<const Error>(current_error());
+        if (target->error->status == 503 && target->error->type != kUnavailableShards) catalog_outage_ = target->error;
     }
 }
 

@@ -75,6 +75,8 @@ class DocumentWriter {
     uint64_t timeout_us_ = 0;
     std::string active_shards_;  // Empty: the index's setting.
     MetadataPointer metadata_;
+    // Once set, further new indices fail at once. Otherwise each would wait for the catalog's timeout in turn.
+    std::shared_ptr<const Error> catalog_outage_;
     std::map<std::string, Target, std::less<>> targets_;
     std::deque<Entry> entries_;
     std::map<std::pair<std::string_view, uint32_t>, ShardBatch> batches_;  // By the index's UUID and the shard.
