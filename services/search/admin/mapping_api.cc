@@ -20,8 +20,8 @@ struct MetadataField {
     bool is_aggregatable;
 };
 constexpr MetadataField kMetadataFields[] = {
-    {"_id", true, false},      {"_ignored", true, false}, {"_index", true, true},    {"_routing", true, false},
-    {"_seq_no", false, false}, {"_source", false, false}, {"_version", false, false}};
+    {"_id", true, true},      {"_ignored", true, false}, {"_index", true, true},    {"_routing", true, false},
+    {"_seq_no", true, false}, {"_source", false, false}, {"_version", false, false}};
 
 bool matches_any(const std::vector<std::string>& patterns, std::string_view name) {
     return std::ranges::any_of(patterns, [&](const std::string& pattern) { return matches_pattern(pattern, name); });
