@@ -10,7 +10,7 @@ PREFIX ?= /usr/local
 .PHONY: help run setup build test test-containers asan tsan image up logs smoke down clean format tidy profiles check \
         bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients s3-up s3-health s3-down \
         programs install package lint reference sim-up sim-down sim-status sim-test test-clouds \
-        search-up search-down health shell-master shell-coordination shell-data scan
+        search-up search-down health shell-master shell-coordination shell-data scan test-search-clients
 
 # --- The selection: checked before anything runs, whatever the target -------------------------------------------------
 # Variables that are no build options. A name that stands neither here nor in scripts/profiles.txt is refused.
@@ -125,7 +125,7 @@ test-clouds: build ## lose workers and whole clouds under MapReduce jobs and und
 	@$(SETUP) --static
 	@SANDSTORE_TEST_LINK_IMAGE=1 tests/containers/run cloud-faults
 
-test-clients: build ## test S3 with AWS SDKs, Spark, Terraform and analytics libraries; needs npm, maven and go
+test-clients: build test-search-clients ## test S3 and search with SDKs, Spark, Terraform and log shippers; needs npm, maven and go
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0 \
 	    pyarrow deltalake duckdb duckdb-extension-httpfs
 	@rm -rf build/clients/go && mkdir build/clients/go && cp tests/s3/clients/main.go build/clients/go
@@ -140,6 +140,12 @@ test-clients: build ## test S3 with AWS SDKs, Spark, Terraform and analytics lib
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/more_clients_test.py
 	@build/clients/bin/python3 -B tests/s3/api_model.py >build/clients/api_model.txt
 	@SANDSTORE_S3_MODEL=$(CURDIR)/build/clients/api_model.txt python3 -B tests/s3/model_test.py
+
+test-search-clients: build ## test search with opensearch-py, opensearch-js, rsyslog and syslog-ng; needs npm
+	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade 'opensearch-py[async]'
+	@npm install --silent --prefix build/clients @opensearch-project/opensearch
+	@tests/search/fetch-shippers build/clients/debian
+	@build/clients/bin/python3 -B tests/search/clients_test.py
 
 test-containers: package ## run the tests that need Docker: the image, docker-compose.yaml and the Debian package
 	@$(SETUP) --static

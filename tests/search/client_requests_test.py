@@ -1,0 +1,260 @@
+"""Requests as log shippers, Grafana and OpenSearch Dashboards send them. clients_test.py runs real clients."""
+import gzip
+import json
+import socket
+import unittest
+
+from search_kit import PATIENCE_S, SearchTest, basic, ndjson, wait_until
+
+NDJSON = "application/x-ndjson"
+KEYWORD = {"type": "keyword", "ignore_above": 1024}
+HOUR_MS = 3_600_000
+START_MS = 1_711_836_000_000  # 2024-03-30T22:00:00Z, three hours before summer time begins in Berlin.
+EVENTS = {number: {"@timestamp": START_MS + hour * HOUR_MS, "message": message, "level": level, "bytes": size}
+          for number, (hour, message, level, size) in enumerate([
+              (0, "disk is full", "error", 100), (0, "disk is checked", "info", 200),
+              (2, "connection timed out", "error", 300), (25, "connection restored", "info", 400)])}
+EVENT_FIELDS = {"@timestamp": {"type": "date"}, "message": {"type": "text"}, "level": {"type": "keyword"},
+                "bytes": {"type": "long"}}
+
+
+def ids(response):
+    return [hit["_id"] for hit in response["hits"]["hits"]]
+
+
+def counts(aggregation):
+    return [(bucket.get("key_as_string", bucket["key"]), bucket["doc_count"]) for bucket in aggregation["buckets"]]
+
+
+def logstash_template():
+    """Like Logstash's template for the Elastic Common Schema: over 1,100 fields and 150 KB, of the same types."""
+    group = {f"label_{number}": KEYWORD for number in range(26)} | {
+        "name": KEYWORD | {"fields": {"text": {"type": "text", "norms": False}}}, "ip": {"type": "ip"},
+        "original": {"type": "keyword", "index": False, "doc_values": False}, "tags": {"type": "object"},
+        "usage": {"type": "scaled_float", "scaling_factor": 1000}, "raw": {"type": "object", "enabled": False},
+        "geo": {"properties": {"location": {"type": "geo_point"}, "latitude": {"type": "half_float"}}},
+        "sections": {"type": "nested", "properties": {"size": {"type": "long"}}}}
+    return json.dumps({
+        "index_patterns": "ecs-logstash-*", "order": 1, "version": 60001,
+        "settings": {"index.refresh_interval": "5s", "index": {"mapping": {"total_fields": {"limit": 10000}}}},
+        "mappings": {
+            "_meta": {"version": "8.0.0"}, "date_detection": False,
+            "dynamic_templates": [{"strings": {"match_mapping_type": "string", "mapping": KEYWORD}}],
+            "properties": {"@timestamp": {"type": "date"}, "message": {"type": "text", "norms": False}} | {
+                f"group{number}": {"dynamic": True, "properties": group} for number in range(30)}}}, indent=2)
+
+
+class Requests(SearchTest):
+    FLAGS = {"search-buffer": "4MiB"}
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.search.ok("PUT", "/events", {"mappings": {"properties": EVENT_FIELDS}, "aliases": {"recent": {}}})
+        cls.search.load("events", EVENTS)
+
+    def find(self, index, query, **options):
+        return self.search.ok("POST", f"/{index}/_search", {"query": query, **options})
+
+    def test_fluent_bit_sends_types_and_looks_for_text_in_a_cut_response(self):
+        body = ndjson({"create": {"_index": "fluent-bit", "_type": "_doc"}},
+                      {"@timestamp": "2024-05-06T07:08:09.123Z", "log": "a line"}) * 20
+        response = self.search.request("POST", "/_bulk", body, Content_Type=NDJSON, User_Agent="Fluent-Bit",
+                                       Authorization=basic("admin", "admin"))
+        self.assertIn(b'"errors":false,"items":[', response.raw[:100])
+        self.assertEqual({item["create"]["status"] for item in response.body["items"]}, {201})
+
+    def test_vector_checks_version_and_health_and_looks_for_errors(self):
+        self.assertRegex(self.search.ok("GET", "/")["version"]["number"], r"^2\.19\.\d+$")
+        self.assertIn(self.search.ok("GET", "/_cluster/health")["status"], ("green", "yellow"))
+        for size, text in [(1, b'"errors":false'), ("large", b'"errors":true')]:
+            body = ndjson({"index": {"_index": "vector-2024.05.06"}},
+                          {"timestamp": "2024-05-06T07:08:09.123456789Z", "size": size})
+            response = self.search.request("POST", "/_bulk?timeout=60s", gzip.compress(body.encode()),
+                                           Content_Type=NDJSON, Content_Encoding="gzip", Accept_Encoding="identity")
+            self.assertEqual(response.status, 200)
+            self.assertIn(text, response.raw)
+
+    def test_logstash_installs_its_template_and_sends_null_ids(self):
+        self.search.ok("HEAD", "/")
+        self.assertEqual(self.search.ok("GET", "/")["version"]["distribution"], "opensearch")
+        self.assertEqual(self.search.request("HEAD", "/_template/ecs-logstash").status, 404)
+        self.search.ok("PUT", "/_template/ecs-logstash", logstash_template())
+        self.search.ok("HEAD", "/_template/ecs-logstash")
+        action = {"index": {"_id": None, "_index": "ecs-logstash-2024.05.06", "routing": None}}
+        event = {"@timestamp": "2024-05-06T07:08:09.123456Z", "@version": "1", "message": "Disk full", "group7": {
+            "name": "Ada Lovelace", "ip": "10.1.2.3", "usage": 0.1234, "original": "x" * 40_000, "raw": [1, {"a": 2}],
+            "geo": {"location": {"lat": 52.5, "lon": 13.4}, "latitude": 52.5}, "sections": [{"size": 1}, {"size": 2}]}}
+        response = self.search.ok("POST", "/_bulk?refresh=true", ndjson(action, event, action, {"group7": {"ip": "-"}}))
+        self.assertEqual([item["index"]["status"] for item in response["items"]], [201, 400], response)
+        for text in ["group7.name.text:ada", 'group7.ip:"10.0.0.0/8"', "group7.usage:0.123", "@version:1"]:
+            hits = self.find("ecs-logstash-*", {"query_string": {"query": text}})["hits"]["hits"]
+            self.assertEqual([hit["_source"] for hit in hits], [event], text)
+
+    def test_grafana_reads_fields_graphs_and_logs(self):
+        field = self.search.ok("GET", "/events/_mapping/field/@timestamp")["events"]["mappings"]["@timestamp"]
+        self.assertEqual(field, {"full_name": "@timestamp", "mapping": {"@timestamp": {"type": "date"}}})
+        capabilities = self.search.ok("GET", "/events/_field_caps?fields=*")["fields"]
+        self.assertEqual(capabilities["message"], {"text": {"type": "text", "searchable": True, "aggregatable": False}})
+        self.assertTrue(capabilities["_id"]["_id"]["aggregatable"])
+        first, last = START_MS - HOUR_MS, START_MS + 3 * HOUR_MS
+        header = {"search_type": "query_then_fetch", "ignore_unavailable": True, "index": ["events", "events-absent"]}
+
+        def query(text):
+            return {"bool": {"filter": [
+                {"range": {"@timestamp": {"gte": first, "lte": last, "format": "epoch_millis"}}},
+                {"query_string": {"analyze_wildcard": True, "query": text}}]}}
+        histogram = {"field": "@timestamp", "interval": "1h", "min_doc_count": 0, "format": "epoch_millis",
+                     "extended_bounds": {"min": first, "max": last}}
+        graph, logs, terms = self.search.ok("POST", "/_msearch?max_concurrent_shard_requests=5", ndjson(
+            header, {"size": 0, "query": query("*"), "aggs": {"2": {"date_histogram": histogram}}},
+            header, {"size": 500, "query": query("error"), "script_fields": {}, "docvalue_fields": ["@timestamp"],
+                     "sort": [{"@timestamp": {"order": "desc", "unmapped_type": "boolean"}},
+                              {"_doc": {"order": "desc"}}],
+                     "fields": [{"field": "@timestamp", "format": "strict_date_optional_time_nanos"}]},
+            header, {"size": 0, "query": query("disk OR conn*"), "aggs": {"3": {
+                "terms": {"field": "level", "size": 10, "order": {"_term": "desc"}, "min_doc_count": "1"},
+                "aggs": {"1": {"avg": {"field": "bytes"}}}}}}), Content_Type=NDJSON)["responses"]
+        self.assertEqual(counts(graph["aggregations"]["2"]),
+                         [(str(first + hour * HOUR_MS), count) for hour, count in enumerate([0, 2, 0, 1, 0])])
+        self.assertEqual(ids(logs), ["2", "0"])
+        self.assertEqual(logs["hits"]["hits"][0]["fields"]["@timestamp"][0], "2024-03-31T00:00:00.000Z")
+        self.assertEqual(counts(terms["aggregations"]["3"]), [("info", 1), ("error", 2)])
+
+    def test_dashboards_keeps_saved_objects_behind_an_alias(self):
+        nodes = self.search.ok("GET", "/_nodes?filter_path=nodes.*.version,nodes.*.http.publish_address,nodes.*.ip")
+        self.assertEqual([sorted(node) for node in nodes["nodes"].values()], [["http", "ip", "version"]])
+        self.search.refused(404, "index_not_found_exception", "GET", "/.kibana")
+        self.assertEqual(self.search.ok("GET", "/_cat/templates/opensearch_dashboards_index_template*?format=json"), [])
+        self.search.ok("PUT", "/.kibana_1", {
+            "settings": {"number_of_shards": 1, "auto_expand_replicas": "0-1"},
+            "mappings": {"dynamic": "strict", "_meta": {"migrationMappingPropertyHashes": {"type": "2f43"}},
+                         "properties": {"type": {"type": "keyword"}, "config": {"dynamic": "false", "type": "object"},
+                                        "references": {"type": "nested", "properties": {"id": {"type": "keyword"}}}}}})
+        self.assertEqual(self.search.request("GET", "/_alias/.kibana").status, 404)
+        self.search.ok("POST", "/_aliases", {"actions": [{"add": {"index": ".kibana_1", "alias": ".kibana"}}]})
+        self.assertEqual(self.search.ok("GET", "/_cluster/health/.kibana?wait_for_status=green")["status"], "green")
+        saved = {"type": "config", "config": {"buildNum": 1}, "references": [{"id": "a"}]}
+        path = "/.kibana/_create/config%3A2.19.6?refresh=wait_for"
+        self.search.ok("PUT", path, saved)
+        self.search.refused(409, "version_conflict_engine_exception", "PUT", path, saved)
+        self.search.refused(400, "strict_dynamic_mapping_exception", "PUT", "/.kibana/_doc/x", {"other": 1})
+        updated = self.search.ok("POST", "/.kibana/_update/config%3A2.19.6?refresh=wait_for&if_seq_no=0&"
+                                 "if_primary_term=1&_source_includes=type", {"doc": {"config": {"theme": "dark"}}})
+        self.assertEqual(updated["get"]["_source"], {"type": "config"})
+        found = self.search.ok("POST", "/.kibana/_search?size=20&from=0&rest_total_hits_as_int=true", {
+            "seq_no_primary_term": True, "query": {"bool": {"minimum_should_match": 1, "should": [{"bool": {
+                "must": [{"term": {"type": "config"}}], "must_not": [{"exists": {"field": "namespace"}}]}}]}}})["hits"]
+        self.assertEqual((found["total"], found["hits"][0]["_source"]["config"]), (1, {"buildNum": 1, "theme": "dark"}))
+
+    def test_dashboards_discovers_events(self):
+        found = self.search.ok("POST", "/eve*/_search?ignore_unavailable=true&track_total_hits=true&timeout=30000ms&"
+                               "preference=1714979289123", {
+            "version": True, "size": 500, "sort": [{"@timestamp": {"order": "desc", "unmapped_type": "boolean"}}],
+            "aggs": {"2": {"date_histogram": {"field": "@timestamp", "calendar_interval": "1d", "min_doc_count": 1,
+                                              "time_zone": "Europe/Berlin"}}},
+            "stored_fields": ["*"], "script_fields": {}, "_source": {"excludes": []},
+            "docvalue_fields": [{"field": "@timestamp", "format": "date_time"}],
+            "query": {"bool": {"must": [], "should": [], "must_not": [], "filter": [
+                {"multi_match": {"type": "best_fields", "query": "connection", "lenient": True}},
+                {"range": {"@timestamp": {"gte": "2024-03-30T00:00:00Z", "format": "strict_date_optional_time"}}}]}},
+            "highlight": {"pre_tags": ["@on@"], "post_tags": ["@off@"], "fields": {"*": {}},
+                          "fragment_size": 2147483647}})
+        newest = found["hits"]["hits"][0]
+        self.assertEqual([newest[key] for key in ("_version", "_source", "fields", "highlight")], [
+            1, EVENTS[3], {"@timestamp": ["2024-03-31T23:00:00.000Z"]}, {"message": ["@on@connection@off@ restored"]}])
+        self.assertEqual(counts(found["aggregations"]["2"]),
+                         [("2024-03-31T00:00:00.000+01:00", 1), ("2024-04-01T00:00:00.000+02:00", 1)])
+
+    def test_less_common_endpoints(self):
+        self.assertEqual(self.search.ok("GET", "/_resolve/index/rec*")["aliases"],
+                         [{"name": "recent", "indices": ["events"]}])
+        for value, valid in [(1, True), ("many", False)]:
+            response = self.search.ok("GET", "/events/_validate/query", {"query": {"term": {"bytes": value}}})
+            self.assertEqual(response["valid"], valid)
+        [[shard, *_]] = self.search.ok("GET", "/recent/_search_shards")["shards"]
+        self.assertEqual((shard["index"], shard["state"]), ("events", "STARTED"))
+        self.assertEqual(self.search.ok("POST", "/events/_forcemerge?max_num_segments=1")["_shards"]["failed"], 0)
+        self.search.ok("PUT", "/_cluster/settings", {"persistent": {"action.auto_create_index": "-closed-*,+*"}})
+        self.search.refused(404, "index_not_found_exception", "PUT", "/closed-1/_doc/1", {})
+
+    def test_less_common_mappings_and_analyzers(self):
+        self.search.ok("PUT", "/_component_template/shop", {"template": {
+            "settings": {"analysis": {
+                "filter": {"same": {"type": "synonym", "synonyms": ["tv, television"]}},
+                "analyzer": {"page": {"char_filter": ["html_strip"], "tokenizer": "standard",
+                                      "filter": ["lowercase", "asciifolding", "same"]}}}},
+            "mappings": {"dynamic": False, "_meta": {"owner": "ada"}, "properties": {
+                "title": {"type": "text", "analyzer": "page", "copy_to": "all"},
+                "all": {"type": "text", "analyzer": "snowball"}, "state": {"type": "keyword", "null_value": "none"},
+                "price": {"type": "integer", "ignore_malformed": True}}}}})
+        self.search.ok("PUT", "/_index_template/shop", {"index_patterns": ["shop*"], "composed_of": ["shop"]})
+        self.search.load("shop", {1: {"title": "<b>Café</b> TV, running", "state": None, "price": "low", "extra": "x"}})
+        for text, expected in [("title:cafe", 1), ("title:television", 1), ("title:b", 0), ("all:runs", 1),
+                               ("state:none", 1), ("_exists_:price", 0), ("_ignored:price", 1), ("extra:x", 0)]:
+            self.assertEqual(self.search.ok("GET", f"/shop/_count?q={text}")["count"], expected, text)
+        self.assertEqual(self.search.ok("GET", "/shop/_mapping")["shop"]["mappings"]["_meta"], {"owner": "ada"})
+
+    def test_less_common_search_options(self):
+        self.search.load("watched", {"w": {"levels": ["error"], "message": "disk"}})
+        disk = {"match": {"message": {"query": "disk", "_name": "named"}}}
+        for expected, query, options in [
+                (["2"], {"match_phrase_prefix": {"message": "connection ti"}}, {}), ([], {"match_none": {}}, {}),
+                (["0", "2"], {"terms": {"level": {"index": "watched", "id": "w", "path": "levels"}}}, {}),
+                (["1"], disk, {"post_filter": {"term": {"level": "info"}}}),
+                (["0"], {"match": {"message": "disk full"}}, {"min_score": 1})]:
+            self.assertEqual(ids(self.find("events", query, **options)), expected, query)
+        found = self.search.ok("POST", "/events,watched/_search?search_type=dfs_query_then_fetch", {
+            "query": disk, "indices_boost": [{"recent": 10}], "aggs": {"all": {"global": {}, "aggs": {
+                "ranks": {"percentile_ranks": {"field": "bytes", "values": [50, 500]}}}}}})
+        self.assertEqual((ids(found), found["hits"]["hits"][0]["matched_queries"]), (["0", "1", "w"], ["named"]))
+        self.assertEqual(found["aggregations"]["all"], {"doc_count": 5, "ranks": {"values": {"50.0": 0, "500.0": 100}}})
+
+    def test_nested_geo_and_vector_searches_are_refused_by_name(self):
+        point = {"lat": 1, "lon": 2}
+        for name, method, path, body in [
+                *((name, "POST", "/events/_search", {"query": {name: query}}) for name, query in [
+                    ("nested", {"path": "a", "query": {"match_all": {}}, "inner_hits": {}}),
+                    ("geo_distance", {"distance": "1km", "place": point}), ("geo_bounding_box", {"place": {}}),
+                    ("knn", {"vector": {"vector": [1, 2], "k": 1}}), ("script_score", {"query": {"match_all": {}}})]),
+                ("_geo_distance", "POST", "/events/_search", {"sort": {"_geo_distance": {"place": point}}}),
+                ("collapse", "POST", "/events/_search", {"collapse": {"field": "level", "inner_hits": {}}}),
+                ("nested", "POST", "/events/_search", {"aggs": {"a": {"nested": {"path": "a"}}}}),
+                ("knn", "PUT", "/vectors", {"settings": {"index": {"knn": True, "knn.algo_param.ef_search": 512}}}),
+                ("knn_vector", "PUT", "/vectors", {"mappings": {"properties": {"v": {"type": "knn_vector"}}}})]:
+            with self.subTest(body=body):
+                response = self.search.request(method, path, body)
+                self.assertEqual((response.status, response.body.get("status")), (400, 400), response.raw)
+                self.assertRegex(response.body["error"]["root_cause"][0]["reason"], f"does not support .*{name}")
+
+    def test_responses_to_head_do_not_claim_to_be_compressed(self):
+        for path in ["/", "/events", "/absent", "/events/_doc/0", "/events/_source/0", "/_alias/absent"]:
+            response = self.search.request("HEAD", path, Accept_Encoding="gzip")
+            self.assertNotIn("Content-Encoding", response.headers, path)
+
+    def test_lines_that_were_cut_inside_a_surrogate_pair_are_indexed(self):
+        lines = {"a\ud83d": "a\ufffd", "b\ude00": "b\ufffd", "c\ud83d\U0001f600\ud83d\n": "c\ufffd\U0001f600\ufffd\n",
+                 "d\\ud83d": "d\\ud83d"}
+        self.search.load("cut", {number: {"line": line} for number, line in enumerate(lines)})
+        found = self.find("cut", {"terms": {"line.keyword": list(lines)}}, sort="line.keyword")["hits"]["hits"]
+        self.assertEqual({hit["_source"]["line"]: hit["sort"][0] for hit in found}, lines)
+
+    def test_overload_is_429_until_it_passes(self):
+        def begin_bulk(size, *headers):
+            connection = socket.create_connection(("127.0.0.1", self.search.port), timeout=PATIENCE_S)
+            connection.sendall("\r\n".join(["POST /_bulk HTTP/1.1", "Host: 127.0.0.1", f"Content-Type: {NDJSON}",
+                                            f"Content-Length: {size}", *headers, "", ""]).encode())
+            return connection
+
+        def first_status():  # Sends no body, so it does not compete for the buffer.
+            with begin_bulk(1_000_000, "Expect: 100-continue") as connection, connection.makefile("rb") as response:
+                return int(response.readline().split()[1])
+        with begin_bulk(4_000_000) as slow:
+            slow.sendall(b" " * 3_900_000)
+            wait_until("a further request is refused", lambda: first_status() == 429)
+            self.search.ok("GET", "/_cluster/health")
+        wait_until("requests are accepted again", lambda: first_status() == 100)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
