@@ -31,6 +31,7 @@ class TokenQueries {
         analyzer->analyze(text, &tokens_);
         if (tokens_.tokens.empty()) return nullptr;
         if (tokens_.tokens.size() > kClausesMax) fail_too_many_clauses();
+        is_last_word_complete_ = tokens_.tokens.back().end != tokens_.text_bytes;
         for (const Token& token : tokens_.tokens) {
             if (token.position_length > 1 && token.type != TokenType::kShingle) return of_graph();
         }
@@ -52,7 +53,7 @@ class TokenQueries {
 
     QueryPtr of_slots(const Slots& slots) {
         if (options_.type == TextType::kPhrasePrefix || (is_phrase() && slots.size() > 1)) return of_phrase(slots);
-        const bool ends_with_prefix = options_.type == TextType::kBoolPrefix;
+        const bool ends_with_prefix = options_.type == TextType::kBoolPrefix && !is_last_word_complete_;
         if (slots.size() == 1) return of_slot(slots[0], ends_with_prefix);
         std::vector<Clause> clauses;
         clauses.reserve(slots.size());
@@ -154,7 +155,8 @@ class TokenQueries {
                 end = std::max(end, rest[count].position + rest[count].position_length);
             }
             const Slots slots = slots_of(rest.first(count));
-            const bool is_prefix = options_.type == TextType::kBoolPrefix && count == rest.size();
+            const bool is_prefix =
+                options_.type == TextType::kBoolPrefix && !is_last_word_complete_ && count == rest.size();
             clauses.push_back(
                 {slots.size() == 1 ? of_slot(slots[0], is_prefix) : any_path(rest.first(count)), options_.occur});
             rest = rest.subspan(count);
@@ -166,6 +168,7 @@ class TokenQueries {
     FieldList fields_;
     const TextOptions& options_;
     TokenList tokens_;
+    bool is_last_word_complete_ = false;  // A space, punctuation or a stop word follows it, so it is no prefix.
 };
 
 std::vector<FieldList> group_fields(const FieldList& fields, const TextOptions& options) {
