@@ -78,8 +78,8 @@ Effect effect_of(const pb::ChangeRows& rows, bool from_node) {
     return only_removes || serves_delete ? Effect::kFrees : Effect::kGrows;
 }
 
-// Batches of writes are the rows that begin with "t" (actors/shard/shard_rows.h). The other rows are the bookkeeping with
-// which a shard drops its flushed batches.
+// Batches of writes are the rows that begin with "t" (actors/shard/shard_rows.h). The other rows are the bookkeeping
+// with which a shard drops its flushed batches.
 Effect effect_on_shard(const pb::ChangeRows& rows) {
     const auto adds_batch = [](const pb::ChangeRows::Change& change) { return change.put().key().starts_with('t'); };
     return std::ranges::any_of(rows.changes(), adds_batch) ? Effect::kGrows : Effect::kFrees;

@@ -7,8 +7,8 @@
 
 namespace sandstore {
 
-// As RowTable::change(), with three differences. Conditions compare values only, and an empty value stands for a missing
-// row. Nothing enters the watch history, which would keep dropped batches in memory. A removal takes at most
+// As RowTable::change(), with three differences. Conditions compare values only, and an empty value stands for a
+// missing row. Nothing enters the watch history, which would keep dropped batches in memory. A removal takes at most
 // RowTable::kChangesMax rows and leaves the others. `index` is that of the log entry.
 Outcome change_shard_rows(const pb::ChangeRows& request, uint64_t index, RowTable* rows, pb::RowsChanged* result);
 

@@ -1,5 +1,5 @@
-// What `backup`, `fsck` and `scrub` do with search indices. apps/search_tools implements it, and only builds with search
-// link that library. For one thread; every call blocks.
+// What `backup`, `fsck` and `scrub` do with search indices. apps/search_tools implements it, and only builds with
+// search link that library. For one thread; every call blocks.
 #pragma once
 
 #include <cstdint>

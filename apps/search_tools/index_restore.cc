@@ -1,5 +1,6 @@
 // Restores search through the ordinary write path. An index is created closed, with kRestoreSetting and without its
-// aliases and blocks, so clients can neither see it half full nor write to it. Its own definition replaces that at last.
+// aliases and blocks, so clients can neither see it half full nor write to it. Its own definition replaces that at
+// last.
 #include <algorithm>
 #include <cstdio>
 

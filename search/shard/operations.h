@@ -75,7 +75,8 @@ struct WriteRequest {
     std::string encode() const;
     static WriteRequest decode(std::string_view bytes);
 
-    // Random and unique, 16 bytes. For at least a minute, any replica answers a repeated request with the first results.
+    // Random and unique, 16 bytes. For at least a minute, any replica answers a repeated request with the first
+    // results.
     std::string request_id;
     bool refresh = false;  // Every replica makes all writes so far visible. Valid without items.
     std::vector<WriteItem> items;

@@ -71,7 +71,7 @@ void Call::parse_target() {
     const size_t question = std::min(target.find('?'), target.size());
     segments_ = parse_path(target.substr(0, question));
     for (const std::string& segment : segments_) str_append(&path_, "/", segment);
-    if (path_.empty()) path_ = "/";
+    if (path_.empty()) path_.push_back('/');
     parameters_ = parse_query_string(target.substr(std::min(question + 1, target.size())));
 }
 

@@ -74,7 +74,7 @@ std::string Inflater::next(size_t bytes_max) {
         if (result == Z_OK || is_complete_) continue;
         illegal_argument("cannot decompress the request body: ", stream_->msg == nullptr ? "bad data" : stream_->msg);
     }
-    output.resize(output.size() - stream_->avail_out);
+    output.erase(output.size() - stream_->avail_out);
     return output;
 }
 

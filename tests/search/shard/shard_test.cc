@@ -84,7 +84,8 @@ class ShardTest : public testing::Test {
 
 TEST_F(ShardTest, items_of_one_request_see_each_other_and_fail_alone) {
     EXPECT_EQ(write(R"([{"index":"a","body":{"n":1}}, {"create":"a","body":{}}, {"index":"b","body":{"n":"x"}},
-                        {"index":"b","body":"{"}, {"index":"a","body":{},"if_seq_no":7}, {"index":"a","body":{},"if_seq_no":0},
+                        {"index":"b","body":"{"}, {"index":"a","body":{},"if_seq_no":7},
+                        {"index":"a","body":{},"if_seq_no":0},
                         {"delete":"a"}, {"delete":"a"}, {"create":"a","body":"{ \"n\" : 2 }"}])"),
               "created 1@0, 409, 400, 400, 409, updated 2@1, deleted 3@2, not_found 4@3, created 5@4");
     EXPECT_EQ(source("a"), "{ \"n\" : 2 }");
@@ -92,14 +93,16 @@ TEST_F(ShardTest, items_of_one_request_see_each_other_and_fail_alone) {
 }
 
 TEST_F(ShardTest, update_merges_objects_and_replaces_arrays) {
-    EXPECT_EQ(
-        write(
-            R"([{"update":"a","body":{"doc":{"n":1}}}, {"update":"a","body":{"doc":{},"upsert":{"o":{"x":[1],"y":1.50}}}},
+    EXPECT_EQ(write(
+                  R"([{"update":"a","body":{"doc":{"n":1}}},
+                        {"update":"a","body":{"doc":{},"upsert":{"o":{"x":[1],"y":1.50}}}},
                         {"update":"b","body":{"doc":{"n":1},"doc_as_upsert":true}}])"),
-        "404, created 1@0, created 1@1");
+              "404, created 1@0, created 1@1");
     EXPECT_EQ(write(R"([{"update":"a","body":{"doc":{"o":{"x":[2]},"n":3}}}, {"update":"a","body":{"doc":{"n":3}}},
-                        {"update":"a","body":{"doc":{"n":3},"detect_noop":false}}, {"update":"a","body":{"doc":{"n":"x"}}},
-                        {"update":"a","body":{"doc":{"n":3},"if_seq_no":0},"if_seq_no":0}, {"update":"a","body":{"doc":1}}])"),
+                        {"update":"a","body":{"doc":{"n":3},"detect_noop":false}},
+                        {"update":"a","body":{"doc":{"n":"x"}}},
+                        {"update":"a","body":{"doc":{"n":3}},"if_seq_no":0},
+                        {"update":"a","body":{"doc":1}}])"),
               "updated 2@2, noop 2@2, updated 3@3, 400, 409, 400");
     EXPECT_EQ(source("a"), R"({"o":{"x":[2],"y":1.50},"n":3})");
 }
