@@ -280,7 +280,10 @@ class RangeData final : public ReplicatedData {
         const pb::GroupsReport& report = cluster.status.groups();
         // A shard also needs a data replica with all documents.
         const bool has_shards = report.unavailable().shards() > 0;
-        const std::string dead = finding_text(report.unavailable(), has_shards ? "is unavailable" : "has no majority");
+        const bool lacks_documents =
+            has_shards && report.unavailable().examples(0).why().starts_with("no data replica");
+        const std::string dead =
+            finding_text(report.unavailable(), lacks_documents ? "is unavailable" : "has no majority");
         if (dead.empty()) return finding_text(report.refusing_writes(), "refuses writes");
         if (has_full_log(cluster)) return dead + ". Free some disk space";
         return str_cat(dead,
