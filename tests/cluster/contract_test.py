@@ -35,8 +35,10 @@ def s3_of(cluster):
 
 
 def nodes_of_table(cluster, prefix):
+    """Replicas that the balancer is moving come last."""
     groups = json.loads(succeed(cluster, "cluster", "groups", "--json"))
-    return [replica["node"] for group in groups if group["table"].startswith(prefix) for replica in group["replicas"]]
+    replicas = [replica for group in groups if group["table"].startswith(prefix) for replica in group["replicas"]]
+    return [replica["node"] for replica in sorted(replicas, key=lambda replica: replica["phase"] in ("comes", "goes"))]
 
 
 class RootGroup:
@@ -122,8 +124,9 @@ class Shard:
             return tuple(search.ok("GET", f"/logs/_source/{number}")["text"] for number in (0, 1))
 
     def nodes(self, cluster):
-        groups = json.loads(succeed(cluster, "cluster", "groups", "--json"))
-        return [replica["node"] for group in groups if group["kind"] == "shard" for replica in group["replicas"]]
+        with self.client(cluster) as search:
+            uuid = search.ok("GET", "/logs/_settings")["logs"]["settings"]["index"]["uuid"]
+        return nodes_of_table(cluster, f"search:{uuid}:")
 
 
 KINDS = (RootGroup(), Chunks(), Stripes(), Table(), Bucket(), Shard())
