@@ -41,8 +41,10 @@ class Recovery(ClusterTest):
         """The group's directory, the nodes of its data replicas, and those of its witnesses."""
         uuid = search.ok("GET", f"/{index}/_settings")[index]["settings"]["index"]["uuid"]
         group = next(one for one in json.loads(self.command("cluster", "groups", "--json")) if uuid in one["table"])
-        return f"group-{group['id']}", *([self.nodes.node(replica["node"]) for replica in group["replicas"]
-                                          if bool(replica.get("witness")) == is_witness] for is_witness in (False, True))
+        data, witnesses = [], []
+        for replica in group["replicas"]:
+            (witnesses if replica.get("witness") else data).append(self.nodes.node(replica["node"]))
+        return f"group-{group['id']}", data, witnesses
 
     def findings(self):
         report = json.loads(self.nodes.sandstore("fsck", "--json").stdout)["search"]
