@@ -23,6 +23,7 @@ class Budget {
         if (bytes > memory_bytes_max_ - memory_bytes_) refuse(bytes, purpose);
         memory_bytes_ += bytes;
     }
+    uint64_t reserved_bytes() const { return memory_bytes_; }
     void release(uint64_t bytes) { memory_bytes_ -= bytes; }  // Of bytes that were reserved.
 
     // Call in every loop over documents or terms, per batch where possible. A unit is about one document or term.

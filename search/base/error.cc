@@ -4,11 +4,25 @@
 
 namespace sandstore::search {
 
+namespace {
+
+constexpr size_t kErrorTextBytesMax = 4096;
+
+// Errors quote their input, and responses and logged replies repeat them. The end often has the limit that was passed.
+std::string shortened_error_text(std::string text) {
+    if (text.size() <= kErrorTextBytesMax) return text;
+    constexpr size_t kKeptBytes = kErrorTextBytesMax / 2 - 2;
+    return str_cat(std::string_view(text).substr(0, kKeptBytes), "...",
+                   std::string_view(text).substr(text.size() - kKeptBytes));
+}
+
+}  // namespace
+
 Error::Error(int http_status, std::string error_type, std::string error_reason)
-    : status(http_status), type(std::move(error_type)), reason(std::move(error_reason)) {}
+    : status(http_status), type(std::move(error_type)), reason(shortened_error_text(std::move(error_reason))) {}
 
 Error& Error::with(std::string_view key, Json value) {
-    details[key] = std::move(value);
+    details[key] = value.is_string() ? Json(shortened_error_text(value.text())) : std::move(value);
     return *this;
 }
 

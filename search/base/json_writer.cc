@@ -38,6 +38,9 @@ void append_escape(std::string* out, char letter) {
 }
 
 void append_line_break(std::string* out, size_t depth) {
+    constexpr size_t kPrettyBytesMax = size_t{128} << 20;  // Indentation can make a deep value 200 times as long.
+    if (out->size() > kPrettyBytesMax)
+        illegal_argument("the indented response is larger than ", kPrettyBytesMax, " bytes; leave out [pretty]");
     out->push_back('\n');
     out->append(2 * depth, ' ');
 }

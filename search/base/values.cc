@@ -68,10 +68,13 @@ bool matches_pattern(std::string_view pattern, std::string_view text) {
 }
 
 std::vector<std::string> split_list(std::string_view text, char separator) {
+    constexpr size_t kPartsMax = 1 << 18;  // A part takes many times the memory of its separator.
     std::vector<std::string> parts;
     while (!text.empty()) {
         const std::string_view part = text.substr(0, text.find(separator));
         if (!part.empty()) parts.emplace_back(part);
+        if (parts.size() > kPartsMax)
+            illegal_argument("a list separated by [", separator, "] has more than ", kPartsMax, " parts");
         text.remove_prefix(std::min(text.size(), part.size() + 1));
     }
     return parts;

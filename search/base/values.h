@@ -29,7 +29,7 @@ int64_t parse_duration_ms(std::string_view text, std::string_view setting);
 // Whether `text` matches `pattern`, in which only `*` is special.
 bool matches_pattern(std::string_view pattern, std::string_view text);
 
-// The non-empty parts between the separators.
+// The non-empty parts between the separators. Throws 400 if there are more than 262,144.
 std::vector<std::string> split_list(std::string_view text, char separator = ',');
 
 }  // namespace sandstore::search
