@@ -13,7 +13,9 @@ namespace {
 constexpr std::string_view kAnalyzeKeys[] = {"text",  "analyzer",   "tokenizer", "filter",    "char_filter",
                                              "field", "normalizer", "explain",   "attributes"};
 constexpr size_t kAnalyzeTextBytesMax = size_t{1} << 20;
-constexpr size_t kAnalyzeResponseBytesMax = size_t{16} << 20;
+constexpr size_t kAnalyzeResponseBytesMax = size_t{128} << 20;  // Of the Json tree.
+constexpr size_t kAnalyzedTokenBytes = 8 * sizeof(Json::Member);
+constexpr size_t kAnalyzeListMax = 10'000;
 
 // Converts byte offsets to UTF-16 units. Each call costs the distance from the offset before.
 class Utf16Offsets {
@@ -35,7 +37,6 @@ class Utf16Offsets {
 struct AnalyzeJob {
     Json tokens(const Analyzer& analyzer) {
         Json all = Json::array();
-        TokenList list;
         size_t offset_base = 0;
         size_t position_base = 0;
         for (const std::string& text : texts) {
@@ -49,7 +50,7 @@ struct AnalyzeJob {
             Utf16Offsets starts(text);
             Utf16Offsets ends(text);
             for (const Token& token : list.tokens) {
-                charge(token.length + sizeof(Token));
+                charge(kAnalyzedTokenBytes + token.length * (explains ? 4 : 1));
                 Json& entry = all.push(Json::object({{"token", list.term(token)},
                                                      {"start_offset", offset_base + starts.at(token.start)},
                                                      {"end_offset", offset_base + ends.at(token.end)},
@@ -86,8 +87,8 @@ struct AnalyzeJob {
         }
         for (const std::string& text : texts) {
             size_t at = 0;
-            for (const EditedText& step : run_char_filters(chain, text)) {
-                charge(step.text().size());
+            for (const EditedText& step : run_char_filters(chain, text, &list.work)) {
+                charge(sizeof(Json) + step.text().size());
                 char_filters.items()[at++]["filtered_text"].push(step.text());
             }
         }
@@ -118,6 +119,7 @@ struct AnalyzeJob {
     int token_count_max = 0;
     size_t position_gap = 0;
     size_t response_bytes = 0;
+    TokenList list;
 };
 
 void validate_analyze_request(const Json& request, bool has_index) {
@@ -125,6 +127,8 @@ void validate_analyze_request(const Json& request, bool has_index) {
         if (std::find(std::begin(kAnalyzeKeys), std::end(kAnalyzeKeys), member.key) == std::end(kAnalyzeKeys)) {
             fail(400, "x_content_parse_exception", "[analyze_request] unknown field [", member.key, "]");
         }
+        if (member.value.items().size() > kAnalyzeListMax)
+            illegal_argument("[", member.key, "] has more than ", kAnalyzeListMax, " entries");
     }
     const auto has = [&](std::string_view key) {
         const Json& value = request.get(key);
@@ -180,7 +184,8 @@ Json analyze_request(const Json& request, const AnalyzerSet* analyzers, const An
     } else if (request.find("tokenizer") || !request.get("filter").items().empty() ||
                !request.get("char_filter").items().empty()) {
         const bool is_normalizer = request.get("tokenizer").is_null();
-        analyzer = &custom.emplace(make_chain(request, set.definitions(), set.limits(), {}, is_normalizer));
+        BuiltComponents built;
+        analyzer = &custom.emplace(make_chain(request, set.definitions(), set.limits(), {}, is_normalizer, &built));
     }
     if (analyzers != nullptr || custom) job.position_gap = analyzer->chain().position_gap;
 

@@ -12,13 +12,16 @@ namespace sandstore::search {
 namespace {
 
 constexpr size_t kTokensReservedMax = 4096;
+constexpr uint64_t kAnalysisWorkMax = uint64_t{1} << 32;
+constexpr uint64_t kAnalysisWorkPerToken = 32;
 
 // N-grams and paths share bytes, so their total length can grow with the square of the text's.
-void check_term_bytes(const AnalysisComponent& producer, const TokenList& list) {
+void check_term_bytes(const AnalysisComponent& producer, TokenList* list) {
     if (producer.is_bounded) return;
     size_t bytes = 0;
-    for (const Token& token : list.tokens) bytes += token.length;
+    for (const Token& token : list->tokens) bytes += token.length;
     if (bytes > TokenList::kBytesMax) refuse_token_list();
+    list->work.add(bytes + list->tokens.size() * kAnalysisWorkPerToken);
 }
 
 }  // namespace
@@ -28,6 +31,12 @@ std::string_view token_type_name(TokenType type) {
                                                   "<IDEOGRAPHIC>", "<HIRAGANA>", "<KATAKANA>", "<HANGUL>",
                                                   "<EMOJI>",       "SYNONYM",    "shingle"};
     return kNames[static_cast<size_t>(type)];
+}
+
+void AnalysisWork::add(uint64_t units) {
+    units_ += units;
+    if (units_ <= kAnalysisWorkMax) return;
+    illegal_argument("analyzing the text would take too long; shorten it, or use simpler patterns or fewer filters");
 }
 
 void refuse_token_list() {
@@ -74,14 +83,18 @@ uint32_t EditedText::original_offset(uint32_t offset) const {
     return inside;
 }
 
-std::vector<EditedText> run_char_filters(const Analyzer::Chain& chain, std::string_view text) {
+std::vector<EditedText> run_char_filters(const Analyzer::Chain& chain, std::string_view text, AnalysisWork* work) {
+    size_t bytes = 0;
     std::vector<EditedText> steps;
     steps.reserve(chain.char_filters.size());  // Each step refers to the text of the one before.
     for (const auto& filter : chain.char_filters) {
-        EditedText& step = steps.emplace_back(text);
+        EditedText& step = steps.emplace_back(text, work);
         filter->edit(&step);
         step.finish();
         text = step.text();
+        work->add(text.size());
+        bytes += step.memory_bytes();
+        if (bytes > 2 * TokenList::kBytesMax) refuse_token_list();
     }
     return steps;
 }
@@ -92,14 +105,14 @@ Analyzer::~Analyzer() = default;
 void Analyzer::analyze(std::string_view text, TokenList* out) const {
     if (text.size() > TokenList::kBytesMax) refuse_token_list();
     out->text_bytes = static_cast<uint32_t>(text.size());
-    const std::vector<EditedText> steps = run_char_filters(chain_, text);
+    const std::vector<EditedText> steps = run_char_filters(chain_, text, &out->work);
     if (!steps.empty()) text = steps.back().text();
     out->bytes.assign(text);
     out->tokens.clear();
     out->tokens.reserve(std::min(text.size() / 4, kTokensReservedMax));
     out->end_position = 0;
     chain_.tokenizer->tokenize(text, out);
-    check_term_bytes(*chain_.tokenizer, *out);
+    check_term_bytes(*chain_.tokenizer, out);
     for (auto step = steps.rbegin(); step != steps.rend(); ++step) {
         for (Token& token : out->tokens) {
             token.start = step->original_offset(token.start);
@@ -108,7 +121,7 @@ void Analyzer::analyze(std::string_view text, TokenList* out) const {
     }
     for (const auto& filter : chain_.filters) {
         filter->filter(out);
-        check_term_bytes(*filter, *out);
+        check_term_bytes(*filter, out);
     }
 }
 
@@ -117,7 +130,7 @@ std::string Analyzer::normalize(std::string_view text) const {
     list.bytes = text;
     for (const auto& filter : chain_.char_filters) {
         if (!filter->is_per_character) continue;
-        EditedText edited(list.bytes);
+        EditedText edited(list.bytes, &list.work);
         filter->edit(&edited);
         edited.finish();
         list.bytes = edited.text();

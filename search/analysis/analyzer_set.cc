@@ -2,6 +2,7 @@
 #include "search/analysis/analyzer.h"
 #include "search/analysis/components.h"
 #include "search/base/error.h"
+#include "search/base/json_size.h"
 #include "search/base/values.h"
 
 namespace sandstore::search {
@@ -9,6 +10,10 @@ namespace {
 
 constexpr size_t kChainPartsMax = 64;
 constexpr size_t kAnalyzersMax = 1000;
+// Estimates of the memory of the components that are built from one index's settings.
+constexpr size_t kComponentsBytesMax = size_t{256} << 20;
+constexpr size_t kComponentBytesPerByte = 16;
+constexpr size_t kComponentPatternBytes = size_t{1} << 20;
 constexpr std::string_view kBuiltInAnalyzers[] = {"standard", "simple",  "whitespace", "keyword",
                                                   "stop",     "english", "snowball",   "pattern"};
 
@@ -84,19 +89,31 @@ struct ChainBuilder {
         if (chain.char_filters.size() + chain.filters.size() >= kChainPartsMax) {
             unsupported("analyzers of more than ", kChainPartsMax, " filters");
         }
+        std::shared_ptr<AnalysisComponent> made = make(kind, part);
         if (kind == "char_filter") {
-            auto made = make_char_filter(part.type, part.settings);
-            finish(kind, part, made.get());
-            chain.char_filters.push_back(std::move(made));
+            chain.char_filters.push_back(std::static_pointer_cast<CharFilter>(made));
         } else if (kind == "tokenizer") {
-            auto made = make_tokenizer(part.type, part.settings);
-            finish(kind, part, made.get());
-            chain.tokenizer = std::move(made);
+            chain.tokenizer = std::static_pointer_cast<Tokenizer>(made);
         } else {
-            auto made = make_token_filter(part.type, part.settings, chain);
-            finish(kind, part, made.get());
-            chain.filters.push_back(std::move(made));
+            chain.filters.push_back(std::static_pointer_cast<TokenFilter>(made));
         }
+    }
+
+    // A named part is built once. Synonyms are an exception, because their rules depend on the parts before them.
+    std::shared_ptr<AnalysisComponent> make(std::string_view kind, const Part& part) const {
+        const bool is_shared =
+            !owner.empty() && !part.type.starts_with("synonym") && !(is_normalizer && kind == "tokenizer");
+        std::shared_ptr<AnalysisComponent> own;
+        std::shared_ptr<AnalysisComponent>& made =
+            is_shared ? built->by_name[str_cat(kind, ' ', part.settings.name())] : own;
+        if (made == nullptr) {
+            built->charge(part.settings.json());
+            if (kind == "char_filter") made = make_char_filter(part.type, part.settings);
+            if (kind == "tokenizer") made = make_tokenizer(part.type, part.settings);
+            if (kind == "filter") made = make_token_filter(part.type, part.settings, chain);
+        }
+        finish(kind, part, made.get());
+        return made;
     }
 
     void add_all(std::string_view kind, const Json& references) {
@@ -111,6 +128,7 @@ struct ChainBuilder {
 
     const Json& definitions;
     const AnalysisLimits& limits;
+    BuiltComponents* built;
     std::string_view owner;
     bool is_normalizer = false;
     Analyzer::Chain chain = {};
@@ -152,7 +170,7 @@ std::shared_ptr<const Analyzer> make_built_in_analyzer(std::string_view type, co
 }
 
 std::shared_ptr<const Analyzer> make_defined_analyzer(const Json::Member& entry, const Json& definitions,
-                                                      const AnalysisLimits& limits) {
+                                                      const AnalysisLimits& limits, BuiltComponents* built) {
     const ComponentSettings settings(entry.key, entry.value, limits);
     if (entry.key.starts_with('_')) illegal_argument("analyzer name must not start with '_'. got \"", entry.key, "\"");
     if (!settings.has("type") && !settings.has("tokenizer")) {
@@ -160,6 +178,7 @@ std::shared_ptr<const Analyzer> make_defined_analyzer(const Json::Member& entry,
     }
     const std::string type = settings.text("type", "custom");
     if (type != "custom") {
+        built->charge(entry.value);
         if (auto analyzer = make_built_in_analyzer(type, settings)) return analyzer;
         refuse_if_unsupported_analysis("analyzer", type);
         illegal_argument("Unknown analyzer type [", type, "] for [", entry.key, "]");
@@ -167,7 +186,7 @@ std::shared_ptr<const Analyzer> make_defined_analyzer(const Json::Member& entry,
     if (!settings.has("tokenizer")) {
         illegal_argument("Custom Analyzer [", entry.key, "] must be configured with a tokenizer");
     }
-    Analyzer::Chain chain = make_chain(entry.value, definitions, limits, entry.key, false);
+    Analyzer::Chain chain = make_chain(entry.value, definitions, limits, entry.key, false, built);
     const int gap = settings.integer("position_increment_gap", Analyzer::kPositionGapDefault);
     if (gap < 0) illegal_argument("[position_increment_gap] must be positive, got [", gap, "]");
     chain.position_gap = static_cast<uint32_t>(gap);
@@ -182,9 +201,18 @@ void refuse_if_unsupported_analysis(std::string_view kind, std::string_view name
     }
 }
 
+void BuiltComponents::charge(const Json& settings) {
+    const JsonSize size = json_size(settings);
+    bytes += size.memory_bytes() + size.text_bytes * kComponentBytesPerByte;
+    if (settings.find("pattern") || settings.find("keywords_pattern")) bytes += kComponentPatternBytes;
+    if (bytes <= kComponentsBytesMax) return;
+    illegal_argument("the analyzers would take more than ", kComponentsBytesMax,
+                     " bytes of memory; use fewer patterns and shorter lists, or synonyms in fewer analyzers");
+}
+
 Analyzer::Chain make_chain(const Json& definition, const Json& definitions, const AnalysisLimits& limits,
-                           std::string_view owner, bool is_normalizer) {
-    ChainBuilder builder{definitions, limits, owner, is_normalizer};
+                           std::string_view owner, bool is_normalizer, BuiltComponents* built) {
+    ChainBuilder builder{definitions, limits, built, owner, is_normalizer};
     if (is_normalizer) {
         builder.add("tokenizer", {"keyword", {"keyword", Json(), limits}});
     } else {
@@ -202,8 +230,9 @@ std::shared_ptr<const AnalyzerSet> AnalyzerSet::built_in() {
             made->analyzers_.emplace(name, make_built_in_analyzer(name, {name, Json(), made->limits_}));
         }
         made->analyzers_["default"] = made->analyzers_["standard"];
+        BuiltComponents built;
         made->normalizers_["lowercase"] = std::make_shared<Analyzer>(
-            make_chain(Json::object({{"filter", "lowercase"}}), Json(), made->limits_, "lowercase", true));
+            make_chain(Json::object({{"filter", "lowercase"}}), Json(), made->limits_, "lowercase", true, &built));
         return made;
     }();
     return set;
@@ -215,16 +244,17 @@ std::shared_ptr<const AnalyzerSet> AnalyzerSet::make(const Json& analysis, const
     set->definitions_ = Json::object();
     nest_settings(analysis, &set->definitions_);
     const Json& definitions = set->definitions_;
+    BuiltComponents built;
     // Parts that no analyzer uses must be valid too.
     for (const std::string_view kind : {"char_filter", "tokenizer", "filter"}) {
         for (const Json::Member& entry : definitions.get(kind).members()) {
-            ChainBuilder builder{definitions, limits, entry.key};
+            ChainBuilder builder{definitions, limits, &built, entry.key};
             builder.chain.tokenizer = set->find("keyword")->chain().tokenizer;
             builder.add(kind, builder.resolve(kind, entry.key));
         }
     }
     for (const Json::Member& entry : definitions.get("analyzer").members()) {
-        set->analyzers_[entry.key] = make_defined_analyzer(entry, definitions, limits);
+        set->analyzers_[entry.key] = make_defined_analyzer(entry, definitions, limits, &built);
     }
     for (const Json::Member& entry : definitions.get("normalizer").members()) {
         const ComponentSettings settings(entry.key, entry.value, limits);
@@ -233,7 +263,7 @@ std::shared_ptr<const AnalyzerSet> AnalyzerSet::make(const Json& analysis, const
             illegal_argument("Custom normalizer [", entry.key, "] cannot configure a tokenizer");
         if (type == "custom") {
             set->normalizers_[entry.key] =
-                std::make_shared<Analyzer>(make_chain(entry.value, definitions, limits, entry.key, true));
+                std::make_shared<Analyzer>(make_chain(entry.value, definitions, limits, entry.key, true, &built));
         } else if (type == "lowercase") {
             set->normalizers_[entry.key] = built_in()->normalizers_.at(type);
         } else {

@@ -11,6 +11,7 @@ namespace sandstore::search {
 namespace {
 
 constexpr size_t kMappedBytesMax = 1024;
+constexpr uint64_t kMappingLookupWork = 32;
 
 // Replaces the longest match at each place.
 class MappingCharFilter : public CharFilter {
@@ -39,6 +40,7 @@ class MappingCharFilter : public CharFilter {
         for (size_t at = 0; at < text.size();) {
             std::string_view from = text.substr(at, longest_[static_cast<uint8_t>(text[at])]);
             for (; !from.empty(); from.remove_suffix(1)) {
+                edited->work()->add(kMappingLookupWork);
                 const auto found = replacements_.find(from);
                 if (found == replacements_.end()) continue;
                 edited->replace(at, at + from.size(), found->second);
@@ -68,9 +70,10 @@ class PatternCharFilter : public CharFilter {
         const std::string_view text = edited->original();
         JavaRegex::Groups groups;
         std::string replacement;
-        for (size_t at = 0; regex_.find(text, &at, &groups);) {
+        for (size_t at = 0; regex_.find(text, &at, &groups, edited->work());) {
             const auto start = static_cast<size_t>(groups[0].data() - text.data());
             replacement.clear();
+            edited->work()->add(replacement_.size());
             regex_.expand(replacement_, groups, &replacement);
             edited->replace(start, start + groups[0].size(), replacement);
         }

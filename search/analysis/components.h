@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -16,7 +17,7 @@ namespace sandstore::search {
 // The result of a character filter: the new text, and where it differs from the old one.
 class EditedText {
  public:
-    explicit EditedText(std::string_view original) : original_(original) {}
+    EditedText(std::string_view original, AnalysisWork* work) : original_(original), work_(work) {}
 
     // Replaces the original's bytes [start, end). Calls go from front to back, and finish() follows the last.
     void replace(size_t start, size_t end, std::string_view replacement);
@@ -25,6 +26,8 @@ class EditedText {
     std::string_view original() const { return original_; }
     const std::string& text() const { return text_; }
     uint32_t original_offset(uint32_t offset) const;
+    size_t memory_bytes() const { return text_.size() + edits_.size() * sizeof(Edit); }
+    AnalysisWork* work() const { return work_; }
 
  private:
     struct Edit {
@@ -35,6 +38,7 @@ class EditedText {
     };
 
     std::string_view original_;
+    AnalysisWork* work_;
     size_t copied_ = 0;
     std::string text_;
     std::vector<Edit> edits_;
@@ -82,7 +86,7 @@ void add_token(TokenList* list, const Token& token);
 void set_term(TokenList* list, Token* token, std::string_view term);  // `term` must not point into the list.
 
 // Runs the character filters of `chain`. The last result has the text to tokenize.
-std::vector<EditedText> run_char_filters(const Analyzer::Chain& chain, std::string_view text);
+std::vector<EditedText> run_char_filters(const Analyzer::Chain& chain, std::string_view text, AnalysisWork* work);
 
 // The settings of one component. As in OpenSearch, keys that the component does not know have no effect.
 class ComponentSettings {
@@ -91,6 +95,7 @@ class ComponentSettings {
 
     const std::string& name() const { return name_; }
     const AnalysisLimits& limits() const { return limits_; }
+    const Json& json() const { return settings_; }
     bool has(std::string_view key) const { return !settings_.get(key).is_null(); }
     std::string text(std::string_view key, std::string_view fallback = {}) const;
     int integer(std::string_view key, int fallback) const;
@@ -142,10 +147,18 @@ std::string unescape_rule(std::string_view text);  // Decodes \n, \u0020 and the
 // Throws 400 if `name` is an analyzer, tokenizer or filter that OpenSearch has and Sandstore lacks.
 void refuse_if_unsupported_analysis(std::string_view kind, std::string_view name);
 
+// What has been built for one set of analyzers, or for one `_analyze` request.
+struct BuiltComponents {
+    void charge(const Json& settings);  // Call before building from `settings`. Throws 400 beyond the limit on memory.
+
+    std::map<std::string, std::shared_ptr<AnalysisComponent>> by_name;  // Analyzers share these.
+    size_t bytes = 0;
+};
+
 // Builds a chain from `definition`, which has "char_filter", "tokenizer" and "filter". Each part is a name, from
 // `definitions` (AnalyzerSet::definitions()) or built in. Without an `owner`, the name of the analyzer or normalizer,
 // the definition is an `_analyze` request, and a part may also be an object with its settings.
 Analyzer::Chain make_chain(const Json& definition, const Json& definitions, const AnalysisLimits& limits,
-                           std::string_view owner, bool is_normalizer);
+                           std::string_view owner, bool is_normalizer, BuiltComponents* built);
 
 }  // namespace sandstore::search

@@ -10,6 +10,7 @@ namespace sandstore::search {
 namespace {
 
 constexpr int kShingleSizeMax = 64;
+constexpr size_t kShingleFillerBytesMax = 256;
 constexpr int kShortestGramMax = 255;
 
 // The grams have the position and the offsets of their token.
@@ -68,6 +69,9 @@ class ShingleFilter : public TokenFilter {
                 "]. This limit can be set by changing the [index.max_shingle_diff] index level setting.");
         }
         if (max > kShingleSizeMax) unsupported("shingles of more than ", kShingleSizeMax, " tokens");
+        if (std::max(separator_.size(), filler_.size()) > kShingleFillerBytesMax) {
+            unsupported("a [token_separator] or [filler_token] of more than ", kShingleFillerBytesMax, " bytes");
+        }
         min_ = static_cast<size_t>(min);
         max_ = static_cast<size_t>(max);
     }
@@ -118,6 +122,7 @@ class ShingleFilter : public TokenFilter {
         };
         for (const Token& token : list.tokens) {
             fill(token.position, token.start);
+            if (words.size() >= TokenList::kTokensMax) refuse_token_list();
             words.push_back(token);
             next_position = token.position + 1;
         }

@@ -1,6 +1,7 @@
 #include "search/analysis/java_regex.h"
 
 #include <re2/re2.h>
+#include <algorithm>
 
 #include "search/analysis/components.h"
 #include "search/analysis/unicode.h"
@@ -12,6 +13,8 @@ namespace {
 
 constexpr int64_t kRegexMemoryBytesMax = 2 << 20;
 constexpr size_t kRegexGroupsMax = 32;
+constexpr size_t kJavaRegexBytesMax = 8 << 10;  // RE2's limit on memory does not cover its parser.
+constexpr size_t kRegexStatesPerScan = 32;      // With more states RE2 may have to leave its fast automaton.
 
 // Java's named classes, as the content of a character class of RE2.
 constexpr std::pair<std::string_view, std::string_view> kJavaClasses[] = {
@@ -69,9 +72,41 @@ std::string translate_java_regex(std::string_view pattern, bool has_comments) {
     return out;
 }
 
+// With a repetition before its end, as in `a*b|a`, every search can read to the end of the text before it settles for
+// a short match. Finding all matches then takes quadratic time.
+bool has_inner_repetition(std::string_view pattern) {
+    bool is_in_class = false;
+    for (size_t at = 0; at < pattern.size(); ++at) {
+        const char letter = pattern[at];
+        if (letter == '\\') {
+            if (pattern.substr(++at).starts_with('Q')) return true;  // Quoted brackets would mislead this loop.
+        } else if (letter == '[' || letter == ']') {
+            is_in_class = letter == '[';
+        } else if (!is_in_class && (letter == '*' || letter == '+' || pattern.substr(at).starts_with(",}"))) {
+            if (at + (letter == ',' ? 2 : 1) < pattern.size()) return true;
+        }
+    }
+    return false;
+}
+
+// The product of the counts of repetitions such as {2,50}, up to RE2's limit.
+size_t repetition_factor(std::string_view pattern) {
+    constexpr size_t kFactorMax = 1000;
+    size_t factor = 1;
+    for (size_t end = pattern.find('}'); end != std::string_view::npos; end = pattern.find('}', end + 1)) {
+        std::string_view count = pattern.substr(0, end);
+        if (count.ends_with(',')) count.remove_suffix(1);
+        count.remove_prefix(count.find_last_not_of("0123456789") + 1);
+        factor = std::min(factor * std::clamp<size_t>(parse_int64(count).value_or(1), 1, kFactorMax), kFactorMax);
+    }
+    return factor;
+}
+
 }  // namespace
 
 JavaRegex::JavaRegex(std::string_view pattern, std::string_view flags) {
+    if (pattern.size() > kJavaRegexBytesMax)
+        unsupported("regular expressions of more than ", kJavaRegexBytesMax, " bytes");
     re2::RE2::Options options;
     options.set_log_errors(false);
     options.set_max_mem(kRegexMemoryBytesMax);
@@ -98,6 +133,8 @@ JavaRegex::JavaRegex(std::string_view pattern, std::string_view flags) {
         options.literal() ? std::string(pattern) : prefix + translate_java_regex(pattern, has_comments), options);
     if (!compiled_->ok()) fail(400, "pattern_syntax_exception", compiled_->error(), " in [", pattern, "]");
     if (group_count() > kRegexGroupsMax) unsupported("more than ", kRegexGroupsMax, " groups in [", pattern, "]");
+    width_ = std::min(1 + pattern.size() * repetition_factor(pattern), static_cast<size_t>(compiled_->ProgramSize()));
+    may_rescan_ = !options.literal() && has_inner_repetition(compiled_->pattern());
 }
 
 size_t JavaRegex::group_count() const {
@@ -108,8 +145,10 @@ bool JavaRegex::matches(std::string_view text) const {
     return compiled_->Match({text.data(), text.size()}, 0, text.size(), re2::RE2::ANCHOR_BOTH, nullptr, 0);
 }
 
-bool JavaRegex::find(std::string_view text, size_t* at, Groups* groups) const {
+bool JavaRegex::find(std::string_view text, size_t* at, Groups* groups, AnalysisWork* work) const {
     if (*at > text.size()) return false;
+    if (*at == 0) work->add(scan_work(text.size()));
+    work->add(width_ + (may_rescan_ ? (text.size() - *at) * (1 + width_ / kRegexStatesPerScan) : 0));
     re2::StringPiece found[kRegexGroupsMax + 1];
     const size_t count = group_count() + 1;
     if (!compiled_->Match({text.data(), text.size()}, *at, text.size(), re2::RE2::UNANCHORED, found,

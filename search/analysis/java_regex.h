@@ -12,6 +12,8 @@ class RE2;
 
 namespace sandstore::search {
 
+class AnalysisWork;
+
 // Immutable, and safe to use from several threads.
 class JavaRegex {
  public:
@@ -24,7 +26,9 @@ class JavaRegex {
     bool matches(std::string_view text) const;  // The whole of it.
 
     // Finds the next match from `*at`, which starts as 0, and moves `*at` past it.
-    bool find(std::string_view text, size_t* at, Groups* groups) const;
+    // Adds the most that this may cost to `work`, which throws.
+    bool find(std::string_view text, size_t* at, Groups* groups, AnalysisWork* work) const;
+    size_t scan_work(size_t bytes) const { return bytes * width_; }  // The most that one pass over a text may cost.
 
     // Appends `replacement`, in which $1 and ${name} stand for groups and a backslash escapes.
     void expand(std::string_view replacement, const Groups& groups, std::string* out) const;
@@ -32,6 +36,8 @@ class JavaRegex {
 
  private:
     std::shared_ptr<const re2::RE2> compiled_;
+    size_t width_ = 1;         // About the most states that are active at once.
+    bool may_rescan_ = false;  // A search may read far beyond the match that it returns.
 };
 
 }  // namespace sandstore::search

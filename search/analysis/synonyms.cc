@@ -40,10 +40,11 @@ class SynonymFilter : public TokenFilter {
         if (settings.text("format", "solr") != "solr")
             unsupported("the synonym format [", settings.text("format"), "]");
         size_t line = 0;
+        TokenList list;  // One for all rules, so that their work is bounded in sum.
         for (const std::string& rule : settings.list("synonyms")) {
             ++line;
             try {
-                if (!rule.empty() && rule[0] != '#') add_rule(rule, settings, analyzer);
+                if (!rule.empty() && rule[0] != '#') add_rule(rule, settings, analyzer, &list);
             } catch (const Error& cause) {
                 Error invalid(400, "parse_exception", str_cat("Invalid synonym rule at line ", line));
                 throw Error(400, "illegal_argument_exception", "Failed to build synonyms")
@@ -74,9 +75,10 @@ class SynonymFilter : public TokenFilter {
     };
 
     // Analyzes the phrases of one side of a rule, and returns their places in `phrases_`.
-    std::vector<size_t> add_phrases(std::string_view side, const Analyzer& analyzer, bool is_lenient) {
+    std::vector<size_t> add_phrases(std::string_view side, const Analyzer& analyzer, bool is_lenient,
+                                    TokenList* scratch) {
         std::vector<size_t> added;
-        TokenList list;
+        TokenList& list = *scratch;
         for (const std::string& escaped : split_rule(side, ",")) {
             std::string text;
             for (size_t at = 0; at < escaped.size(); ++at) {
@@ -89,6 +91,9 @@ class SynonymFilter : public TokenFilter {
             for (const Token& token : list.tokens) {
                 if (token.position != words.size()) break;
                 words.emplace_back(list.term(token));
+                word_bytes_ += sizeof(std::string) + token.length;
+                if (word_bytes_ > TokenList::kBytesMax)
+                    unsupported("more than ", TokenList::kBytesMax, " bytes of synonyms");
             }
             if (words.size() > kSynonymWordsMax) unsupported("synonyms of more than ", kSynonymWordsMax, " words");
             if (!words.empty() && words.size() == list.tokens.size()) {
@@ -103,13 +108,14 @@ class SynonymFilter : public TokenFilter {
         return added;
     }
 
-    void add_rule(std::string_view rule, const ComponentSettings& settings, const Analyzer& analyzer) {
+    void add_rule(std::string_view rule, const ComponentSettings& settings, const Analyzer& analyzer,
+                  TokenList* scratch) {
         const std::vector<std::string> sides = split_rule(rule, "=>");
         if (sides.size() > 2) illegal_argument("more than one explicit mapping specified on the same line");
         if (sides.empty()) return;
         const bool is_lenient = settings.flag("lenient");
-        const std::vector<size_t> inputs = add_phrases(sides[0], analyzer, is_lenient);
-        std::vector<size_t> outputs = sides.size() == 2 ? add_phrases(sides[1], analyzer, is_lenient) : inputs;
+        const std::vector<size_t> inputs = add_phrases(sides[0], analyzer, is_lenient, scratch);
+        std::vector<size_t> outputs = sides.size() == 2 ? add_phrases(sides[1], analyzer, is_lenient, scratch) : inputs;
         const bool expands = sides.size() == 1 && settings.flag("expand", true);
         if (sides.size() == 1 && !expands && !outputs.empty()) outputs.resize(1);
         pair_count_ += inputs.size() * outputs.size();
@@ -259,6 +265,7 @@ class SynonymFilter : public TokenFilter {
     std::vector<Node> nodes_ = std::vector<Node>(1);
     std::vector<Words> phrases_;
     size_t pair_count_ = 0;
+    size_t word_bytes_ = 0;
     bool is_graph_;
 };
 

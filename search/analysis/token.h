@@ -38,6 +38,16 @@ struct Token {
     bool is_keyword = false;  // Stemmers leave it unchanged.
 };
 
+// Bounds the time that costly analyzers spend on one document or request. It counts and reads no clock, so a document
+// that passed its check is indexed alike on every replica.
+class AnalysisWork {
+ public:
+    void add(uint64_t units);  // A unit is about one scanned byte. Throws 400 once the sum is too large.
+
+ private:
+    uint64_t units_ = 0;
+};
+
 // Reuse one list for many texts: then analysis allocates nothing.
 struct TokenList {
     static constexpr size_t kTokensMax = size_t{4} << 20;
@@ -49,6 +59,7 @@ struct TokenList {
     std::vector<Token> tokens;
     uint32_t end_position = 0;  // The first position after the text, counting stop words at its end.
     uint32_t text_bytes = 0;    // The size of the original text.
+    AnalysisWork work;          // Of all texts that this list was used for.
 };
 
 }  // namespace sandstore::search

@@ -167,22 +167,26 @@ FilterPtr make_pattern_replace_filter(const ComponentSettings& settings) {
     const JavaRegex regex(settings.text("pattern"), settings.text("flags"));
     const std::string replacement = settings.text("replacement");
     regex.check_replacement(replacement);
-    FilterPtr filter = make_rewriting_filter([regex, replacement, all = settings.flag("all", true)](std::string* term) {
+    return std::make_shared<FunctionFilter>([regex, replacement, all = settings.flag("all", true)](TokenList* list) {
         JavaRegex::Groups groups;
         std::string out;
-        size_t copied = 0;
-        for (size_t at = 0; regex.find(*term, &at, &groups);) {
-            const auto start = static_cast<size_t>(groups[0].data() - term->data());
-            out.append(*term, copied, start - copied);
-            regex.expand(replacement, groups, &out);
-            if (out.size() > TokenList::kBytesMax) refuse_token_list();
-            copied = start + groups[0].size();
-            if (!all) break;
+        for (Token& token : list->tokens) {
+            const std::string_view term = list->term(token);
+            size_t copied = 0;
+            out.clear();
+            for (size_t at = 0; regex.find(term, &at, &groups, &list->work);) {
+                const auto start = static_cast<size_t>(groups[0].data() - term.data());
+                out += term.substr(copied, start - copied);
+                list->work.add(replacement.size());
+                regex.expand(replacement, groups, &out);
+                if (out.size() > TokenList::kBytesMax) refuse_token_list();
+                copied = start + groups[0].size();
+                if (!all) break;
+            }
+            out += term.substr(copied);
+            if (out != term) set_term(list, &token, out);
         }
-        *term = out.append(*term, copied);
     });
-    filter->is_bounded = false;
-    return filter;
 }
 
 FilterPtr make_elision_filter(const ComponentSettings& settings) {
@@ -203,8 +207,11 @@ FilterPtr make_keyword_marker_filter(const ComponentSettings& settings) {
             "configured");
     }
     if (settings.has("keywords")) return make_keyword_marker(settings.list("keywords"), settings.flag("ignore_case"));
-    return bounded_filter([regex = JavaRegex(settings.text("keywords_pattern"))](TokenList* list) {
-        for (Token& token : list->tokens) token.is_keyword = token.is_keyword || regex.matches(list->term(token));
+    return std::make_shared<FunctionFilter>([regex = JavaRegex(settings.text("keywords_pattern"))](TokenList* list) {
+        for (Token& token : list->tokens) {
+            list->work.add(regex.scan_work(token.length));
+            token.is_keyword = token.is_keyword || regex.matches(list->term(token));
+        }
     });
 }
 

@@ -1,5 +1,6 @@
 // The tokenizers other than the standard one.
 #include <algorithm>
+#include <set>
 
 #include "search/analysis/components.h"
 #include "search/analysis/java_regex.h"
@@ -16,7 +17,7 @@ constexpr size_t kBoundedTokenLength = 4096;  // Such a token stays below the li
 // The characters that make up tokens: those listed, or all others.
 struct TokenCharacters {
     bool contains(char32_t character) const {
-        const bool is_listed = (character_classes(character) & classes) || singles.find(character) != singles.npos;
+        const bool is_listed = (character_classes(character) & classes) || singles.contains(character);
         return is_listed != is_inverted;
     }
     bool add_class(std::string_view name) {
@@ -26,7 +27,7 @@ struct TokenCharacters {
         return found != std::end(kNames);
     }
     void add_singles(std::string_view text) {
-        for (size_t at = 0; at < text.size();) singles.push_back(next_character(text, &at));
+        for (size_t at = 0; at < text.size();) singles.insert(next_character(text, &at));
     }
     // Finds the next run of at most about `length_max` UTF-16 units from `*at`, and leaves `*at` at its end.
     bool next_run(std::string_view text, size_t length_max, size_t* start, size_t* at) const {
@@ -47,7 +48,7 @@ struct TokenCharacters {
 
     uint8_t classes = 0;
     bool is_inverted = false;
-    std::u32string singles;
+    std::set<char32_t> singles;
 };
 
 class RunTokenizer : public Tokenizer {
@@ -129,7 +130,7 @@ class PatternTokenizer : public Tokenizer {
     void tokenize(std::string_view text, TokenList* out) const override {
         JavaRegex::Groups groups;
         size_t rest = 0;
-        for (size_t at = 0; regex_.find(text, &at, &groups);) {
+        for (size_t at = 0; regex_.find(text, &at, &groups, &out->work);) {
             const std::string_view found = groups[static_cast<size_t>(std::max(group_, 0))];
             if (group_ >= 0 && found.empty()) continue;
             const auto start = static_cast<size_t>(found.data() - text.data());
