@@ -1,6 +1,7 @@
 #include "search/mapping/dynamic_rules.h"
 
 #include <algorithm>
+#include <set>
 
 #include "search/mapping/definition.h"
 
@@ -8,6 +9,8 @@ namespace sandstore::search {
 namespace {
 
 constexpr size_t kDynamicTemplatesMax = 1000;
+constexpr size_t kTemplateRegexesMax = 256;   // Each may take megabytes.
+constexpr size_t kFilledBytesMax = 64 << 10;  // Of the placeholders' values in one definition.
 constexpr std::string_view kTemplatePatterns[] = {"match", "path_match", "unmatch", "path_unmatch"};
 constexpr std::string_view kDynamicKinds[] = {"object", "string", "long", "double", "boolean", "date", "binary", "*"};
 
@@ -43,7 +46,7 @@ Json canonical_template(const Json& given) {
     return result;
 }
 
-std::string fill_placeholders(std::string_view text, std::string_view name, std::string_view type) {
+std::string fill_placeholders(std::string_view text, std::string_view name, std::string_view type, size_t* bytes) {
     const std::pair<std::string_view, std::string_view> values[] = {
         {"{name}", name}, {"{dynamic_type}", type}, {"{dynamicType}", type}};
     std::string filled;
@@ -51,18 +54,23 @@ std::string fill_placeholders(std::string_view text, std::string_view name, std:
         const auto* found = std::find_if(std::begin(values), std::end(values),
                                          [&](const auto& value) { return text.starts_with(value.first); });
         const bool is_plain = found == std::end(values);
+        *bytes += is_plain ? 0 : found->second.size();
+        if (*bytes > kFilledBytesMax) mapping_error("the dynamic template for [", name, "] has too many placeholders");
         filled += is_plain ? text.substr(0, 1) : found->second;
         text.remove_prefix(is_plain ? 1 : found->first.size());
     }
     return filled;
 }
 
-void fill_definition(Json* value, std::string_view name, std::string_view type) {
-    if (value->is_string()) *value = fill_placeholders(value->text(), name, type);
-    for (Json& item : value->items()) fill_definition(&item, name, type);
+void fill_definition(Json* value, std::string_view name, std::string_view type, size_t* bytes) {
+    if (value->is_string()) *value = fill_placeholders(value->text(), name, type, bytes);
+    for (Json& item : value->items()) fill_definition(&item, name, type, bytes);
+    std::set<std::string_view> keys;
     for (Json::Member& member : value->members()) {
-        member.key = fill_placeholders(member.key, name, type);
-        fill_definition(&member.value, name, type);
+        member.key = fill_placeholders(member.key, name, type, bytes);
+        if (!keys.insert(member.key).second)
+            mapping_error("the dynamic template for [", name, "] repeats the key [", member.key, "]");
+        fill_definition(&member.value, name, type, bytes);
     }
 }
 
@@ -102,6 +110,7 @@ DynamicRules::DynamicRules(const Json& mapping) : detects_numbers_(mapping.get("
         for (const Json& format : mapping.get("dynamic_date_formats").items())
             date_formats_.emplace_back(format.text());
     }
+    size_t regexes = 0;
     for (const Json& entry : mapping.get("dynamic_templates").items()) {
         const Json& given = entry.members()[0].value;
         Template& made = templates_.emplace_back();
@@ -113,7 +122,10 @@ DynamicRules::DynamicRules(const Json& mapping) : detects_numbers_(mapping.get("
             pattern.is_of_path = key.starts_with("path_");
             pattern.must_match = !key.ends_with("unmatch");
             pattern.text = given.get(key).text();
-            if (given.find("match_pattern")) pattern.regex.emplace(pattern.text);
+            if (!given.find("match_pattern")) continue;
+            if (++regexes > kTemplateRegexesMax)
+                unsupported("more than ", kTemplateRegexesMax, " regular expressions in dynamic templates");
+            pattern.regex.emplace(pattern.text);
         }
     }
 }
@@ -143,7 +155,8 @@ Json DynamicRules::from_template(const std::string& path, const Kind& kind) cons
         if (!candidate.kind.empty() && candidate.kind != kind.name) continue;
         if (!std::all_of(candidate.patterns.begin(), candidate.patterns.end(), holds)) continue;
         Json definition = candidate.mapping;
-        fill_definition(&definition, name, default_type(kind));
+        size_t filled_bytes = 0;
+        fill_definition(&definition, name, default_type(kind), &filled_bytes);
         if (!definition.find("type")) definition.add("type", default_type(kind));
         const std::string& type = definition.get("type").text();
         if (!find_field_type(type)) mapping_error("failed to find type parsed [", type, "] for [", name, "]");

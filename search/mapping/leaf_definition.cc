@@ -137,6 +137,8 @@ struct LeafParser {
         }
         Json converted;
         if (key == "copy_to") {
+            constexpr size_t kTargetsMax = 1024;
+            if (value.items().size() > kTargetsMax) unsupported("more than ", kTargetsMax, " fields in [copy_to]");
             for (std::string& target : value.as_strings(key)) converted.push(std::move(target));
             return converted;
         }
@@ -228,6 +230,7 @@ struct LeafParser {
                 mapping_error("Type [", type_name, "] cannot be used in multi field");
             }
             if (depth >= kMappingDepthMax) check_object_depth(name, depth, context->settings);
+            if (context->leaf_count > context->settings.total_fields_limit) refuse_field_count(context->settings);
             fields.add(key, canonical_leaf(key, definition, depth + 1, context));
         }
         sort_members(&fields);

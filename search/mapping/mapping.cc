@@ -1,6 +1,7 @@
 #include "search/mapping/mapping.h"
 
 #include "search/analysis/unicode.h"
+#include "search/base/json_size.h"
 #include "search/mapping/definition.h"
 #include "search/mapping/document_walker.h"
 #include "search/mapping/field_values.h"
@@ -123,6 +124,9 @@ std::vector<Mapping::Match> Mapping::fields_matching(std::string_view pattern) c
         if (const Field* field = find(pattern)) matches.push_back({(named != nullptr ? named : field)->path, field});
         return matches;
     }
+    constexpr size_t kPatternBytesMax = 1024;  // It is compared with every field.
+    if (pattern.size() > kPatternBytesMax)
+        illegal_argument("a field pattern may have at most ", kPatternBytesMax, " bytes");
     const auto end = tree_->by_path.end();
     for (auto entry = tree_->by_path.lower_bound(prefix); entry != end && entry->first.starts_with(prefix); ++entry) {
         const Field* field = entry->second;
@@ -133,6 +137,9 @@ std::vector<Mapping::Match> Mapping::fields_matching(std::string_view pattern) c
 }
 
 bool Mapping::check(const Json& source, Json* new_fields, std::string_view id) const {
+    // A source that an update has merged was never parsed as a whole, and every replica must parse it after the commit.
+    if (json_size(source).values > Json::kValuesMax)
+        illegal_argument("document [", id, "] would have more than ", Json::kValuesMax, " values");
     DocumentWalker walker(*tree_, nullptr, id);
     walker.walk(source);
     if (!walker.has_new_fields()) return true;
@@ -161,10 +168,16 @@ Json Mapping::fetch(const Field& field, const Json& source, const DateOptions& d
     }
     Json values = Json::array();
     if (field.type_name == "constant_keyword") return Json::array({field.null_value});
+    // A null_value or a format can be far longer than the value that it stands for.
+    constexpr size_t kFetchedBytesMax = size_t{256} << 20;
+    size_t bytes = 0;
     for (const Json* value : source_values(field, source)) {
+        if (bytes > kFetchedBytesMax)
+            illegal_argument("the values of field [", field.path, "] take more than ", kFetchedBytesMax, " bytes");
         if (value->is_null()) value = &field.null_value;
         try {
             Json fetched = value->is_null() ? Json() : fetched_value(field, *value, dates);
+            bytes += fetched.text().size();
             if (!fetched.is_null()) values.push(std::move(fetched));
         } catch (const Error&) {
             continue;  // The value was not indexed either.

@@ -76,7 +76,16 @@ void overlay_properties(Json* base, const Json& overlay) {
     }
 }
 
+// Overlays search their base one entry at a time.
+void check_overlay_width(size_t entries) {
+    constexpr size_t kEntriesMax = 4096;
+    if (entries > kEntriesMax)
+        illegal_argument("cannot merge the mappings of templates: an object or list has more than ", kEntriesMax,
+                         " entries");
+}
+
 void overlay_templates(Json* base, const Json& overlay) {
+    check_overlay_width(base->items().size() + overlay.items().size());
     for (const Json& entry : overlay.items()) {
         const auto same = std::find_if(base->items().begin(), base->items().end(), [&](const Json& other) {
             return entry.members().size() == 1 && other.find(entry.members()[0].key);
@@ -86,6 +95,7 @@ void overlay_templates(Json* base, const Json& overlay) {
 }
 
 void overlay_object(Json* base, const Json& overlay) {
+    if (!overlay.members().empty()) check_overlay_width(base->members().size() + overlay.members().size());
     for (const auto& [key, value] : overlay.members()) {
         Json& existing = (*base)[key];
         if (key == "properties" && existing.is_object() && value.is_object()) {

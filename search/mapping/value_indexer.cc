@@ -11,6 +11,9 @@ namespace {
 
 // Bounds the memory of one IndexedDocument, however often copy_to, multi-fields and n-grams repeat its values.
 constexpr size_t kDocumentCostBytesMax = size_t{256} << 20;
+// Values that are not indexed are charged too, which bounds the time.
+constexpr size_t kVisitedValueCostBytes = 8;
+constexpr size_t kMalformedValueCostBytes = 256;
 constexpr uint32_t kTermPositionMax = INT32_MAX - 2 * TokenList::kTokensMax;
 
 void check_term_length(const Field& field, std::string_view term) {
@@ -42,6 +45,7 @@ ValueIndexer::ValueIndexer(const MappingTree& tree, IndexedDocument* out)
     : tree_(tree), out_(out), slots_(out != nullptr ? tree.nodes.size() : 0) {}
 
 void ValueIndexer::add(const Field& field, const Json& value, std::string_view id) {
+    charge(0, kVisitedValueCostBytes + (value.is_null() ? field.null_value : value).text().size() / 4);
     add_one(static_cast<const FieldNode&>(field), value, id);
     for (const Field* multi_field : field.multi_fields) add(*multi_field, value, id);
 }
@@ -73,6 +77,7 @@ void ValueIndexer::add_one(const FieldNode& field, const Json& value, std::strin
         add_converted(field, value);
     } catch (const Error& cause) {
         if (!field.ignores_malformed) refuse_value(field, value, id, cause);
+        charge(0, kMalformedValueCostBytes);
         if (writes(field)) {
             mark_present(*tree_.ignored);
             add_term(*tree_.ignored, field.path);
@@ -115,7 +120,7 @@ void ValueIndexer::add_keyword(const FieldNode& field, std::string_view text) {
 
 void ValueIndexer::add_text(const FieldNode& field, std::string_view text) {
     if (!field.is_indexed || (out_ != nullptr && field.is_in_nested)) return;
-    if (out_ == nullptr && field.has_bounded_terms && text.size() < TokenList::kTokensMax) {
+    if (out_ == nullptr && field.has_bounded_terms && !field.has_doc_values && text.size() < TokenList::kTokensMax) {
         return charge(text.size() / 2 + 1, text.size());
     }
     field.analyzer->analyze(text, &tokens_);
@@ -123,6 +128,9 @@ void ValueIndexer::add_text(const FieldNode& field, std::string_view text) {
         for (const Token& token : tokens_.tokens) check_term_length(field, tokens_.term(token));
     }
     charge(tokens_.tokens.size(), tokens_.bytes.size());
+    if (field.has_doc_values) {
+        for (const Token& token : tokens_.tokens) charge(0, sizeof(std::string) + token.length);
+    }
     if (out_ == nullptr) return;
 
     if (!field.has_doc_values) mark_present(field);
