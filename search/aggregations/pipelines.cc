@@ -162,10 +162,12 @@ Result run_sibling_pipeline(const Spec& pipeline, const Spec& parent, const std:
     const double extreme = value_of(result, "");
     Json keys = Json::array();
     for (size_t at = 0; at < values.size(); ++at) {
-        if (values[at] == extreme) keys.push(key_as_string(*target->spec, target->buckets[at], reduction));
+        if (values[at] != extreme) continue;
+        const Json& key = keys.push(key_as_string(*target->spec, target->buckets[at], reduction));
+        reduction.options.budget->reserve(key.text().size() + 3, kMemoryPurpose);  // With quotes and a comma.
     }
     result.json = keys.dump();
-    reduction.options.budget->reserve(result.json.size(), kMemoryPurpose);
+
     return result;
 }
 

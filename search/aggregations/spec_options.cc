@@ -13,6 +13,7 @@ namespace {
 constexpr size_t kSortCriteriaMax = 32;
 constexpr size_t kPercentsMax = 10'000;
 constexpr size_t kPathBytesMax = 2048;
+constexpr size_t kListedBucketsMax = 65'535;  // Ranges or filters.
 
 // The position of the value among `choices`.
 size_t read_choice(const std::string& key, const Json& value, std::initializer_list<std::string_view> choices) {
@@ -218,6 +219,9 @@ bool read_source_option(const std::string& key, const Json& value, Spec* spec) {
 
 bool read_bucket_option(const std::string& key, const Json& value, Spec* spec) {
     const bool is_date = spec->type == Type::kDateHistogram;
+    if ((key == "ranges" || key == "filters") && value.items().size() + value.members().size() > kListedBucketsMax) {
+        illegal_argument("[", key, "] may have at most ", kListedBucketsMax, " entries");
+    }
     if (key == "size") {
         spec->size = read_at_least(key, value.as_int32(key), 1, *spec);
     } else if (key == "shard_size") {

@@ -29,7 +29,10 @@ int32_t partition_hash(std::string_view text) {
 }  // namespace
 
 TermFilter::TermFilter(const Spec& spec, const Binding& binding, const QueryContext& context)
-    : spec_(spec), include_(bind(spec.include, binding, context)), exclude_(bind(spec.exclude, binding, context)) {}
+    : spec_(spec),
+      budget_(context.budget),
+      include_(bind(spec.include, binding, context)),
+      exclude_(bind(spec.exclude, binding, context)) {}
 
 std::optional<TermFilter::Terms> TermFilter::bind(const TermFilterSpec& filter, const Binding& binding,
                                                   const QueryContext& context) const {
@@ -76,6 +79,7 @@ bool TermFilter::Terms::contains(int64_t number) const {
 
 bool TermFilter::accepts(std::string_view text) const {
     if (spec_.num_partitions > 0) return remainder_down(partition_hash(text), spec_.num_partitions) == spec_.partition;
+    if (spec_.include.pattern || spec_.exclude.pattern) budget_->work(text.size());
     return (!include_ || include_->contains(text)) && (!exclude_ || !exclude_->contains(text));
 }
 

@@ -34,6 +34,7 @@ class TermFilter {
     std::optional<Terms> bind(const TermFilterSpec& filter, const Binding& binding, const QueryContext& context) const;
 
     const Spec& spec_;
+    Budget* budget_;
     std::optional<Terms> include_;
     std::optional<Terms> exclude_;
 };

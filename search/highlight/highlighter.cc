@@ -33,6 +33,22 @@ struct QueryMatchers {
     HighlightMatcher of_any_field;
 };
 
+// A request can have thousands of highlighters, and each keeps the terms twice.
+void reserve_highlight_terms(const std::vector<HighlightTerms>& all, Budget* budget) {
+    constexpr size_t kTermOverheadBytes = 128;
+    size_t bytes = 0;
+    for (const HighlightTerms& terms : all) {
+        bytes += (1 + terms.predicates.size()) * kTermOverheadBytes;
+        for (const HighlightTerms::Term& term : terms.terms) bytes += kTermOverheadBytes + term.text.size();
+        for (const HighlightTerms::Phrase& phrase : terms.phrases) {
+            for (const HighlightTerms::Phrase::Slot& slot : phrase.slots) {
+                for (const std::string& term : slot.terms) bytes += kTermOverheadBytes + term.size();
+            }
+        }
+    }
+    budget->reserve(2 * bytes, "highlighting");
+}
+
 struct HighlightedField {
     struct Search {
         const Field* field;  // The highlighted one, or one of its matched_fields.
@@ -69,9 +85,12 @@ Highlighter::Highlighter(const Json& request, const Query& query, const QueryCon
     for (const HighlightOptions& options : plan->options) {
         if (!plan->matchers.contains(options.query)) {
             const QueryPtr own = options.query != nullptr ? parse_query(*options.query, context) : nullptr;
-            plan->matchers.emplace(options.query, highlight_terms(own ? *own : query));
+            const std::vector<HighlightTerms> terms = highlight_terms(own ? *own : query);
+            reserve_highlight_terms(terms, context.budget);
+            plan->matchers.emplace(options.query, terms);
         }
         const QueryMatchers& matchers = plan->matchers.at(options.query);
+        context.budget->reserve(sizeof(options) + options.pre_tag.size() + options.post_tag.size(), "highlighting");
         for (const Mapping::Match& match : context.mapping->fields_matching(options.pattern)) {
             context.budget->work(1 + options.matched_fields.size());
             if (!match.field->is_string() || match.field->is_in_nested) continue;
@@ -79,7 +98,9 @@ Highlighter::Highlighter(const Json& request, const Query& query, const QueryCon
             const auto add_search = [&](const Field* field) {
                 if (field == nullptr || !field->is_string()) return;
                 const HighlightMatcher* matcher = matchers.find(*field, options.requires_field_match);
-                if (matcher != nullptr) target.searches.push_back({field, matcher});
+                if (matcher == nullptr) return;
+                context.budget->reserve(sizeof(HighlightedField), "highlighting");
+                target.searches.push_back({field, matcher});
             };
             add_search(match.field);
             for (const std::string& name : options.matched_fields) {
@@ -116,7 +137,7 @@ Json Highlighter::highlight(const Json& source, Budget* budget) const {
                              "can be set by changing the [index.highlight.max_analyzed_offset] index level setting, or "
                              "avoided with the [max_analyzer_offset] option.");
         }
-        budget->work(1 + values.size());
+        budget->work(1 + source.members().size() + size / 16);
         std::vector<HighlightMatch> matches;
         for (const HighlightedField::Search& search : target.searches) {
             search.matcher->find(*search.field, analyzed, budget, &matches);

@@ -31,14 +31,16 @@ void HighlightMatcher::add(const HighlightTerms& terms) {
 
 void HighlightMatcher::find(const Field& field, const std::vector<std::string_view>& values, Budget* budget,
                             std::vector<HighlightMatch>* out) const {
+    budget->work(slot_count_);
     std::vector<Occurrences> slots(slot_count_);
     size_t occurrence_count = 0;
     TokenList list;
     int64_t base_position = 0;
     for (uint32_t value = 0; value < values.size(); ++value) {
+        budget->work(1 + values[value].size());
         field.analyzer->analyze(values[value], &list);
         for (const Token& token : list.tokens) {
-            budget->work(1 + predicates_.size() + prefixes_.size());
+            budget->work(1 + prefixes_.size());
             const std::string_view term = list.term(token);
             const auto match_of = [&](const void* key) { return HighlightMatch{value, token.start, token.end, key}; };
             const auto add_to_slot = [&](size_t slot, const void* key) {
@@ -53,6 +55,7 @@ void HighlightMatcher::find(const Field& field, const std::vector<std::string_vi
                 if (term.starts_with(prefix.text)) add_to_slot(prefix.slot, &prefix);
             }
             for (const auto& predicate : predicates_) {
+                budget->work(1 + term.size());
                 if (predicate->matches(term)) out->push_back(match_of(predicate.get()));
             }
             if (out->size() + occurrence_count > kHighlightMatchesMax) {

@@ -171,9 +171,10 @@ void append_fragment_text(std::string_view text, bool escapes_html, std::string*
 
 std::string format_passage(std::string_view text, const Passage& passage, const HighlightOptions& options,
                            Budget* budget) {
-    budget->reserve(
-        passage.end - passage.start + passage.matches.size() * (options.pre_tag.size() + options.post_tag.size()),
-        "highlighted fragments");
+    constexpr size_t kEscapedBytesMax = 6;
+    budget->reserve(size_t{passage.end - passage.start} * (options.escapes_html ? kEscapedBytesMax : 1) +
+                        passage.matches.size() * (options.pre_tag.size() + options.post_tag.size()),
+                    "highlighted fragments");
     std::string out;
     uint32_t written = passage.start;
     const auto write_until = [&](uint32_t end) {

@@ -31,6 +31,9 @@ int64_t required_of(std::string_view amount, int64_t count) {
 
 // An amount, or conditions such as "2<-1 5<75%", each of which applies to more clauses than its bound.
 int64_t minimum_should_match_of(std::string_view specification, int64_t count) {
+    constexpr size_t kBytesMax = 1024;
+    if (specification.size() > kBytesMax)
+        illegal_argument("[minimum_should_match] is longer than ", kBytesMax, " bytes");
     std::string text;
     for (const std::string& word : split_list(specification, ' ')) {
         str_append(&text, text.empty() || text.back() == '<' || word[0] == '<' ? "" : " ", word);
@@ -137,6 +140,7 @@ QueryPtr QueryBuilder::all() {
 
 QueryPtr QueryBuilder::boosted(const QueryPtr& query, float boost) {
     if (query == nullptr || boost == 1 || query->kind == Query::Kind::kNone) return query;
+    reserve_strings(query->terms);
     std::shared_ptr<Query> copy = node(query->kind);
     *copy = *query;
     copy->boost *= boost;

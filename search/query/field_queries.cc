@@ -76,6 +76,7 @@ FieldList QueryBuilder::expand(const std::vector<std::string>& patterns, std::st
         const std::optional<double> boost = caret == std::string_view::npos ? 1 : parse_double(entry.substr(caret + 1));
         if (!boost) fail(400, "number_format_exception", "For input string: \"", entry.substr(caret + 1), "\"");
         if (!has_mapping()) continue;
+        budget()->work(1 + fields.size() / 16);
         const bool is_pattern = pattern.find('*') != std::string_view::npos;
         std::vector<Mapping::Match> matches;
         if (is_pattern) {

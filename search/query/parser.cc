@@ -1,5 +1,6 @@
 // The entry points, the table of query types, and the compound queries.
 #include "search/query/parser.h"
+#include "search/base/json_size.h"
 
 #include <algorithm>
 
@@ -110,8 +111,9 @@ QueryPtr parse_wrapper(QueryParser* parser, const Json& body) {
     const Parameters parameters("wrapper", body, "query");
     const Json* encoded = parameters.scalar("query");
     if (encoded == nullptr) parsing_error("wrapper query has no [query] specified");
-    parser->builder.budget()->reserve(encoded->text().size(), "the query");
-    return parser->finish(parser->parse(Json::parse(decode_wrapped_query(encoded->text()))), parameters);
+    const Json wrapped = Json::parse(decode_wrapped_query(encoded->text()));
+    parser->builder.budget()->reserve(json_size(wrapped).memory_bytes(), "the query");
+    return parser->finish(parser->parse(wrapped), parameters);
 }
 
 struct QueryType {

@@ -10,6 +10,8 @@ namespace sandstore::search::queries {
 namespace {
 
 constexpr int kRegexpDepthMax = 100;
+constexpr size_t kRegexpBytesMax = 32 << 10;  // Whatever index.max_regex_length allows: translating can be quadratic.
+constexpr size_t kIntervalDigitsMax = 64;     // Each digit is a level of recursion.
 constexpr std::string_view kNoCharacter = "[^\\x{0}-\\x{10FFFF}]";
 
 bool is_ascii_letter(char32_t letter) {
@@ -227,7 +229,8 @@ class RegexpTranslator {
         if (at_end()) expect('>');
         std::optional<int64_t> min = parse_int64(low);
         std::optional<int64_t> max = parse_int64(high);
-        if (!has_dash || !accept('>') || !min || !max || std::max(*min, *max) > INT32_MAX) {
+        if (!has_dash || !accept('>') || !min || !max || std::max(*min, *max) > INT32_MAX ||
+            low.size() > kIntervalDigitsMax) {
             illegal_argument("interval syntax error at position ", at_);
         }
         if (*min > *max) std::swap(min, max);
@@ -251,6 +254,10 @@ class RegexpTranslator {
 }  // namespace
 
 PatternFormula translate_regexp(std::string_view pattern, uint32_t flags, bool ignores_case) {
+    if (pattern.size() > kRegexpBytesMax) {
+        fail(400, "too_complex_to_determinize_exception", "the pattern is too long: ", pattern.size(), " bytes, limit ",
+             kRegexpBytesMax);
+    }
     return RegexpTranslator(pattern, flags, ignores_case).translate();
 }
 

@@ -111,7 +111,9 @@ class TokenQueries {
         while (first < tokens.size() && tokens[first].position < position) ++first;
         if (first == tokens.size()) {
             if (paths->size() == kClausesMax) fail_too_many_clauses();
-            builder_->budget()->reserve(path->size() * (sizeof(Slot) + sizeof(std::string)), "the query");
+            size_t bytes = 0;
+            for (const Slot& slot : *path) bytes += sizeof(Slot) + sizeof(std::string) + slot.terms[0].size();
+            builder_->budget()->reserve(bytes, "the query");
             return paths->push_back(*path);
         }
         const uint32_t slot = path->empty() ? 0 : next_slot + tokens[first].position - position;  // Past stop words.
