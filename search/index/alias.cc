@@ -3,12 +3,16 @@
 #include <algorithm>
 
 #include "search/base/error.h"
+#include "search/base/json_size.h"
 
 namespace sandstore::search {
 
 Alias Alias::parse(std::string name, const Json& body) {
     Alias alias;
     alias.name = std::move(name);
+    constexpr size_t kNameBytesMax = 1024;  // Before date math and {index} are resolved.
+    if (alias.name.size() > kNameBytesMax)
+        fail(400, "invalid_alias_name_exception", "Invalid alias name [", alias.name, "]: it is too long");
     if (body.is_null()) return alias;
     if (const Json& routing = body.get("routing"); !routing.is_null()) {
         alias.index_routing = alias.search_routing = routing.as_string("routing");
@@ -28,6 +32,11 @@ Alias Alias::parse(std::string name, const Json& body) {
             illegal_argument("unknown field [", key, "] in alias [", alias.name, "]");
         }
     }
+    // A filter is stored and sent inside other JSON, which must stay within the parser's limit.
+    constexpr int kFilterDepthMax = Json::kDepthMax / 2;
+    if (json_size(alias.filter).depth > kFilterDepthMax)
+        illegal_argument("the filter of alias [", alias.name, "] is nested more than ", kFilterDepthMax,
+                         " levels deep");
     if (alias.index_routing.find(',') != std::string::npos) {
         illegal_argument("alias [", alias.name, "] has several index routing values associated with it");
     }
@@ -47,6 +56,8 @@ Json Alias::to_json() const {
 std::vector<Alias> parse_aliases(const Json& aliases) {
     std::vector<Alias> parsed;
     if (aliases.is_null()) return parsed;
+    if (aliases.members().size() > kAliasesOfIndexMax)
+        illegal_argument("an index may have at most ", kAliasesOfIndexMax, " aliases");
     for (const auto& [name, body] : aliases.as_object("aliases")) parsed.push_back(Alias::parse(name, body));
     std::ranges::sort(parsed, {}, &Alias::name);
     return parsed;

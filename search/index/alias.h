@@ -9,6 +9,8 @@
 
 namespace sandstore::search {
 
+inline constexpr size_t kAliasesOfIndexMax = 10'000;
+
 struct Alias {
     // `body` is the object that follows the alias's name in a request. Throws 400.
     static Alias parse(std::string name, const Json& body);

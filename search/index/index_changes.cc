@@ -4,6 +4,7 @@
 #include <map>
 
 #include "search/base/error.h"
+#include "search/base/json_size.h"
 #include "search/base/values.h"
 #include "search/index/index_expression.h"
 #include "search/index/templates.h"
@@ -11,8 +12,9 @@
 namespace sandstore::search {
 namespace {
 
-constexpr size_t kAliasesOfIndexMax = 10'000;
-constexpr size_t kAliasChangesMax = 100'000;  // Pairs of an index and an alias in one request.
+constexpr size_t kAliasCopiesBytesMax = size_t{128} << 20;  // Each pair gets a copy of the filter and the routing.
+constexpr size_t kAliasActionNamesMax = 1024;               // Of one action.
+constexpr size_t kAliasChangesMax = 100'000;                // Pairs of an index and an alias in one request.
 
 void check_index_name_is_free(const Metadata& metadata, const std::string& name) {
     if (const IndexPointer other = metadata.find(name)) {
@@ -97,6 +99,8 @@ AliasAction parse_alias_action(const Json& entry) {
             illegal_argument("[", verb, "] unknown field [", key, "]");
         }
     }
+    if (std::max(action.indices.size(), action.aliases.size()) > kAliasActionNamesMax)
+        illegal_argument("an action may name at most ", kAliasActionNamesMax, " indices and as many aliases");
     // An empty expression would mean all indices.
     const auto is_blank = [](const std::string& expression) { return split_list(expression).empty(); };
     if (action.indices.empty() || std::ranges::any_of(action.indices, is_blank)) {
@@ -201,8 +205,11 @@ std::vector<AliasAction> parse_alias_actions(const Json& request) {
 void apply_alias_actions(Metadata* metadata, const std::vector<AliasAction>& actions, int64_t now_ms) {
     bool has_effect = false;
     size_t changes = 0;
+    size_t bytes = 0;
     for (const AliasAction& action : actions) {
-        changes += action.indices.size() * action.aliases.size();
+        const size_t pairs = action.indices.size() * action.aliases.size();
+        changes += pairs;
+        bytes += pairs * json_size(action.properties.to_json()).memory_bytes();
         if (action.kind != AliasAction::Kind::kRemoveIndex) continue;
         for (const std::string& name : action.indices) {
             metadata->get(name)->check_access(IndexDefinition::Access::kDeleteIndex);
@@ -212,6 +219,8 @@ void apply_alias_actions(Metadata* metadata, const std::vector<AliasAction>& act
     }
     if (changes > kAliasChangesMax) illegal_argument("a request may change at most ", kAliasChangesMax, " aliases");
 
+    if (bytes > kAliasCopiesBytesMax)
+        illegal_argument("the aliases of the request would take more than ", kAliasCopiesBytesMax, " bytes");
     std::map<std::string, IndexDefinition> changed;
     std::vector<std::string> added;
     std::vector<std::string> missing;

@@ -10,7 +10,9 @@ namespace sandstore::search {
 namespace {
 
 // Each wildcard is compared with every name, on the event loop.
-constexpr size_t kExpressionWildcardsMax = 256;
+constexpr size_t kExpressionWildcardsMax = 256;  // Exclusions count too.
+constexpr size_t kExpressionBytesMax = 64 << 10;
+constexpr size_t kExpressionPatternBytesMax = 1024;
 
 [[noreturn]] void refuse_alias_expression(std::string_view name) {
     illegal_argument("The provided expression [", name,
@@ -38,8 +40,11 @@ class ExpressionResolver {
         const bool excludes = part.front() == '-' && wildcards_ > 0;
         const std::string name = resolve_date_math(part.substr(excludes ? 1 : 0), options_.now_ms);
         const bool is_pattern = name.find('*') != std::string::npos;
-        if (is_pattern && ++wildcards_ > kExpressionWildcardsMax) {
-            illegal_argument("an index expression may have at most ", kExpressionWildcardsMax, " wildcard patterns");
+        if (is_pattern && name.size() > kExpressionPatternBytesMax)
+            illegal_argument("an index pattern may have at most ", kExpressionPatternBytesMax, " bytes");
+        if ((is_pattern || excludes) && ++wildcards_ > kExpressionWildcardsMax) {
+            illegal_argument("an index expression may have at most ", kExpressionWildcardsMax,
+                             " wildcard patterns and exclusions");
         }
         if (excludes) {
             exclude(name, is_pattern);
@@ -185,6 +190,8 @@ void ResolveOptions::set_expand_wildcards(std::string_view list) {
 
 std::vector<ResolvedIndex> resolve_indices(const Metadata& metadata, std::string_view expression,
                                            const ResolveOptions& options) {
+    if (expression.size() > kExpressionBytesMax)
+        illegal_argument("an index expression may have at most ", kExpressionBytesMax, " bytes");
     ExpressionResolver resolver(metadata, options);
     const std::vector<std::string> parts = split_list(expression);
     if (parts.empty() || expression == "_all" || expression == "*") {

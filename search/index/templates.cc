@@ -39,6 +39,7 @@ void check_template_names(const Template& parsed) {
     demand(parsed.patterns.size() <= kTemplateListMax && parsed.composed_of.size() <= kTemplateListMax,
            str_cat("a template may have at most ", kTemplateListMax, " patterns and as many components"));
     for (const std::string& pattern : parsed.patterns) {
+        demand(pattern.size() <= kTemplateNameBytesMax, "an index pattern may have at most 255 bytes");
         demand(!pattern.starts_with('_'), str_cat("index_pattern [", pattern, "] must not start with '_'"));
         demand(pattern.find_first_of(" \"\\<|,>/?#:") == std::string::npos,
                str_cat("index_pattern [", pattern, R"(] must not contain any of [ , ", \, <, |, ,, >, /, ?, #, :])"));

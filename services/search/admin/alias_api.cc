@@ -4,6 +4,7 @@
 
 #include "search/base/values.h"
 #include "search/index/index_changes.h"
+#include "services/objects/router.h"
 #include "services/search/admin/handlers.h"
 #include "services/search/admin/support.h"
 #include "services/search/core/permitted_indices.h"
@@ -13,6 +14,7 @@ namespace sandstore::search::admin {
 namespace {
 
 constexpr size_t kAliasActionsMax = 10'000;
+constexpr size_t kAliasTargetsMax = 100'000;
 
 // Adding an alias needs the permission on its name too, or a user could redirect the requests that others send to it.
 Task<> run_alias_actions(Call& call, Json request) {
@@ -20,6 +22,9 @@ Task<> run_alias_actions(Call& call, Json request) {
         std::vector<AliasAction> parsed = parse_alias_actions(request);
         if (parsed.size() > kAliasActionsMax)
             illegal_argument("a request may have at most ", kAliasActionsMax, " actions");
+        size_t names = 0;
+        for (const AliasAction& action : parsed) names += action.aliases.size();
+        if (names > kAliasActionsMax) illegal_argument("a request may name at most ", kAliasActionsMax, " aliases");
         for (const AliasAction& action : parsed) check_alias_filter(action.properties);
         return parsed;
     };
@@ -29,7 +34,9 @@ Task<> run_alias_actions(Call& call, Json request) {
     ResolveOptions options = expanding_to("open,closed");
     options.allow_aliases = false;
     options.allow_no_indices = false;
+    size_t targets = 0;
     for (AliasAction& action : actions) {
+        if (actions.size() > 1) co_await call.shared.router.world().sleep(0);  // Each may visit every index.
         std::string expression;
         for (const std::string& part : std::exchange(action.indices, {})) str_append(&expression, part, ",");
         expression.pop_back();
@@ -38,6 +45,9 @@ Task<> run_alias_actions(Call& call, Json request) {
              resolve_permitted(call, Permission::kManageIndex, *metadata, expression, options)) {
             action.indices.push_back(resolved.index->name);
         }
+        targets += action.indices.size();
+        if (targets > kAliasTargetsMax)
+            illegal_argument("the actions of a request may name at most ", kAliasTargetsMax, " indices in sum");
         if (action.kind != AliasAction::Kind::kAdd) continue;
         for (const std::string& alias : action.aliases) {
             call.authorize(Permission::kManageIndex, resolve_date_math(alias, now_ms));
@@ -46,7 +56,8 @@ Task<> run_alias_actions(Call& call, Json request) {
     for (const AliasAction& action : actions) {
         for (const std::string& index : action.indices) co_await call.reauthorize(Permission::kManageIndex, index);
     }
-    const auto edit = [actions, now_ms](Metadata* draft) { apply_alias_actions(draft, actions, now_ms); };
+    const auto kept = std::make_shared<const std::vector<AliasAction>>(std::move(actions));
+    const auto edit = [kept, now_ms](Metadata* draft) { apply_alias_actions(draft, *kept, now_ms); };
     co_await call.shared.catalog.change(edit);
     co_await acknowledge(call);
 }

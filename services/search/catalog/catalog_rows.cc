@@ -167,6 +167,8 @@ pb::ChangeRows rows_between(const CatalogState& before, const CatalogState& afte
     RowWriter out;
     const auto write_index = [&](const std::string& name, const IndexPointer* old, const IndexPointer* now) {
         out.set(kIndexRows, name, now == nullptr ? "" : (*now)->encode_without_mapping());
+        // A row that cannot be read would stop every node from loading the catalog.
+        if (now != nullptr) IndexDefinition::decode((*now)->encode());
         if (old != nullptr && now != nullptr && (*old)->mapping_text() == (*now)->mapping_text()) return;
         out.set(kMappingRows, name, now == nullptr ? "" : (*now)->mapping_text());
     };
