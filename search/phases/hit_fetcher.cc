@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "search/base/error.h"
+#include "search/base/json_size.h"
 #include "search/highlight/highlighter.h"
 #include "search/mapping/mapping.h"
 
@@ -64,6 +65,7 @@ void HitFetcher::want_fields(Wanted::From from, const std::string& pattern, cons
     if (from == Wanted::From::kStored && mapping_.find_object(pattern) != nullptr) {
         illegal_argument("field [", pattern, "] isn't a leaf field");
     }
+    if (pattern.find('*') != std::string::npos) budget_->work(mapping_.fields().size());
     for (const Mapping::Match& match : mapping_.fields_matching(pattern)) {
         const Field& field = *match.field;
         if (from != Wanted::From::kColumn && field.is_metadata) continue;
@@ -166,19 +168,24 @@ Json HitFetcher::column_values(const Wanted& wanted, const DocAddress& address) 
 // The hit's `fields`, or null.
 Json HitFetcher::field_values(const DocAddress& address, const Json& source) const {
     Json fields;
+    uint64_t bytes = 0;           // Aliases and repeated patterns can multiply the values of a document.
     std::optional<Json> visible;  // The source without what the mapping excludes.
     if (!options_.fields.empty() && !mapping_filter_.selects_all()) visible = mapping_filter_.apply(source.dump());
     for (const Wanted& wanted : wanted_) {
-        budget_->work(fields.members().size() + 1);
+        budget_->work(fields.members().size() + source.members().size() + 1);
         const Json& from = wanted.from == Wanted::From::kSource && visible ? *visible : source;
         Json values = wanted.from == Wanted::From::kColumn
                           ? column_values(wanted, address)
                           : mapping_.fetch(*wanted.field, from, {search_.now_ms, wanted.format, ""});
         if (values.items().empty()) continue;
+        const size_t more = json_size(values).text_bytes + values.items().size() * sizeof(Json);
+        budget_->reserve(more, "fields");
+        bytes += more;
         Json& list = fields[wanted.name];
         if (wanted.from != Wanted::From::kColumn) list = Json();
         for (Json& value : values.items()) list.push(std::move(value));
     }
+    budget_->release(bytes);  // The caller charges the rendered hit.
     return fields;
 }
 

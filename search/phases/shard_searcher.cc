@@ -126,7 +126,11 @@ SearchContext PhaseHandler::prepare() {
     }
     context.reader = pinned ? pinned->reader : shard_.reader;
     context.bytes = (message.body.size() + message.alias_filter.size()) * kParsedBytesPerByte;
+    const uint64_t reserved_before = shard_.budget->reserved_bytes();
     context.search = std::make_shared<const ShardSearch>(message, shard_.definition, shard_.budget);
+    // A short query can have large compiled patterns, which a scroll keeps.
+    if (request_.scope == PhaseRequest::Scope::kScroll)
+        context.bytes += shard_.budget->reserved_bytes() - reserved_before;
     return context;
 }
 

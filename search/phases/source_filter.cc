@@ -9,13 +9,18 @@ namespace sandstore::search {
 namespace {
 
 constexpr size_t kSourcePatternsMax = 2048;
+constexpr uint64_t kSourceFilterWorkMax = uint64_t{1} << 32;  // Bytes compared, for one document.
 
 // Whether a pattern matches `path` or one of the objects that it is in. Only the objects that end at or after `from`
 // are tried, because the caller has already tried the others.
-bool selects_path(const std::vector<std::string>& patterns, std::string_view path, size_t from) {
+bool selects_path(const std::vector<std::string>& patterns, std::string_view path, size_t from, uint64_t* work) {
+    constexpr size_t kComparisonWork = 16;
     for (size_t end = path.find('.', from);; end = path.find('.', end + 1)) {
         const std::string_view prefix = path.substr(0, end);
         for (const std::string& pattern : patterns) {
+            *work += kComparisonWork + pattern.size() + prefix.size();
+            if (*work > kSourceFilterWorkMax)
+                illegal_argument("filtering [_source] would take too long; use fewer patterns");
             if (matches_pattern(pattern, prefix)) return true;
         }
         if (end == std::string_view::npos) return false;
@@ -23,13 +28,13 @@ bool selects_path(const std::vector<std::string>& patterns, std::string_view pat
 }
 
 // Copies the selected members of an object or the selected items of an array. `path` is empty or ends with a dot.
-Json filter_container(const SourceFilter& filter, Json container, std::string* path, bool is_included) {
+Json filter_container(const SourceFilter& filter, Json container, std::string* path, bool is_included, uint64_t* work) {
     const auto is_container = [](const Json& value) { return value.is_object() || value.is_array(); };
     const auto is_empty = [](const Json& value) { return value.members().empty() && value.items().empty(); };
     Json kept = container.is_array() ? Json::array() : Json::object();
     for (Json& item : container.items()) {
         if (is_container(item)) {
-            Json inner = filter_container(filter, std::move(item), path, is_included);
+            Json inner = filter_container(filter, std::move(item), path, is_included, work);
             if (!is_empty(inner)) kept.push(std::move(inner));
         } else if (is_included) {
             kept.push(std::move(item));
@@ -39,15 +44,15 @@ Json filter_container(const SourceFilter& filter, Json container, std::string* p
     for (Json::Member& member : container.members()) {
         path->resize(parent);
         path->append(member.key);
-        if (selects_path(filter.excludes, *path, parent)) continue;
-        const bool is_selected = is_included || selects_path(filter.includes, *path, parent);
+        if (selects_path(filter.excludes, *path, parent, work)) continue;
+        const bool is_selected = is_included || selects_path(filter.includes, *path, parent, work);
         if (!is_container(member.value)) {
             if (is_selected) kept.add(std::move(member.key), std::move(member.value));
         } else if (is_selected && filter.excludes.empty()) {
             kept.add(std::move(member.key), std::move(member.value));
         } else {
             path->push_back('.');
-            Json inner = filter_container(filter, std::move(member.value), path, is_selected);
+            Json inner = filter_container(filter, std::move(member.value), path, is_selected, work);
             if (is_selected || !is_empty(inner)) kept.add(std::move(member.key), std::move(inner));
         }
     }
@@ -113,7 +118,8 @@ Json SourceFilter::to_json() const {
 Json SourceFilter::apply(std::string source) const {
     if (includes.empty() && excludes.empty()) return Json::raw(std::move(source));
     std::string path;
-    return filter_container(*this, Json::parse(source), &path, includes.empty());
+    uint64_t work = 0;
+    return filter_container(*this, Json::parse(source), &path, includes.empty(), &work);
 }
 
 }  // namespace sandstore::search
