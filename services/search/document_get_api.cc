@@ -6,6 +6,8 @@
 namespace sandstore::search {
 namespace {
 
+constexpr size_t kMultiGetNameBytesMax = 32 << 10;
+constexpr size_t kStoredFieldPatternsMax = 1024;
 constexpr size_t kMultiGetItemBytes = 1024;  // What one item takes with its result, apart from its source.
 
 void check_get_version_type(const std::string& type) {
@@ -54,6 +56,8 @@ void parse_multi_get_item(const Json& item, DocumentRead* read) {
         } else if (key == "version_type") {
             check_get_version_type(value.as_string(key));
         } else if (key == "_source" || key == "stored_fields") {
+            if (key != "_source" && value.items().size() > kStoredFieldPatternsMax)
+                illegal_argument("[stored_fields] has more than ", kStoredFieldPatternsMax, " entries");
             if (!selection) selection = *read->selection;
             if (key == "_source") selection->source = SourceFilter::parse(value);
             if (key != "_source") selection->stored_fields = value.as_strings(key);
@@ -81,6 +85,8 @@ std::vector<DocumentRead> parse_multi_get(const Json& body, const DocumentRead& 
             }
             if (read.index_name.empty()) fail_validation(str_cat("index is missing for doc ", reads.size() - 1));
             if (read.id.empty()) fail_validation(str_cat("id is missing for doc ", reads.size() - 1));
+            if (std::max(read.index_name.size(), read.routing.size()) > kMultiGetNameBytesMax)
+                fail_validation(str_cat("the index or the routing of doc ", reads.size() - 1, " is too long"));
         }
     }
     if (reads.empty()) fail_validation("no documents to get");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "search/base/json_size.h"
 #include "search/mapping/mapping.h"
 #include "services/objects/router.h"
 #include "services/search/catalog/catalog.h"
@@ -13,6 +14,9 @@ namespace {
 
 constexpr size_t kReadResultBytes = 256;
 constexpr size_t kReadStepsPerTurn = 64;
+constexpr size_t kInlinePatternsMax = 8;  // With more, even a small document is rendered on a worker.
+// Aliases and multi-fields can repeat a document's values a thousand times.
+constexpr size_t kStoredFieldsBytesMax = size_t{256} << 20;
 constexpr uint64_t kGetRefreshTimeoutUs = 5'000'000;
 
 struct ReadTarget {
@@ -76,15 +80,25 @@ void take_documents(ShardReads* batch) {
     }
 }
 
+bool has_many_patterns(const DocumentRead::Selection& selection) {
+    const size_t of_source =
+        selection.source ? selection.source->includes.size() + selection.source->excludes.size() : 0;
+    return selection.stored_fields || of_source > kInlinePatternsMax;
+}
+
 Json stored_fields_of(const Mapping& mapping, const std::vector<std::string>& names, const std::string& text) {
     Json fields;
     std::optional<Json> source;
+    size_t bytes = 0;
     for (const std::string& name : names) {
         if (mapping.find_object(name) != nullptr) illegal_argument("field [", name, "] isn't a leaf field");
         for (const Mapping::Match& match : mapping.fields_matching(name)) {
             if (!match.field->is_stored) continue;
             if (!source) source = Json::parse(text);
             Json values = mapping.fetch(*match.field, *source);
+            bytes += json_size(values).memory_bytes() + source->members().size();
+            if (bytes > kStoredFieldsBytesMax)
+                illegal_argument("[stored_fields] selects more than ", kStoredFieldsBytesMax, " bytes of one document");
             if (!values.items().empty()) fields[match.name] = std::move(values);
         }
     }
@@ -101,7 +115,10 @@ Task<size_t> read_documents(Call& call, std::vector<DocumentRead>* reads) {
     size_t bytes = reads->size() * kReadResultBytes;
     std::map<std::string, ReadTarget> targets;
     const auto collect_names = [&] {
-        for (const DocumentRead& read : *reads) targets.try_emplace(read.index_name);
+        for (const DocumentRead& read : *reads) {
+            targets.try_emplace(read.index_name);
+            if (has_many_patterns(*read.selection)) bytes = std::max(bytes, Call::kInlineBytesMax + 1);
+        }
     };
     co_await call.compute(bytes, collect_names);
     const MetadataPointer metadata = co_await call.shared.catalog.read();

@@ -8,6 +8,7 @@
 namespace sandstore::search {
 namespace {
 
+constexpr size_t kBulkRoutingBytesMax = 1024;
 constexpr size_t kBulkParseBytes = 512 << 10;  // Lines are collected up to this size before a worker parses them.
 
 DocumentWrite write_of_parameters(const Call& call, WriteItem::Action action) {
@@ -103,6 +104,9 @@ Task<> delete_document(Call& call) {
 
 Task<> write_bulk(Call& call) {
     DocumentWriter writer(call);
+    // Every item gets a copy, before its memory is counted.
+    if (call.text_parameter("routing").size() > kBulkRoutingBytesMax)
+        illegal_argument("the [routing] parameter of a bulk request may have at most ", kBulkRoutingBytesMax, " bytes");
     BulkParser parser(call.path_value("index"), write_of_parameters(call, WriteItem::Action::kIndex), &writer);
     std::vector<std::string> pieces;
     size_t unparsed_bytes = 0;

@@ -1,6 +1,7 @@
 // _msearch: pairs of lines, each a header and a search. Every line is checked before any search runs.
 #include <algorithm>
 
+#include "search/base/json_size.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/search_runner.h"
 
@@ -10,11 +11,14 @@ namespace {
 constexpr size_t kMultiSearchesMax = 10'000;
 constexpr int64_t kMultiSearchesInFlight = 8;
 constexpr int64_t kMultiSearchesInFlightMax = 64;
+constexpr size_t kMultiSearchesPerTurn = 16;
+constexpr size_t kSearchHeaderBytesMax = 64 << 10;  // Its lists are resolved on the event loop.
 
 struct MultiSearchItem {
     std::optional<std::string> expression;  // Of the header, as are the parameters. They override the URL's.
     UrlParameters parameters;
     std::string_view body;  // Parsed again when it runs, because a tree takes many times the memory of its text.
+    size_t tree_bytes = 0;
     std::string response;
 };
 
@@ -67,16 +71,25 @@ std::vector<MultiSearchItem> parse_multi_search(std::string_view text, const Sea
             illegal_argument("the msearch request has more than [", kMultiSearchesMax, "] searches");
         }
         MultiSearchItem& item = items.emplace_back();
+        if (header.size() > kSearchHeaderBytesMax)
+            illegal_argument("the header of search [", items.size() - 1, "] is longer than ", kSearchHeaderBytesMax,
+                             " bytes");
         if (!is_blank(header)) apply_search_header(Json::parse(header), &item);
         item.body = take_line();
-        const CheckedSearch checked(Json::parse(item.body), options);
+        Json body = Json::parse(item.body);
+        item.tree_bytes = json_size(body).memory_bytes();
+        const CheckedSearch checked(std::move(body), options);
     }
     if (items.empty()) validation_failed("no requests added");
     return items;
 }
 
-Task<> run_multi_search_item(Call& call, const Metadata& metadata, MultiSearchItem* item) {
+Task<> run_multi_search_item(Call& call, const Metadata& metadata, MultiSearchItem* item, bool yields) {
+    if (yields) co_await call.shared.router.world().sleep(0);  // A search that fails at once never waits.
+    size_t held_bytes = 0;
     try {
+        call.hold(item->tree_bytes);
+        held_bytes = item->tree_bytes;
         Json body;
         const std::function<void()> parse = [&] { body = Json::parse(item->body); };
         co_await run_search_work(call, item->body.size() > Call::kInlineBytesMax, parse);
@@ -91,6 +104,7 @@ Task<> run_multi_search_item(Call& call, const Metadata& metadata, MultiSearchIt
     } catch (...) {
         item->response = error_response(current_error()).dump();
     }
+    call.release(held_bytes);
     call.hold(item->response.size());
 }
 
@@ -108,7 +122,7 @@ Task<> handle_multi_search(Call& call) {
 
     const MetadataPointer metadata = co_await call.shared.catalog.read();
     const std::function<Task<>(size_t)> step = [&](size_t at) {
-        return run_multi_search_item(call, *metadata, &items[at]);
+        return run_multi_search_item(call, *metadata, &items[at], (at + 1) % kMultiSearchesPerTurn == 0);
     };
     co_await for_each_concurrently(items.size(), in_flight, step);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "search/base/json_size.h"
 #include "search/base/values.h"
 #include "search/mapping/mapping.h"
 #include "services/objects/router.h"
@@ -41,6 +42,7 @@ Task<std::vector<Json>> look_up_sources(Call& call, const Metadata& metadata, co
     }
     std::vector<Json> sources;
     size_t bytes = 0;
+    size_t values = 0;
     for (const TermsLookup& lookup : lookups) {
         // This comes first, so that a user without permission cannot learn whether the index exists.
         resolve_permitted(call, Permission::kRead, metadata, lookup.index, {});
@@ -57,6 +59,10 @@ Task<std::vector<Json>> look_up_sources(Call& call, const Metadata& metadata, co
         }
         const std::function<void()> parse = [&] {
             sources.push_back(visible_source(*target.index, std::move(documents[0])));
+            values += json_size(sources.back()).values;
+            if (values <= Json::kValuesMax) return;
+            sources.clear();
+            illegal_argument("the documents of the terms lookups have more than [", Json::kValuesMax, "] values");
         };
         co_await run_search_work(call, true, parse);
     }
@@ -249,7 +255,7 @@ Task<std::string> run_search(Call& call, const Metadata& metadata, std::string_v
     } else {
         shards = co_await choose_shards(call, metadata, expression, parameters);
     }
-    apply_index_boosts(call, metadata, search.request, parameters, &shards);
+    co_await apply_index_boosts(call, metadata, search.request, parameters, &shards);
 
     ShardCallOptions call_options;
     const int64_t timeout_ms = std::min(search.request.timeout_ms, kSearchTimeMsMax);

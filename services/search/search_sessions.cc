@@ -29,6 +29,18 @@ std::vector<std::string> session_ids(const Json& body, std::string_view key, std
     return ids;
 }
 
+// An id names a shard in a few bytes, which take a hundred times as many once decoded.
+std::vector<SearchId> decode_session_ids(const std::vector<std::string>& texts, SessionScope scope) {
+    constexpr size_t kShardsMax = 1 << 17;
+    std::vector<SearchId> ids;
+    size_t shards = 0;
+    for (const std::string& text : texts) {
+        shards += ids.emplace_back(SearchId::decode(text, scope)).shards.size();
+        if (shards > kShardsMax) illegal_argument("the ids of the request name more than [", kShardsMax, "] shards");
+    }
+    return ids;
+}
+
 PhaseRequest session_request(PhaseRequest::Kind kind, SessionScope scope, const SearchOptions& options) {
     PhaseRequest request;
     request.kind = kind;
@@ -172,9 +184,7 @@ Task<> handle_clear_scroll(Call& call) {
         std::vector<ChosenShard> replicas = co_await all_readable_replicas(call, *metadata, &released.is_complete);
         co_await release_contexts(call, std::move(replicas), SessionScope::kScroll, "", &released);
     } else {
-        const std::function<void()> decode = [&] {
-            for (const std::string& text : texts) ids.push_back(SearchId::decode(text, SessionScope::kScroll));
-        };
+        const std::function<void()> decode = [&] { ids = decode_session_ids(texts, SessionScope::kScroll); };
         co_await run_search_work(call, true, decode);
     }
     for (const SearchId& id : ids) {
@@ -243,9 +253,7 @@ Task<> handle_delete_points_in_time(Call& call) {
         validation_failed("no pit ids specified");
     }
     std::vector<SearchId> ids;
-    const std::function<void()> decode = [&] {
-        for (const std::string& text : texts) ids.push_back(SearchId::decode(text, SessionScope::kPointInTime));
-    };
+    const std::function<void()> decode = [&] { ids = decode_session_ids(texts, SessionScope::kPointInTime); };
     co_await run_search_work(call, true, decode);
     Json response = Json::object({{"pits", Json::array()}});
     for (size_t at = 0; at < ids.size(); ++at) {

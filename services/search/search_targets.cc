@@ -1,6 +1,7 @@
 #include "services/search/search_targets.h"
 
 #include <algorithm>
+#include <set>
 
 #include "runtime/crc32c.h"
 #include "search/base/values.h"
@@ -148,23 +149,24 @@ IndexPointer index_of_address(const Metadata& metadata, const ShardAddress& addr
 
 std::vector<ChosenShard> shards_of_id(Call& call, const Metadata& metadata, const SearchId& id) {
     std::vector<ChosenShard> shards;
-    std::vector<std::string_view> authorized;
+    std::set<std::string_view> authorized;
     for (const SearchId::Shard& shard : id.shards) {
-        const auto place = std::ranges::lower_bound(authorized, std::string_view(shard.address.index));
-        if (place == authorized.end() || *place != shard.address.index) {
-            call.authorize(Permission::kRead, shard.address.index);
-            authorized.insert(place, shard.address.index);
-        }
+        if (authorized.insert(shard.address.index).second) call.authorize(Permission::kRead, shard.address.index);
         shards.push_back({{shard.address}, index_of_address(metadata, shard.address)});
         if (shards.back().index) shards.back().index->check_access(IndexDefinition::Access::kRead);
     }
     return shards;
 }
 
-void apply_index_boosts(Call& call, const Metadata& metadata, const SearchRequest& request,
-                        const SearchParameters& parameters, std::vector<ChosenShard>* shards) {
+Task<> apply_index_boosts(Call& call, const Metadata& metadata, const SearchRequest& request,
+                          const SearchParameters& parameters, std::vector<ChosenShard>* shards) {
+    constexpr size_t kBoostsMax = 1024;
     std::map<std::string, float> boosts;
+    if (request.index_boosts.size() > kBoostsMax)
+        illegal_argument("[indices_boost] has more than [", kBoostsMax, "] entries");
     for (const auto& [expression, boost] : request.index_boosts) {
+        if (request.index_boosts.size() > 1)
+            co_await call.shared.router.world().sleep(0);  // Each may visit every index.
         for (const ResolvedIndex& resolved :
              resolve_permitted(call, Permission::kRead, metadata, expression, search_resolve_options(parameters))) {
             boosts.emplace(resolved.index->name, boost);

@@ -43,7 +43,7 @@ std::vector<ChosenShard> shards_of_id(Call& call, const Metadata& metadata, cons
 // The index that `address` means, or null if it has been deleted.
 IndexPointer index_of_address(const Metadata& metadata, const ShardAddress& address);
 
-void apply_index_boosts(Call& call, const Metadata& metadata, const SearchRequest& request,
-                        const SearchParameters& parameters, std::vector<ChosenShard>* shards);
+Task<> apply_index_boosts(Call& call, const Metadata& metadata, const SearchRequest& request,
+                          const SearchParameters& parameters, std::vector<ChosenShard>* shards);
 
 }  // namespace sandstore::search

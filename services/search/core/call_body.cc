@@ -41,8 +41,12 @@ Task<std::optional<std::string>> Call::open_body() {
     }
     if (!unread_.empty()) {
         if (!is_json_media_type(type)) co_return str_cat("Content-Type header [", type, "] is not supported");
-        std::string text = co_await text_body();
-        std::erase_if(text, [](char letter) { return letter == ' ' || letter == '\n' || letter == '\r'; });
+        std::string text;
+        for (std::string piece = std::exchange(unread_, {}); !piece.empty() && text.size() <= 2;) {
+            std::erase_if(piece, [](char letter) { return letter == ' ' || letter == '\n' || letter == '\r'; });
+            text += piece;
+            piece = co_await read_piece();
+        }
         if (!text.empty() && text != "{}")
             illegal_argument("request [", method(), " ", path_, "] does not support having a body");
     }
@@ -79,12 +83,14 @@ Task<std::string> Call::text_body() {
 
 Task<Json> Call::json_body() {
     const std::string text = co_await text_body();
-    if (text.find_first_not_of(" \t\r\n") == std::string::npos) co_return Json();
-    if (text.size() <= kInlineBytesMax) co_return Json::parse(text);
+    const auto parse = [&text] {
+        return text.find_first_not_of(" \t\r\n") == std::string::npos ? Json() : Json::parse(text);
+    };
+    if (text.size() <= kInlineBytesMax) co_return parse();
     const auto count = [&text] { return json_values_in(text); };
     const size_t values = co_await shared.pool.run(count);
     hold(values * sizeof(Json::Member));
-    const auto parse = [&text] { return Json::parse(text); };
+
     co_return co_await shared.pool.run(parse);
 }
 

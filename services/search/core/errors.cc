@@ -1,5 +1,6 @@
 #include "services/search/core/errors.h"
 
+#include <stdexcept>
 #include "services/objects/errors.h"
 
 namespace sandstore::search {
@@ -28,6 +29,8 @@ Error current_error() {
         if (error.code == s3::kInsufficientStorage) return {429, "cluster_block_exception", error.what()};
         if (error.code == s3::kUnavailable) return {503, "cluster_manager_not_discovered_exception", error.what()};
         return {500, "exception", error.what()};
+    } catch (const std::logic_error& bug) {
+        return {500, "illegal_state_exception", bug.what()};
     }
 }
 

@@ -21,6 +21,7 @@ constexpr uint64_t kOverloadPatienceUs = 10'000'000;  // Waiting slows a fast wr
 constexpr uint64_t kGetRetryUs = 5'000'000;           // Outlasts an election.
 constexpr uint64_t kReplicasKnownUs = 2'000'000;
 constexpr size_t kIdsPerGetMax = 1000;
+constexpr size_t kSentIdBytesMax = 1024;
 
 pb::ShardCall::Kind shard_call_kind(ShardRequest::Kind kind, bool realtime) {
     switch (kind) {
@@ -218,7 +219,9 @@ Task<std::vector<std::optional<StoredDocument>>> ShardClient::get(IndexPointer i
         const size_t count = std::min(ids.size() - documents.size(), kIdsPerGetMax);
         GetRequest request;
         request.realtime = realtime;
-        request.ids.assign(ids.begin() + documents.size(), ids.begin() + documents.size() + count);
+        // No document has a longer id, so the cut one finds nothing either, and the request fits in a message.
+        for (size_t at = 0; at < count; ++at)
+            request.ids.push_back(ids[documents.size() + at].substr(0, kSentIdBytesMax));
         const ShardAnswer answer = co_await call(index, shard, ShardRequest::Kind::kGet, request.encode(), options);
         if (answer.error) throw Error(*answer.error);
         if (on_reply) on_reply(answer.body.size());
