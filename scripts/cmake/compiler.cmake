@@ -26,8 +26,13 @@ if(SANDSTORE_SANITIZE)
     add_link_options(-fsanitize=${SANDSTORE_SANITIZE})
 endif()
 
-# For code that is not on the path of a request. It compiles about a third faster.
-set(SANDSTORE_COLD_OPTIONS $<$<CONFIG:Release>:-O1>)
+# For code that is not on the path of a request. It is about a third smaller and compiles faster. The macro would make
+# the compiler reject the precompiled header.
+set(SANDSTORE_COLD_OPTIONS "$<$<CONFIG:Release>:-Os;-U__OPTIMIZE_SIZE__>")
+
+# For the layers that have coroutines. In a loop around co_await, g++ 12's vectorizer can combine values from the
+# previous iteration: a function that filled a std::vector returned it empty.
+set(SANDSTORE_COROUTINE_OPTIONS $<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize>)
 
 # sandstore_precompile_headers(<name> [<definition>...]): precompiles the message headers once for all targets that the
 # current directory has so far. The definitions are those that some of the targets get from elsewhere, because the

@@ -10,7 +10,8 @@ foreach(part curl fuse openssl search)
 endforeach()
 
 # Addresses stay randomized in a static program (static-pie).
-set(SANDSTORE_STATIC_LINK_OPTIONS -w -static-pie -Wl,-z,relro,-z,now)
+set(SANDSTORE_STATIC_LINK_OPTIONS -w -static-pie -Wl,-z,relro,-z,now
+                                  -Wl,-T,${PROJECT_SOURCE_DIR}/scripts/cmake/static-program.ld)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")  # The linker supports this for no other architecture.
     list(APPEND SANDSTORE_STATIC_LINK_OPTIONS -Wl,-z,pack-relative-relocs)
 endif()

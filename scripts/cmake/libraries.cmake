@@ -31,7 +31,7 @@ endfunction()
 #   USES <folder>...   our libraries that it depends on
 #   LINK <target>...   third-party libraries that it depends on
 #   NEEDS <part>       defines the library only in builds with curl, fuse, openssl or search
-#   COLD               optimizes less, because the code is not on the path of a request
+#   COLD               optimizes for size, because the code is not on the path of a request
 #   UNIT_FILES <n>     lowers the limit of files in a unit, for a folder that is slow to compile
 #   ALONE <name>...    files that keep an object of their own, so that the linker can leave them out or replace them
 function(sandstore_library folder)
@@ -47,6 +47,9 @@ function(sandstore_library folder)
     target_link_libraries(${target} PUBLIC ${used} ${ARG_LINK})
     if(ARG_COLD)
         target_compile_options(${target} PRIVATE ${SANDSTORE_COLD_OPTIONS})
+    endif()
+    if(folder MATCHES "^(services/|apps/|net/http_stream)")
+        target_compile_options(${target} PRIVATE ${SANDSTORE_COROUTINE_OPTIONS})
     endif()
     foreach(name ${ARG_ALONE})
         list(REMOVE_ITEM sources ${PROJECT_SOURCE_DIR}/${folder}/${name}.cc)
