@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "search/base/json_text.h"
 #include "search/base/utf8.h"
 #include "search/base/values.h"
 #include "search/mapping/mapping.h"
@@ -110,6 +111,7 @@ std::optional<WriteResult> WriteDecider::decide_item(WriteItem* item, Json* new_
     } else if (item->action != WriteItem::Action::kDelete) {
         if (item->body.starts_with(kByteOrderMark)) item->body.erase(0, kByteOrderMark.size());
         source = parse_source(item->body);
+        if (has_json_comments(item->body)) item->body = source.dump();  // Responses include the source as it is.
     }
     if (item->body.size() > kDocumentBytesMax) {
         illegal_argument("document [", item->id, "] has ", item->body.size(), " bytes; the limit is ",

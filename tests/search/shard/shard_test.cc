@@ -92,6 +92,11 @@ TEST_F(ShardTest, items_of_one_request_see_each_other_and_fail_alone) {
     EXPECT_EQ(source("b"), "missing");
 }
 
+TEST_F(ShardTest, a_source_is_stored_without_comments) {
+    write(R"([{"index":"a","body":"{\"n\": 1} // one"}])");
+    EXPECT_EQ(source("a"), R"({"n":1})");
+}
+
 TEST_F(ShardTest, update_merges_objects_and_replaces_arrays) {
     EXPECT_EQ(write(
                   R"([{"update":"a","body":{"doc":{"n":1}}},
