@@ -26,34 +26,49 @@ if(SANDSTORE_SANITIZE)
     add_link_options(-fsanitize=${SANDSTORE_SANITIZE})
 endif()
 
-# For code that is not on the path of a request. It is about a third smaller and compiles faster. The macro would make
-# the compiler reject the precompiled header.
-set(SANDSTORE_COLD_OPTIONS "$<$<CONFIG:Release>:-Os;-U__OPTIMIZE_SIZE__>")
+# For code that is not on the path of a request. It is about a third smaller and compiles faster.
+set(SANDSTORE_COLD_OPTIONS $<$<CONFIG:Release>:-Os>)
 
 # For the layers that have coroutines. In a loop around co_await, g++ 12's vectorizer can combine values from the
 # previous iteration: a function that filled a std::vector returned it empty.
 set(SANDSTORE_COROUTINE_OPTIONS $<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize>)
 
-# sandstore_precompile_headers(<name> [<definition>...]): precompiles the message headers once for all targets that the
-# current directory has so far. The definitions are those that some of the targets get from elsewhere, because the
-# compiler requires the same ones for the header and its users.
-function(sandstore_precompile_headers name)
+# sandstore_header_target(<name> [<definition>...]): a target that only precompiles the message headers.
+function(sandstore_header_target name)
     set(source ${PROJECT_BINARY_DIR}/generated/${name}.cc)
     file(CONFIGURE OUTPUT ${source} CONTENT "// A target needs a source file.\n")
-    get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
     add_library(${name} OBJECT ${source})
     target_link_libraries(${name} PRIVATE sandstore_messages Threads::Threads)
     target_precompile_headers(
         ${name} PRIVATE <algorithm> <functional> <map> <memory> <optional> <string> <string_view> <vector>
         ${PROJECT_BINARY_DIR}/generated/messages/envelope.pb.h)
     target_compile_definitions(${name} PRIVATE ${ARGN})
+endfunction()
+
+# sandstore_precompile_headers(<name> [<definition>...]): precompiles the message headers once for all targets that the
+# current directory has so far. The definitions are those that some of the targets get from elsewhere, because the
+# compiler requires the same ones for the header and its users.
+function(sandstore_precompile_headers name)
+    get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
+    sandstore_header_target(${name} ${ARGN})
+    # A precompiled header imposes its own optimization level on g++, so cold targets need one of their own.
+    set(cold ${name}_cold)
     foreach(target ${targets})
         get_target_property(kind ${target} TYPE)
         get_target_property(disabled ${target} DISABLE_PRECOMPILE_HEADERS)
         get_target_property(other ${target} PRECOMPILE_HEADERS_REUSE_FROM)
         if(kind MATCHES "^(STATIC_LIBRARY|OBJECT_LIBRARY|EXECUTABLE)$" AND NOT target STREQUAL "sandstore_messages"
            AND NOT disabled AND NOT other)
-            target_precompile_headers(${target} REUSE_FROM ${name})
+            get_target_property(options ${target} COMPILE_OPTIONS)
+            if(NOT SANDSTORE_COLD_OPTIONS IN_LIST options)
+                target_precompile_headers(${target} REUSE_FROM ${name})
+            else()
+                if(NOT TARGET ${cold})
+                    sandstore_header_target(${cold} ${ARGN})
+                    target_compile_options(${cold} PRIVATE ${SANDSTORE_COLD_OPTIONS} ${SANDSTORE_COROUTINE_OPTIONS})
+                endif()
+                target_precompile_headers(${target} REUSE_FROM ${cold})
+            endif()
             target_compile_definitions(${target} PRIVATE ${ARGN})
         endif()
     endforeach()

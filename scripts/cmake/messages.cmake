@@ -18,8 +18,8 @@ target_precompile_headers(
     sandstore_messages PRIVATE <google/protobuf/descriptor.h> <google/protobuf/extension_set.h>
     <google/protobuf/generated_message_reflection.h> <google/protobuf/io/coded_stream.h> <google/protobuf/message.h>
     <google/protobuf/reflection_ops.h> <google/protobuf/wire_format.h>)
-foreach(name access backup buckets cluster groups snapshot trace)
-    set_source_files_properties(${generated}/messages/${name}.pb.cc PROPERTIES
+foreach(name access backup buckets cluster groups snapshot trace)  # The header would impose its optimization level.
+    set_source_files_properties(${generated}/messages/${name}.pb.cc PROPERTIES SKIP_PRECOMPILE_HEADERS ON
                                 COMPILE_OPTIONS "${SANDSTORE_COLD_OPTIONS}")
 endforeach()
 
