@@ -23,7 +23,7 @@ Task<std::string> run_search(Call& call, const Metadata& metadata, std::string_v
                              const SearchParameters& parameters, Json body, SearchOptions options);
 // Runs the coordinator's rounds, and returns the response. `shards` are its targets.
 Task<std::string> run_rounds(Call& call, Coordinator* coordinator, const std::vector<ChosenShard>& shards,
-                             size_t calls_max = kShardCallsInFlight, ShardCallOptions options = {});
+                             size_t calls_max = kShardCallsInFlight, ShardCallOptions options = shard_call_defaults());
 
 // Sends `request` to the shard, at `options.node` if that is set. Reports failures only in the answer.
 Task<ShardAnswer> call_search_shard(Call& call, const ChosenShard& shard, std::string request,
