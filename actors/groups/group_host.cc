@@ -73,6 +73,7 @@ void GroupHost::receive(Message message, Context& context) {
             context.send(pb::ACTOR_GROUP_LOGS, message_of(pb::StartLog(settings_->log())));
             watch_.set_node(settings_->node_id());
             report_health(context);
+            if (early_groups_) on_groups_changed(*std::exchange(early_groups_, std::nullopt), context);
             return go_on(context);
         case pb::Envelope::kGroupsChanged:
             return on_groups_changed(message, context);

@@ -236,6 +236,7 @@ class GroupHost final : public Actor {
     Address balancer() const;
 
     std::optional<pb::StartGroups> settings_;
+    std::optional<Message> early_groups_;  // A GroupsChanged that arrived before the start.
     std::optional<pb::ClusterView> view_;
     uint64_t known_index_ = 0;              // The first group's entry that was heard of last.
     bool is_confirmed_ = false;             // What is known was true after it was heard.

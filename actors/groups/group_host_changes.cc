@@ -30,7 +30,9 @@ void GroupHost::on_groups_changed(const Message& message, Context& context) {
     const pb::GroupsChanged& changed = message->groups_changed();
     const bool is_told = !message->from_node().empty();
     if (!settings_) {
-        if (!is_told) context.unexpected(message);
+        if (!is_told) return context.unexpected(message);
+        // The Balancer sends the list as soon as a restarted node connects, and repeats it only after seconds.
+        if (!changed.has_changes()) early_groups_ = message.clone();
         return;
     }
     // Current and former leaders repeat themselves, a node that gets a log of its own starts with older entries, and a

@@ -15,7 +15,8 @@ namespace {
 
 constexpr uint64_t kShardPauseMinUs = 5'000;
 constexpr uint64_t kShardPauseMaxUs = 200'000;
-constexpr uint64_t kWriteAttemptMinUs = 5'000'000;
+// A node that has just restarted may lose a request, so the first attempt is short. Repeating a write is harmless.
+constexpr uint64_t kWriteAttemptMinUs = 3'000'000;
 constexpr uint64_t kWriteAttemptMaxUs = 15'000'000;
 constexpr uint64_t kOverloadPatienceUs = 10'000'000;  // Waiting slows a fast writer down, which a 429 does less gently.
 constexpr uint64_t kGetRetryUs = 5'000'000;           // Outlasts an election.
@@ -145,8 +146,9 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                 // A shard remembers a request id only for so long, and a later retry would be applied again.
                 if (is_write && is_retry && left_us == 0) break;
                 is_retry = true;
+                const uint64_t attempt_us = std::min(left_us, 2 * (router_.now_us() - since_us));
                 const uint64_t timeout_us =
-                    is_write ? std::clamp(left_us, kWriteAttemptMinUs, kWriteAttemptMaxUs) : options.timeout_us;
+                    is_write ? std::clamp(attempt_us, kWriteAttemptMinUs, kWriteAttemptMaxUs) : options.timeout_us;
                 const Message reply = co_await ask_replica(*nodes_, node, call, index, request, timeout_us);
                 const pb::Status& status =
                     reply->has_shard_reply() ? reply->shard_reply().status() : reply->request_failed().status();

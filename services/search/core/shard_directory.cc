@@ -38,6 +38,12 @@ Task<ShardDirectory::Location> ShardDirectory::locate(std::string table, Order o
             learn(groups[0], entry);
         }
     }
+    // A node that has been down needs a moment to start its replicas.
+    const s3::World& world = router_.world();
+    for (Replica& replica : entry->replicas) {
+        if (replica.node != world.dispatcher.node_id() && world.is_connected && !world.is_connected(replica.node))
+            replica.failed_until_us = router_.now_us() + kReplicaAvoidedUs;
+    }
     co_return location_of(*entry, order);
 }
 
