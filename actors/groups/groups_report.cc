@@ -199,7 +199,9 @@ class GroupsJudge {
             const std::string why = troubles();
             return str_cat(fact, why.empty() ? "" : ": ", why);
         };
-        if (copies == 1 && target.data_replicas > 1) {
+        const auto is_draining = [](const auto& node) { return node.second.is_leaving; };
+        const bool wants_more = copies == 1 && shard.shard().data_replicas() > 1;
+        if (wants_more && (target.data_replicas > 1 || std::ranges::any_of(members_, is_draining))) {
             const auto only = std::ranges::find_if(replicas_, &JudgedReplica::nearly_has_documents);
             note(report_.mutable_single_copy(), shard, [&] {
                 const std::string why = troubles();

@@ -18,7 +18,9 @@ constexpr uint64_t kVerifyPauseUs = 250'000;
 using ShardGroups = std::map<std::string, pb::Group>;  // By the table's name.
 
 std::string restore_advice(const std::string& index) {
-    return str_cat("delete the index and run `sandstore backup restore DIR --index=", one_line(index), "`");
+    return str_cat(
+        "run `sandstore backup restore DIR --index=", one_line(index),
+        " --as=NEW` with a backup from before the damage (--backup=ID), and check it before you delete the index");
 }
 
 class IndexCheck {
