@@ -188,7 +188,6 @@ Travels between_nodes(Body body) {
         case Body::kGroupShape:
         case Body::kHostShard:
         case Body::kShardCopyState:
-        case Body::kShardAdvanced:
         case Body::kShardJob:
         case Body::kShardJobDone:
         case Body::kAccessCall:

@@ -101,7 +101,6 @@ namespace sandstore {
     X(ShardReply, shard_reply)                       \
     X(HostShard, host_shard)                         \
     X(ShardCopyState, shard_copy_state)              \
-    X(ShardAdvanced, shard_advanced)                 \
     X(ShardJob, shard_job)                           \
     X(ShardJobDone, shard_job_done)                  \
     X(ClusterFacts, cluster_facts)                   \
