@@ -125,7 +125,7 @@ test-clouds: build ## lose workers and whole clouds under MapReduce jobs and und
 	@$(SETUP) --static
 	@SANDSTORE_TEST_LINK_IMAGE=1 tests/containers/run cloud-faults
 
-test-clients: build test-search-clients ## test S3 and search with SDKs, Spark, Terraform and log shippers; needs npm, maven and go
+test-clients: build test-search-clients ## test S3 and search with real clients; needs npm, maven and go
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0 \
 	    pyarrow deltalake duckdb duckdb-extension-httpfs
 	@rm -rf build/clients/go && mkdir build/clients/go && cp tests/s3/clients/main.go build/clients/go
