@@ -143,8 +143,9 @@ void GroupLogs::take_up(const pb::GroupLogEntry& entry, const Payload& records, 
 void GroupLogs::note_configurations(const pb::GroupLogEntry& entry, const Payload& records) {
     std::map<uint64_t, std::string>& configurations = groups_.at(entry.group()).configurations;
     if (entry.closed() || entry.has_restart()) configurations.clear();
-    if (entry.first_index() == 0 || entry.moved()) return;
-    configurations.erase(configurations.lower_bound(entry.first_index()), configurations.end());
+    if (entry.first_index() == 0) return;
+    // Moved records replace nothing, but after a restart they are the only copy of their configurations.
+    if (!entry.moved()) configurations.erase(configurations.lower_bound(entry.first_index()), configurations.end());
     RecordReader reader(records);
     for (RecordHeader header; reader.next_header(&header);) {
         if (header.type != RecordType::kConfiguration) continue;

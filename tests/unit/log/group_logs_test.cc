@@ -255,6 +255,27 @@ TEST_F(GroupLogsTest, a_group_that_writes_nothing_holds_back_nothing) {
     expect_entries(1, idle, 1);
 }
 
+TEST_F(GroupLogsTest, moved_entries_keep_their_configurations_across_a_restart) {
+    for (const uint64_t index : {1, 2}) {
+        std::string records;
+        append_record(&records, 2, index, RecordType::kConfiguration, std::string_view(std::to_string(index)));
+        pb::LogWrite body;
+        body.set_first_index(index);
+        body.set_record_count(1);
+        write(1, std::move(body), Payload(std::move(records)));
+    }
+    Expected busy;
+    for (int i = 0; i < 2'000; ++i) {
+        append(2, busy, busy.end(), 1, 100);
+        serve();
+        compact(2, busy.end() - 1);
+    }
+    ASSERT_LT(log_.size(), 500u);
+    begin();
+    ASSERT_EQ(recovered(1).configurations_size(), 2);
+    EXPECT_EQ(recovered(1).configurations(1).configuration(), "2");
+}
+
 // Appends, truncations, snapshots and compactions of all groups, and crashes: each group finds what it was told is
 // durable, and what it reads is its own.
 TEST_F(GroupLogsTest, each_group_has_a_log_of_its_own) {
