@@ -8,6 +8,7 @@ namespace sandstore::search {
 namespace {
 
 constexpr uint64_t kPingAfterUs = 500'000;
+constexpr uint64_t kHeardLatelyUs = 100'000;  // Shorter than any restart.
 constexpr uint64_t kPingTimeoutUs = 2'500'000;
 
 // A client's transport knows nodes only by their addresses.
@@ -28,11 +29,25 @@ Task<Message> NodeCaller::ask(std::string node, Message call, uint64_t timeout_u
     } else {
         const uint64_t id = ++last_id_;
         calls_->open.emplace(id, OpenCall{node, dispatcher.now_us(), reply.callback()});
+        // A node that has just started takes calls before it can reply, and later pings would not reveal the loss.
+        if (dispatcher.now_us() > calls_->heard_us[node] + kHeardLatelyUs) ping(node);
         dispatcher.ask(shard_service_of(world_, node), std::move(call), timeout_us,
                        [calls = calls_, id](Message message) { calls->finish(id, std::move(message)); });
         if (!std::exchange(is_watching_, true)) watcher_.add(watch());
     }
     co_return co_await reply;
+}
+
+void NodeCaller::ping(const std::string& node) {
+    Message ping;
+    ping->mutable_shard_call();  // The root group is no shard, so the node answers ENOENT at once.
+    world_.dispatcher.ask(shard_service_of(world_, node), std::move(ping), kPingTimeoutUs,
+                          [calls = calls_, node, now_us = world_.dispatcher.now_us()](const Message& reply) {
+                              calls->pinged.erase(node);
+                              if (reply->has_shard_reply()) calls->heard_us[node] = now_us;
+                              if (reply->request_failed().status().code() == pb::STATUS_DEADLINE_EXCEEDED)
+                                  calls->fail_all(node, now_us);
+                          });
 }
 
 Task<> NodeCaller::watch() {
@@ -41,14 +56,7 @@ Task<> NodeCaller::watch() {
         const uint64_t now_us = world_.dispatcher.now_us();
         for (const auto& [id, call] : calls_->open) {
             if (now_us < call.since_us + kPingAfterUs || !calls_->pinged.insert(call.node).second) continue;
-            Message ping;
-            ping->mutable_shard_call();  // The root group is no shard, so the node answers ENOENT at once.
-            world_.dispatcher.ask(shard_service_of(world_, call.node), std::move(ping), kPingTimeoutUs,
-                                  [calls = calls_, node = call.node, now_us](const Message& reply) {
-                                      calls->pinged.erase(node);
-                                      if (reply->request_failed().status().code() == pb::STATUS_DEADLINE_EXCEEDED)
-                                          calls->fail_all(node, now_us);
-                                  });
+            ping(call.node);
         }
     }
     is_watching_ = false;

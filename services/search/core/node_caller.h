@@ -38,8 +38,10 @@ class NodeCaller {
 
         std::map<uint64_t, OpenCall> open;
         std::set<std::string> pinged;
+        std::map<std::string, uint64_t> heard_us;  // By node: when the last ping that it answered was sent.
     };
 
+    void ping(const std::string& node);
     Task<> watch();
 
     const s3::World& world_;
