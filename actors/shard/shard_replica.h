@@ -48,11 +48,12 @@ class ShardReplica {
  public:
     static constexpr uint64_t kJobTimeoutUs = 86'400'000'000;  // The port always answers; a merge may take hours.
     static constexpr uint64_t kRaftTimeoutUs = 5'000'000;
+    static constexpr uint64_t kCatchUpTimeoutUs = 2'000'000;  // Then another replica is the better choice.
     static constexpr uint64_t kCopyTimeoutUs = 30'000'000;
     static constexpr uint64_t kCopyWithoutSpaceRetryUs = 15'000'000;
     static constexpr uint64_t kRetryMinUs = 10'000;
     static constexpr uint64_t kRetryMaxUs = 1'000'000;
-    static constexpr uint64_t kLeaderWaitUs = 1'500'000;   // Longer than an election. Then calls fail or go stale.
+    static constexpr uint64_t kLeaderWaitUs = 1'500'000;   // Longer than an election. Then calls fail.
     static constexpr uint64_t kMergeRetryUs = 60'000'000;  // A failed merge may have filled the disk for a while.
     static constexpr uint64_t kExpireEveryUs = 5'000'000;
     static constexpr uint64_t kTailGrowthDuringCopy = 8;
@@ -130,7 +131,7 @@ class ShardReplica {
     // shard_replica_reads.cc
     void confirm(Context& context);
     void on_confirm_reply(const Message& message, Context& context);
-    void on_confirm_failed(std::string_view why, Context& context);
+    void on_confirm_failed(const Message& reply, Context& context);
     void serve_ready(Context& context);
     void serve(Call call, Context& context);
     void on_served(const Call& call, Message message, Context& context);
@@ -187,6 +188,7 @@ class ShardReplica {
     std::vector<Call> unconfirmed_;
     std::vector<Call> confirming_;
     uint64_t applied_before_confirm_ = 0;
+    bool has_read_index_ = false;  // The confirmation now waits for this node to apply the log.
     bool was_confirmed_ = false;
     uint64_t batches_at_start_ = 0;
     std::vector<Call> waiting_;  // For the engine.

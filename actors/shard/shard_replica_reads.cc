@@ -21,12 +21,13 @@ void ShardReplica::confirm(Context& context) {
 
 void ShardReplica::on_confirm_reply(const Message& message, Context& context) {
     const pb::Status& status = shard_status_of(message);
-    if (status.code() != pb::STATUS_OK) return on_confirm_failed(status.message(), context);
-    if (message->has_read_index_reply()) {
+    if (status.code() != pb::STATUS_OK) return on_confirm_failed(message, context);
+    has_read_index_ = message->has_read_index_reply();
+    if (has_read_index_) {
         pb::Query query = query_head_and_copies();
         query.set_minimum_index(message->read_index_reply().index());
         activities_[kConfirm].request =
-            ask({pb::ACTOR_STATE_MACHINE, record_.id()}, message_of(std::move(query)), kRaftTimeoutUs, context);
+            ask({pb::ACTOR_STATE_MACHINE, record_.id()}, message_of(std::move(query)), kCatchUpTimeoutUs, context);
         return;
     }
     succeed(kConfirm);
@@ -46,17 +47,15 @@ void ShardReplica::on_confirm_reply(const Message& message, Context& context) {
     }
 }
 
-void ShardReplica::on_confirm_failed(std::string_view why, Context& context) {
+// ShardClient and fsck look for the words "no majority" and "is starting".
+void ShardReplica::on_confirm_failed(const Message& reply, Context& context) {
+    const bool is_behind = std::exchange(has_read_index_, false);
     retry_later(kConfirm, context);
     for (Call& call : std::exchange(confirming_, {})) unconfirmed_.push_back(std::move(call));
-    if (!has_failed_for_long(kConfirm, context)) return;
-    for (Call& call : std::exchange(unconfirmed_, {})) {
-        if (call.request.kind() == pb::ShardCall::SEARCH) {
-            waiting_.push_back(std::move(call));
-        } else {
-            refuse(call, pb::STATUS_UNAVAILABLE, str_cat("the shard has no majority (", why, ")"), context);
-        }
-    }
+    if (!is_behind && !has_failed_for_long(kConfirm, context)) return;
+    const std::string why = is_behind ? "the replica is starting, or is behind its leader"
+                                      : str_cat("the shard has no majority (", shard_status_of(reply).message(), ")");
+    for (const Call& call : std::exchange(unconfirmed_, {})) refuse(call, pb::STATUS_UNAVAILABLE, why, context);
 }
 
 void ShardReplica::serve_ready(Context& context) {

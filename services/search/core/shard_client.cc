@@ -65,7 +65,7 @@ class ShardFailures {
         const std::string name = str_cat("[", index.name, "][", shard, "] ");
         const bool is_unknown = is_write && may_have_effect_;
         if (refusal_ == pb::STATUS_ENOSPC && !is_unknown)
-            return {429, "cluster_block_exception", str_cat(name, "disk usage exceeded the limit (", why_, ")")};
+            return {429, "cluster_block_exception", str_cat(name, "has no room for writes (", why_, ")")};
         if (refusal_ != pb::STATUS_OK && !is_unknown)
             return {429, "rejected_execution_exception", str_cat(name, "rejected the request (", why_, ")")};
         Error error(503, std::string(kUnavailableShards), str_cat(name, "is not available (", why_, ")"));
@@ -128,7 +128,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
     const uint64_t until_us = since_us + options.retry_us;
     const ShardRequest request{delivery.kind, index.version, {}, delivery.body};
     pb::ShardCall call;
-    call.set_kind(shard_call_kind(delivery.kind, options.realtime));
+    const pb::ShardCall::Kind kind = shard_call_kind(delivery.kind, options.realtime);
     ShardFailures failures;
     ShardAnswer answer;
     bool is_retry = false;
@@ -140,7 +140,11 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
             call.set_group(location.group);
             failures.begin_round();
             if (location.nodes.empty() && delivery.guard) co_await delivery.guard(true);
-            for (const std::string& node : location.nodes) {
+            // Replicas without a majority are asked again, for what they have, once no replica can do better.
+            const size_t replicas = location.nodes.size();
+            for (size_t attempt = 0; attempt < location.nodes.size(); ++attempt) {
+                const std::string node = location.nodes[attempt];
+                call.set_kind(attempt < replicas ? kind : pb::ShardCall::LOCAL);
                 if (delivery.guard) co_await delivery.guard(is_retry);
                 const uint64_t left_us = until_us - std::min(until_us, router_.now_us());
                 // A shard remembers a request id only for so long, and a later retry would be applied again.
@@ -163,6 +167,8 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                 }
                 if (!answer.error) answer.node = node;
                 failures.note(node, status);
+                const bool lacks_majority = status.message().find("no majority") != std::string::npos;
+                if (call.kind() == pb::ShardCall::SEARCH && lacks_majority) location.nodes.push_back(node);
                 if (!is_shard_refusal(status.code())) directory_->note_failure(table, node);
                 if (!is_write && router_.now_us() >= since_us + options.timeout_us) break;
             }
