@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <list>
 
+#include "actors/raft/raft_node.h"
 #include "actors/shard/shard_service.h"
 #include "actors/table/search_tables.h"
 #include "client/client_actor.h"
@@ -75,6 +76,22 @@ class ShardRun {
             break;
         }
         EXPECT_EQ(once_, (std::map<std::string, bool>{{"once-0", true}}));
+    }
+
+    void search_beside_a_replica_that_is_behind() {
+        finish(put_once(any_node().client));
+        await_health();
+        const pb::Group group = record();
+        const auto is_follower = [&](const pb::GroupReplica& replica) {
+            const auto* raft =
+                static_cast<RaftNode*>(cluster_.runtime().node(replica.node())->actor({pb::ACTOR_RAFT, group.id()}));
+            return !replica.witness() && !raft->core()->is_leader();
+        };
+        const std::string behind = std::ranges::find_if(group.replicas(), is_follower)->node();
+        cluster_.disk(behind).set_hung(true);
+        ShardClient& client = nodes_.at(behind).client;
+        ASSERT_FALSE(finish(client.write(index_, 0, {item_of(Action::kIndex, "new", 1)}, {.refresh = true})).error);
+        for (int count = 0; count < 3; ++count) EXPECT_TRUE(finish(client.get(index_, 0, {"new"}, false)).at(0));
     }
 
  private:
@@ -365,6 +382,10 @@ TEST(SimShard, no_acknowledged_document_is_lost_and_no_deleted_one_returns) {
 
 TEST(SimShard, a_witness_keeps_writes_going_without_one_data_node) {
     for (uint64_t seed = 1; seed <= 4; ++seed) ShardRun(seed).lose_a_data_node_and_write();
+}
+
+TEST(SimShard, a_replica_that_is_behind_serves_no_stale_search) {
+    ShardRun(1).search_beside_a_replica_that_is_behind();
 }
 
 TEST(SimShard, injected_bugs_are_found) {
