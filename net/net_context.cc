@@ -20,7 +20,7 @@ NetContext::NetContext(event_base* loop, PortHost& port_host, WireMaker wire_mak
       received_messages(host.metrics().counter("sandstore_net_received_messages_total", "Valid frames received.")),
       received_bytes(host.metrics().counter("sandstore_net_received_bytes_total", "Bytes read from sockets.")) {
     host.metrics().declare(kBadFramesName, kBadFramesHelp, "counter");
-    host.metrics().declare(kUndeliverableName, kUndeliverableHelp, "counter");
+    count_undeliverable("connection_lost", 0);  // The series exists from the start, so that its first rise shows.
     host.metrics().declare(kRefusedName, kRefusedHelp, "counter");
 }
 

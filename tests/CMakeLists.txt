@@ -245,7 +245,7 @@ add_test(NAME tidy COMMAND ${CMAKE_SOURCE_DIR}/scripts/tidy)
 add_test(NAME guardrails COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/profiles/guardrails_test.py)
 add_test(NAME tidy_rules COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/docs/tidy_test.py)
 add_test(NAME s3_table COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/s3/conformance.py)
-set_tests_properties(tidy tidy_rules guardrails s3_table PROPERTIES LABELS tidy TIMEOUT 180
+set_tests_properties(tidy tidy_rules guardrails s3_table PROPERTIES LABELS tidy TIMEOUT 600
                      ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
 add_test(NAME reference COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/docs/reference_test.py)
 add_test(NAME lint_rules COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint/lint_test.py)

@@ -44,7 +44,7 @@ def names_in_code():
     for folder in ("runtime", "net", "actors", "services", "apps"):
         for path in [*(ROOT / folder).rglob("*.cc"), *(ROOT / folder).rglob("*.h")]:
             names.update(re.findall(r'"((?:sandstore|process)_[a-z0-9_]+)"', path.read_text()))
-    return names
+    return {name for name in names if not name.endswith("_exception")}  # These are error types of the search API.
 
 
 def dashboard_expressions():
