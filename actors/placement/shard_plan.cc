@@ -13,7 +13,7 @@ namespace sandstore {
 
 namespace {
 
-using ShardReplica = pb::GroupReplica;
+using PlannedReplica = pb::GroupReplica;
 
 const GroupNode& node_in(const GroupNodes& nodes, const std::string& id) {
     static const GroupNode kStranger;
@@ -81,8 +81,8 @@ class ShardPlanner::Draft {
     }
 
     const pb::Group& shard() const { return shard_; }
-    const std::vector<ShardReplica>& replicas() const { return replicas_; }
-    bool has(const std::string& node) const { return std::ranges::count(replicas_, node, &ShardReplica::node) > 0; }
+    const std::vector<PlannedReplica>& replicas() const { return replicas_; }
+    bool has(const std::string& node) const { return std::ranges::count(replicas_, node, &PlannedReplica::node) > 0; }
 
     // Whether that kind of replica belongs on the node.
     bool suits(const GroupNode& node, bool witness) const {
@@ -92,8 +92,9 @@ class ShardPlanner::Draft {
     // The nodes of the data replicas or the witnesses that are not going.
     std::vector<std::string> nodes_of(bool witness) const {
         std::vector<std::string> found;
-        for (const ShardReplica& replica : replicas_) {
-            if (replica.witness() == witness && replica.phase() != ShardReplica::GOES) found.push_back(replica.node());
+        for (const PlannedReplica& replica : replicas_) {
+            if (replica.witness() == witness && replica.phase() != PlannedReplica::GOES)
+                found.push_back(replica.node());
         }
         return found;
     }
@@ -101,17 +102,17 @@ class ShardPlanner::Draft {
     // Of one more replica on the node. Replicas that are going or must be replaced do not count.
     Crowding crowding(const std::string& node, bool among_data) const {
         Locations others;
-        for (const ShardReplica& replica : replicas_) {
-            const bool counts = replica.phase() != ShardReplica::GOES && replica.node() != node &&
+        for (const PlannedReplica& replica : replicas_) {
+            const bool counts = replica.phase() != PlannedReplica::GOES && replica.node() != node &&
                                 !(among_data && replica.witness()) && node_in(nodes_, replica.node()).is_home();
             if (counts) others.push_back(location_in(nodes_, replica.node()));
         }
         return rule_.crowding(location_in(nodes_, node), others);
     }
 
-    void set(const std::string& node, ShardReplica::Phase phase, bool witness) {
-        const auto known = std::ranges::find(replicas_, node, &ShardReplica::node);
-        ShardReplica& replica = known == replicas_.end() ? replicas_.emplace_back() : *known;
+    void set(const std::string& node, PlannedReplica::Phase phase, bool witness) {
+        const auto known = std::ranges::find(replicas_, node, &PlannedReplica::node);
+        PlannedReplica& replica = known == replicas_.end() ? replicas_.emplace_back() : *known;
         replica.set_node(node);
         replica.set_phase(phase);
         replica.set_witness(witness);
@@ -130,7 +131,7 @@ class ShardPlanner::Draft {
     const pb::Group& shard_;
     const GroupNodes& nodes_;
     std::string_view tier_;
-    std::vector<ShardReplica> replicas_;
+    std::vector<PlannedReplica> replicas_;
     SpreadRule rule_;
 };
 
@@ -149,8 +150,8 @@ ShardTarget shard_target(const pb::ShardPlacement& placement, const GroupNodes& 
 std::string shard_exposure(const pb::Group& shard, const GroupNodes& nodes) {
     Locations voters;
     std::vector<bool> are_witnesses;
-    for (const ShardReplica& replica : shard.replicas()) {
-        if (replica.phase() == ShardReplica::COMES) continue;
+    for (const PlannedReplica& replica : shard.replicas()) {
+        if (replica.phase() == PlannedReplica::COMES) continue;
         voters.push_back(location_in(nodes, replica.node()));
         are_witnesses.push_back(replica.witness());
     }
@@ -177,9 +178,9 @@ ShardPlanner::ShardPlanner(std::span<const pb::Group* const> shards, const Group
     : nodes_(nodes), domains_(shard_domains(nodes)) {
     for (const auto& [id, node] : nodes) loads_[id];
     for (const pb::Group* shard : shards) {
-        for (const ShardReplica& replica : shard->replicas()) {
+        for (const PlannedReplica& replica : shard->replicas()) {
             const auto load = loads_.find(replica.node());
-            if (load == loads_.end() || replica.phase() == ShardReplica::GOES) continue;
+            if (load == loads_.end() || replica.phase() == PlannedReplica::GOES) continue;
             if (replica.witness()) {
                 ++load->second.witnesses;
             } else {
@@ -245,11 +246,11 @@ bool ShardPlanner::fix_witness(Draft* draft) const {
             has_one = true;
             continue;
         }
-        draft->set(id, ShardReplica::GOES, true);
+        draft->set(id, PlannedReplica::GOES, true);
         has_changed = true;
     }
     if (has_one || successor.empty()) return has_changed;
-    draft->set(successor, ShardReplica::COMES, true);
+    draft->set(successor, PlannedReplica::COMES, true);
     return true;
 }
 
@@ -260,7 +261,7 @@ pb::Status ShardPlanner::place(const std::string& name, const pb::ShardPlacement
     for (size_t i = 0; i < data_replicas_of(placement); ++i) {
         const std::string node = best_data_node(draft);
         if (node.empty()) break;
-        draft.set(node, ShardReplica::COMES, false);
+        draft.set(node, PlannedReplica::COMES, false);
     }
     if (!draft.replicas().empty()) {
         fix_witness(&draft);
@@ -298,22 +299,22 @@ std::optional<GroupMove> ShardPlanner::repair(const pb::Group& shard) const {
 
 // A move whose new node was lost gets another one, or is taken back.
 std::optional<GroupMove> ShardPlanner::redirect(const pb::Group& shard) const {
-    const auto lost = std::ranges::find_if(shard.replicas(), [this](const ShardReplica& replica) {
+    const auto lost = std::ranges::find_if(shard.replicas(), [this](const PlannedReplica& replica) {
         const GroupNode& node = node_in(nodes_, replica.node());
-        return replica.phase() == ShardReplica::COMES && !node.is_up && !node.is_home();
+        return replica.phase() == PlannedReplica::COMES && !node.is_up && !node.is_home();
     });
     if (lost == shard.replicas().end()) return std::nullopt;
     const bool witness = lost->witness();
     Draft draft(shard, *this);
-    draft.set(lost->node(), ShardReplica::GOES, witness);
+    draft.set(lost->node(), PlannedReplica::GOES, witness);
     std::string successor;
     if (draft.replicas().size() < 2 * kShardVotersMax)
         successor = witness ? best_witness(draft) : best_data_node(draft);
-    for (const ShardReplica& replica : shard.replicas()) {
-        const bool was_going = replica.phase() == ShardReplica::GOES && replica.witness() == witness;
+    for (const PlannedReplica& replica : shard.replicas()) {
+        const bool was_going = replica.phase() == PlannedReplica::GOES && replica.witness() == witness;
         if (successor.empty() && was_going && node_in(nodes_, replica.node()).is_up) successor = replica.node();
     }
-    if (!successor.empty()) draft.set(successor, ShardReplica::COMES, witness);
+    if (!successor.empty()) draft.set(successor, PlannedReplica::COMES, witness);
     if (draft.nodes_of(false).empty()) return std::nullopt;
     return draft.move(str_cat(lost->node(), " was lost before it had its replica"));
 }
@@ -337,8 +338,8 @@ std::optional<GroupMove> ShardPlanner::add_data(const pb::Group& shard) const {
         !misplaced.empty() && (draft.nodes_of(false).size() >= wanted || !node_in(nodes_, misplaced).is_home() ||
                                !may_keep(node_in(nodes_, misplaced), false));
     if (const std::string target = best_data_node(draft); !target.empty()) {
-        if (is_replaced) draft.set(misplaced, ShardReplica::GOES, false);
-        draft.set(target, ShardReplica::COMES, false);
+        if (is_replaced) draft.set(misplaced, PlannedReplica::GOES, false);
+        draft.set(target, PlannedReplica::COMES, false);
         fix_witness(&draft);
         return draft.move(is_replaced ? str_cat(target, " replaces ", misplaced)
                                       : str_cat(target, " can take an additional data replica"));
@@ -347,9 +348,9 @@ std::optional<GroupMove> ShardPlanner::add_data(const pb::Group& shard) const {
     for (const std::string& id : draft.nodes_of(true)) {
         const GroupNode& node = node_in(nodes_, id);
         if (!node.is_up || !draft.suits(node, false) || !has_room(id)) continue;
-        draft.set(id, ShardReplica::GOES, true);
+        draft.set(id, PlannedReplica::GOES, true);
         // Without the witness, a lost replica would leave no majority.
-        if (!misplaced.empty() && !node_in(nodes_, misplaced).is_up) draft.set(misplaced, ShardReplica::GOES, false);
+        if (!misplaced.empty() && !node_in(nodes_, misplaced).is_up) draft.set(misplaced, PlannedReplica::GOES, false);
         const std::vector<std::string> left = draft.nodes_of(false);
         const auto is_up = [this](const std::string& other) { return node_in(nodes_, other).is_up; };
         if (left.empty() || !std::ranges::all_of(left, is_up)) return std::nullopt;
@@ -375,7 +376,7 @@ std::optional<GroupMove> ShardPlanner::remove_data(const pb::Group& shard) const
         data, [&](const std::string& id) { return id != worst && may_keep(node_in(nodes_, id), false); }));
     const bool is_surplus = data.size() > data_replicas_of(shard.shard());
     if (!is_surplus && (others == 0 || others < needed)) return std::nullopt;
-    draft.set(worst, ShardReplica::GOES, false);
+    draft.set(worst, PlannedReplica::GOES, false);
     fix_witness(&draft);
     return draft.move(leaves ? str_cat(worst, " is leaving") : std::string("the index has fewer replicas now"));
 }
@@ -383,12 +384,12 @@ std::optional<GroupMove> ShardPlanner::remove_data(const pb::Group& shard) const
 // --- Improvements ----------------------------------------------------------------------------------------------------
 
 std::optional<GroupMove> ShardPlanner::improve(const pb::Group& shard) const {
-    const auto is_well = [this](const ShardReplica& replica) {
+    const auto is_well = [this](const PlannedReplica& replica) {
         const GroupNode& node = node_in(nodes_, replica.node());
-        return replica.phase() == ShardReplica::STAYS && node.is_up && node.is_home();
+        return replica.phase() == PlannedReplica::STAYS && node.is_up && node.is_home();
     };
     if (!std::ranges::all_of(shard.replicas(), is_well)) return std::nullopt;
-    for (const ShardReplica& replica : shard.replicas()) {
+    for (const PlannedReplica& replica : shard.replicas()) {
         if (std::optional<GroupMove> move = relocate(shard, replica)) return move;
     }
     return std::nullopt;
@@ -400,7 +401,7 @@ std::optional<GroupMove> ShardPlanner::relocate(const pb::Group& shard, const pb
     const std::string& from = replica.node();
     const bool witness = replica.witness();
     Draft draft(shard, *this);
-    draft.set(from, ShardReplica::GOES, witness);
+    draft.set(from, PlannedReplica::GOES, witness);
     const auto crowding = [&](const std::string& node) {
         return std::pair(witness ? Crowding{} : draft.crowding(node, true), draft.crowding(node, false));
     };
@@ -428,7 +429,7 @@ std::optional<GroupMove> ShardPlanner::relocate(const pb::Group& shard, const pb
         if (index_load < index_to + 2 && !evens_all) return std::nullopt;
         why = str_cat("rebalancing from ", from, " to ", to);
     }
-    draft.set(to, ShardReplica::COMES, witness);
+    draft.set(to, PlannedReplica::COMES, witness);
     return draft.move(std::move(why));
 }
 

@@ -112,7 +112,8 @@ Binding::Binding(const Spec& spec, const QueryContext& context) {
     } else if (spec.field == "_seq_no" || spec.field == "_version") {
         type = FieldType::kLong;
         origin = Origin::kField;
-    } else if (context.mapping != nullptr && (field = context.mapping->find(spec.field)) != nullptr) {
+    } else if (const Field* mapped = context.mapping == nullptr ? nullptr : context.mapping->find(spec.field)) {
+        field = mapped;
         field->require_aggregatable();
         type = field->type;
         origin = Origin::kField;

@@ -136,7 +136,11 @@ class MissingAggregator final : public FixedBucketsAggregator {
  private:
     void route(const DocumentBatch& batch) override {
         need_owners(batch);
-        const ValueBatch read = source_ != nullptr ? source_->read(batch.documents) : ValueBatch{};
+        if (source_ == nullptr) {
+            for (uint32_t row = 0; row < batch.documents.size(); ++row) add_to(batch, row, 0);
+            return;
+        }
+        const ValueBatch read = source_->read(batch.documents);
         size_t at = 0;
         for (uint32_t row = 0; row < batch.documents.size(); ++row) {
             while (at < read.size() && read.rows[at] < row) ++at;

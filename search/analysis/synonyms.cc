@@ -47,8 +47,8 @@ class SynonymFilter : public TokenFilter {
                 if (!rule.empty() && rule[0] != '#') add_rule(rule, settings, analyzer, &list);
             } catch (const Error& cause) {
                 Error invalid(400, "parse_exception", str_cat("Invalid synonym rule at line ", line));
-                throw Error(400, "illegal_argument_exception", "Failed to build synonyms")
-                    .caused_by(invalid.caused_by(cause));
+                throw Error(Error(400, "illegal_argument_exception", "Failed to build synonyms")
+                                .caused_by(invalid.caused_by(cause)));
             }
         }
     }

@@ -11,8 +11,8 @@ namespace {
 constexpr size_t kCopiedValuesMax = size_t{4} << 20;
 
 [[noreturn]] void refuse_document(std::string cause) {
-    throw Error(400, std::string(kMapperParsing), "failed to parse")
-        .caused_by(Error(400, "illegal_argument_exception", std::move(cause)));
+    throw Error(Error(400, std::string(kMapperParsing), "failed to parse")
+                    .caused_by(Error(400, "illegal_argument_exception", std::move(cause))));
 }
 
 [[noreturn]] void refuse_strictly(const FieldNode& object, std::string_view name) {
@@ -25,13 +25,13 @@ constexpr size_t kCopiedValuesMax = size_t{4} << 20;
 [[noreturn]] void refuse_metadata(std::string_view name, const Json& value, std::string_view id) {
     if (name == "_doc_count") unsupported("the [_doc_count] field");
     const std::string type(kMapperParsing);
-    throw Error(400, type,
-                str_cat("failed to parse field [", name, "] of type [", name, "] in document with id '", id,
-                        "'. Preview of field's value: '", java_preview(value), "'"))
-        .caused_by(Error(400, type,
-                         str_cat("Field [", name,
-                                 "] is a metadata field and cannot be added inside a document. Use the "
-                                 "index API request parameters.")));
+    throw Error(Error(400, type,
+                      str_cat("failed to parse field [", name, "] of type [", name, "] in document with id '", id,
+                              "'. Preview of field's value: '", java_preview(value), "'"))
+                    .caused_by(Error(400, type,
+                                     str_cat("Field [", name,
+                                             "] is a metadata field and cannot be added inside a document. Use the "
+                                             "index API request parameters."))));
 }
 
 // Whether the value gives a field a type: null and empty arrays do not.

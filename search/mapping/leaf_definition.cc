@@ -180,8 +180,9 @@ struct LeafParser {
         try {
             if (key.ends_with("format")) static_cast<void>(DateFormat(text));
         } catch (const Error& cause) {
-            throw Error(400, cause.type, str_cat("Error parsing [", key, "] on field [", name, "]: ", cause.reason))
-                .caused_by(cause);
+            throw Error(
+                Error(400, cause.type, str_cat("Error parsing [", key, "] on field [", name, "]: ", cause.reason))
+                    .caused_by(cause));
         }
         return text;
     }

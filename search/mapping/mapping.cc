@@ -63,8 +63,8 @@ std::shared_ptr<const Mapping> Mapping::make(const Json& mappings, std::shared_p
         canonical = canonical_for(mappings, *analyzers, settings);
     } catch (const Error& cause) {
         if (cause.reason.starts_with("Limit of ")) throw;
-        throw Error(400, std::string(kMapperParsing), "Failed to parse mapping [_doc]: " + cause.reason)
-            .caused_by(cause);
+        throw Error(Error(400, std::string(kMapperParsing), "Failed to parse mapping [_doc]: " + cause.reason)
+                        .caused_by(cause));
     }
     return checked_mapping(std::move(canonical), std::move(analyzers), settings);
 }

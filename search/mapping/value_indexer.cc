@@ -22,13 +22,14 @@ void check_term_length(const Field& field, std::string_view term) {
     for (const char byte : term.substr(0, 30))
         str_append(&prefix, prefix.empty() ? "" : ", ", int{static_cast<int8_t>(byte)});
     const std::string cause = str_cat("bytes can be at most ", kTermBytesMax, " in length; got ", term.size());
-    throw Error(400, "illegal_argument_exception",
-                str_cat("Document contains at least one immense term in field=\"", field.path,
-                        "\" (whose UTF8 encoding is longer than the max length ", kTermBytesMax,
-                        "), all of which were skipped.  Please correct the analyzer to not produce such terms.  The "
-                        "prefix of the first immense term is: '[",
-                        prefix, "]...', original message: ", cause))
-        .caused_by(Error(400, "max_bytes_length_exceeded_exception", cause));
+    throw Error(
+        Error(400, "illegal_argument_exception",
+              str_cat("Document contains at least one immense term in field=\"", field.path,
+                      "\" (whose UTF8 encoding is longer than the max length ", kTermBytesMax,
+                      "), all of which were skipped.  Please correct the analyzer to not produce such terms.  The "
+                      "prefix of the first immense term is: '[",
+                      prefix, "]...', original message: ", cause))
+            .caused_by(Error(400, "max_bytes_length_exceeded_exception", cause)));
 }
 
 [[noreturn]] void refuse_value(const Field& field, const Json& value, std::string_view id, const Error& cause) {
@@ -36,7 +37,7 @@ void check_term_length(const Field& field, std::string_view term) {
     if (field.type != FieldType::kGeoPoint) {
         str_append(&reason, " in document with id '", id, "'. Preview of field's value: '", java_preview(value), "'");
     }
-    throw Error(400, std::string(kMapperParsing), std::move(reason)).caused_by(cause);
+    throw Error(Error(400, std::string(kMapperParsing), std::move(reason)).caused_by(cause));
 }
 
 }  // namespace

@@ -59,8 +59,8 @@ int64_t parse_track_total_hits(const Json& value) {
 
 SearchRequest::Slice parse_slice(const Json& json) {
     const auto refuse = [](std::string_view key, const char* reason) {
-        throw Error(400, "x_content_parse_exception", str_cat("[slice] failed to parse field [", key, "]"))
-            .caused_by(Error(400, "illegal_argument_exception", reason));
+        throw Error(Error(400, "x_content_parse_exception", str_cat("[slice] failed to parse field [", key, "]"))
+                        .caused_by(Error(400, "illegal_argument_exception", reason)));
     };
     SearchRequest::Slice slice;
     for (const auto& [key, value] : json.members()) {

@@ -29,8 +29,9 @@ SortField::Mode parse_sort_mode(const Json& mode) {
     constexpr std::string_view kNames[] = {"MIN", "MAX", "SUM", "AVG", "MEDIAN"};
     const auto* found = std::ranges::find(kNames, sort_keyword(mode, "mode"));
     if (found == std::end(kNames)) {
-        throw Error(400, "x_content_parse_exception", "[field_sort] failed to parse field [mode]")
-            .caused_by(Error(400, "illegal_argument_exception", str_cat("Unknown SortMode [", mode.text(), "]")));
+        throw Error(
+            Error(400, "x_content_parse_exception", "[field_sort] failed to parse field [mode]")
+                .caused_by(Error(400, "illegal_argument_exception", str_cat("Unknown SortMode [", mode.text(), "]"))));
     }
     return static_cast<SortField::Mode>(found - kNames);
 }

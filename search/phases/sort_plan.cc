@@ -14,9 +14,9 @@ namespace {
 using PlanKey = SortPlan::Key;
 
 [[noreturn]] void refuse_sort(const QueryContext& context, std::string reason) {
-    throw Error(400, "query_shard_exception", std::move(reason))
-        .with("index", context.index_name)
-        .with("index_uuid", context.index_uuid);
+    throw Error(Error(400, "query_shard_exception", std::move(reason))
+                    .with("index", context.index_name)
+                    .with("index_uuid", context.index_uuid));
 }
 
 PlanKey::Type sort_type_of(std::string_view mapping_type) {
@@ -168,9 +168,9 @@ Hit SortPlan::position_after(const Json& values, int64_t now_ms) const {
         try {
             position.values.push_back(value.is_null() ? key.missing : sort_value_of(key, value, now_ms));
         } catch (const Error& error) {
-            throw Error(400, "illegal_argument_exception",
-                        str_cat("Failed to parse search_after value for field [", key.name, "]."))
-                .caused_by(error);
+            throw Error(Error(400, "illegal_argument_exception",
+                              str_cat("Failed to parse search_after value for field [", key.name, "]."))
+                            .caused_by(error));
         }
     }
     return position;

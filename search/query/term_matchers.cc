@@ -24,7 +24,8 @@ class TermMatcher final : public Matcher {
     void collect(DocId from, DocId to, float min_score, WindowHits* out) override {
         out->size = 0;
         for (from = std::max(from, postings_.doc()); from < to;) {
-            if (min_score > 0 && bounds_.of_block(from, &postings_, *similarity_) < min_score) {
+            if (min_score > 0 && similarity_ != nullptr &&
+                bounds_.of_block(from, &postings_, *similarity_) < min_score) {
                 from = bounds_.block_end();
                 continue;
             }

@@ -33,7 +33,7 @@ uint32_t InternedKeys::add(uint32_t set, std::string_view key) {
 }
 
 void InternedKeys::add_batch(uint32_t set, std::span<const std::string_view> keys, uint32_t* numbers) {
-    uint32_t hashes[kBatchKeys];
+    uint32_t hashes[kBatchKeys] = {};
     const size_t mask = slots_.size() - 1;
     for (size_t i = 0; i < keys.size(); ++i) {
         hashes[i] = hash_of(set, keys[i]);

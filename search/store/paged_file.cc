@@ -85,7 +85,7 @@ std::string_view FileCursor::load(uint64_t offset, uint64_t length) {
     }
     if (length == 0) {
         static constexpr char kPadding[kReadPaddingBytes] = {};
-        return {kPadding, 0};
+        return std::string_view(kPadding).substr(0, 0);
     }
     if (file_->file() == nullptr) {
         window_ = file_->memory();

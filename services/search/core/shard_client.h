@@ -89,7 +89,7 @@ class ShardClient {
 
  private:
     struct Delivery;
-    class Writer;
+    class ItemWriter;
 
     Task<ShardAnswer> deliver(Delivery delivery);
 

@@ -17,10 +17,10 @@ constexpr int kFruitlessRequestsMax = 32;  // In a row, as when other writers ke
 
 }  // namespace
 
-class ShardClient::Writer {
+class ShardClient::ItemWriter {
  public:
-    Writer(ShardClient& client, IndexPointer index, uint32_t shard, std::vector<WriteItem> items,
-           ShardWriteOptions options)
+    ItemWriter(ShardClient& client, IndexPointer index, uint32_t shard, std::vector<WriteItem> items,
+               ShardWriteOptions options)
         : client_(client),
           index_(std::move(index)),
           shard_(shard),
@@ -137,7 +137,7 @@ class ShardClient::Writer {
 
 Task<ShardWriteOutcome> ShardClient::write(IndexPointer index, uint32_t shard, std::vector<WriteItem> items,
                                            ShardWriteOptions options) {
-    Writer writer(*this, std::move(index), shard, std::move(items), std::move(options));
+    ItemWriter writer(*this, std::move(index), shard, std::move(items), std::move(options));
     co_return co_await writer.run();
 }
 

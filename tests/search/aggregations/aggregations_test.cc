@@ -38,6 +38,7 @@ class ScoreSums : public TopHitsSource, public TopHitsMerger, public TopHitsColl
 
 Shards make_shards(const Json& properties, const std::vector<Json>& documents, size_t count, size_t segment_documents) {
     Shards shards;
+    if (count == 0) return shards;
     for (size_t at = 0; at < count; ++at) {
         shards.push_back(std::make_unique<TestShard>(Json::object({{"properties", properties}}).dump()));
         shards.back()->name = count == 1 ? "aggs-all" : str_cat("aggs-", at);
