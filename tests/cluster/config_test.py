@@ -74,7 +74,7 @@ class ConfigFile(ClusterTest):
         master, data = cluster.nodes
         variables = [{"RAFT_PEERS": master.address, "BOOTSTRAP": "true", "CLUSTER_NAME": "by-variables"},
                      {"MASTER_ADDR": master.address, "MAX_MEMORY": "1GB", "LOG_LEVEL": "warn"}]
-        for node, role, extra in zip(cluster.nodes, ("master", "data"), variables):
+        for node, role, extra in zip(cluster.nodes, ("master", "data"), variables, strict=False):
             path = self.write(f"roles: [{role}]\nlisten: {node.address}\nhttp_listen: 127.0.0.1:{node.http_port}\n"
                               f"data-dir: {node.data_dir}\nstate-memory: 1MiB\ninsecure: on\n", f"{role}.yaml")
             node.env = clean_environment(SANDSTORE_CONFIG=path, NODE_ID=node.node_id, **extra)

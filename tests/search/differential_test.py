@@ -52,7 +52,7 @@ def first_difference(ours, theirs, path=""):
         pairs = [(f"{path}.{key}", ours.get(key, "(absent)"), theirs.get(key, "(absent)"))
                  for key in {**theirs, **ours} if key not in VOLATILE and (key, theirs.get(key)) != STRAY_META]
     elif isinstance(ours, list) and isinstance(theirs, list) and len(ours) == len(theirs):
-        pairs = [(f"{path}[{index}]", *pair) for index, pair in enumerate(zip(ours, theirs))]
+        pairs = [(f"{path}[{index}]", *pair) for index, pair in enumerate(zip(ours, theirs, strict=True))]
     else:
         are_floats = isinstance(ours, float) and isinstance(theirs, float)
         is_close = are_floats and math.isclose(ours, theirs, rel_tol=1e-5, abs_tol=1e-9)

@@ -4,7 +4,7 @@ import datetime
 WORDS = ("the quick brown fox foxes jumps jumping over lazy dog dogs and runs running quickly river bank stone "
          "sand storm café naïve search index shard replica a of in Berlin O'Neil 42 3.14 e-mail").split()
 TAGS = ["red", "green", "blue", "Black", "dark blue", "ünï", "r2", "", "zz"]
-START = datetime.datetime(2024, 3, 1, tzinfo=datetime.timezone.utc)  # Summer time begins in this month.
+START = datetime.datetime(2024, 3, 1, tzinfo=datetime.UTC)  # Summer time begins in this month.
 MAPPINGS = {"properties": {
     "title": {"type": "text", "fields": {"raw": {"type": "keyword"}}},
     "body": {"type": "text", "analyzer": "english"},
