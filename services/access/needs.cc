@@ -153,6 +153,7 @@ const char* action_of(pb::ChangeMembership::Change::Kind kind) {
         case Change::ADD_LEARNER:
         case Change::ADD_HOST:
         case Change::SET_PROFILE:
+        case Change::JOIN:
             return "cluster:AddNode";
         case Change::PROMOTE:
             return "cluster:PromoteNode";
