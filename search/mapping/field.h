@@ -46,6 +46,7 @@ enum class FieldType : uint8_t {
     kIp,
     kBinary,
     kGeoPoint,
+    kCompletion,
     kAlias,
     kObject,
     kNested,

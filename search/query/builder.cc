@@ -164,6 +164,14 @@ QueryPtr QueryBuilder::compound(Query::Kind kind, std::vector<Clause> clauses, f
     return query;
 }
 
+QueryPtr QueryBuilder::extended(std::shared_ptr<const Extension> extension, std::vector<Clause> clauses) {
+    if (!has_mapping()) return unchecked_;
+    std::shared_ptr<Query> query = leaf(Query::Kind::kExtension, nullptr);
+    *query = *compound(Query::Kind::kExtension, std::move(clauses));
+    query->extension = std::move(extension);
+    return query;
+}
+
 QueryPtr QueryBuilder::boolean_or_complement(std::vector<Clause> clauses) {
     bool is_negative = true;
     for (const Clause& clause : clauses) is_negative = is_negative && clause.occur == Occur::kMustNot;

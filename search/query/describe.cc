@@ -1,5 +1,6 @@
 // Prints a query in Lucene's notation.
 #include "runtime/text.h"
+#include "search/query/extension.h"
 #include "search/query/node.h"
 #include "search/query/term_set.h"
 
@@ -119,6 +120,8 @@ void describe_without_boost(const Query& query, std::string* out) {
             describe_node(*query.clauses[1].query, out);
             str_append(out, "))^", java_text(query.factor), ')');
             break;
+        case Kind::kExtension:
+            return str_append(out, query.extension->describe(query));
     }
     *out += ')';
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "runtime/text.h"
+#include "search/query/extension.h"
 
 namespace sandstore::search::queries {
 namespace {
@@ -135,6 +136,7 @@ Explained explain_plan(const Plan& plan, DocId doc, Workspace* workspace) {
     if (plan.is_scored && kind == Query::Kind::kBool) return explain_bool(plan, doc, workspace);
     if (plan.is_scored && kind == Query::Kind::kDisMax) return explain_dis_max(plan, doc, workspace);
     if (plan.is_scored && kind == Query::Kind::kBoosting) return explain_boosting(plan, doc, workspace);
+    if (plan.is_scored && kind == Query::Kind::kExtension) return plan.query->extension->explain(plan, doc, workspace);
     return explain_leaf(plan, doc, workspace);
 }
 

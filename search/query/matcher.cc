@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "search/query/extension.h"
+
 namespace sandstore::search::queries {
 namespace {
 
@@ -91,6 +93,7 @@ MatcherPtr make_matcher(const Plan& plan, bool wants_scores, uint32_t depth, Wor
     if (query.is_term()) return match_term(plan.slots[0][0][workspace->index], similarity, workspace);
     if (!plan.slots.empty()) return match_slots(plan, similarity, workspace);
     if (query.kind == Query::Kind::kBool) return match_bool(plan, is_scored, depth, workspace);
+    if (query.extension != nullptr) return query.extension->match(plan, is_scored, depth, workspace);
     if (query.kind == Query::Kind::kDisMax) {
         std::vector<MatcherPtr> clauses;
         clauses.reserve(plan.children.size());

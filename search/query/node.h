@@ -14,6 +14,7 @@ namespace sandstore::search {
 
 namespace queries {
 
+class Extension;
 class TermSet;
 
 inline constexpr size_t kClausesMax = 1024;
@@ -56,9 +57,10 @@ struct Query {
         kIds,        // `terms`
         kBool,
         kDisMax,
-        kBlended,   // As kDisMax over terms of several fields, whose document frequencies are leveled.
-        kConstant,  // One clause.
-        kBoosting,  // The positive and the negative clause.
+        kBlended,    // As kDisMax over terms of several fields, whose document frequencies are leveled.
+        kConstant,   // One clause.
+        kBoosting,   // The positive and the negative clause.
+        kExtension,  // `extension`, and any clauses.
     };
 
     bool is_term() const { return kind == Kind::kTerm && terms.size() == 1; }
@@ -82,6 +84,7 @@ struct Query {
     std::vector<queries::Clause> clauses;
     uint32_t minimum_should_match = 0;
     float factor = 0;  // The tie breaker, or the negative boost.
+    std::shared_ptr<const queries::Extension> extension;
 
     std::vector<NamedQuery> named;  // Only at the root.
 };

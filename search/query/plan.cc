@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cfloat>
 
+#include "search/query/extension.h"
+
 namespace sandstore::search {
 
 namespace queries {
@@ -112,6 +114,7 @@ Plan Planner::plan(QueryPtr query, float boost, bool is_scored) {
     const Query& node = *result.query;
     if (node.kind == Query::Kind::kTerm || node.kind == Query::Kind::kPhrase) plan_terms(&result);
     if (node.kind == Query::Kind::kNumbers && !node.terms.empty() && is_scored) plan_boolean_term(&result);
+    if (node.extension != nullptr && node.extension->needs_scores) is_scored = true;
     result.children.reserve(node.clauses.size());
     for (const Clause& clause : node.clauses) {
         const bool counts_in_score = clause.occur == Occur::kMust || clause.occur == Occur::kShould;

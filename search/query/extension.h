@@ -1,0 +1,24 @@
+// The behavior of a query of kind kExtension, which lives in files of its own. The query's clauses are planned like
+// those of a bool query, and are in Plan::children.
+#pragma once
+
+#include <string>
+
+#include "search/query/explain.h"
+
+namespace sandstore::search::queries {
+
+// Immutable, and safe to share between threads.
+class Extension {
+ public:
+    virtual ~Extension() = default;
+
+    // As make_matcher() and explain_plan().
+    virtual MatcherPtr match(const Plan& plan, bool is_scored, uint32_t depth, Workspace* workspace) const = 0;
+    virtual Explained explain(const Plan& plan, DocId doc, Workspace* workspace) const = 0;
+    virtual std::string describe(const Query& query) const = 0;  // In Lucene's notation, without the boost.
+
+    bool needs_scores = false;  // The scores of the clauses decide what matches, so they are computed in a filter too.
+};
+
+}  // namespace sandstore::search::queries
