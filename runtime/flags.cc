@@ -11,6 +11,7 @@
 
 #include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
+#include "runtime/service_links.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
 
@@ -514,7 +515,9 @@ Environment process_environment() {
     for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
         const std::string_view text = *entry;
         const size_t equals = text.find('=');
-        if (equals != std::string_view::npos) all.emplace(text.substr(0, equals), text.substr(equals + 1));
+        if (equals == std::string_view::npos || is_service_link(text.substr(0, equals), text.substr(equals + 1)))
+            continue;
+        all.emplace(text.substr(0, equals), text.substr(equals + 1));
     }
     return all;
 }

@@ -46,6 +46,7 @@ std::vector<std::string> strings(const google::protobuf::RepeatedPtrField<std::s
 }  // namespace
 
 void Bootstrap::receive(Message message, Context& context) {
+    if (self_join_.receive(message, context)) return;
     switch (message->body_case()) {
         case pb::Envelope::kStartLog:
         case pb::Envelope::kStartSnapshots:
@@ -74,6 +75,7 @@ void Bootstrap::receive(Message message, Context& context) {
         case pb::Envelope::kDuplicateNode:
             return on_duplicate_node(std::move(message), context);
         case pb::Envelope::kConfigurationChanged:
+            self_join_.learn_members(message->configuration_changed().configuration());
             return on_configuration_changed(message->configuration_changed(), context);
         case pb::Envelope::kStorageChanged:
             return on_storage_changed(message, context);
@@ -103,6 +105,7 @@ void Bootstrap::on_start_node(Message message, Context& context) {
         SANDSTORE_CHECK(held_.contains(body), "no start message with body ", body);
     }
     SANDSTORE_CHECK(held_.contains(pb::Envelope::kStartStatus), "no start message for the StatusService");
+    held_[pb::Envelope::kStartStatus]->mutable_start_status()->set_joins_itself(joins_itself());
     pass_on(pb::Envelope::kStartStatus, context);  // Answers from now on, also about what the node waits for.
     if (!is_node_name(node_.node_id())) {
         return refuse(
@@ -237,7 +240,7 @@ void Bootstrap::consider_view(Context& context) {
     // A node that has been here before is not kept out by a wrong list in etcd: it may be needed for a quorum.
     // (A static list is the operator's own.)
     const bool from_etcd = node_.static_members_size() == 0;
-    const bool may_be_unlisted = node_.join() || (!fresh_ && (from_etcd || identity_->joined()));
+    const bool may_be_unlisted = node_.join() || (fresh_ ? is_unlisted() : from_etcd || identity_->joined());
     if (!is_member(node_.node_id()) && !may_be_unlisted) {
         return refuse(str_cat(node_.node_id(), " is not in the member list (", id_list(ids_of(*view_)),
                               "): start it with one of these as --node-id, or add it to the list (--peers, or "
@@ -302,7 +305,7 @@ bool Bootstrap::joins() const {
     if (node_.single_node()) return false;
     const auto& first = view_->bootstrap_members();
     const bool among_first = std::find(first.begin(), first.end(), node_.node_id()) != first.end();
-    if (node_.join() || node_.profile().no_master() || (!first.empty() && !among_first)) return true;
+    if (node_.join() || is_unlisted() || node_.profile().no_master() || (!first.empty() && !among_first)) return true;
     return is_first_host();
 }
 
@@ -359,10 +362,7 @@ void Bootstrap::ask_first_member(Context& context) {
     if (to_ask_.empty()) {
         step_ = Step::kWaitingForMembers;
         const std::string why = asked_problems_.empty() ? "the member list has no other node" : asked_problems_;
-        wait_for(node_.profile().no_master() ? str_cat("a master to add this node to the cluster (", why, ")")
-                                             : str_cat("a cluster member to report the cluster id (", why,
-                                                       "); alternatively, set --cluster-id"),
-                 context);
+        wait_for(join_wait_reason(why), context);
         ask_timer_ = context.arm_timer(kAskAgainUs, kTagAskAgain);
         return;
     }
@@ -604,6 +604,7 @@ void Bootstrap::start_actors(Context& context) {
     start_groups(context);
     for (const int body : kStartOrder) pass_on(body, context);
     progress("", context);
+    if (joins_itself()) start_self_join(context);
 }
 
 // Other groups are started as the first one is, but for what is known of its members.

@@ -29,8 +29,8 @@
 // A fresh node is either one of the first voters, or it joins: with --join, when etcd's cluster record names the first
 // members and not this node, or when there are more of them than shall vote: the others are members without the log.
 // One that joins starts with an empty log and waits until a leader writes to it; that it joined stands in
-// identity.json, so that no later start makes a second cluster. A node without the master role always joins, and asks
-// for its membership itself (bootstrap_join.cc).
+// identity.json, so that no later start makes a second cluster. A node without the master role always joins, and so does
+// one that a static list omits. Both ask for their membership themselves (bootstrap_join.cc).
 //
 // Persists identity.json, and chunks/identity.json. Never changes whose they are, and never decides who votes once the
 // Raft log exists.
@@ -44,6 +44,7 @@
 #include <string_view>
 #include <vector>
 
+#include "actors/cluster/self_join.h"
 #include "messages/cluster.pb.h"
 #include "messages/disk.pb.h"
 #include "runtime/actor.h"
@@ -151,6 +152,10 @@ class Bootstrap final : public Actor {
 
     // bootstrap_join.cc
     void separate_seeds();
+    bool is_unlisted() const;
+    bool joins_itself() const;
+    std::string join_wait_reason(const std::string& problems) const;
+    void start_self_join(Context& context);
     bool has_joined(const pb::ClusterStatus& answer, Context& context);
     void on_join_answer(const Message& message, Context& context);
 
@@ -186,6 +191,7 @@ class Bootstrap final : public Actor {
     std::string waiting_for_;
     uint64_t duplicate_since_us_ = 0;  // Since when a leader says that it hears another process of this name.
     TimerId duplicate_timer_ = 0;
+    SelfJoin self_join_;
 };
 
 }  // namespace sandstore

@@ -1,10 +1,12 @@
-// Bootstrap: a new node without the master role adds itself to the cluster as a non-voting member.
+// Bootstrap: nodes that add themselves to the cluster.
 //
-// It does so before it writes its identity. A node that an operator has removed therefore stays removed when it
-// restarts, and a node that crashes half way finds that it is a member already.
+// A new node without the master role does so before it writes its identity, because founders may have listed it with
+// the default roles. Every other case, including the return of a removed node, is left to SelfJoin.
+#include <algorithm>
 #include <utility>
 
 #include "actors/cluster/bootstrap.h"
+#include "actors/cluster/identity.h"
 #include "messages/envelope.pb.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
@@ -42,7 +44,7 @@ bool Bootstrap::has_joined(const pb::ClusterStatus& answer, Context& context) {
     Change& change = *request.add_changes();
     change.set_kind(is_listed ? Change::SET_PROFILE : Change::ADD_HOST);
     change.set_node_id(node_.node_id());
-    change.set_address(own_address());
+    change.set_address(is_unlisted() ? node_.address() : own_address());
     *change.mutable_profile() = node_.profile();
     const Address member(str_cat("@", to_ask_.front().address()), pb::ACTOR_STATUS);
     cluster_request_ = context.ask(member, message_of(std::move(request)), kJoinTimeoutUs);
@@ -55,6 +57,43 @@ void Bootstrap::on_join_answer(const Message& message, Context& context) {
     const pb::Status& status = message->membership_changed().status();
     if (status.code() != pb::STATUS_OK) return first_member_failed(status.message(), context);
     join_cluster(context);
+}
+
+// Whether a static list omits this node. Such a node cannot be a founder.
+bool Bootstrap::is_unlisted() const {
+    const auto& listed = node_.static_members();
+    return !listed.empty() && !node_.address().empty() &&
+           std::ranges::count(listed, node_.node_id(), &pb::Member::id) == 0;
+}
+
+bool Bootstrap::joins_itself() const {
+    if (node_.single_node()) return false;
+    return node_.rejoins_after_removal() || (!node_.join() && (is_unlisted() || node_.profile().no_master()));
+}
+
+std::string Bootstrap::join_wait_reason(const std::string& problems) const {
+    if (node_.profile().no_master()) return str_cat("a master to add this node to the cluster (", problems, ")");
+    if (is_unlisted() && !node_.join()) {
+        return str_cat("a running cluster to join, because --peers does not name ", node_.node_id(), " (", problems,
+                       "); if this node is a founder, correct --node-id or --peers");
+    }
+    return str_cat("a cluster member to report the cluster id (", problems, "); alternatively, set --cluster-id");
+}
+
+void Bootstrap::start_self_join(Context& context) {
+    SelfJoin::Options options;
+    pb::ChangeMembership::Change& request = options.request;
+    request.set_kind(pb::ChangeMembership::Change::JOIN);
+    request.set_node_id(node_.node_id());
+    request.set_address(is_member(node_.node_id()) ? own_address() : node_.address());
+    *request.mutable_profile() = node_.profile();
+    request.set_voters(node_.voters());
+    request.set_has_log(identity_->begun());
+    options.cluster_id = identity_->cluster_id();
+    options.founding = founding_in_force(*identity_);
+    options.members = seeds_;
+    options.members.insert(options.members.end(), view_->members().begin(), view_->members().end());
+    self_join_.start(std::move(options), context);
 }
 
 // Peers without an id are addresses from --masters. They serve only to find the cluster.

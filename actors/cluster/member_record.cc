@@ -53,6 +53,10 @@ bool is_node_name(std::string_view id) {
     return is_name(id, kNodeIdBytesMax);
 }
 
+bool is_domain_name(std::string_view name) {
+    return is_name(name, kZoneBytesMax);
+}
+
 bool is_cluster_name(std::string_view id) {
     return is_name(id, kClusterNameBytesMax);
 }
@@ -219,7 +223,7 @@ bool set_labels(std::string_view text, std::string_view what, void (*set)(pb::Me
             *error = str_cat(quoted(id), " is not one of the nodes (", id_list(member_ids(*members)), ")");
             return false;
         }
-        if (!is_name(label, kZoneBytesMax)) {
+        if (!is_domain_name(label)) {
             *error = str_cat(quoted(label), " is not a ", what, " name (letters, digits, '-', '_', '.')");
             return false;
         }

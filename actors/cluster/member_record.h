@@ -32,6 +32,7 @@ struct ClusterRecord {
 // Letters, digits, '-', '_' and '.', starting with a letter or digit.
 bool is_node_name(std::string_view id);
 bool is_cluster_name(std::string_view id);
+bool is_domain_name(std::string_view name);  // Of a failure domain: a zone or a rack.
 // Empty when the text is "host:port" with a host and a port of 1..65535; else what is wrong with it.
 std::string address_problem(std::string_view address);
 

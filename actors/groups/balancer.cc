@@ -40,6 +40,7 @@ void Balancer::receive(Message message, Context& context) {
             return on_role_changed(message->role_changed(), context);
         case pb::Envelope::kConfigurationChanged:
             members_ = message->configuration_changed().configuration();
+            labels_.set_configuration(members_);
             tell_hosts(context);
             return go_on_soon(kSoonUs, context);
         case pb::Envelope::kClusterView:

@@ -27,6 +27,7 @@ void ChunkNodes::set_members(const pb::ClusterView& view) {
 }
 
 void ChunkNodes::set_configuration(const pb::RaftConfiguration& configuration) {
+    labels_.set_configuration(configuration);
     has_configuration_ = !configuration.voters().empty();
     for (auto& [id, node] : nodes_) node.is_configured = node.is_leaving = false;
     for (const std::string& id : members_of(configuration)) nodes_[id].is_configured = true;

@@ -115,6 +115,12 @@ void NodeLabels::set_view(const pb::ClusterView& view) {
     }
 }
 
+void NodeLabels::set_configuration(const pb::RaftConfiguration& configuration) {
+    recorded_.clear();
+    for (const pb::NodeProfile& profile : configuration.profiles())
+        recorded_[profile.id()] = {profile.zone(), profile.rack()};
+}
+
 void NodeLabels::set_reported(const pb::ChunkStats& stats) {
     if (stats.zone().empty() && stats.rack().empty()) {
         reported_.erase(stats.node_id());
@@ -124,9 +130,17 @@ void NodeLabels::set_reported(const pb::ChunkStats& stats) {
 }
 
 NodeLabels::Labels NodeLabels::of(std::string_view node) const {
-    if (const auto listed = listed_.find(node); listed != listed_.end()) return listed->second;
-    const auto reported = reported_.find(node);
-    return reported == reported_.end() ? Labels() : reported->second;
+    Labels labels;
+    if (const auto listed = listed_.find(node); listed != listed_.end()) {
+        labels = listed->second;
+    } else if (const auto reported = reported_.find(node); reported != reported_.end()) {
+        labels = reported->second;
+    }
+    if (const auto recorded = recorded_.find(node); recorded != recorded_.end()) {
+        if (!recorded->second.zone.empty()) labels.zone = recorded->second.zone;
+        if (!recorded->second.rack.empty()) labels.rack = recorded->second.rack;
+    }
+    return labels;
 }
 
 }  // namespace sandstore

@@ -20,6 +20,7 @@
 
 #include "messages/chunk.pb.h"
 #include "messages/cluster.pb.h"
+#include "messages/raft.pb.h"
 
 namespace sandstore {
 
@@ -76,8 +77,8 @@ class FailureDomains {
     Level racks_;
 };
 
-// The zone and rack of each node: from this node's discovery, or else as the node itself reported them. A node that
-// joined with its own --zones is in no other node's --peers.
+// The zone and rack of each node: those that it has recorded in the log (--zone, --rack), or else from this node's
+// discovery, or else as the node itself reported them. A node that joined with its own --zones is in no other's --peers.
 class NodeLabels {
  public:
     struct Labels {
@@ -88,12 +89,14 @@ class NodeLabels {
 
     // Replaces the labels from discovery. A view without members changes nothing.
     void set_view(const pb::ClusterView& view);
+    void set_configuration(const pb::RaftConfiguration& configuration);
     void set_reported(const pb::ChunkStats& stats);
     Labels of(std::string_view node) const;  // Empty if unknown.
 
  private:
     static constexpr size_t kReportsMax = 4096;
 
+    std::map<std::string, Labels, std::less<>> recorded_;
     std::map<std::string, Labels, std::less<>> listed_;
     std::map<std::string, Labels, std::less<>> reported_;
 };

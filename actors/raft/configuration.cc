@@ -157,6 +157,15 @@ struct NodeSets {
     NodeSet voters, learners, leaving, rejoining, hosts;
 };
 
+// A future voter enters as a learner that the leader promotes once it has caught up. A node that has the log keeps
+// receiving it, because it would otherwise go on trusting its outdated configuration.
+void add_joining_node(const Change& change, NodeSets* nodes) {
+    const bool is_master = !change.profile().no_master();
+    const bool gets_vote = is_master && nodes->voters.size() + nodes->rejoining.size() < change.voters();
+    if (gets_vote) nodes->rejoining.insert(change.node_id());
+    (gets_vote || (is_master && change.has_log()) ? nodes->learners : nodes->hosts).insert(change.node_id());
+}
+
 // One change on the sets. Empty when it is possible, else why it is not.
 std::string apply_change(const Change& change, NodeSets* nodes) {
     const std::string& node = change.node_id();
@@ -178,6 +187,10 @@ std::string apply_change(const Change& change, NodeSets* nodes) {
             if (votes || learns) return str_cat(node, " is already a voter or learner: remove it first");
             if (hosts) return str_cat(node, " is already a member");
             nodes->hosts.insert(node);
+            return "";
+        case Change::JOIN:
+            if (votes || learns || hosts) return str_cat(node, " is already a member");
+            add_joining_node(change, nodes);
             return "";
         case Change::PROMOTE:
             if (votes) return str_cat(node, " is already a voter");
@@ -250,7 +263,7 @@ std::string plan_profiles(const Configuration& now, const pb::ChangeMembership& 
                            " does not have the master role, so it cannot vote in the root group; restart it with ",
                            "--roles=master,", roles_text(profile_of(now.message(), node)), " first");
         }
-        if (!change.has_profile() && change.kind() != Change::SET_PROFILE) continue;
+        if (!change.has_profile() && change.kind() != Change::SET_PROFILE && change.kind() != Change::JOIN) continue;
         if (now.feature_level() < kProfilesLevel) {
             return str_cat("node roles require feature level ", kProfilesLevel,
                            " (`sandstore cluster raise-features`)");
@@ -304,7 +317,7 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
     const Configuration next(*planned);
     for (const Change& change : request.changes()) {
         const bool adds = change.kind() == Change::ADD_LEARNER || change.kind() == Change::ADD_HOST ||
-                          change.kind() == Change::SET_PROFILE;
+                          change.kind() == Change::SET_PROFILE || change.kind() == Change::JOIN;
         const bool is_there = next.is_member(change.node_id()) || next.is_host(change.node_id());
         if (!adds || !is_there || change.address().empty()) continue;
         auto& told = *planned->mutable_addresses();  // One that was a host before has an older address there.

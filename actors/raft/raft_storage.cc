@@ -157,7 +157,7 @@ void RaftCore::take_back_forgetful() {
         const bool promotes = change->kind() == pb::ChangeMembership::Change::PROMOTE;
         const std::string name = node;  // The change may end this leadership, and the peers with it.
         if (begin_change(request, &problem) != RequestOutcome::kAccepted) continue;
-        effects_.notice = promotes ? str_cat(name, " has caught up and is promoted to voter again")
+        effects_.notice = promotes ? str_cat(name, " has caught up and is promoted to voter")
                                    : str_cat(name, " lost its data directory; it is a learner until it has caught up");
         return;
     }

@@ -98,8 +98,12 @@ std::string complete(pb::ChangeMembership* request, const OperatorRequests::Addr
             return str_cat("\"", change.node_id().substr(0, kNodeIdBytesMax),
                            "\" is not a valid node id: use letters, digits, '-', '_' and '.'");
         }
+        for (const std::string& label : {change.profile().zone(), change.profile().rack()}) {
+            if (!label.empty() && !is_domain_name(label)) return "a zone or rack name is not valid";
+        }
         // A node that joins by itself always names its address.
-        const bool needs_address = change.kind() == Change::ADD_HOST && change.has_profile();
+        const bool needs_address =
+            change.kind() == Change::JOIN || (change.kind() == Change::ADD_HOST && change.has_profile());
         const bool sets_address = change.kind() == Change::SET_PROFILE && !change.address().empty();
         if (change.kind() != Change::ADD_LEARNER && !needs_address && !sets_address) continue;
         if (change.address().empty()) change.set_address(address_of(change.node_id()));

@@ -19,6 +19,12 @@ constexpr uint32_t kGroupsReportLevel = 10;  // A program that supports this fea
 constexpr size_t kGatheringsMax = 64;
 constexpr uint64_t kChunksSilentMaxUs = 15'000'000;  // It speaks every few seconds, if its disk answers.
 
+void set_profile(const pb::NodeProfile& profile, pb::NodeStatus* line) {
+    *line->mutable_node_profile() = profile;
+    if (!profile.zone().empty()) line->set_zone(profile.zone());
+    if (!profile.rack().empty()) line->set_rack(profile.rack());
+}
+
 }  // namespace
 
 void StatusService::on_cluster_status_request(Message message, Context& context) {
@@ -54,7 +60,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     line.set_http_address(config_.http_address());
     line.set_etcd_api_url(config_.etcd_api_url());
     line.set_search_url(config_.search_url());
-    if (config_.has_node_profile()) *line.mutable_node_profile() = config_.node_profile();
+    if (config_.has_node_profile()) set_profile(config_.node_profile(), &line);
     line.set_version(config_.version());
     line.set_commit(config_.commit());
     line.set_profile(config_.profile());
@@ -90,7 +96,7 @@ pb::NodeStatus StatusService::line_of(const pb::Member& member) const {
     line.set_zone(member.zone());
     line.set_rack(member.rack());
     const pb::NodeProfile& profile = profile_of(configuration_.configuration(), member.id());
-    if (!profile.id().empty()) *line.mutable_node_profile() = profile;
+    if (!profile.id().empty()) set_profile(profile, &line);
     return line;
 }
 
@@ -174,6 +180,9 @@ void StatusService::on_raft_status(Message message, Context& context) {
 
 // What an operator should know of this node's place in the cluster; empty: it is an ordinary member.
 std::string StatusService::standing_of(const pb::RaftStatus& raft) const {
+    if (raft.removed() && config_.joins_itself()) {
+        return "removed from the cluster; it joins again when it restarts";
+    }
     if (raft.removed()) {
         return str_cat("removed from the cluster; to add it again, run `sandstore cluster add ", self_id(), "`");
     }
@@ -187,6 +196,7 @@ std::string StatusService::standing_of(const pb::RaftStatus& raft) const {
                "once a majority of the other voters has elected a leader";
     }
     if (raft.voters().empty() && raft.first_index() > 0) {
+        if (config_.joins_itself()) return "joining the cluster; the log has the reason if this takes long";
         const auto self = members_.find(self_id());
         const bool known = self != members_.end();
         return str_cat("waiting to be added: run `sandstore cluster add ", self_id(), known ? " " : "",

@@ -156,7 +156,9 @@ void print_roles(const pb::ClusterStatus& status) {
     std::vector<std::vector<std::string>> rows = {{"NODE", "ROLES", "TIER", "SHARDS", "LIMIT", "WITNESSES"}};
     bool is_of_interest = false;
     for (const pb::NodeStatus& node : status.nodes()) {
-        const pb::NodeProfile& profile = node.node_profile();
+        pb::NodeProfile profile = node.node_profile();
+        profile.clear_zone();
+        profile.clear_rack();
         is_of_interest = is_of_interest || !have_same_flags(profile, pb::NodeProfile()) || node.groups().shards() > 0;
         rows.push_back({node.id(), roles_text(profile), profile.tier().empty() ? "-" : profile.tier(),
                         node.up() ? str_cat(node.groups().shards()) : "-",

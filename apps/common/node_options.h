@@ -43,6 +43,8 @@ struct NodeOptions {
     pb::NodeProfile profile;           // Roles, storage tier and shard limit.
     bool has_search = true;            // The build has the search engine; otherwise the node gets no shard data.
     std::vector<std::string> masters;  // Addresses through which a node without the master role joins.
+    std::string address;  // Where other nodes reach this one if `peers` omits it. Empty: it must be listed.
+    bool rejoins_after_removal = false;
 
     IdentityUse identities = IdentityUse::kOff;
     bool insecure = false;                // That there are none is meant.

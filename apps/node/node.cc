@@ -267,6 +267,8 @@ void send_start(Dispatcher& dispatcher, const NodeOptions& options) {
         self->set_role(std::string(kMemberRole));
     }
     for (const std::string& address : options.masters) start.add_static_members()->set_address(address);
+    start.set_address(options.address);
+    start.set_rejoins_after_removal(options.rejoins_after_removal);
     *start.mutable_profile() = profile_of_node(options);
     dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(start)));
 }

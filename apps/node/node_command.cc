@@ -31,7 +31,8 @@ DEFINE_string(listen, ":8080", "listen address for peers and clients");
 DEFINE_string(http_listen, ":9400",
               "listen address for the web console, the REST API, /livez, /readyz, /status and /metrics");
 DEFINE_string(data_dir, "/var/lib/sandstore", "directory for this node's data; each node needs its own");
-DEFINE_string(peers, "", "static list of all members: id=host:port,...");
+DEFINE_string(peers, "",
+              "static list of the founding members: id=host:port,...; a node that it does not name joins them");
 DEFINE_string(zones, "", "zone of each member: id=zone,...; replicas of a chunk are spread over zones");
 DEFINE_string(racks, "", "rack of each member within its zone: id=rack,...");
 DEFINE_string(snapshot_log_size, "256MiB",
@@ -137,7 +138,8 @@ const CommandSpec& spec() {
                    {"S3", tls_module().s3_flags},
                    {"etcd gateway", tls_module().etcd_api_flags},
                    group("Search", {&search_module()}, {}),
-                   group("Discovery", {&discovery_module()}, {"peers", "zones", "racks"}),
+                   group("Discovery", {&discovery_module()},
+                         {"peers", "advertise", "rejoin_removed", "zone", "rack", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
                    group("Storage", {&chunk_store_module()},
                          {"snapshot_log_size", "disk_reserve", "chunk_size", "inline_size", "volume_size",

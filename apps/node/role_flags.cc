@@ -18,7 +18,15 @@ DEFINE_string(storage_tier, "", "storage tier of this data node, for the placeme
 DEFINE_uint32(max_shards, 0, "maximum number of search shard replicas on this data node; 0: no limit");
 DEFINE_string(masters, "",
               "addresses of masters (host:port,...) through which a node without the master role joins the cluster; "
-              "it advertises its entry in --peers, or else the host of --listen or its host name");
+              "see --advertise");
+DEFINE_string(advertise, "",
+              "address (host:port) at which other nodes reach this one if --peers does not name it; empty: --listen, "
+              "with the host name in place of a wildcard");
+DEFINE_bool(rejoin_removed, false,
+            "if this node was removed from the cluster, add it again when it starts; a node that --peers does not "
+            "name always does so");
+DEFINE_string(zone, "", "zone of this node, which overrides --zones and etcd; empty: none");
+DEFINE_string(rack, "", "rack of this node within its zone, which overrides --racks and etcd; empty: none");
 
 namespace sandstore {
 
@@ -55,6 +63,16 @@ const FlagRule kStorageTierRule("storage_tier", {"hot, warm or cold", [](std::st
                                                      return text.empty() || is_storage_tier(text);
                                                  }});
 const FlagRule kMastersRule("masters", {"host:port,...", are_addresses});
+const FlagRule kAdvertiseRule("advertise", {"host:port", [](std::string_view text) {
+                                                return text.empty() || address_problem(text).empty();
+                                            }});
+
+bool is_domain_name_or_empty(std::string_view text) {
+    return text.empty() || is_domain_name(text);
+}
+
+const FlagRule kZoneRule("zone", {"up to 64 letters, digits, '-', '_' and '.'", is_domain_name_or_empty});
+const FlagRule kRackRule("rack", {"up to 64 letters, digits, '-', '_' and '.'", is_domain_name_or_empty});
 
 }  // namespace
 
@@ -62,11 +80,15 @@ void read_role_flags(NodeOptions* options) {
     options->profile = parse_roles(FLAGS_roles).value_or(pb::NodeProfile());
     options->profile.set_tier(FLAGS_storage_tier);
     options->profile.set_max_shards(FLAGS_max_shards);
+    options->profile.set_zone(FLAGS_zone);
+    options->profile.set_rack(FLAGS_rack);
+    options->address = FLAGS_advertise.empty() ? advertised_address(options->listen) : FLAGS_advertise;
+    options->rejoins_after_removal = FLAGS_rejoin_removed;
     options->masters = split_servers(FLAGS_masters);
     if (options->masters.empty() || std::ranges::count(options->peers, options->node_id, &pb::Member::id) > 0) return;
     pb::Member& self = options->peers.emplace_back();
     self.set_id(options->node_id);
-    self.set_address(advertised_address(options->listen));
+    self.set_address(options->address);
     self.set_role(std::string(kMemberRole));
 }
 

@@ -1,11 +1,11 @@
-// The flags that set a node's profile: --roles, --storage-tier, --max-shards and --masters.
+// The flags that set a node's profile (roles, storage tier, shard limit, zone and rack), and how it joins a cluster.
 #pragma once
 
 #include "apps/common/node_options.h"
 
 namespace sandstore {
 
-// Fills options->profile and options->masters from flags that have passed their rules. With --masters, adds the node
+// Fills these settings of `options` from flags that have passed their rules. With --masters, adds the node
 // itself to options->peers if it is missing, so `node_id`, `listen` and `peers` must be set already.
 void read_role_flags(NodeOptions* options);
 

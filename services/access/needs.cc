@@ -173,8 +173,11 @@ Need need_of(const pb::ChangeMembership& membership) {
     constexpr int kChangesMax = 64;
     if (membership.changes_size() > kChangesMax) return unnamed();
     Need need{{}, true};
-    for (const auto& change : membership.changes())
+    for (const auto& change : membership.changes()) {
         need.rights.push_back({action_of(change.kind()), node_arn(change.node_id())});
+        const bool may_get_vote = change.kind() == pb::ChangeMembership::Change::JOIN;
+        if (may_get_vote) need.rights.push_back({"cluster:PromoteNode", node_arn(change.node_id())});
+    }
     if (membership.raise_feature_level() != 0 || need.rights.empty()) need.rights.push_back({"cluster:RaiseFeatures"});
     return need;
 }

@@ -21,7 +21,7 @@ std::string unacknowledged(const std::string& node_id, const pb::RaftStatus& raf
     if (raft.removed()) return "this node is no longer a member of the cluster";
     if (raft.forgot()) return "the node lost the storage that held its Raft vote";
     if (std::ranges::count(raft.configuration().rejoining(), node_id) > 0) {
-        return "the node lost its storage, and is catching up to get its Raft vote back";
+        return "the node is new or lost its storage, and is catching up to get a Raft vote";
     }
     if (raft.owed_index() != 0)
         return "the node lost log entries that it had acknowledged, and is receiving them again";
@@ -85,8 +85,9 @@ std::string unrecorded_roles(const pb::NodeStatus& node, const pb::RaftConfigura
     }
     if (members.feature_level() < kProfilesLevel) {
         // The tier and the shard limit affect only shards, which this level does not have.
-        if (has_all_roles(profile)) return "";
-        return str_cat("--roles requires feature level ", kProfilesLevel,
+        const bool has_labels = !profile.zone().empty() || !profile.rack().empty();
+        if (has_all_roles(profile) && !has_labels) return "";
+        return str_cat(has_labels ? "--zone or --rack" : "--roles", " requires feature level ", kProfilesLevel,
                        "; start all initial members, or run `sandstore cluster raise-features`");
     }
     return "the cluster has not recorded the node's roles yet";

@@ -30,9 +30,11 @@ const pb::RaftPeerStatus* find_peer(const pb::NodeStatus& leader, std::string_vi
 // Why the root replica of a node that is up does not count, by its own account or the leader's.
 std::string out_of_sync(const LedCluster& cluster, const pb::NodeStatus& node) {
     const pb::RaftPeerStatus* peer = find_peer(cluster.leader, node.id());
-    if (node.raft().forgot() || (peer != nullptr && peer->forgot()) ||
-        std::ranges::count(cluster.members().rejoining(), node.id()) > 0) {
+    if (node.raft().forgot() || (peer != nullptr && peer->forgot())) {
         return str_cat(node.id(), " lost the storage that held its Raft vote");
+    }
+    if (std::ranges::count(cluster.members().rejoining(), node.id()) > 0) {
+        return str_cat(node.id(), " is new or lost its storage, and is catching up to get a Raft vote");
     }
     if (peer != nullptr && peer->owed_index() != 0) return str_cat(node.id(), " lost acknowledged log entries");
     if (peer != nullptr && peer->state() == pb::RaftPeerStatus::SNAPSHOT) {
