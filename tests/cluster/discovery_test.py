@@ -84,8 +84,8 @@ class Discovery(ClusterTest):
         self.assertTrue(cluster.nodes[0].running())
         cluster.put("/works", b"all the same")
 
-    def test_an_id_that_is_not_in_the_member_list_is_refused(self):
-        cluster = self.cluster().start()
+    def test_an_id_that_is_not_in_etcds_member_list_is_refused(self):
+        cluster = self.cluster(etcd=True).start()
         cluster.await_leader()
         stranger = Node(cluster, "node-9").start()
         self.assertRefused(stranger, r"node-9")
