@@ -31,8 +31,15 @@ struct IndexedField {
     std::vector<std::string> strings;
 };
 
+struct IndexedVector {
+    std::string name;
+    std::vector<float> values;  // At least one, and equally many in all documents.
+};
+
 struct IndexedDocument {
-    std::vector<IndexedField> fields;  // Each name once.
+    std::vector<IndexedField> fields;     // Each name once.
+    std::vector<IndexedVector> vectors;   // Each name once.
+    std::vector<IndexedDocument> nested;  // The objects of nested fields, in source order.
 };
 
 // What a get returns.

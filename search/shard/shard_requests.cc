@@ -5,6 +5,7 @@
 #include "runtime/crc32c.h"
 #include "search/base/budget.h"
 #include "search/shard/shard.h"
+#include "search/store/nested_objects.h"
 
 namespace sandstore::search {
 namespace {
@@ -88,10 +89,11 @@ ShardStats Shard::stats(int64_t wall_ms) {
     const std::shared_ptr<const ShardReader> reader = store_.reader();
     const StoreStats stored = store_.stats();
     const uint64_t memory_bytes = store_.memory_bytes();
+    const NestedCounts nested = count_nested_objects(*reader);  // OpenSearch's statistics count them as documents.
     const std::lock_guard lock(mutex_);
     ShardStats stats = counters_;
-    stats.documents = reader->live_count();
-    stats.deleted_documents = reader->doc_count() - reader->live_count();
+    stats.documents = reader->live_count() + nested.live;
+    stats.deleted_documents = reader->doc_count() - reader->live_count() + nested.deleted;
     stats.segments = reader->segments().size();
     stats.disk_bytes = stored.disk_bytes + progress_.unflushed_bytes;  // The latter are in the log.
     stats.memory_bytes = memory_bytes;

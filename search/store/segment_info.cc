@@ -104,6 +104,23 @@ struct SegmentInfoDecoder {
         return field;
     }
 
+    // Only a segment with vectors or nested objects has this part.
+    void vectors_and_nested(SegmentInfo* out) {
+        out->vectors.resize(reader.count());
+        for (VectorInfo& field : out->vectors) {
+            field.name = reader.string();
+            field.vector_bytes = read_bounded(reader, 1, UINT32_MAX, "vector size");
+            field.offsets = column();
+            require_of_segment(field.offsets.min >= 0 && fits(field.offsets.max, field.vector_bytes), "vector offset");
+        }
+        out->nested_end = reader.varint();
+        const ColumnInfo& ends = out->nested_ends = column();
+        require_of_segment(
+            out->nested_end == 0 || (out->nested_end <= content_bytes && ends.min >= 0 &&
+                                     ends.value_count == info.doc_count && ends.docs_with_values == info.doc_count),
+            "column of nested objects");
+    }
+
     bool fits(uint64_t offset, uint64_t bytes) const {
         return offset <= content_bytes && bytes <= content_bytes - offset;
     }
@@ -180,6 +197,15 @@ std::string SegmentInfo::encode() const {
         encode_info(writer, field.numbers);
         encode_info(writer, field.strings);
     }
+    if (vectors.empty() && nested_end == 0) return bytes;
+    writer.varint(vectors.size());
+    for (const VectorInfo& field : vectors) {
+        writer.string(field.name);
+        writer.varint(field.vector_bytes);
+        encode_info(writer, field.offsets);
+    }
+    writer.varint(nested_end);
+    encode_info(writer, nested_ends);
     return bytes;
 }
 
@@ -206,6 +232,7 @@ SegmentInfo SegmentInfo::decode(std::string_view bytes, uint64_t content_bytes) 
         info.fields.push_back(std::move(field));
     }
     info.fields.shrink_to_fit();
+    if (!reader.at_end()) decoder.vectors_and_nested(&info);
     require_of_segment(reader.at_end(), "description");
     return info;
 }

@@ -35,6 +35,12 @@ struct FieldInfo {
     StringColumnInfo strings;
 };
 
+struct VectorInfo {
+    std::string name;
+    uint32_t vector_bytes = 0;
+    ColumnInfo offsets;
+};
+
 struct SegmentInfo {
     std::string encode() const;
     // Throws corrupt() unless the description is consistent and fits content of `content_bytes`.
@@ -51,6 +57,9 @@ struct SegmentInfo {
     uint64_t bloom_offset = 0;
     uint64_t bloom_blocks = 0;
     std::vector<FieldInfo> fields;  // Sorted by name.
+    std::vector<VectorInfo> vectors;
+    uint64_t nested_end = 0;  // Where the segment of the nested objects ends in the file. 0: there are none.
+    ColumnInfo nested_ends;   // For each document, the number of objects up to and including its own.
 };
 
 // The term dictionary's payload. Decoding throws corrupt().

@@ -4,7 +4,9 @@
 
 #include "search/base/bytes.h"
 #include "search/base/error.h"
+#include "search/store/nested_objects.h"
 #include "search/store/segment_writer.h"
+#include "search/store/vectors.h"
 
 namespace sandstore::search {
 
@@ -58,7 +60,8 @@ class SegmentMerger {
         }
     }
 
-    void run() {
+    // Writes all but the vectors, the nested objects and the end of the segment.
+    SegmentWriter& run() {
         for (const Input& input : inputs_) copy_documents(input);
         writer_.finish_stored();
         SegmentInfo& info = writer_.info();
@@ -73,7 +76,7 @@ class SegmentMerger {
         std::sort(names.begin(), names.end());
         names.erase(std::unique(names.begin(), names.end()), names.end());
         for (const std::string_view name : names) merge_field(name);
-        writer_.finish();
+        return writer_;
     }
 
  private:
@@ -257,7 +260,11 @@ uint32_t live_count_of(std::span<const ShardSegment> segments) {
 
 void merge_segments(std::span<const ShardSegment> inputs, const StoreOptions& options,
                     const std::function<bool()>& is_cancelled, PagedWriter* out) {
-    SegmentMerger(inputs, options, is_cancelled, out).run();
+    SegmentMerger merger(inputs, options, is_cancelled, out);
+    SegmentWriter& writer = merger.run();
+    merge_vectors(inputs, is_cancelled, writer, out);
+    merge_nested_objects(inputs, options, is_cancelled, writer, out);
+    writer.finish();
 }
 
 std::shared_ptr<const LiveDocs> deletes_since_merge(std::span<const ShardSegment> inputs,

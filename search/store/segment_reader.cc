@@ -10,18 +10,36 @@
 
 namespace sandstore::search {
 
-SegmentReader::SegmentReader(std::shared_ptr<const PagedFile> file) : file_(std::move(file)) {
+SegmentReader::SegmentReader(std::shared_ptr<const PagedFile> file)
+    : file_(std::move(file)), cache_key_(file_->cache_owner()) {
     FileCursor cursor(file_.get());
     ByteReader header(cursor.read(0, kStoreHeaderBytes));
     check_store_file_header(header, kSegmentMagic);
-    const uint64_t end = file_->content_bytes() - sizeof(uint64_t);
-    const auto offset = ByteReader(cursor.read(end, sizeof(uint64_t))).fixed<uint64_t>();
-    info_ = SegmentInfo::decode(cursor.read(offset, end - offset), offset);
-    memory_bytes_ = sizeof(*this) + sizeof(PagedFile) + info_.memory_bytes() + (is_in_memory() ? bytes() : 0);
+    open(file_->content_bytes(), 0);
+    memory_bytes_ += sizeof(PagedFile) + (is_in_memory() ? bytes() : 0);
 }
 
-uint64_t SegmentReader::cache_key() const {
-    return file_->cache_owner();
+SegmentReader::SegmentReader(std::shared_ptr<const PagedFile> file, uint64_t end, uint32_t level)
+    : file_(std::move(file)), cache_key_(file_->cache().new_owner()) {
+    if (end != 0) open(end, level);
+}
+
+void SegmentReader::open(uint64_t end, uint32_t level) {
+    constexpr uint32_t kNestedLevelsMax = 128;  // More than a mapping can have.
+    FileCursor cursor(file_.get());
+    end -= sizeof(uint64_t);
+    const auto offset = ByteReader(cursor.read(end, sizeof(uint64_t))).fixed<uint64_t>();
+    info_ = SegmentInfo::decode(cursor.read(offset, end - offset), offset);
+    memory_bytes_ = sizeof(*this) + info_.memory_bytes();
+    if (info_.nested_end == 0) return;
+    if (level == kNestedLevelsMax) corrupt("a segment has more than ", kNestedLevelsMax, " levels of nested objects");
+    nested_ = std::make_shared<SegmentReader>(file_, info_.nested_end, level + 1);
+    if (info_.nested_ends.max != nested_->doc_count()) corrupt("a segment has a wrong number of nested objects");
+    memory_bytes_ += nested_->memory_bytes();
+}
+
+std::shared_ptr<const SegmentReader> SegmentReader::without_documents() const {
+    return std::make_shared<SegmentReader>(file_, 0, 0);
 }
 
 bool SegmentReader::is_in_memory() const {

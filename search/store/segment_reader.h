@@ -42,10 +42,16 @@ struct DocumentVersion {
 class SegmentReader {
  public:
     explicit SegmentReader(std::shared_ptr<const PagedFile> file);
+    // For nested objects: the segment that ends at `end`, or one without documents if that is 0.
+    SegmentReader(std::shared_ptr<const PagedFile> file, uint64_t end, uint32_t level);
 
     uint32_t doc_count() const { return info_.doc_count; }  // At least 1. Includes deleted documents.
     // Unique among the segments that share a BlockCache, for keys of caches. It differs from run to run.
-    uint64_t cache_key() const;
+    uint64_t cache_key() const { return cache_key_; }
+    // The segment of its nested objects (nested_objects.h), or null.
+    const std::shared_ptr<const SegmentReader>& nested() const { return nested_; }
+    uint64_t doc_count_with_nested() const { return doc_count() + (nested_ ? nested_->doc_count_with_nested() : 0); }
+    std::shared_ptr<const SegmentReader> without_documents() const;
 
     std::span<const FieldInfo> fields() const { return info_.fields; }  // Sorted by name.
     const FieldInfo* field(std::string_view name) const;                // Null if no document has it.
@@ -81,7 +87,11 @@ class SegmentReader {
     StringColumn column(const StringColumnInfo& info) const;
 
  private:
+    void open(uint64_t end, uint32_t level);
+
     std::shared_ptr<const PagedFile> file_;
+    uint64_t cache_key_;
+    std::shared_ptr<const SegmentReader> nested_;
     SegmentInfo info_;
     uint64_t memory_bytes_ = 0;
 };

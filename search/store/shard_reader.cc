@@ -3,16 +3,42 @@
 #include <algorithm>
 
 #include "runtime/check.h"
+#include "search/store/paged_file.h"
 
 namespace sandstore::search {
 
 ShardReader::ShardReader(std::vector<ShardSegment> segments, uint64_t generation)
-    : segments_(std::move(segments)), generation_(generation) {
+    : ShardReader(std::move(segments), generation, nullptr) {}
+
+ShardReader::ShardReader(std::vector<ShardSegment> segments, uint64_t generation, const ShardReader* parent)
+    : parent_(parent),
+      level_(parent == nullptr ? 0 : parent->level_ + 1),
+      segments_(std::move(segments)),
+      generation_(generation) {
+    bool has_nested = false;
     for (ShardSegment& segment : segments_) {
         segment.base = doc_count_;
         doc_count_ += segment.reader->doc_count();
         live_count_ += segment.live_count();
+        has_nested = has_nested || segment.reader->nested() != nullptr;
     }
+    if (!has_nested) return;
+    std::vector<ShardSegment> objects;
+    objects.reserve(segments_.size());
+    for (const ShardSegment& segment : segments_) {
+        const SegmentReader& reader = *segment.reader;
+        objects.push_back({reader.nested() != nullptr ? reader.nested() : reader.without_documents(), nullptr, 0});
+    }
+    nested_.reset(new ShardReader(std::move(objects), segments_[0].reader->file().cache().new_owner(), this));
+}
+
+const ShardReader& ShardReader::at_level(uint32_t level) const {
+    static const ShardReader kEmpty;
+    const ShardReader* reader = this;
+    while (reader != nullptr && reader->level_ != level) {
+        reader = level < reader->level_ ? reader->parent_ : reader->nested_.get();
+    }
+    return reader != nullptr ? *reader : kEmpty;
 }
 
 DocAddress ShardReader::address_of(DocId shard_doc) const {

@@ -34,6 +34,8 @@ class ShardReader {
  public:
     ShardReader() = default;
     ShardReader(std::vector<ShardSegment> segments, uint64_t generation);  // Sets each `base`.
+    ShardReader(const ShardReader&) = delete;
+    ShardReader& operator=(const ShardReader&) = delete;
 
     std::span<const ShardSegment> segments() const { return segments_; }  // In write order.
     uint32_t doc_count() const { return doc_count_; }                     // Includes deleted documents.
@@ -47,7 +49,19 @@ class ShardReader {
 
     FieldStats field_stats(std::string_view field) const;  // Summed over the segments.
 
+    // Nested objects (nested_objects.h) have a reader for each level, with a segment for each of the top level's. Such
+    // a segment may have no documents, and does not know which are deleted.
+    uint32_t level() const { return level_; }  // 0 for top-level documents.
+    bool has_levels() const { return parent_ != nullptr || nested_ != nullptr; }
+    // The reader of any level, above or below. It has no segments if the shard has no objects at that level.
+    const ShardReader& at_level(uint32_t level) const;
+
  private:
+    ShardReader(std::vector<ShardSegment> segments, uint64_t generation, const ShardReader* parent);
+
+    const ShardReader* parent_ = nullptr;
+    std::unique_ptr<const ShardReader> nested_;
+    uint32_t level_ = 0;
     std::vector<ShardSegment> segments_;
     uint32_t doc_count_ = 0;
     uint32_t live_count_ = 0;

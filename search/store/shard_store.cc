@@ -40,7 +40,8 @@ void ShardStore::put(const StoredDocument& document, const IndexedDocument& inde
     const std::lock_guard writer_lock(state.writer_mutex);
     if (state.view->buffer != nullptr && state.view->buffer->memory_bytes() > kWriteBufferBytesMax) state.seal_buffer();
     std::shared_ptr<WriteBuffer>& buffer = state.view->buffer;
-    if (state.view->segment_docs + (buffer == nullptr ? 0 : buffer->doc_count()) >= kShardDocsMax) {
+    const uint64_t buffered = buffer == nullptr ? 0 : buffer->doc_count_with_nested();
+    if (state.view->segment_docs + buffered + count_objects(indexed) >= kShardDocsMax) {
         illegal_argument("number of documents in the index cannot exceed ", kShardDocsMax);
     }
     std::optional<State::Found> old;

@@ -103,7 +103,7 @@ void ShardStore::State::remove(const Found& found, std::string_view id) {
 void ShardStore::State::replace_view(std::vector<ShardSegment> segments, std::shared_ptr<WriteBuffer> buffer) {
     auto next = std::make_shared<View>();
     next->writable.resize(segments.size());
-    for (const ShardSegment& segment : segments) next->segment_docs += segment.reader->doc_count();
+    for (const ShardSegment& segment : segments) next->segment_docs += segment.reader->doc_count_with_nested();
     next->segments = std::move(segments);
     next->buffer = std::move(buffer);
     view = std::move(next);

@@ -24,7 +24,7 @@ class ShardStore::State {
         std::vector<ShardSegment> segments;
         std::vector<LiveDocs*> writable;      // Each segment's bitmap if only this view has it, otherwise null.
         std::shared_ptr<WriteBuffer> buffer;  // Null while it would be empty.
-        uint32_t segment_docs = 0;
+        uint64_t segment_docs = 0;            // With their nested objects.
     };
     struct Found {
         std::shared_ptr<const SegmentReader> segment;  // Null if the document is in the write buffer.

@@ -26,7 +26,8 @@ ColumnInfo write_buffered_column(const Values& values, bool is_unique, ColumnWri
 
 }  // namespace
 
-WriteBuffer::WriteBuffer(uint64_t hash_seed) : keys_(hash_seed), name_set_(keys_.new_set()), id_set_(keys_.new_set()) {}
+WriteBuffer::WriteBuffer(uint64_t hash_seed)
+    : keys_(hash_seed), name_set_(keys_.new_set()), id_set_(keys_.new_set()), hash_seed_(hash_seed) {}
 
 void WriteBuffer::add(const StoredDocument& document, std::string record, const IndexedDocument& indexed) {
     const DocId doc = doc_count();
@@ -41,6 +42,10 @@ void WriteBuffer::add(const StoredDocument& document, std::string record, const 
     documents_.push_back({std::move(record), {document.version, document.seq_no}, id, true});
     ++live_count_;
     for (const IndexedField& field : indexed.fields) add_field(doc, field);
+    if (!indexed.vectors.empty()) vectors_.add(doc, indexed.vectors);
+    if (indexed.nested.empty()) return;
+    if (nested_ == nullptr) nested_ = std::make_unique<NestedBuffer>(hash_seed_);
+    nested_->add(doc, indexed.nested);
 }
 
 void WriteBuffer::add_field(DocId doc, const IndexedField& indexed) {
@@ -181,6 +186,8 @@ std::shared_ptr<const LiveDocs> WriteBuffer::write(const StoreOptions& options, 
             write_buffered_column(field.numbers, false, writer.new_column(), [](int64_t value) { return value; });
         if (!field.strings.empty()) info.strings = write_strings(field, writer);
     }
+    vectors_.write(writer, out);
+    if (nested_ != nullptr) nested_->write(options, writer, out);
     writer.finish();
 
     if (live_count_ == doc_count()) return nullptr;

@@ -11,8 +11,10 @@
 
 #include "search/base/document.h"
 #include "search/store/interned_keys.h"
+#include "search/store/nested_objects.h"
 #include "search/store/segment_reader.h"
 #include "search/store/segment_writer.h"
+#include "search/store/vectors.h"
 
 namespace sandstore::search {
 
@@ -29,8 +31,11 @@ class WriteBuffer {
     explicit WriteBuffer(uint64_t hash_seed);
 
     uint32_t doc_count() const { return static_cast<uint32_t>(documents_.size()); }
+    uint64_t doc_count_with_nested() const { return doc_count() + (nested_ ? nested_->object_count() : 0); }
     uint32_t live_count() const { return live_count_; }
-    uint64_t memory_bytes() const { return bytes_ + keys_.memory_bytes(); }
+    uint64_t memory_bytes() const {
+        return bytes_ + keys_.memory_bytes() + vectors_.memory_bytes() + (nested_ ? nested_->memory_bytes() : 0);
+    }
 
     // Deletes any buffered document with the same id.
     void add(const StoredDocument& document, std::string record, const IndexedDocument& indexed);
@@ -76,6 +81,9 @@ class WriteBuffer {
     std::vector<Document> documents_;
     std::vector<DocId> last_docs_;  // By the id's number.
     std::vector<Field> fields_;     // By the name's number.
+    uint64_t hash_seed_;
+    VectorBuffer vectors_;
+    std::unique_ptr<NestedBuffer> nested_;  // Null while there are no objects.
     uint32_t live_count_ = 0;
     uint64_t bytes_ = 0;
 };
