@@ -93,7 +93,7 @@ Highlighter::Highlighter(const Json& request, const Query& query, const QueryCon
         context.budget->reserve(sizeof(options) + options.pre_tag.size() + options.post_tag.size(), "highlighting");
         for (const Mapping::Match& match : context.mapping->fields_matching(options.pattern)) {
             context.budget->work(1 + options.matched_fields.size());
-            if (!match.field->is_string() || match.field->is_in_nested) continue;
+            if (!match.field->is_string()) continue;
             HighlightedField& target = plan->fields[match.name] = {match.field, &options, {}};
             const auto add_search = [&](const Field* field) {
                 if (field == nullptr || !field->is_string()) return;

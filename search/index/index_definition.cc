@@ -31,6 +31,7 @@ MappingSettings mapping_settings_of(const IndexSettings& settings) {
     result.field_name_length_limit = settings.field_name_length_limit;
     result.ignore_malformed = settings.ignore_malformed;
     result.coerce = settings.coerce;
+    result.vector_space = settings.vector_space;
     return result;
 }
 

@@ -54,7 +54,8 @@ constexpr OtherSetting kOtherSettings[] = {
     {"final_pipeline", Mutability::kDynamic, "_none", true},
     {"gc_deletes", Mutability::kDynamic, "60s"},
     {"hidden", Mutability::kDynamic, "false"},
-    {"knn", Mutability::kFinal, "false", true},
+    {"knn", Mutability::kFinal, "false"},
+    {"knn.space_type", Mutability::kFinal, "l2"},
     {"mapping.coerce", Mutability::kWhenClosed, "true"},
     {"mapping.ignore_malformed", Mutability::kWhenClosed, "false"},
     {"number_of_replicas", Mutability::kDynamic, "1"},
@@ -80,6 +81,9 @@ constexpr std::string_view kHintSettings[] = {"allocation.max_retries",
                                               "compound_format",
                                               "fielddata.cache",
                                               "indexing.slowlog.*",
+                                              "knn.advanced.*",
+                                              "knn.algo_param.*",
+                                              "knn.disk.*",
                                               "load_fixed_bitset_filters_eagerly",
                                               "max_adjacency_matrix_filters",
                                               "max_refresh_listeners",
@@ -180,6 +184,10 @@ void read_setting(std::string_view name, const Json& value, IndexSettings* setti
         settings->refresh_interval_ms = parse_duration_ms(text_setting(name, value), name);
     } else if (key == "gc_deletes") {
         settings->gc_deletes_ms = std::max<int64_t>(0, parse_duration_ms(text_setting(name, value), name));
+    } else if (key == "knn") {
+        boolean_setting(name, value);  // Exact search needs no preparation, so it works with either value.
+    } else if (key == "knn.space_type") {
+        settings->vector_space = vector_space_named(text_setting(name, value));
     } else if (key == "query.default_field") {
         settings->default_fields = list_setting(value);
     } else if (is_tier_setting(key)) {

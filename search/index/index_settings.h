@@ -9,6 +9,7 @@
 
 #include "search/base/json.h"
 #include "search/index/flat_settings.h"
+#include "search/mapping/vector_field.h"
 
 namespace sandstore::search {
 
@@ -67,6 +68,7 @@ struct IndexSettings {
     int64_t nested_objects_limit = 10'000;
     int64_t field_name_length_limit = INT32_MAX;
     bool ignore_malformed = false;
+    VectorSpace vector_space = VectorSpace::kL2;
     bool coerce = true;
 };
 

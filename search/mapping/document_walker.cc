@@ -109,10 +109,10 @@ void DocumentWalker::walk_child(const FieldNode& object, std::string_view name, 
     if (object.depth == 0 && is_metadata_name(name)) refuse_metadata(name, value, id_);
     if (object.dynamic == FieldNode::Dynamic::kStrict) refuse_strictly(object, name);
     if (object.dynamic == FieldNode::Dynamic::kFalse) return;
-    // An array of numbers is one value if a template makes the field a point.
+    // An array of numbers is one value if a template makes the field a point or a vector.
     if (is_coordinate_array(value)) {
         const Json definition = tree_.dynamic_rules.from_template(child_path(object.path, name), {"object"});
-        if (definition.get("type").text() == "geo_point") {
+        if (definition.get("type").text() == "geo_point" || definition.get("type").text() == "knn_vector") {
             return walk_field(*dynamic_child(object, name, Json::object()), value, false);
         }
     }
@@ -127,7 +127,7 @@ void DocumentWalker::walk_unmapped(const FieldNode& object, std::string_view nam
 
 void DocumentWalker::walk_field(const FieldNode& field, const Json& value, bool is_in_array) {
     if (!field.is_enabled) return;
-    if (value.is_array() && !(field.type == FieldType::kGeoPoint && is_coordinate_array(value))) {
+    if (is_list_of_values(field, value)) {
         for (const Json& item : value.items()) walk_field(field, item, true);
         return;
     }
@@ -136,14 +136,16 @@ void DocumentWalker::walk_field(const FieldNode& field, const Json& value, bool 
             mapping_error("object mapping for [", field.path, "] tried to parse field [",
                           is_in_array ? "null" : field.name(), "] as object, but found a concrete value");
         }
-        if (field.type == FieldType::kNested && value.is_object() && is_checking_ &&
-            ++nested_count_ > tree_.settings.nested_objects_limit) {
+        if (field.type != FieldType::kNested || !value.is_object()) return walk_members(field, value);
+        if (is_checking_ && ++nested_count_ > tree_.settings.nested_objects_limit) {
             mapping_error(
                 "The number of nested documents has exceeded the allowed limit of [",
                 tree_.settings.nested_objects_limit,
                 "]. This limit can be set by changing the [index.mapping.nested_objects.limit] index level setting.");
         }
-        return walk_members(field, value);
+        values_.begin_object(field);
+        walk_members(field, value);
+        return values_.end_object();
     }
     if (field.type == FieldType::kAlias) {
         refuse_document(str_cat("Cannot ", is_copying_ ? "copy" : "write", " to a field alias [", field.path, "]."));

@@ -20,15 +20,29 @@ class ValueIndexer {
     // Adds one value, which is not an array of values, to the field and to its multi-fields. Throws 400, naming the
     // document `id`, if it does not fit.
     void add(const Field& field, const Json& value, std::string_view id);
+    // Between these two, the fields below the nested field go into a document of their own.
+    void begin_object(const FieldNode& nested);
+    void end_object();
     void finish(std::string_view routing);
 
  private:
     struct Slot {
-        uint32_t place = 0;  // In the document's fields, from 1.
-        uint32_t next_position = 0;
+        uint32_t place = 0;          // In the document's fields, from 1.
+        uint32_t next_position = 0;  // For a nested field, that of its next object.
         bool has_value = false;
     };
 
+    // The document, or a nested object that has not ended.
+    struct Target {
+        const FieldNode* nested = nullptr;
+        IndexedDocument* out = nullptr;
+        std::vector<Slot> slots;  // By FieldNode::number.
+        uint32_t used = 0;
+    };
+
+    void add_to_targets(const FieldNode& field, const Json& value, std::string_view id);
+    void add_vector(const FieldNode& field, const Json& value);
+    void add_constants();
     void add_one(const FieldNode& field, const Json& value, std::string_view id);
     void add_text(const FieldNode& field, std::string_view text);
     void add_keyword(const FieldNode& field, std::string_view text);
@@ -36,13 +50,14 @@ class ValueIndexer {
     void add_term(const FieldNode& field, std::string_view term);
     void mark_present(const FieldNode& field);
     void charge(size_t terms, size_t bytes);
-    bool writes(const FieldNode& field) const { return out_ != nullptr && !field.is_in_nested; }
+    bool writes(const FieldNode& /*field*/) const { return out_ != nullptr; }
     IndexedField& output(const FieldNode& field);
 
     const MappingTree& tree_;
     IndexedDocument* out_;
-    std::vector<Slot> slots_;  // By FieldNode::number.
-    uint32_t used_ = 0;
+    Target root_;
+    std::vector<Target> objects_;  // From the outermost.
+    Target* target_ = &root_;      // Where output() goes.
     size_t cost_ = 0;
     TokenList tokens_;
 };

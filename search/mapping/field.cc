@@ -9,7 +9,7 @@ namespace {
 // `rest` is what remains of the path. A key of the source may have dots itself.
 void collect_source_values(const Field& field, const Json& value, std::string_view rest,
                            std::vector<const Json*>* out) {
-    if (value.is_array() && !(rest.empty() && field.type == FieldType::kGeoPoint && is_coordinate_array(value))) {
+    if (rest.empty() ? is_list_of_values(field, value) : value.is_array()) {
         for (const Json& item : value.items()) collect_source_values(field, item, rest, out);
     } else if (rest.empty()) {
         out->push_back(&value);
@@ -31,7 +31,13 @@ std::vector<const Json*> source_values(const Field& field, const Json& source) {
 
 void Field::require_searchable() const {
     if (is_searchable()) return;
-    if (type == FieldType::kGeoPoint) unsupported("queries on the geo_point field [", path, "]");
+    if (type == FieldType::kGeoPoint || type == FieldType::kKnnVector) {
+        fail(400, "query_shard_exception",
+             type == FieldType::kGeoPoint
+                 ? "Geometry fields do not support exact searching, use dedicated geometry queries instead: ["
+                 : "KNN vector do not support exact searching, use KNN queries instead: [",
+             path, "]");
+    }
     if (type == FieldType::kBinary) illegal_argument("Binary fields do not support searching");
     illegal_argument(
         "Cannot search on field [", path, "] since it is ",

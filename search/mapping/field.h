@@ -5,10 +5,14 @@
 //   keyword                  terms and strings
 //   numbers, date, boolean   numbers
 //   ip                       strings of 16 bytes, which sort as the addresses do
-//   binary, geo_point        nothing
+//   geo_point                numbers, from encode_point() (geo.h)
+//   knn_vector               a vector
+//   binary                   nothing
 // has_terms(), has_numbers() and has_strings() take the parameters into account. A field with neither numbers nor
 // strings also adds its path as a term to kFieldNamesField. So `exists` is: the document has a number, has a string, or
 // has that term. An object exists if any of Mapping::fields_matching(path + ".*") does.
+//
+// Each value of a nested field is a document of the next level (store/nested_objects.h), which holds the fields below.
 #pragma once
 
 #include <cstdint>
@@ -22,12 +26,15 @@
 #include "search/base/document.h"
 #include "search/base/json.h"
 #include "search/base/values.h"
+#include "search/mapping/vector_field.h"
 
 namespace sandstore::search {
 
 class DateFormat;
 
 inline constexpr std::string_view kFieldNamesField = "_field_names";
+// Each nested object has its field's path as a term, and its position among its parent's values as a number.
+inline constexpr std::string_view kNestedPathField = "_nested_path";
 inline constexpr size_t kTermBytesMax = 32766;
 
 enum class FieldType : uint8_t {
@@ -47,6 +54,7 @@ enum class FieldType : uint8_t {
     kBinary,
     kGeoPoint,
     kCompletion,
+    kKnnVector,
     kAlias,
     kObject,
     kNested,
@@ -92,6 +100,7 @@ struct Field {
     bool is_string() const { return type == FieldType::kText || type == FieldType::kKeyword; }
     bool is_object() const { return type == FieldType::kObject || type == FieldType::kNested; }
 
+    bool has_points() const { return type == FieldType::kGeoPoint && (is_indexed || has_doc_values); }
     bool is_searchable() const { return type <= FieldType::kIp && (is_indexed || has_doc_values); }
     bool is_aggregatable() const { return type <= FieldType::kIp && has_doc_values; }
     bool has_terms() const { return is_string() && is_searchable(); }
@@ -138,7 +147,9 @@ struct Field {
     bool has_boolean_similarity = false;  // A matching term scores its boost instead of BM25.
     bool is_metadata = false;             // _routing and _ignored.
     bool is_multi_field = false;
-    bool is_in_nested = false;  // Below a nested object, so the store holds nothing for it.
+    const Field* nested_scope = nullptr;  // The closest nested field above it.
+    uint32_t nested_level = 0;            // The number of nested fields on its path, itself included.
+    VectorOptions vector;                 // For knn_vector.
 
     // For text and keyword, never null. A keyword's analyzers produce one term, and apply its normalizer.
     const Analyzer* analyzer = nullptr;

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "search/mapping/field.h"
+#include "search/mapping/geo.h"
 
 namespace sandstore::search {
 
@@ -14,14 +15,14 @@ namespace sandstore::search {
 std::optional<int64_t> document_number(const Field& field, const Json& value);
 std::string document_address(const Json& value);
 
-struct GeoPoint {
-    double latitude = 0;
-    double longitude = 0;
-};
-// Accepts [lon, lat], {"lat", "lon"}, GeoJSON, "lat,lon", "POINT (lon lat)" and a geohash.
-GeoPoint parse_geo_point(const Field& field, const Json& value);
+GeoPoint parse_geo_point(const Field& field, const Json& value);  // In the forms of geo.h.
 inline bool is_coordinate_array(const Json& value) {
     return !value.items().empty() && value.items().front().is_number();
+}
+// Whether `value` is an array of the field's values, and not one point or one vector.
+inline bool is_list_of_values(const Field& field, const Json& value) {
+    return value.is_array() && field.type != FieldType::kKnnVector &&
+           !(field.type == FieldType::kGeoPoint && is_coordinate_array(value));
 }
 
 }  // namespace sandstore::search

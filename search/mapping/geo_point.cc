@@ -75,8 +75,13 @@ GeoPoint unchecked_point(const Field& field, const Json& value) {
 
 }  // namespace
 
+GeoPoint parse_geo_point(const Json& value) {
+    return unchecked_point(Field(), value);
+}
+
 GeoPoint parse_geo_point(const Field& field, const Json& value) {
     const GeoPoint point = unchecked_point(field, value);
+    if (field.ignores_malformed) return is_valid_point(point) ? point : normalized_point(point);
     if (std::abs(point.latitude) > 90) {
         illegal_argument("illegal latitude value [", java_text(point.latitude), "] for ", field.path);
     }

@@ -37,6 +37,8 @@ constexpr NamedFieldType kFieldTypes[] = {
     {"binary", FieldType::kBinary, "meta store doc_values=false fields copy_to"},
     {"geo_point", FieldType::kGeoPoint,
      "index doc_values store fields copy_to meta ignore_malformed ignore_z_value null_value"},
+    {"knn_vector", FieldType::kKnnVector,
+     "store doc_values dimension data_type method model_id meta mode compression_level space_type"},
     {"alias", FieldType::kAlias, "path"},
     {"nested", FieldType::kNested, ""},
     // These differ from text and keyword in their defaults and scores.
@@ -49,7 +51,7 @@ constexpr NamedFieldType kFieldTypes[] = {
 
 constexpr std::string_view kUnsupportedTypes =
     " completion date_nanos date_range derived double_range flat_object float_range geo_shape integer_range ip_range "
-    "join knn_vector long_range percolator rank_feature rank_features search_as_you_type token_count unsigned_long "
+    "join long_range percolator rank_feature rank_features search_as_you_type token_count unsigned_long "
     "xy_point xy_shape ";
 
 enum class ParameterKind : uint8_t { kFlag, kInteger, kText, kOther };
@@ -87,6 +89,13 @@ constexpr FieldParameter kFieldParameters[] = {
     {"locale", ParameterKind::kText, "null", false},
     {"path", ParameterKind::kText, "null", true},
     {"value", ParameterKind::kText, "null", false},
+    {"dimension", ParameterKind::kInteger, "null", false},
+    {"data_type", ParameterKind::kText, "FLOAT", false},
+    {"space_type", ParameterKind::kText, "null", false},
+    {"mode", ParameterKind::kText, "null", false},
+    {"compression_level", ParameterKind::kText, "null", false},
+    {"model_id", ParameterKind::kText, "null", false},
+    {"method", ParameterKind::kOther, "null", false},
     {"boost", ParameterKind::kOther, "1.0", true},
     {"scaling_factor", ParameterKind::kOther, "null", false},
     {"null_value", ParameterKind::kOther, "null", false},
@@ -128,6 +137,7 @@ struct LeafParser {
         if (key == "boost") return static_cast<float>(value.as_double(key));
         if (key == "null_value") return null_value(value);
         if (key == "fields") return multi_fields(value);
+        if (key == "method") return value;
         if (key == "meta") return meta(value);
         if (key == "scaling_factor") {
             const double factor = value.as_double(key);
@@ -342,6 +352,7 @@ Json canonical_leaf(std::string_view name, const Json& definition, int64_t depth
         }
     }
     if (type->type == FieldType::kText) complete_analyzers(&given);
+    if (type->type == FieldType::kKnnVector) complete_vector_definition(name, &given);
     if (type_name == "wildcard" && !given.find("doc_values")) given.add("doc_values", false);
     const LeafParser parser{name, *type, depth, context};
     Json leaf = Json::object({{"type", type_name}});

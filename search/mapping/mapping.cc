@@ -36,6 +36,7 @@ Json fetched_value(const Field& field, const Json& value, const DateOptions& dat
             return str_cat("POINT (", java_text(point.longitude), " ", java_text(point.latitude), ")");
         return Json::object({{"coordinates", Json::array({point.longitude, point.latitude})}, {"type", "Point"}});
     }
+    if (field.type == FieldType::kKnnVector) return value;
     if (!value.is_scalar()) return {};
     if (field.is_string() || field.type == FieldType::kBinary) {
         if (utf16_length(value.text()) > field.ignore_above) return {};
@@ -178,6 +179,7 @@ Json Mapping::fetch(const Field& field, const Json& source, const DateOptions& d
         try {
             Json fetched = value->is_null() ? Json() : fetched_value(field, *value, dates);
             bytes += fetched.text().size();
+            if (fetched.is_array()) return fetched;  // A vector.
             if (!fetched.is_null()) values.push(std::move(fetched));
         } catch (const Error&) {
             continue;  // The value was not indexed either.

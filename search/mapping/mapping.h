@@ -24,6 +24,7 @@ struct MappingSettings {
     int64_t field_name_length_limit = INT64_MAX;
     bool ignore_malformed = false;
     bool coerce = true;
+    VectorSpace vector_space = VectorSpace::kL2;  // index.knn.space_type
 };
 
 // The mapping's `_source`. The store keeps every source whole, so apply this to whatever is returned to a client.

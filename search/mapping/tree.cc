@@ -63,6 +63,10 @@ void read_leaf_parameters(const Json& definition, const MappingTree& tree, Field
         }
         return read_analyzers(definition, *tree.analyzers, node);
     }
+    if (node->type == FieldType::kKnnVector) {
+        node->vector = VectorOptions::of(definition, tree.settings.vector_space);
+        return;
+    }
     node->ignores_malformed =
         node->type != FieldType::kBoolean && flag("ignore_malformed", tree.settings.ignore_malformed);
     node->coerces = flag("coerce", tree.settings.coerce);
@@ -78,7 +82,7 @@ void read_leaf_parameters(const Json& definition, const MappingTree& tree, Field
     }
 }
 
-std::string scope_name(const FieldNode* scope) {
+std::string scope_name(const Field* scope) {
     return scope != nullptr ? scope->path : "null";
 }
 
@@ -105,6 +109,7 @@ MappingTree::MappingTree(Json canonical, std::shared_ptr<const AnalyzerSet> anal
     routing = add_metadata_field(kRoutingField);
     ignored = add_metadata_field(kIgnoredField);
     field_names = add_metadata_field(kFieldNamesField);
+    nested_path = add_metadata_field(kNestedPathField);
 }
 
 const FieldNode* MappingTree::add_metadata_field(std::string_view name) {
@@ -126,11 +131,9 @@ FieldNode* MappingTree::build(const FieldNode& parent, std::string_view name, co
     node->dynamic = parent.dynamic;
     node->is_multi_field = !parent.is_object();
     node->nested_scope = parent.type == FieldType::kNested ? &parent : parent.nested_scope;
-    node->is_in_nested = parent.is_in_nested;
-    if (parent.type == FieldType::kNested) {
-        const bool joins_parent = parent.definition.find("include_in_parent") && !parent.is_in_nested;
-        node->is_in_nested = !joins_parent && !parent.definition.find("include_in_root");
-    }
+    node->nested_level = parent.nested_level + (node->type == FieldType::kNested ? 1 : 0);
+    node->is_included_in_parent = definition.get("include_in_parent").text() == "true";
+    node->is_included_in_root = definition.get("include_in_root").text() == "true";
     for (const auto& [key, value] : definition.members()) {
         if (key != "properties") node->definition.add(key, value);
     }
@@ -188,7 +191,7 @@ void MappingTree::link_copies(const FieldNode& source) const {
                 illegal_argument("[copy_to] may not be used to copy to a multi-field: [", path, "]");
             if (above->type == FieldType::kNested) scope = above;
         }
-        const FieldNode* around = source.nested_scope;
+        const Field* around = source.nested_scope;
         while (around != scope && around != nullptr) around = around->nested_scope;
         if (around != scope) {
             illegal_argument(

@@ -25,16 +25,17 @@ struct FieldNode : Field {
         return found == children.end() ? nullptr : found->second;
     }
 
-    uint32_t number = 0;                      // Its place in the FieldNodes.
-    int64_t depth = 0;                        // 0 for the root.
-    const FieldNode* nested_scope = nullptr;  // The closest nested object above it.
-    bool is_constant = false;                 // A constant_keyword. `null_value` has its value.
-    bool has_bounded_terms = true;            // Analyzer::has_bounded_output()
+    uint32_t number = 0;            // Its place in the FieldNodes.
+    int64_t depth = 0;              // 0 for the root.
+    bool is_constant = false;       // A constant_keyword. `null_value` has its value.
+    bool has_bounded_terms = true;  // Analyzer::has_bounded_output()
     std::unique_ptr<const Analyzer> own_search_analyzer;
 
     // Of objects. `dynamic` is inherited.
     Dynamic dynamic = Dynamic::kTrue;
     bool is_enabled = true;
+    bool is_included_in_parent = false;
+    bool is_included_in_root = false;
     std::unordered_map<std::string_view, const FieldNode*> children;  // Only for look-ups, never iterated.
 };
 
@@ -63,6 +64,7 @@ struct MappingTree {
     const FieldNode* routing = nullptr;
     const FieldNode* ignored = nullptr;
     const FieldNode* field_names = nullptr;
+    const FieldNode* nested_path = nullptr;
 
  private:
     void add_children(FieldNode* node, const Json& definition, FieldNodes* storage) const;

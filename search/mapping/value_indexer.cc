@@ -43,11 +43,52 @@ void check_term_length(const Field& field, std::string_view term) {
 }  // namespace
 
 ValueIndexer::ValueIndexer(const MappingTree& tree, IndexedDocument* out)
-    : tree_(tree), out_(out), slots_(out != nullptr ? tree.nodes.size() : 0) {}
+    : tree_(tree), out_(out), root_{nullptr, out, std::vector<Slot>(out != nullptr ? tree.nodes.size() : 0)} {
+    if (out == nullptr) return;
+    out->vectors.clear();
+    out->nested.clear();
+}
+
+void ValueIndexer::begin_object(const FieldNode& nested) {
+    if (out_ == nullptr) return objects_.push_back({&nested, nullptr, {}});
+    Target& parent = objects_.empty() ? root_ : objects_.back();
+    const uint32_t position = parent.slots[nested.number].next_position++;
+    objects_.push_back({&nested, &parent.out->nested.emplace_back(), std::vector<Slot>(tree_.nodes.size())});
+    target_ = &objects_.back();
+    add_term(*tree_.nested_path, nested.path);
+    output(*tree_.nested_path).numbers.push_back(position);
+}
+
+void ValueIndexer::end_object() {
+    target_ = &objects_.back();
+    add_constants();
+    objects_.pop_back();
+    target_ = &root_;
+}
+
+// A value goes into the object of its own nested field, and into those that include_in_parent and include_in_root name.
+void ValueIndexer::add_to_targets(const FieldNode& field, const Json& value, std::string_view id) {
+    size_t level = field.nested_level;
+    if (level > objects_.size() || (level > 0 && objects_[level - 1].nested != field.nested_scope)) return;
+    bool reaches_root = true;
+    for (bool is_in_root = false; level > 0; --level) {
+        target_ = &objects_[level - 1];
+        const FieldNode& nested = *target_->nested;
+        charge(0, sizeof(IndexedField) + field.path.size());
+        add_one(field, value, id);
+        is_in_root = is_in_root || nested.is_included_in_root;
+        if (field.type == FieldType::kKnnVector) return;  // A document has only one.
+        if (nested.is_included_in_parent) continue;
+        reaches_root = is_in_root;
+        break;
+    }
+    target_ = &root_;
+    if (reaches_root) add_one(field, value, id);
+}
 
 void ValueIndexer::add(const Field& field, const Json& value, std::string_view id) {
     charge(0, kVisitedValueCostBytes + (value.is_null() ? field.null_value : value).text().size() / 4);
-    add_one(static_cast<const FieldNode&>(field), value, id);
+    add_to_targets(static_cast<const FieldNode&>(field), value, id);
     for (const Field* multi_field : field.multi_fields) add(*multi_field, value, id);
 }
 
@@ -61,7 +102,7 @@ void ValueIndexer::add_one(const FieldNode& field, const Json& value, std::strin
         }
         return;
     }
-    if (!value.is_scalar() && field.type != FieldType::kGeoPoint) {
+    if (!value.is_scalar() && field.type != FieldType::kGeoPoint && field.type != FieldType::kKnnVector) {
         refuse_value(field, value, id, Error(400, "illegal_state_exception", "Can't get text on a START_OBJECT"));
     }
     if (field.is_constant) {
@@ -80,15 +121,32 @@ void ValueIndexer::add_one(const FieldNode& field, const Json& value, std::strin
         if (!field.ignores_malformed) refuse_value(field, value, id, cause);
         charge(0, kMalformedValueCostBytes);
         if (writes(field)) {
+            Target* const own = std::exchange(target_, &root_);
             mark_present(*tree_.ignored);
             add_term(*tree_.ignored, field.path);
+            target_ = own;
         }
     }
 }
 
+void ValueIndexer::add_vector(const FieldNode& field, const Json& value) {
+    std::vector<float> values = parse_vector(value);
+    if (values.size() != field.vector.size()) {
+        illegal_argument("Vector dimension mismatch. Expected: ", field.vector.size(), ", Given: ", values.size());
+    }
+    field.vector.check_values(values, field.vector.space);
+    if (!writes(field) || target_->slots[field.number].has_value) return;
+    mark_present(field);
+    target_->out->vectors.push_back({field.path, std::move(values)});
+}
+
 void ValueIndexer::add_converted(const FieldNode& field, const Json& value) {
-    if (field.type == FieldType::kGeoPoint || field.type == FieldType::kBinary) {
-        if (field.type == FieldType::kGeoPoint) parse_geo_point(field, value);
+    if (field.type == FieldType::kKnnVector) {
+        add_vector(field, value);
+    } else if (field.type == FieldType::kGeoPoint) {
+        const GeoPoint point = parse_geo_point(field, value);
+        if (writes(field) && field.has_points()) output(field).numbers.push_back(encode_point(point));
+    } else if (field.type == FieldType::kBinary) {
         if (writes(field) && (field.is_indexed || field.has_doc_values || field.is_stored)) mark_present(field);
     } else if (field.type == FieldType::kIp) {
         std::string address = document_address(value);
@@ -120,7 +178,7 @@ void ValueIndexer::add_keyword(const FieldNode& field, std::string_view text) {
 }
 
 void ValueIndexer::add_text(const FieldNode& field, std::string_view text) {
-    if (!field.is_indexed || (out_ != nullptr && field.is_in_nested)) return;
+    if (!field.is_indexed) return;
     if (out_ == nullptr && field.has_bounded_terms && !field.has_doc_values && text.size() < TokenList::kTokensMax) {
         return charge(text.size() / 2 + 1, text.size());
     }
@@ -136,7 +194,7 @@ void ValueIndexer::add_text(const FieldNode& field, std::string_view text) {
 
     if (!field.has_doc_values) mark_present(field);
     IndexedField& indexed = output(field);
-    uint32_t& base_position = slots_[field.number].next_position;
+    uint32_t& base_position = target_->slots[field.number].next_position;
     const auto base_offset = static_cast<uint32_t>(indexed.bytes.size());
     indexed.bytes += tokens_.bytes;
     const size_t first = indexed.terms.size();
@@ -166,7 +224,7 @@ void ValueIndexer::add_term(const FieldNode& field, std::string_view term) {
 }
 
 void ValueIndexer::mark_present(const FieldNode& field) {
-    if (std::exchange(slots_[field.number].has_value, true)) return;
+    if (std::exchange(target_->slots[field.number].has_value, true)) return;
     add_term(*tree_.field_names, field.path);
 }
 
@@ -179,11 +237,12 @@ void ValueIndexer::charge(size_t terms, size_t bytes) {
 }
 
 IndexedField& ValueIndexer::output(const FieldNode& field) {
-    uint32_t& place = slots_[field.number].place;
-    if (place != 0) return out_->fields[place - 1];
-    place = ++used_;
-    if (out_->fields.size() < used_) out_->fields.emplace_back();
-    IndexedField& indexed = out_->fields[place - 1];
+    std::vector<IndexedField>& fields = target_->out->fields;
+    uint32_t& place = target_->slots[field.number].place;
+    if (place != 0) return fields[place - 1];
+    place = ++target_->used;
+    if (fields.size() < place) fields.emplace_back();
+    IndexedField& indexed = fields[place - 1];
     indexed.name = field.path;
     indexed.postings = field.postings;
     indexed.has_norms = field.has_norms;
@@ -195,18 +254,24 @@ IndexedField& ValueIndexer::output(const FieldNode& field) {
     return indexed;
 }
 
-void ValueIndexer::finish(std::string_view routing) {
+void ValueIndexer::add_constants() {
     for (const FieldNode* constant : tree_.constants) {
+        if (constant->nested_scope != target_->nested) continue;
         if (!writes(*constant) || constant->null_value.text().size() > kTermBytesMax) continue;
         add_term(*constant, constant->null_value.text());
         output(*constant).strings.push_back(constant->null_value.text());
     }
+}
+
+void ValueIndexer::finish(std::string_view routing) {
     if (out_ == nullptr) return;
+    target_ = &root_;
+    add_constants();
     if (!routing.empty() && routing.size() <= kTermBytesMax) {
         mark_present(*tree_.routing);
         add_term(*tree_.routing, routing);
     }
-    out_->fields.resize(used_);
+    out_->fields.resize(root_.used);
 }
 
 }  // namespace sandstore::search

@@ -227,6 +227,22 @@ HitOptions HitOptions::of_top_hits(const Json& body) {
     return options;
 }
 
+InnerHitsOptions InnerHitsOptions::parse(const Json& body) {
+    InnerHitsOptions options;
+    options.hits.size = 3;
+    for (const auto& [key, value] : body.as_object("inner_hits")) {
+        if (key == "name") {
+            options.name = value.as_string(key);
+        } else if (key == "ignore_unmapped") {
+            options.ignores_unmapped = value.as_bool(key);
+        } else if (!options.hits.parse_member(key, value)) {
+            fail(400, "x_content_parse_exception", "[inner_hits] unknown field [", key, "]");
+        }
+    }
+    options.hits.complete();
+    return options;
+}
+
 SearchRequest SearchRequest::parse(Json body) {
     if (!body.is_null() && !body.is_object()) {
         parsing_error("Expected [START_OBJECT] but found [", body.token_name(), "]");

@@ -45,6 +45,15 @@ struct HitOptions {
     bool shows_named_scores = false;
 };
 
+// The `inner_hits` of a nested query or of `collapse`.
+struct InnerHitsOptions {
+    static InnerHitsOptions parse(const Json& body);
+
+    std::optional<std::string> name;
+    bool ignores_unmapped = false;
+    HitOptions hits;
+};
+
 struct SearchRequest {
     static constexpr int64_t kCountNone = -1;
     static constexpr int64_t kCountDefault = 10'000;

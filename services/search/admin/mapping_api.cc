@@ -108,7 +108,8 @@ class FieldCapabilities {
     void add_with_parents(uint32_t index, const Mapping& mapping, const Field& field) {
         const Field& target = field.alias_target != nullptr ? *field.alias_target : field;
         TypeCapabilities& capabilities =
-            add(index, field.path, target.type_name, target.is_searchable(), target.is_aggregatable());
+            add(index, field.path, target.type_name, target.is_searchable() || target.has_points(),
+                target.is_aggregatable() || (target.has_points() && target.has_doc_values));
         for (const auto& [key, value] : target.definition.get("meta").members())
             capabilities.meta[key].insert(value.text());
         for (size_t dot = field.path.find('.'); dot != std::string::npos; dot = field.path.find('.', dot + 1)) {
