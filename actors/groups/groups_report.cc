@@ -79,7 +79,7 @@ class GroupsJudge {
                        [](const JudgedReplica& each) { return each.nearly_counts() && !each.is_full; })) {
             note(report_.mutable_refusing_writes(), group, [this] { return troubles(); });
         }
-        const bool is_catalog = group.name() == kSearchCatalogTable;
+        const bool is_catalog = is_search_table(group.name()) && !group.has_shard();
         if (group.has_shard()) {
             count_shard_replicas(group);
         } else {

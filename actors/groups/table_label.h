@@ -15,6 +15,7 @@ inline std::string table_label(std::string_view table) {
     if (is_shard_table(table)) {
         return str_cat("shard ", table.substr(table.rfind(':') + 1), " of index ", index_uuid_of(table));
     }
+    if (table == kSearchTasksTable) return "the table of search tasks";
     if (is_search_table(table)) return "the search catalog";
     const size_t last_dot = table.rfind('.');
     if (!is_object_table(table) || last_dot < kObjectTables.size()) return str_cat("table ", table);

@@ -46,7 +46,7 @@ constexpr std::string_view kInvalidWitnesses = "only a shard may have witnesses,
 }  // namespace
 
 bool GroupTable::is_name(std::string_view name) {
-    if (!is_shard_table(name)) return is_plain_name(name) || name == kSearchCatalogTable;
+    if (!is_shard_table(name)) return is_plain_name(name) || name == kSearchCatalogTable || name == kSearchTasksTable;
     const std::string_view number = name.substr(name.rfind(':') + 1);
     return name.size() <= kNameBytesMax && is_plain_name(index_uuid_of(name)) && !number.empty() &&
            number.find_first_not_of("0123456789") == std::string_view::npos;

@@ -13,6 +13,8 @@ inline constexpr uint32_t kSearchLevel = 11;  // actors/raft/feature_level.h
 inline constexpr std::string_view kSearchTablePrefix = "search:";
 // Its rows are the indices, aliases, templates and cluster settings. It is never split.
 inline constexpr const char* kSearchCatalogTable = "search:catalog";
+// Its rows are the running tasks and their results. It is placed like the catalog, and can be lost without harm.
+inline constexpr const char* kSearchTasksTable = "search:tasks";
 
 constexpr bool is_search_table(std::string_view name) {
     return name.starts_with(kSearchTablePrefix);

@@ -375,7 +375,12 @@ class TableRecovery {
 
     void note_lost_search_table(RangeOutcome* outcome) {
         const bool is_shard = is_shard_table(outcome->table);
-        if (is_shard || !FLAGS_force_tables || !FLAGS_discard_lost_catalog) {
+        const bool has_tasks = outcome->table == kSearchTasksTable;
+        if (has_tasks && !FLAGS_force_tables) {
+            outcome->problem = "no replica survives. --force discards the results of tasks; no index is affected";
+            return;
+        }
+        if (!has_tasks && (is_shard || !FLAGS_force_tables || !FLAGS_discard_lost_catalog)) {
             outcome->problem = str_cat(
                 is_shard ? "no data replica survives" : "no replica survives",
                 outcome->silent.empty() ? "" : str_cat(" (", outcome->silent, " not responding)"),
@@ -390,7 +395,9 @@ class TableRecovery {
         mutation.mutable_remove_table()->set_name(outcome->table);
         const pb::Status status = status_of_reply(ask_cluster(client_, message_of(std::move(mutation))));
         if (status.code() != pb::STATUS_OK) outcome->problem = words_for(status);
-        outcome->adoption = "discarded; restore the indices with `sandstore backup restore DIR --only=indices`";
+        outcome->adoption = has_tasks
+                                ? "discarded"
+                                : "discarded; restore the indices with `sandstore backup restore DIR --only=indices`";
         outcome->is_dead = false;
     }
 

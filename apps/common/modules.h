@@ -28,7 +28,7 @@ class EventRuntime;
 class Gatekeeper;
 
 namespace s3 {
-class Router;
+class ObjectStore;
 }
 
 // A command of the `sandstore` program, or of `sandstore cluster`.
@@ -80,7 +80,7 @@ struct Module {
     std::function<std::shared_ptr<void>(const NodeDoors&)> open_doors = {};  // As apps/gateways/node_s3.h says,
     std::vector<std::string_view> s3_flags = {};                             // by these flags of `sandstore node`.
     std::vector<std::string_view> etcd_api_flags = {};                       // Likewise, for the etcd gateway.
-    std::shared_ptr<void> (*open_search)(const NodeDoors&, s3::Router&) = nullptr;  // apps/search/node_search.h
+    std::shared_ptr<void> (*open_search)(const NodeDoors&, s3::ObjectStore&) = nullptr;  // apps/search/node_search.h
     void (*add_bucket_view)(EventRuntime& runtime, uint64_t timeout_us) = nullptr;
     // Makes cluster.key, and certificates for these nodes and a client of this name, in a directory, and this program
     // use them. Empty, or a sentence.

@@ -135,7 +135,7 @@ struct Doors {
         }
         node.http.set_api(&api.emplace(store, options, address));
         etcd_api = open_etcd_api(node, store.router());
-        if (search_module().open_search != nullptr) search_api = search_module().open_search(node, store.router());
+        if (search_module().open_search != nullptr) search_api = search_module().open_search(node, store);
     }
 
     s3::ObjectStore store;

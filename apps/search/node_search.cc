@@ -60,8 +60,8 @@ HttpDoor::Options search_door_options(const DescriptorPlan& descriptors) {
 }
 
 struct SearchApiService {
-    SearchApiService(const NodeDoors& node, s3::Router& router, std::shared_ptr<search::WorkerPool> pool)
-        : gateway(router, std::move(pool), search_gateway_options(node)),
+    SearchApiService(const NodeDoors& node, s3::ObjectStore& store, std::shared_ptr<search::WorkerPool> pool)
+        : gateway(store, std::move(pool), search_gateway_options(node)),
           door(node.runtime.base(), node.runtime.dispatcher(), search_door_options(node.descriptors),
                std::bind_front(&search::Gateway::serve, &gateway)) {}
 
@@ -86,11 +86,11 @@ std::string problem_with_search_flags(const NodeOptions& options) {
     return options.profile.no_coordination() ? "--search-listen needs the coordination role in --roles" : "";
 }
 
-std::shared_ptr<void> open_search(const NodeDoors& node, s3::Router& router) {
+std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store) {
     auto pool = std::make_shared<search::WorkerPool>(node.runtime.base(), search_threads());
     std::shared_ptr<SearchApiService> service;
     if (!FLAGS_search_listen.empty()) {
-        service = std::make_shared<SearchApiService>(node, router, pool);
+        service = std::make_shared<SearchApiService>(node, store, pool);
         const std::string problem = service->door.listener().listen(FLAGS_search_listen);
         if (!problem.empty())
             throw std::runtime_error(str_cat(problem, " (use --search-listen to choose another address)"));

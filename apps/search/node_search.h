@@ -15,7 +15,7 @@ void read_search_flags(NodeOptions* options);
 std::string problem_with_search_flags(const NodeOptions& options);
 
 // Adds the shard service to the node and, with --search-listen, serves the API for as long as the result lives.
-// `router` must outlive the result. Throws std::runtime_error if it cannot listen or open the data directory.
-std::shared_ptr<void> open_search(const NodeDoors& node, s3::Router& router);
+// `store` must outlive the result. Throws std::runtime_error if it cannot listen or open the data directory.
+std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store);
 
 }  // namespace sandstore

@@ -2,10 +2,11 @@
 #include <algorithm>
 
 #include "actors/table/search_tables.h"
-#include "apps/search_tools/backup_rows.h"
 #include "apps/search_tools/search_connection.h"
 #include "apps/search_tools/tools.h"
+#include "search/index/records.h"
 #include "search/index/templates.h"
+#include "services/search/core/backup_rows.h"
 
 namespace sandstore::search {
 namespace {
@@ -18,6 +19,11 @@ constexpr const char* kDeletedDuringBackup = "it was deleted during the backup";
 constexpr TemplateKind kTemplateKindsInOrder[] = {TemplateKind::kComponent, TemplateKind::kComposable,
                                                   TemplateKind::kLegacy};
 
+// The records of single indices stay behind: a restored index gets a new UUID, and no policy.
+bool is_backed_up(const Metadata::Records::value_type& record) {
+    return record.first.starts_with(kPolicyRecords) || record.first.starts_with(kRepositoryRecords);
+}
+
 class ClusterIndexExport final : public IndexExport {
  public:
     explicit ClusterIndexExport(ClientOptions options) : options_(std::move(options)) {}
@@ -29,7 +35,8 @@ class ClusterIndexExport final : public IndexExport {
             const Metadata& metadata = catalog_->metadata;
             const auto has_templates = [&](TemplateKind kind) { return !metadata.templates(kind).empty(); };
             if (!metadata.settings.persistent.empty() || !metadata.settings.transient.empty() ||
-                std::ranges::any_of(kTemplateKindsInOrder, has_templates)) {
+                std::ranges::any_of(kTemplateKindsInOrder, has_templates) ||
+                std::ranges::any_of(metadata.records, is_backed_up)) {
                 entries.emplace_back(kSearchMetadataEntry);
             }
             for (const auto& entry : metadata.indices()) entries.push_back(str_cat(kIndexEntryPrefix, entry.first));
@@ -64,6 +71,18 @@ class ClusterIndexExport final : public IndexExport {
                 ClientStatus status = output.add(std::exchange(rows, {}).SerializeAsString(), 0);
                 if (!status.ok()) return status;
             }
+        }
+        for (const auto& record : catalog_->metadata.records) {
+            if (!is_backed_up(record)) continue;
+            std::string value;
+            ByteWriter(&value).string(record.first);
+            record.second->append_to(&value);
+            bytes += value.size();
+            add_backup_row(&rows, kBackupRecordKey, std::move(value));
+            if (bytes < kMetadataPieceBytes) continue;
+            bytes = 0;
+            ClientStatus status = output.add(std::exchange(rows, {}).SerializeAsString(), 0);
+            if (!status.ok()) return status;
         }
         std::string settings;
         ByteWriter out(&settings);

@@ -1,18 +1,17 @@
-// Restores search through the ordinary write path. An index is created closed, with kRestoreSetting and without its
-// aliases and blocks, so clients can neither see it half full nor write to it. Its own definition replaces that at
-// last.
+// Restores search from a backup, by the steps in services/search/core/index_staging.h.
 #include <algorithm>
 #include <cstdio>
 
 #include "actors/table/search_tables.h"
 #include "apps/common/files.h"
-#include "apps/search_tools/backup_rows.h"
 #include "apps/search_tools/search_connection.h"
 #include "apps/search_tools/tools.h"
 #include "runtime/one_line.h"
-#include "search/index/index_changes.h"
 #include "search/index/index_expression.h"
+#include "search/index/records.h"
 #include "search/index/templates.h"
+#include "services/search/core/backup_rows.h"
+#include "services/search/core/index_staging.h"
 #include "services/search/core/shard_client.h"
 
 namespace sandstore::search {
@@ -22,51 +21,6 @@ constexpr uint64_t kRestorePauseUs = 500'000;
 
 void print_restore_notice(std::string_view text) {
     std::fprintf(stderr, "sandstore: notice: %s\n", one_line(text).c_str());
-}
-
-// The backup's definition under another name and UUID.
-IndexDefinition with_identity(IndexDefinition index, const std::string& name, const std::string& uuid) {
-    FlatSettings values = index.settings().values;
-    values["index.uuid"] = uuid;
-    if (name != index.name) values["index.provided_name"] = name;
-    index.set_settings(std::move(values));
-    index.name = name;
-    index.uuid = uuid;
-    return index;
-}
-
-IndexDefinition while_restoring(IndexDefinition index, const std::string& mark) {
-    FlatSettings values = index.settings().values;
-    std::erase_if(values, [](const auto& setting) { return setting.first.starts_with("index.blocks."); });
-    values[kRestoreSetting] = mark;
-    index.set_settings(std::move(values));
-    index.aliases.clear();
-    index.state = IndexDefinition::State::kClosed;
-    return index;
-}
-
-// Throws if the index has been deleted, even if another one now has its name.
-IndexPointer same_index_in(const Metadata& metadata, const IndexDefinition& index) {
-    IndexPointer found = metadata.find(index.name);
-    if (!found || found->uuid != index.uuid) illegal_argument("the index was deleted during the restore");
-    return found;
-}
-
-// Removes the aliases that do not fit with those of `others`, and returns why.
-std::vector<std::string> drop_conflicting_aliases(const Metadata& others, IndexDefinition* index) {
-    std::vector<std::string> reasons;
-    std::vector<Alias> kept;
-    for (Alias& alias : std::exchange(index->aliases, {})) {
-        index->aliases = {alias};
-        try {
-            check_can_add(others, *index);
-            kept.push_back(std::move(alias));
-        } catch (const Error& error) {
-            reasons.push_back(str_cat("alias ", alias.name, " is not restored: ", error.reason));
-        }
-    }
-    index->aliases = std::move(kept);
-    return reasons;
 }
 
 class ClusterIndexRestore final : public IndexRestore {
@@ -122,6 +76,7 @@ class ClusterIndexRestore final : public IndexRestore {
             for (const pb::TableRow& row : metadata_rows_.rows()) {
                 if (row.key() == kBackupTemplateKey) add_template(Template::decode(row.value()));
                 if (row.key() == kBackupSettingsKey) add_settings(row.value());
+                if (row.key() == kBackupRecordKey) add_record(row.value());
             }
             return ClientStatus();
         });
@@ -201,26 +156,9 @@ class ClusterIndexRestore final : public IndexRestore {
 
     void add_documents(const pb::RowsRead& rows, Item* item) {
         if (!item->saved) corrupt("its documents come before its definition");
-        std::map<uint32_t, std::vector<WriteItem>> by_shard;
-        for (const pb::TableRow& row : rows.rows()) {
-            StoredDocument document = document_of_row(row);
-            const uint32_t shard = item->staged->shard_of(document.routing.empty() ? document.id : document.routing);
-            WriteItem& write = by_shard[shard].emplace_back();
-            write.action = WriteItem::Action::kCreate;
-            write.versioning = WriteItem::Versioning::kExternal;
-            write.version = document.version;
-            write.is_restored = true;  // The mapping may have become stricter since the document was written.
-            write.id = std::move(document.id);
-            write.routing = std::move(document.routing);
-            write.body = std::move(document.source);
-        }
-        for (const auto& [shard, writes] : by_shard) {
+        for (const auto& [shard, writes] : restoring_writes(*item->staged, rows)) {
             const std::vector<WriteResult> results = write(*item, shard, writes, false);
-            for (size_t at = 0; at < results.size(); ++at) {
-                // A conflict means that an earlier attempt has restored the document.
-                if (!results[at].error || results[at].error->status == 409) continue;
-                illegal_argument("document ", one_line(writes[at].id), " was refused: ", results[at].error->reason);
-            }
+            check_restored(writes, results);
             item->documents += results.size();
         }
     }
@@ -250,15 +188,7 @@ class ClusterIndexRestore final : public IndexRestore {
         const bool drops_aliases = item->target != item->saved->name && !saved.aliases.empty();
         if (drops_aliases) saved.aliases.clear();
         const auto notices = std::make_shared<std::vector<std::string>>();
-        change([saved, notices](Metadata* draft) {
-            IndexDefinition index = *same_index_in(*draft, saved);
-            index.set_settings(saved.settings().values);
-            index.state = saved.state;
-            index.aliases = saved.aliases;
-            draft->remove(index.name);
-            *notices = drop_conflicting_aliases(*draft, &index);
-            draft->put_next_version(std::move(index));
-        });
+        change([saved, notices](Metadata* draft) { *notices = publish_staged(draft, saved.name, saved); });
         item->is_new = false;
         std::fputs(str_cat("index ", one_line(item->target), " restored: ", item->documents, " documents\n").c_str(),
                    stderr);
@@ -279,6 +209,14 @@ class ClusterIndexRestore final : public IndexRestore {
             if (error.status != 400) throw;
             print_restore_notice(str_cat("template ", saved.name, " is not restored: ", error.reason));
         }
+    }
+
+    void add_record(std::string_view encoded) {
+        ByteReader in(encoded);
+        const std::string key(in.string());
+        change([key, value = Json::parse(in.rest())](Metadata* draft) {
+            if (!draft->records.contains(key)) draft->set_record(key, value);
+        });
     }
 
     void add_settings(std::string_view encoded) {

@@ -23,6 +23,8 @@ constexpr ClusterSetting kClusterSettings[] = {
     {"cluster.default_number_of_replicas", &ClusterSettings::default_replicas, 0, IndexSettings::kReplicasMax},
     {.name = "cluster.indices.close.enable", .flag = &ClusterSettings::can_close_indices},
     {"cluster.max_shards_per_node", &ClusterSettings::max_shards_per_node, 1, INT32_MAX},
+    {.name = "plugins.index_state_management.enabled", .flag = &ClusterSettings::applies_policies},
+    {"plugins.index_state_management.job_interval", &ClusterSettings::policy_interval_minutes, 1, INT32_MAX},
     {"search.max_buckets", &ClusterSettings::max_buckets, 0, INT32_MAX},
 };
 

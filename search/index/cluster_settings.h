@@ -29,6 +29,8 @@ struct ClusterSettings {
     int64_t max_buckets = 65'535;
     int64_t max_shards_per_node = 1000;
     int64_t default_replicas = 1;
+    bool applies_policies = true;
+    int64_t policy_interval_minutes = 5;  // The longest time between two rounds; they are usually seconds apart.
 };
 
 }  // namespace sandstore::search

@@ -61,6 +61,9 @@ constexpr OtherSetting kOtherSettings[] = {
     {"number_of_replicas", Mutability::kDynamic, "1"},
     {"number_of_routing_shards", Mutability::kFinal, ""},
     {"number_of_shards", Mutability::kFinal, "1"},
+    {"opendistro.index_state_management.rollover_alias", Mutability::kDynamic, ""},
+    {"plugins.index_state_management.rollover_alias", Mutability::kDynamic, ""},
+    {"plugins.index_state_management.rollover_skip", Mutability::kDynamic, ""},
     {"query.default_field", Mutability::kDynamic, "*"},
     {"query.parse.allow_unmapped_fields", Mutability::kWhenClosed, "true", true},
     {"query_string.lenient", Mutability::kWhenClosed, "false"},
@@ -190,6 +193,8 @@ void read_setting(std::string_view name, const Json& value, IndexSettings* setti
         settings->vector_space = vector_space_named(text_setting(name, value));
     } else if (key == "query.default_field") {
         settings->default_fields = list_setting(value);
+    } else if (key == "plugins.index_state_management.rollover_skip") {
+        boolean_setting(name, value);
     } else if (is_tier_setting(key)) {
         add_tiers(name, value, &settings->tiers);
     }

@@ -51,4 +51,18 @@ void index_not_found(std::string_view index) {
     throw Error(std::move(error));
 }
 
+const Json& Metadata::record(std::string_view key) const {
+    static const Json kNone;
+    const auto found = records.find(key);
+    return found == records.end() ? kNone : *found->second;
+}
+
+void Metadata::set_record(const std::string& key, Json value) {
+    if (value.is_null()) {
+        records.erase(key);
+    } else if (!(record(key) == value)) {
+        records[key] = std::make_shared<const Json>(std::move(value));
+    }
+}
+
 }  // namespace sandstore::search

@@ -22,6 +22,7 @@ class Metadata {
     using Indices = std::map<std::string, IndexPointer, std::less<>>;
     using Aliases = std::map<std::string, std::vector<std::string>, std::less<>>;
     using Templates = std::map<std::string, std::shared_ptr<const Template>, std::less<>>;
+    using Records = std::map<std::string, std::shared_ptr<const Json>, std::less<>>;
 
     const Indices& indices() const { return indices_; }
     const Aliases& aliases() const { return aliases_; }  // The names of each alias's indices, in order.
@@ -36,6 +37,10 @@ class Metadata {
     Templates& templates(TemplateKind kind) { return templates_[static_cast<size_t>(kind)]; }
     const Templates& templates(TemplateKind kind) const { return templates_[static_cast<size_t>(kind)]; }
 
+    const Json& record(std::string_view key) const;       // A null value if there is none.
+    void set_record(const std::string& key, Json value);  // A null value removes it.
+
+    Records records;  // Lifecycle policies, repositories and the like, by "KIND/NAME" (search/index/records.h).
     ClusterSettings settings;
     uint64_t version = 0;  // Grows with every change. 0: nothing was ever stored.
 

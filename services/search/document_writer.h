@@ -25,6 +25,8 @@ class DocumentWriter {
 
     // Throws now what would fail every write to this index or alias, before the body is read.
     Task<> check_target(std::string name);
+    // Resolves names in `metadata`, so that a write fails if its index has been deleted or replaced since then.
+    void use_metadata(MetadataPointer metadata) { metadata_ = std::move(metadata); }
     // Returns about how many bytes the write and its result take, apart from the document.
     size_t add(std::string_view name, DocumentWrite write);
     Task<> run();  // Writes fail one by one. It throws only if none was sent, or the connection is lost.

@@ -3,7 +3,7 @@
 #include "net/http/browsers.h"
 #include "net/http_stream/http_door.h"
 #include "runtime/metrics.h"
-#include "services/objects/router.h"
+#include "services/objects/object_store.h"
 #include "services/search/admin/routes.h"
 #include "services/search/routes.h"
 #include "services/shards/worker_pool.h"
@@ -33,12 +33,12 @@ Catalog::Options catalog_options(WorkerPool* pool) {
 
 }  // namespace
 
-Gateway::Gateway(s3::Router& router, std::shared_ptr<WorkerPool> pool, GatewayOptions options)
+Gateway::Gateway(s3::ObjectStore& store, std::shared_ptr<WorkerPool> pool, GatewayOptions options)
     : options_(std::move(options)),
       pool_(std::move(pool)),
-      catalog_(router, catalog_options(pool_.get())),
-      shards_(router, std::bind_front(add_dynamic_fields, &catalog_, pool_.get())),
-      shared_{router, catalog_, shards_, *pool_, options_.keeper.get(), options_.buffered_bytes_max} {
+      catalog_(store.router(), catalog_options(pool_.get())),
+      shards_(store.router(), std::bind_front(add_dynamic_fields, &catalog_, pool_.get())),
+      shared_{store.router(), store, catalog_, shards_, *pool_, options_.keeper.get(), options_.buffered_bytes_max} {
     routes_.add(document_routes());
     routes_.add(search_routes());
     routes_.add(cat_count_routes());
@@ -49,18 +49,18 @@ Gateway::Gateway(s3::Router& router, std::shared_ptr<WorkerPool> pool, GatewayOp
 // send neither Origin nor Sec-Fetch-Site with a GET, so there the Host header is what shows DNS rebinding.
 void Gateway::refuse_browsers(const Call& call) const {
     const std::string_view site = call.header("sec-fetch-site");
-    if (call.exchange_.head().headers.contains("origin") || (!site.empty() && site != "none"))
+    if (call.exchange_->head().headers.contains("origin") || (!site.empty() && site != "none"))
         fail(403, "security_exception", "requests from web pages are not accepted");
     if (!is_browser_agent(call.header("user-agent"))) return;
     if (!call.header("referer").empty()) fail(403, "security_exception", "requests from web pages are not accepted");
-    if (!call.exchange_.is_secure() && !is_own_host(call.header("host"), options_.hosts)) {
+    if (!call.exchange_->is_secure() && !is_own_host(call.header("host"), options_.hosts)) {
         fail(403, "security_exception", "browsers may not use the host name [", call.header("host"),
              "]; add it to --http-hosts");
     }
 }
 
 Task<> Gateway::dispatch(Call& call) {
-    if (options_.needs_tls && !call.exchange_.is_secure())
+    if (options_.needs_tls && !call.exchange_->is_secure())
         fail(403, "security_exception", "this port accepts only HTTPS (--tls=required)");
     refuse_browsers(call);
     call.parse_target();

@@ -31,12 +31,16 @@ struct GatewayOptions {
     uint64_t buffered_bytes_max = 0;
 };
 
-// The HttpDoor that calls it must be destroyed first, and the router last.
+// The HttpDoor that calls it must be destroyed first, and the store last.
 class Gateway {
  public:
-    Gateway(s3::Router& router, std::shared_ptr<WorkerPool> pool, GatewayOptions options);
+    Gateway(s3::ObjectStore& store, std::shared_ptr<WorkerPool> pool, GatewayOptions options);
 
     Task<> serve(HttpExchange& exchange);
+
+    // For the parts of the API that are built on this folder. `routes` must outlive the gateway.
+    void add_routes(std::span<const Route> routes) { routes_.add(routes); }
+    Shared& shared() { return shared_; }
 
  private:
     void refuse_browsers(const Call& call) const;

@@ -5,6 +5,7 @@
 
 #include "actors/table/search_tables.h"
 #include "search/base/values.h"
+#include "search/index/records.h"
 #include "services/objects/router.h"
 
 namespace sandstore::search::admin {
@@ -202,13 +203,17 @@ Task<> add_indices(Call& call, Indices indices, ClusterView* view) {
         const IndexSettings& settings = index.index->settings();
         index.replicas = settings.replicas_wanted(data_nodes);
         const size_t wanted = index.replicas + size_t{1};
-        const bool is_new = wall_ms(call) < settings.creation_date_ms + kNewIndexMs;
+        const bool is_restoring = settings.values.contains(kRestoreSetting);
+        const bool is_new = is_restoring || wall_ms(call) < settings.creation_date_ms + kNewIndexMs;
         for (uint32_t number = 0; number < settings.shards; ++number) {
             const auto group = groups.find(shard_table(index.index->uuid, number));
             ShardView& shard = index.shards.emplace_back();
             shard.number = number;
             shard.copies =
                 group == groups.end() ? std::vector<ShardCopy>(wanted) : copies_of(group->second, nodes, wanted);
+            for (ShardCopy& copy : shard.copies) {  // Clients wait for active shards to learn that a restore has ended.
+                if (is_restoring && copy.is_active()) copy = {ShardCopy::State::kInitializing, copy.node, ""};
+            }
             const auto is_up = [&](const pb::GroupReplica& replica) { return nodes.contains(replica.node()); };
             shard.counts = counts_of(
                 shard.copies, is_new && group != groups.end() && std::ranges::all_of(group->second.replicas(), is_up));

@@ -3,6 +3,7 @@
 
 #include "search/base/values.h"
 #include "search/index/index_changes.h"
+#include "search/index/records.h"
 #include "services/objects/errors.h"
 #include "services/search/admin/cluster_view.h"
 #include "services/search/admin/handlers.h"
@@ -114,6 +115,8 @@ Task<Indices> set_index_state(Call& call, IndexDefinition::State state) {
     check_access(selection.indices, Access::kWriteMetadata);
     std::erase_if(selection.indices, [&](const IndexPointer& index) { return index->state == state; });
     const auto edit = [state](const IndexDefinition& index, Metadata* draft) {
+        if (index.settings().values.contains(kRestoreSetting))
+            illegal_argument("index [", index.name, "] is being restored; wait for the restore, or delete the index");
         IndexDefinition changed = index;
         changed.state = state;
         if (index.state != state) draft->put_next_version(std::move(changed));

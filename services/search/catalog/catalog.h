@@ -29,7 +29,7 @@ class Catalog {
         uint64_t repair_interval_us = 30'000'000;  // How often a node looks for work that another left unfinished.
     };
     // Changes a copy of the latest metadata, or throws. It runs on a worker thread, possibly several times and after
-    // the task is destroyed, so it must capture by value. It may change and remove indices, but not add any.
+    // the task is destroyed, so it must capture by value. It may change, rename and remove indices, but not add any.
     using Edit = std::function<void(Metadata* draft)>;
 
     Catalog(s3::Router& router, Options options);
@@ -45,7 +45,7 @@ class Catalog {
     // `body` has "settings", "mappings" and "aliases", or is null; matching templates are applied. When it returns, the
     // index's shard tables exist, though they may not have elected leaders yet. Throws 400 if the name is taken.
     Task<IndexPointer> create_index(std::string name, Json body);
-    // For a restore: creates `index`, whose UUID is from new_uuid(), as it is, without templates, blocks or the limit
+    // For a restore or a rollover: creates `index`, whose UUID is from new_uuid(), as it is, without templates, blocks or the limit
     // of shards. If an index of that name exists or is being created, it returns that one instead.
     Task<IndexPointer> add_index(IndexPointer index);
     std::string new_uuid() const;

@@ -11,9 +11,11 @@ constexpr std::string_view kSettingsKey = "settings";
 constexpr std::string_view kIndexRows = "index/";
 constexpr std::string_view kMappingRows = "mapping/";
 constexpr std::string_view kCreateRows = "create/";
+constexpr std::string_view kRecordRows = "record/";
 constexpr std::string_view kTaskRows = "task/";
 constexpr std::string_view kTemplateRows[] = {"legacy/", "composable/", "component/"};  // By TemplateKind.
 constexpr std::string_view kSettingsMagic = "SSCS\x01";
+constexpr std::string_view kRecordMagic = "SSCR\x01";
 constexpr std::string_view kTaskMagic = "SSCT\x01";
 
 // The limits of a table's row and of one ChangeRows, with room for the head.
@@ -149,6 +151,9 @@ CatalogState with_rows(const CatalogState& before, const CatalogRows& rows, cons
             state.creating.erase(name);
             if (value != nullptr)
                 state.creating[name] = std::make_shared<IndexDefinition>(IndexDefinition::decode(*value));
+        } else if (prefix == kRecordRows) {
+            state.metadata.set_record(
+                name, value == nullptr ? Json() : Json::parse(open_row(key, *value, kRecordMagic).rest()));
         } else if (prefix == kTaskRows) {
             state.tasks.erase(name);
             if (value != nullptr) state.tasks[name] = decode_task(key, *value);
@@ -179,6 +184,10 @@ pb::ChangeRows rows_between(const CatalogState& before, const CatalogState& afte
     for_each_difference(before.tasks, after.tasks, [&](const std::string& uuid, auto, const ShardTask* now) {
         out.set(kTaskRows, uuid, now == nullptr ? "" : encode_task(*now));
     });
+    const auto write_record = [&](const std::string& key, auto, const std::shared_ptr<const Json>* now) {
+        out.set(kRecordRows, key, now == nullptr ? "" : str_cat(kRecordMagic, (*now)->dump()));
+    };
+    for_each_difference(before.metadata.records, after.metadata.records, write_record);
     for (size_t number = 0; number < std::size(kTemplateRows); ++number) {
         const auto kind = static_cast<TemplateKind>(number);
         const auto write_template = [&](const std::string& name, auto, const std::shared_ptr<const Template>* now) {

@@ -6,6 +6,7 @@
 //   legacy/NAME, composable/NAME,
 //   component/NAME                  templates
 //   create/NAME                     an index whose shard tables are being created; requests do not see it
+//   record/KEY                      one of Metadata::records
 //   task/UUID                       what remains to be done to the shard tables of an index
 //
 // Rows with other keys are ignored.

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "actors/table/search_tables.h"
-#include "search/index/index_changes.h"
+#include "search/index/records.h"
 #include "services/search/catalog/catalog_errors.h"
 #include "services/search/catalog/shard_tables.h"
 
@@ -53,20 +53,17 @@ Task<CatalogPointer> IndexLifecycle::finish_creation(IndexPointer index) {
         }
     }
     const auto conflict = std::make_shared<std::optional<Error>>();
-    const auto finish = [index, is_refused = refusal->has_value(), conflict](CatalogState* draft) {
+    const auto now_ms = static_cast<int64_t>(router_.wall_us() / 1000);
+    const auto finish = [index, is_refused = refusal->has_value(), conflict, now_ms](CatalogState* draft) {
         conflict->reset();
         if (!is_being_created(*draft, *index)) return;
         draft->creating.erase(index->name);
         try {
-            check_can_add(draft->metadata, *index);
+            if (!is_refused) add_created_index(&draft->metadata, index, now_ms);
         } catch (const Error& error) {
             conflict->emplace(error);
         }
-        if (is_refused || conflict->has_value()) {
-            draft->tasks[index->uuid] = task_for(ShardTask::Kind::kRemove, *index);
-        } else {
-            draft->metadata.put(index);
-        }
+        if (is_refused || conflict->has_value()) draft->tasks[index->uuid] = task_for(ShardTask::Kind::kRemove, *index);
     };
     const CatalogPointer state = co_await writer_.commit(finish);
     const IndexPointer visible = state->metadata.find(index->name);
@@ -78,9 +75,15 @@ Task<CatalogPointer> IndexLifecycle::finish_creation(IndexPointer index) {
 // --- Tasks
 
 void IndexLifecycle::add_tasks(const Metadata& before, CatalogState* draft) {
+    std::map<std::string_view, IndexPointer> by_uuid;
     for (const auto& [name, old] : before.indices()) {
-        const IndexPointer now = draft->metadata.find(name);
+        IndexPointer now = draft->metadata.find(name);
+        if (!now || now->uuid != old->uuid) {  // A restore renames the index that replaces another one.
+            if (by_uuid.empty()) by_uuid = indices_by_uuid(draft->metadata);
+            now = by_uuid.contains(old->uuid) ? by_uuid.at(old->uuid) : nullptr;
+        }
         if (!now) {
+            draft->metadata.records.erase(index_record_key(*old));
             draft->tasks[old->uuid] = task_for(ShardTask::Kind::kRemove, *old);
         } else if (now != old && !is_same_placement(placement_of(old->settings()), placement_of(now->settings()))) {
             draft->tasks[old->uuid] = task_for(ShardTask::Kind::kPlace, *now);

@@ -53,11 +53,19 @@ std::string suggestion_for(std::string_view name, std::string_view known) {
 
 Call::Call(Shared& gateway, HttpExchange& connection, uint64_t number)
     : shared(gateway),
-      exchange_(connection),
+      exchange_(&connection),
       since_us_(gateway.router.now_us()),
       access_(std::make_unique<CallAccess>(gateway, connection, number)) {
     if (const std::string_view id = header("x-opaque-id"); !id.empty()) add_header("X-Opaque-Id", id);
 }
+
+Call::Call(Shared& gateway, const Caller& caller, const Route& route, std::string_view id, Values parameters)
+    : shared(gateway),
+      exchange_(nullptr),
+      since_us_(gateway.router.now_us()),
+      access_(std::make_unique<CallAccess>(gateway, caller, route, id)),
+      route_(&route),
+      parameters_(std::move(parameters)) {}
 
 Call::~Call() {
     release(held_bytes_);
@@ -67,7 +75,7 @@ Call::~Call() {
 // --- The Gateway's steps
 
 void Call::parse_target() {
-    const std::string_view target = exchange_.head().target;
+    const std::string_view target = exchange_->head().target;
     const size_t question = std::min(target.find('?'), target.size());
     segments_ = parse_path(target.substr(0, question));
     for (const std::string& segment : segments_) str_append(&path_, "/", segment);
@@ -83,7 +91,7 @@ Task<> Call::admit(const Route& route, Values path_values) {
     route_ = &route;
     path_values_ = std::move(path_values);
     co_await access_->admit(route);
-    exchange_.welcome();
+    exchange_->welcome();
     check_parameters();
 }
 
@@ -113,7 +121,7 @@ void Call::check_parameters() const {
 // --- The request
 
 std::string_view Call::method() const {
-    return exchange_.head().method;
+    return exchange_ == nullptr ? std::string_view() : exchange_->head().method;
 }
 
 const std::string& Call::path_value(std::string_view placeholder) const {
@@ -157,7 +165,7 @@ std::vector<std::string> Call::list_parameter(std::string_view name) const {
 }
 
 std::string_view Call::header(std::string_view lower_case_name) const {
-    return value_in(exchange_.head().headers, lower_case_name);
+    return exchange_ == nullptr ? std::string_view() : value_in(exchange_->head().headers, lower_case_name);
 }
 
 uint64_t Call::elapsed_ms() const {
@@ -187,6 +195,15 @@ void Call::audit(std::string_view subject) {
 
 std::string Call::user() const {
     return access_->user();
+}
+
+Caller Call::caller() const {
+    return access_->caller();
+}
+
+void Call::set_outcome(const Error* failure) {
+    status_ = failure == nullptr ? 200 : failure->status;
+    if (failure != nullptr) access_->set_failure(failure->reason);
 }
 
 // --- Resources
@@ -225,7 +242,7 @@ Task<> Call::compute(size_t bytes, std::function<void()> work) {
 }
 
 void Call::demand_client() const {
-    exchange_.demand_client();
+    if (exchange_ != nullptr) exchange_->demand_client();
 }
 
 }  // namespace sandstore::search

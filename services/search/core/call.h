@@ -22,6 +22,9 @@
 namespace sandstore {
 class Gatekeeper;
 class HttpExchange;
+namespace s3 {
+class ObjectStore;
+}
 }  // namespace sandstore
 
 namespace sandstore::search {
@@ -29,17 +32,29 @@ namespace sandstore::search {
 class CallAccess;
 class Catalog;
 class RequestBody;
+class TaskManager;
 class WorkerPool;
 
 // What the calls of one gateway share.
 struct Shared {
     s3::Router& router;  // Its world() has the dispatcher, the clocks, sleep() and random().
+    s3::ObjectStore& objects;
     Catalog& catalog;
     ShardClient& shards;
     WorkerPool& pool;
     Gatekeeper* keeper;  // Null: the cluster has no authentication.
     uint64_t buffered_bytes_max;
     uint64_t buffered_bytes = 0;  // Of request bodies and of responses that are being built or sent.
+    TaskManager* tasks = nullptr;
+};
+
+// Who made a request, for work that continues without its connection. It has no secret, and may be stored.
+struct Caller {
+    std::string user;         // Empty without authentication.
+    uint64_t user_epoch = 0;  // Tells the user from earlier ones of the same name.
+    std::string access_key;
+    std::string remote;  // The client's address, for the conditions of policies.
+    bool is_secure = false;
 };
 
 class Call {
@@ -49,6 +64,9 @@ class Call {
     using Values = std::vector<std::pair<std::string, std::string>>;
 
     Call(Shared& gateway, HttpExchange& connection, uint64_t number);
+    // For background work with the current permissions of `caller`: it has no body and sends no response. `route` gives
+    // the name and the action of its audit record, and `id` the request id. `route` must outlive it.
+    Call(Shared& gateway, const Caller& caller, const Route& route, std::string_view id, Values parameters);
     Call(const Call&) = delete;
     ~Call();
 
@@ -85,6 +103,9 @@ class Call {
     // subject, such as that of a template.
     void audit(std::string_view subject);
     std::string user() const;  // Empty without authentication.
+    Caller caller() const;
+    // Of background work: sets the outcome in its audit record. Null stands for success.
+    void set_outcome(const Error* failure);
 
     // --- The response: one of these, once. They apply `filter_path`, `pretty` and gzip.
     Task<> respond(Json body, int status = 200);
@@ -118,7 +139,7 @@ class Call {
     Task<> send(std::string bytes, std::string_view content_type, int status, bool is_gzipped);
     bool is_pretty() const;
 
-    HttpExchange& exchange_;
+    HttpExchange* const exchange_;  // Null for background work.
     const uint64_t since_us_;
     const std::unique_ptr<CallAccess> access_;
     const Route* route_ = nullptr;

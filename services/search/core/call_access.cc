@@ -17,6 +17,7 @@ constexpr uint64_t kIdentitiesPatienceUs = 5'000'000;
 constexpr uint64_t kIdentitiesPauseUs = 50'000;
 constexpr size_t kAuditedPathBytesMax = 256;
 constexpr size_t kAuditedSubjectBytesMax = 1024;
+constexpr size_t kAuditedReasonBytesMax = 1024;
 
 bool is_index_permission(Permission permission) {
     return permission != Permission::kAuthenticated && permission != Permission::kMonitor &&
@@ -93,7 +94,7 @@ pb::StatusCode audit_code_of(int status) {
 }  // namespace
 
 CallAccess::CallAccess(const Shared& shared, HttpExchange& exchange, uint64_t number)
-    : shared_(shared), exchange_(exchange), number_(number) {
+    : shared_(shared), exchange_(&exchange), number_(number) {
     if (shared.keeper == nullptr) return;
     const std::string_view target = exchange.head().target;
     guest_.emplace(exchange.remote(), exchange.is_secure());
@@ -101,10 +102,37 @@ CallAccess::CallAccess(const Shared& shared, HttpExchange& exchange, uint64_t nu
                             target.substr(0, std::min(target.find('?'), kAuditedPathBytesMax)));
 }
 
+CallAccess::CallAccess(const Shared& shared, const Caller& caller, const Route& route, std::string_view id)
+    : shared_(shared), user_epoch_(caller.user_epoch) {
+    if (shared.keeper == nullptr) return;
+    guest_.emplace(caller.remote, caller.is_secure);
+    guest_->access_key = caller.access_key;
+    guest_->route = "search background";
+    const Need need = search_need(route.permission);
+    pass_.emplace().changes = !need.rights.empty();
+    AuditEvent& event = pass_->event;
+    event.user = caller.user;
+    event.access_key = caller.access_key;
+    event.source = caller.remote;
+    event.route = guest_->route;
+    event.operation = str_cat("search:", route.name);
+    event.request = id;
+    if (pass_->changes) event.action = need.rights.back().action;
+}
+
+Caller CallAccess::caller() const {
+    if (!guest_) return {};
+    return {user(), user_epoch_, guest_->access_key, guest_->remote, guest_->secure};
+}
+
+void CallAccess::set_failure(std::string_view reason) {
+    failure_ = reason.substr(0, kAuditedReasonBytesMax);
+}
+
 Task<> CallAccess::authenticate() {
     if (!guest_) co_return;
     Gatekeeper& keeper = *shared_.keeper;
-    const std::string_view authorization = value_in(exchange_.head().headers, "authorization");
+    const std::string_view authorization = value_in(exchange_->head().headers, "authorization");
     if (authorization.empty() && !keeper.options().required) co_return;
     const std::string credentials = credentials_in(authorization);
     const size_t colon = credentials.find(':');
@@ -149,6 +177,7 @@ Task<> CallAccess::admit(const Route& route) {
     pass_->event.operation = str_cat("search:", route.name);
     pass_->event.request = str_cat("search-", number_);
     demand_access(pass_->status);
+    if (pass_->account != nullptr) user_epoch_ = pass_->account->epoch;
     if (!is_index_permission(permission)) co_return;
     pass_->event.action = search_need(permission).rights.back().action;
     if (may_use_some_index(permission)) co_return;
@@ -181,7 +210,7 @@ void CallAccess::authorize(Permission permission, std::string_view index) {
         event->action = need.rights.back().action;
         event->resource = need.rights.back().resource.substr(0, kAuditedSubjectBytesMax);
     };
-    if (!std::exchange(names_resource_, true)) name_in(&pass_->event);
+    if (!need.rights.empty() && !std::exchange(names_resource_, true)) name_in(&pass_->event);
     if (status.code() == pb::STATUS_EACCES && !denial_) {
         denial_ = pass_->event;
         denial_->why = status.message();
@@ -193,6 +222,12 @@ void CallAccess::authorize(Permission permission, std::string_view index) {
 Task<> CallAccess::reauthorize(Permission permission, std::string index) {
     if (!pass_) co_return;
     co_await wait_for_identities();
+    if (exchange_ == nullptr) {  // Background work can outlast a key whose id is then given to another user.
+        std::string why;
+        const Account* account = shared_.keeper->account_of(*guest_, &why);
+        if (account != nullptr && (account->caller.name() != user() || account->epoch != user_epoch_))
+            demand_access(make_status(pb::STATUS_EPERM, "the access key now belongs to another user"));
+    }
     authorize(permission, index);
 }
 

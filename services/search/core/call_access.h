@@ -16,6 +16,7 @@ namespace sandstore::search {
 class CallAccess {
  public:
     CallAccess(const Shared& shared, HttpExchange& exchange, uint64_t number);
+    CallAccess(const Shared& shared, const Caller& caller, const Route& route, std::string_view id);  // As in Call.
 
     Task<> authenticate();
     // Checks the rate limits, and the route's permission as far as it can without knowing the indices.
@@ -29,8 +30,9 @@ class CallAccess {
     Task<> reauthorize(Permission permission, std::string index);
     void audit(std::string_view subject);
     std::string user() const { return pass_ ? pass_->event.user : ""; }
+    Caller caller() const;
 
-    void set_failure(std::string reason) { failure_ = std::move(reason); }
+    void set_failure(std::string_view reason);
     uint32_t retry_after_ms() const { return pass_ ? pass_->status.retry_after_ms() : 0; }
 
  private:
@@ -38,8 +40,9 @@ class CallAccess {
     bool may_use_some_index(Permission permission) const;
 
     const Shared& shared_;
-    HttpExchange& exchange_;
-    const uint64_t number_;
+    HttpExchange* const exchange_ = nullptr;  // Null for background work.
+    const uint64_t number_ = 0;
+    uint64_t user_epoch_ = 0;
     std::optional<Guest> guest_;  // Only with a Gatekeeper.
     std::optional<Pass> pass_;
     std::string failure_;

@@ -28,12 +28,12 @@ size_t json_values_in(std::string_view text) {
 }  // namespace
 
 Task<std::optional<std::string>> Call::open_body() {
-    const RequestHead& head = exchange_.head();
+    const RequestHead& head = exchange_->head();
     const uint64_t length = head.content_length.value_or(0);
     const std::string_view type = header("content-type");
     const bool is_acceptable = route_->body != Body::kNone && is_json_media_type(type);
     if (length > 0 || head.chunked) {
-        body_ = std::make_unique<RequestBody>(exchange_, shared.router.world(), kBodyBytesMax);
+        body_ = std::make_unique<RequestBody>(*exchange_, shared.router.world(), kBodyBytesMax);
         // A body that cannot fit is refused before the client sends it.
         hold(length);
         release(length);
@@ -73,7 +73,7 @@ Task<std::string> Call::read_piece() {
 
 Task<std::string> Call::text_body() {
     std::string text = std::exchange(unread_, {});
-    text.reserve(exchange_.head().content_length.value_or(0));
+    text.reserve(exchange_->head().content_length.value_or(0));
     while (true) {
         const std::string piece = co_await read_piece();
         if (piece.empty()) co_return text;

@@ -10,7 +10,6 @@ namespace {
 
 constexpr std::string_view kJsonContentType = "application/json; charset=UTF-8";
 constexpr size_t kRenderedValueBytes = 16;
-constexpr size_t kAuditedReasonBytesMax = 1024;
 
 // Stops as soon as `*bytes_left` is used up, so it is quick for any value.
 bool renders_within(const Json& value, size_t* bytes_left) {
@@ -97,12 +96,12 @@ Task<> Call::send(std::string bytes, std::string_view content_type, int status, 
     add_header("Content-Type", content_type);
     add_header("X-Content-Type-Options", "nosniff");
     if (is_gzipped) add_header("Content-Encoding", "gzip");
-    co_await exchange_.answer(status, headers_, length, Payload(std::move(bytes)));
+    co_await exchange_->answer(status, headers_, length, Payload(std::move(bytes)));
 }
 
 Task<> Call::refuse(const Error& error) {
     is_refused_ = true;
-    access_->set_failure(error.reason.substr(0, kAuditedReasonBytesMax));
+    access_->set_failure(error.reason);
     if (error.status == 401) add_header("WWW-Authenticate", R"(Basic realm="Sandstore", charset="UTF-8")");
     if (error.status == 429) add_header("Retry-After", str_cat(access_->retry_after_ms() / 1000 + 1));
     return respond(error_response(error), error.status);

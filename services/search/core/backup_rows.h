@@ -1,10 +1,11 @@
-// The rows in which a backup stores search (docs/formats.md). Each piece is a pb::RowsRead.
+// The rows in which a backup or a snapshot stores search (docs/formats.md). Each piece is a pb::RowsRead.
 //
 //   of an index:            ""          IndexDefinition::encode(), alone in its piece. It comes first, and again if it
 //                                       changed during the backup.
 //                           ID          a document: signed varint version, string routing, then the source
 //   of the cluster's entry: "template"  Template::encode(); component templates come first
 //                           "settings"  the persistent and then the transient cluster settings
+//                           "record"    a lifecycle policy or a repository: string key, then its JSON
 #pragma once
 
 #include <string>
@@ -18,8 +19,7 @@ namespace sandstore::search {
 
 inline constexpr const char* kBackupTemplateKey = "template";
 inline constexpr const char* kBackupSettingsKey = "settings";
-// An index has this setting while it is being restored. Its value is "BACKUP_ID SOURCE_INDEX".
-inline constexpr const char* kRestoreSetting = "index.restore_in_progress";
+inline constexpr const char* kBackupRecordKey = "record";
 
 inline void add_backup_row(pb::RowsRead* rows, std::string key, std::string value) {
     pb::TableRow& row = *rows->add_rows();
