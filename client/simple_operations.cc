@@ -1,4 +1,5 @@
 // Operations of one call: a mutation, a query, the cluster's status.
+#include "actors/state/change_feed.h"
 #include "actors/state/level_0.h"
 #include "client/operation.h"
 #include "client/result.h"
@@ -71,7 +72,8 @@ class QueryOperation final : public Operation {
         query_.clear_minimum_index();
         const uint64_t session = work.mutations.session().id();
         if (query_.has_watch_changes()) query_.mutable_watch_changes()->set_session_id(session);
-        if (query_.has_with_changes()) query_.mutable_with_changes()->set_session_id(session);
+        if (query_.has_with_changes() && query_.with_changes().session_id() != kChangeFeedSession)
+            query_.mutable_with_changes()->set_session_id(session);
         if (query_.has_test_lock()) query_.mutable_test_lock()->set_session_id(session);
         // The session shows that a lease on this content is the caller's.
         if (query_.read_extents().content() != 0 && !work.mutations.session().ticket().empty()) {

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "actors/fs/path.h"
-#include "actors/fs/posix_acl.h"
 #include "actors/state/state_format.h"
 
 namespace sandstore {
@@ -171,41 +170,16 @@ Permissions::Reached Permissions::ruling(Reached what) const {
     return what;
 }
 
-bool Permissions::is_squashed(const Reached& where) const {
-    if (where.rule != nullptr && where.rule->squash()) return true;
-    return caller_.root_squash() && caller_.uid() == 0 && !caller_.trusted_host();
-}
-
-bool Permissions::is_root(const Reached& where) const {
-    return !is_squashed(where) && !caller_.root_squash() && (caller_.trusted_host() || caller_.uid() == 0);
-}
-
-// A trusted host could name any user: so it is each of them, as with NFS, and keeps them apart itself.
-bool Permissions::is_user(const Reached& where, uint32_t uid) const {
-    if (is_squashed(where)) return uid == kNobody;
-    return caller_.trusted_host() ? uid != 0 : uid == caller_.uid();
-}
-
-bool Permissions::is_in_group(const Reached& where, uint32_t gid) const {
-    if (is_squashed(where)) return gid == kNobody;
-    if (gid == 0 && caller_.root_squash()) return false;
-    return caller_.trusted_host() || gid == caller_.gid() || std::ranges::count(caller_.groups(), gid) > 0;
+ActingUser Permissions::user_at(const Reached& where) const {
+    return {caller_, where.rule != nullptr && where.rule->squash()};
 }
 
 bool Permissions::has_rights(const Reached& what, uint32_t rights) const {
     if (is_root(what)) return true;
     const uint64_t id = ruling(what).id;
     const Inode& inode = files_.inodes_.at(id);
-    const auto allows = [rights](uint32_t bits) { return (bits & rights) == rights; };
-    if (caller_.trusted_host() && !is_squashed(what) && (inode.uid != 0 || allows(inode.mode))) return true;
-    if (is_user(what, inode.uid)) return allows(inode.mode >> 6);
-    const std::string* bytes = files_.attributes_.find(id, AttributeTable::kAccessAcl);
-    std::optional<PosixAcl> acl = bytes == nullptr ? std::nullopt : PosixAcl::parse(*bytes);
-    if (!acl) return allows(is_in_group(what, inode.gid) ? inode.mode >> 3 : inode.mode);
-    acl->set_mode(inode.mode);
-    return acl->allows(
-        rights, inode.gid, [&](uint32_t uid) { return is_user(what, uid); },
-        [&](uint32_t gid) { return is_in_group(what, gid); });
+    const std::string* acl = files_.attributes_.find(id, AttributeTable::kAccessAcl);
+    return user_at(what).has_rights(rights, inode.uid, inode.gid, inode.mode, acl);
 }
 
 Outcome Permissions::check_exported(const Reached& what, bool to_change) const {
@@ -293,6 +267,19 @@ Outcome Permissions::check(const pb::Query& query) {
         default:
             return pb::STATUS_EPERM;  // Not about files: a gate that allows it names no exports.
     }
+}
+
+void Permissions::keep_exported(pb::Changes* changes) {
+    const auto is_outside = [this](const pb::Changes::Change& change) {
+        const Inode* inode = files_.inodes_.find(change.inode());
+        if (inode == nullptr || inode->is_marked()) return true;
+        if (!inode->is_directory() && inode->links > kHomesMax) return false;  // reach() would try only some names.
+        const Reached reached = reach(change.inode());
+        return !reached.is_reachable || reached.rule == nullptr;
+    };
+    auto& list = *changes->mutable_changes();
+    list.erase(std::remove_if(list.begin(), list.end(), is_outside), list.end());
+    changes->clear_removed();
 }
 
 void Permissions::conceal(pb::Changes* changes) {

@@ -12,11 +12,10 @@
 #include <set>
 #include <string_view>
 
+#include "actors/fs/acting_user.h"
 #include "actors/fs/namespace.h"
 
 namespace sandstore {
-
-inline constexpr uint32_t kNobody = 65'534;  // As uid and as gid.
 
 class Permissions {
  public:
@@ -32,6 +31,8 @@ class Permissions {
     uint64_t loses_set_id() const { return loses_set_id_; }
     Outcome check(const pb::Query& query);
     void conceal(pb::Changes* changes);  // The names that the caller could not list.
+    // Drops the changes outside the caller's exports, in snapshots, and of trash directories.
+    void keep_exported(pb::Changes* changes);
 
  private:
     enum Right : uint32_t { kSearch = 1, kWrite = 2, kRead = 4 };
@@ -63,10 +64,11 @@ class Permissions {
     Outcome find(const pb::At& at, AtEnd at_end, Place* place);
     const Inode& inode_of(const Reached& reached) const { return files_.inodes_.at(reached.id); }
     Reached ruling(Reached what) const;
-    bool is_squashed(const Reached& where) const;
-    bool is_root(const Reached& where) const;
-    bool is_user(const Reached& where, uint32_t uid) const;
-    bool is_in_group(const Reached& where, uint32_t gid) const;
+    ActingUser user_at(const Reached& where) const;
+    bool is_squashed(const Reached& where) const { return user_at(where).is_squashed(); }
+    bool is_root(const Reached& where) const { return user_at(where).is_root(); }
+    bool is_user(const Reached& where, uint32_t uid) const { return user_at(where).is_user(uid); }
+    bool is_in_group(const Reached& where, uint32_t gid) const { return user_at(where).is_in_group(gid); }
     bool owns(const Reached& what) const { return is_root(what) || is_user(what, inode_of(what).uid); }
     bool has_rights(const Reached& what, uint32_t rights) const;
     Outcome check_exported(const Reached& what, bool to_change) const;

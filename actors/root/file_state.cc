@@ -6,6 +6,7 @@
 #include "actors/root/file_state_restorer.h"
 #include "actors/root/file_state_writer.h"
 #include "actors/root/validate.h"
+#include "actors/state/change_feed.h"
 #include "runtime/check.h"
 #include "runtime/planted.h"
 
@@ -272,7 +273,10 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
 }
 
 void FileState::conceal(const pb::Query& query, pb::Changes* changes) const {
-    if (is_checked(query)) Permissions(namespace_, query.caller(), query.session_id()).conceal(changes);
+    if (!is_checked(query)) return;
+    Permissions permissions(namespace_, query.caller(), query.session_id());
+    if (query.with_changes().session_id() == kChangeFeedSession) permissions.keep_exported(changes);
+    permissions.conceal(changes);
 }
 
 void FileState::read_identities(const pb::ReadIdentities& known, pb::Identities* identities) const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/raft/feature_level.h"
+#include "actors/state/change_feed.h"
 #include "actors/state/chunk_table.h"
 #include "actors/state/outcome.h"
 #include "messages/envelope.pb.h"
@@ -111,7 +112,7 @@ void StateMachine::apply_some(uint64_t* work, Context& context) {
             if (state_->is_at_level_0() && ends_level_0(record)) state_->leave_level_0();
         } else {
             const Payload command = record.data.flat();
-            const bool noting = state_->is_watched();
+            const bool noting = state_->is_watched() || context.now_us() < feed_until_us_;
             applied_at_us_ = context.now_us();
             changes_.note(noting, state_->applied_index());
             state_->note_changes(noting);
@@ -136,7 +137,7 @@ void StateMachine::apply_some(uint64_t* work, Context& context) {
 
 void StateMachine::go_on_with_entry(uint64_t* work) {
     const uint64_t before = state_->work();
-    const bool noting = state_->is_watched();
+    const bool noting = state_->is_watched() || applied_at_us_ < feed_until_us_;
     state_->note_changes(noting);
     state_->go_on();
     *work += state_->work() - before;
@@ -224,6 +225,7 @@ uint64_t StateMachine::answer(const Message& request, const ReplyTo& asker, Cont
         if (request->query().has_watch_changes() || result.has_changes()) {
             const pb::Query& query = request->query();
             const pb::WatchChanges& watch = query.has_watch_changes() ? query.watch_changes() : query.with_changes();
+            if (watch.session_id() == kChangeFeedSession) feed_until_us_ = context.now_us() + kChangeFeedUs;
             if (watch.after_index() > 0)
                 changes_.fill(watch.after_index(), watch.session_id(), result.mutable_changes());
             if (watch.after_index() > state_->applied_index()) result.mutable_changes()->set_lost(true);

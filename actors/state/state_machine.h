@@ -177,6 +177,7 @@ class StateMachine final : public Actor {
     bool goes_on_ = false;                // A Flush to ourselves is on its way.
     std::multimap<uint64_t, Held> held_;  // By minimum_index.
     ChangeLog changes_;
+    uint64_t feed_until_us_ = 0;  // Until then a change feed needs `changes_` (change_feed.h).
 };
 
 }  // namespace sandstore
