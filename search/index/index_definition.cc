@@ -6,6 +6,7 @@
 
 #include "search/base/bytes.h"
 #include "search/base/error.h"
+#include "search/index/attached_source.h"
 #include "search/index/routing_hash.h"
 #include "search/mapping/mapping.h"
 
@@ -190,6 +191,7 @@ bool IndexDefinition::set_mapping(std::shared_ptr<const Mapping> parsed) {
 }
 
 bool IndexDefinition::merge_mapping(const Json& update) {
+    refuse_change_if_attached(*this, "mapping");
     return set_mapping(mapping()->merged(update));
 }
 
@@ -228,6 +230,7 @@ void IndexDefinition::check_access(Access access) const {
         error.with("index", name).with("index_uuid", uuid);
         throw Error(std::move(error));
     }
+    if (access == Access::kWrite) refuse_change_if_attached(*this, "documents");
     const IndexSettings::Blocks& blocks = settings_.blocks;
     const bool changes = access == Access::kWrite || access == Access::kWriteMetadata;
     std::string reasons;

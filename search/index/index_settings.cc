@@ -4,6 +4,7 @@
 
 #include "search/base/error.h"
 #include "search/base/values.h"
+#include "search/index/attached_source.h"
 
 namespace sandstore::search {
 namespace {
@@ -228,6 +229,8 @@ bool is_typo_of(std::string_view known, std::string_view given) {
 Mutability check_setting_name(std::string_view name, const Json& value) {
     const std::string_view key = name.substr(kIndexPrefix.size());
     const auto matches = [key](std::string_view pattern) { return matches_pattern(pattern, key); };
+    if (name.starts_with(kSourceSettings))
+        illegal_argument("the setting [", name, "] is read-only; attach an index with [PUT /_sources/{index}]");
     if (key.starts_with("analysis.")) return Mutability::kWhenClosed;
     if (const auto* other = std::ranges::find(kOtherSettings, key, &OtherSetting::name);
         other != std::end(kOtherSettings)) {
@@ -246,7 +249,8 @@ Mutability check_setting_name(std::string_view name, const Json& value) {
 }
 
 bool is_reserved_setting(std::string_view name) {
-    return name == "index.uuid" || name == "index.provided_name" || name == "index.version.created";
+    return name == "index.uuid" || name == "index.provided_name" || name == "index.version.created" ||
+           name.starts_with(kSourceSettings);
 }
 
 }  // namespace
