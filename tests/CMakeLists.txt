@@ -357,9 +357,9 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         set_tests_properties(workers PROPERTIES LABELS "cluster;processes" TIMEOUT 900 COST 150
                              ENVIRONMENT SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR})
     endif()
-    foreach(name backup chaos coding commands config copies demo differential discovery disks doctor durability events
-            files full_disk fuzz joining kv limits lock metrics mount page readme recover recover_tables rolling
-            scaling scrub smoke mount_guarantees preserve top transfer volumes ${tls_tests})
+    foreach(name backup btrfs chaos coding commands config copies demo differential discovery disks doctor durability
+            events files full_disk fuzz joining kv limits lock metrics mount page readme recover recover_tables
+            rolling scaling scrub smoke mount_guarantees preserve top transfer volumes ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()
     # It runs `make run`, which may relink the programs, and the simulator, which `programs` lacks.

@@ -27,6 +27,7 @@ struct NodeOptions {
     std::string search_address;                  // What it advertises, as etcd_api_address.
     std::string data_directory;                  // Made when missing.
     std::vector<std::string> chunk_directories;  // One for each disk. Empty: chunks stand in the data directory.
+    bool keeps_copy_on_write = false;            // On btrfs.
     std::string trace_file;                      // Empty: none.
     bool trace_content = false;                  // File data too.
     bool debug_faults = false;                   // POST /debug/faults makes disk and clock misbehave.

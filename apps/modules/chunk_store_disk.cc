@@ -10,6 +10,7 @@
 #include "apps/common/modules.h"
 #include "apps/node/encrypt_directory.h"
 #include "runtime/disk/absent_disk.h"
+#include "runtime/disk/copy_on_write.h"
 #include "runtime/disk/thread_disk.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
@@ -62,6 +63,7 @@ void add_disk(EventRuntime& runtime, LocalAddress port, const std::string& direc
         runtime.own_port(port, std::make_unique<AbsentDisk>(runtime.base(), runtime.dispatcher(), port, error));
         return;
     }
+    if (!options.keeps_copy_on_write) disable_copy_on_write(directory);
     Dispatcher& dispatcher = runtime.dispatcher();
     try {
         runtime.own_port(

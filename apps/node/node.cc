@@ -37,6 +37,7 @@
 #include "net/figures_sampler.h"
 #include "net/transport.h"
 #include "runtime/descriptors.h"
+#include "runtime/disk/copy_on_write.h"
 #include "runtime/disk/thread_disk.h"
 #include "runtime/event_runtime.h"
 #include "runtime/fault_points.h"
@@ -322,6 +323,7 @@ Node::~Node() = default;
 
 std::string Node::start() {
     if (std::optional<std::string> problem = lock_directory(options_.data_directory)) return *problem;
+    if (!options_.keeps_copy_on_write) disable_copy_on_write(options_.data_directory);
     if (const std::string problem = keep_closed(options_); !problem.empty()) return problem;
     parts_ = std::make_unique<Parts>(options_, logger_, metrics_);
     add_process_metrics(metrics_, {version_number(), version_commit(), build_profile()},

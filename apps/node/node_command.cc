@@ -35,6 +35,8 @@ DEFINE_string(peers, "",
               "static list of the founding members: id=host:port,...; a node that it does not name joins them");
 DEFINE_string(zones, "", "zone of each member: id=zone,...; replicas of a chunk are spread over zones");
 DEFINE_string(racks, "", "rack of each member within its zone: id=rack,...");
+DEFINE_bool(keep_copy_on_write, false,
+            "on btrfs, keep copy-on-write, checksums and compression for new data and chunk directories");
 DEFINE_string(snapshot_log_size, "256MiB",
               "take a Raft snapshot when the log has grown by this size; 0: only on request");
 DEFINE_string(disk_reserve, "256MiB",
@@ -144,7 +146,8 @@ const CommandSpec& spec() {
                    group("Storage", {&chunk_store_module()},
                          {"snapshot_log_size", "disk_reserve", "chunk_size", "inline_size", "volume_size",
                           "vacuum_garbage", "vacuum_rate", "scrub_rate", "code_after", "range_size", "range_rows",
-                          "repair_interval", "repair_delay", "repair_rate", "memory_budget", "state_memory", "spin"}),
+                          "repair_interval", "repair_delay", "repair_rate", "memory_budget", "state_memory", "spin",
+                          "keep_copy_on_write"}),
                    group("Logging", {&communicator_module(), &trace_module()},
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},
@@ -164,6 +167,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.listen = FLAGS_listen;
     options.http_listen = FLAGS_http_listen;
     options.data_directory = FLAGS_data_dir;
+    options.keeps_copy_on_write = FLAGS_keep_copy_on_write;
     options.debug_faults = FLAGS_debug_faults;
     options.peers = std::move(peers);
     options.has_search = false;  // Unless a module brings it.
