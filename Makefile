@@ -112,6 +112,7 @@ test-long: build ## run the long tests (hours): other builds, upgrades, SEEDS=20
 	@build/release/tests/sim --seeds $(SEEDS) --from $$(date +%s) --jobs $(JOBS)
 	@build/release/tests/sim_planted --all --jobs $(JOBS)
 	@SANDSTORE_POSIX_OPERATIONS=1000000 build/release/tests/sim_test --gtest_filter='SimPosix*'
+	@SANDSTORE_JOIN_SEEDS=2000 build/release/tests/sim_test --gtest_filter='SimJoining*'
 	@SANDSTORE_OBJECT_SEEDS=500 build/release/tests/sim_objects_test
 	@SANDSTORE_MOUNT_SEEDS=2000 build/release/tests/sim_mounts_test
 	@SANDSTORE_KEYSPACE_SEEDS=500 build/release/tests/sim_keyspace_test

@@ -303,6 +303,7 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     pb::StartNode node;
     node.set_node_id(id);
     node.set_ask_members(true);
+    node.set_rejoins_after_removal(options_.self_joining);
     node.set_voters(options_.voters);
     node.set_instance_id(str_cat(id, "-", runtime_.now_us()));
     pb::StartPoller poller;

@@ -37,8 +37,9 @@ inline constexpr uint64_t kSimPartBytesMin = 16;           // and what a part ha
 
 // How the nodes of a simulated cluster are configured. Small sizes, so that little work reaches every limit.
 struct SimOptions {
-    int spares = 0;       // Nodes that run but are no members at first: they wait to be added.
-    uint32_t voters = 0;  // The other first members are hosts. 0: all vote.
+    int spares = 0;             // Nodes that run but are no members at first: they wait to be added.
+    uint32_t voters = 0;        // The other first members are hosts. 0: all vote.
+    bool self_joining = false;  // Spares and removed nodes add themselves when they start.
     uint64_t election_min_ms = 150;
     uint64_t election_max_ms = 300;
     uint64_t heartbeat_ms = 30;
