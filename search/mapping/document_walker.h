@@ -42,6 +42,8 @@ class ValueIndexer {
 
     void add_to_targets(const FieldNode& field, const Json& value, std::string_view id);
     void add_vector(const FieldNode& field, const Json& value);
+    void add_completions(const FieldNode& field, const Json& value, std::string_view id);  // completion.cc
+    void add_completion(const FieldNode& field, const Json& value);  // One checked input and its weight.
     void add_constants();
     void add_one(const FieldNode& field, const Json& value, std::string_view id);
     void add_text(const FieldNode& field, std::string_view text);

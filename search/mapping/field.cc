@@ -38,6 +38,7 @@ void Field::require_searchable() const {
                  : "KNN vector do not support exact searching, use KNN queries instead: [",
              path, "]");
     }
+    if (type == FieldType::kCompletion) unsupported("queries on the completion field [", path, "]");
     if (type == FieldType::kBinary) illegal_argument("Binary fields do not support searching");
     illegal_argument(
         "Cannot search on field [", path, "] since it is ",

@@ -7,6 +7,7 @@
 //   ip                       strings of 16 bytes, which sort as the addresses do
 //   geo_point                numbers, from encode_point() (geo.h)
 //   knn_vector               a vector
+//   completion               terms (completion.h)
 //   binary                   nothing
 // has_terms(), has_numbers() and has_strings() take the parameters into account. A field with neither numbers nor
 // strings also adds its path as a term to kFieldNamesField. So `exists` is: the document has a number, has a string, or
@@ -151,7 +152,7 @@ struct Field {
     uint32_t nested_level = 0;            // The number of nested fields on its path, itself included.
     VectorOptions vector;                 // For knn_vector.
 
-    // For text and keyword, never null. A keyword's analyzers produce one term, and apply its normalizer.
+    // For text, keyword and completion, never null. A keyword's analyzers produce one term, and apply its normalizer.
     const Analyzer* analyzer = nullptr;
     const Analyzer* search_analyzer = nullptr;
     const Analyzer* search_quote_analyzer = nullptr;  // For phrases.

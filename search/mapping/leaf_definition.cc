@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "search/analysis/components.h"
+#include "search/mapping/completion.h"
 #include "search/mapping/definition.h"
 #include "search/mapping/field_values.h"
 #include "search/time/date_format.h"
@@ -39,6 +40,8 @@ constexpr NamedFieldType kFieldTypes[] = {
      "index doc_values store fields copy_to meta ignore_malformed ignore_z_value null_value"},
     {"knn_vector", FieldType::kKnnVector,
      "store doc_values dimension data_type method model_id meta mode compression_level space_type"},
+    {"completion", FieldType::kCompletion,
+     "analyzer search_analyzer preserve_separators preserve_position_increments max_input_length meta fields copy_to"},
     {"alias", FieldType::kAlias, "path"},
     {"nested", FieldType::kNested, ""},
     // These differ from text and keyword in their defaults and scores.
@@ -50,7 +53,7 @@ constexpr NamedFieldType kFieldTypes[] = {
 };
 
 constexpr std::string_view kUnsupportedTypes =
-    " completion date_nanos date_range derived double_range flat_object float_range geo_shape integer_range ip_range "
+    " date_nanos date_range derived double_range flat_object float_range geo_shape integer_range ip_range "
     "join long_range percolator rank_feature rank_features search_as_you_type token_count unsigned_long "
     "xy_point xy_shape ";
 
@@ -96,6 +99,9 @@ constexpr FieldParameter kFieldParameters[] = {
     {"compression_level", ParameterKind::kText, "null", false},
     {"model_id", ParameterKind::kText, "null", false},
     {"method", ParameterKind::kOther, "null", false},
+    {"preserve_separators", ParameterKind::kFlag, "null", false},
+    {"preserve_position_increments", ParameterKind::kFlag, "null", false},
+    {"max_input_length", ParameterKind::kInteger, "null", true},
     {"boost", ParameterKind::kOther, "1.0", true},
     {"scaling_factor", ParameterKind::kOther, "null", false},
     {"null_value", ParameterKind::kOther, "null", false},
@@ -258,7 +264,8 @@ struct LeafParser {
             return value.as_bool(key) == context->settings.ignore_malformed;
         }
         if (key == "doc_values" && type.name == "wildcard") return false;
-        if (key == "analyzer") return value.text() == "default" && !definition.find("search_analyzer");
+        if (key == "analyzer")
+            return type.type == FieldType::kText && value.text() == "default" && !definition.find("search_analyzer");
         return parameter.fallback != "null" && value.text() == parameter.fallback;
     }
 
@@ -341,7 +348,7 @@ Json canonical_leaf(std::string_view name, const Json& definition, int64_t depth
     Json given = Json::object();
     for (const auto& [key, value] : definition.members()) {
         if (key == "type") continue;
-        if (key == "fielddata_frequency_filter") unsupported("the mapping parameter [", key, "]");
+        if (key == "fielddata_frequency_filter" || key == "contexts") unsupported("the mapping parameter [", key, "]");
         if (!find_parameter(*type, key)) {
             mapping_error("unknown parameter [", key, "] on mapper [", name, "] of type [", type_name, "]");
         }
@@ -353,6 +360,7 @@ Json canonical_leaf(std::string_view name, const Json& definition, int64_t depth
     }
     if (type->type == FieldType::kText) complete_analyzers(&given);
     if (type->type == FieldType::kKnnVector) complete_vector_definition(name, &given);
+    if (type->type == FieldType::kCompletion) add_completion_defaults(&given);
     if (type_name == "wildcard" && !given.find("doc_values")) given.add("doc_values", false);
     const LeafParser parser{name, *type, depth, context};
     Json leaf = Json::object({{"type", type_name}});

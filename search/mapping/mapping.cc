@@ -36,7 +36,7 @@ Json fetched_value(const Field& field, const Json& value, const DateOptions& dat
             return str_cat("POINT (", java_text(point.longitude), " ", java_text(point.latitude), ")");
         return Json::object({{"coordinates", Json::array({point.longitude, point.latitude})}, {"type", "Point"}});
     }
-    if (field.type == FieldType::kKnnVector) return value;
+    if (field.type == FieldType::kKnnVector || field.type == FieldType::kCompletion) return value;
     if (!value.is_scalar()) return {};
     if (field.is_string() || field.type == FieldType::kBinary) {
         if (utf16_length(value.text()) > field.ignore_above) return {};
@@ -190,7 +190,7 @@ Json Mapping::fetch(const Field& field, const Json& source, const DateOptions& d
 
 Json Mapping::analyze(const Json& request) const {
     const Field* field = request.find("field") ? find(request.get("field").text()) : nullptr;
-    if (field != nullptr && !field->is_string()) {
+    if (field != nullptr && field->analyzer == nullptr) {
         illegal_argument("Can't process field [", field->path,
                          "], Analysis requests are only supported on tokenized fields");
     }

@@ -63,6 +63,7 @@ void read_leaf_parameters(const Json& definition, const MappingTree& tree, Field
         }
         return read_analyzers(definition, *tree.analyzers, node);
     }
+    if (node->type == FieldType::kCompletion) return read_analyzers(definition, *tree.analyzers, node);
     if (node->type == FieldType::kKnnVector) {
         node->vector = VectorOptions::of(definition, tree.settings.vector_space);
         return;

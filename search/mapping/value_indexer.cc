@@ -88,6 +88,7 @@ void ValueIndexer::add_to_targets(const FieldNode& field, const Json& value, std
 
 void ValueIndexer::add(const Field& field, const Json& value, std::string_view id) {
     charge(0, kVisitedValueCostBytes + (value.is_null() ? field.null_value : value).text().size() / 4);
+    if (field.type == FieldType::kCompletion) return add_completions(static_cast<const FieldNode&>(field), value, id);
     add_to_targets(static_cast<const FieldNode&>(field), value, id);
     for (const Field* multi_field : field.multi_fields) add(*multi_field, value, id);
 }
@@ -102,6 +103,7 @@ void ValueIndexer::add_one(const FieldNode& field, const Json& value, std::strin
         }
         return;
     }
+    if (field.type == FieldType::kCompletion) return add_completion(field, value);
     if (!value.is_scalar() && field.type != FieldType::kGeoPoint && field.type != FieldType::kKnnVector) {
         refuse_value(field, value, id, Error(400, "illegal_state_exception", "Can't get text on a START_OBJECT"));
     }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "search/phases/collapse.h"
+
 namespace sandstore::search {
 namespace {
 
@@ -92,6 +94,9 @@ std::string Coordinator::request(size_t number) const {
         return message.encode();
     }
     message.kind = phase_ == Phase::kStatistics ? PhaseRequest::Kind::kStatistics : PhaseRequest::Kind::kQuery;
+    if (phase_ == Phase::kExpand) message.kind = PhaseRequest::Kind::kExpand;
+    message.text = groups_;
+    message.shard = shard.target.address.shard;
     if (search_->point_in_time) message.keep_alive_ms = search_->request.pit_keep_alive_ms;
     message.now_ms = options_.now_ms;
     message.body = search_->text;
@@ -167,6 +172,7 @@ std::vector<size_t> Coordinator::advance() {
     if (!incomplete.empty()) return incomplete;
     if (phase_ == Phase::kStart) return start();
     if (phase_ == Phase::kStatistics) return after_statistics();
+    if (phase_ == Phase::kExpand) return after_expand();
     return phase_ == Phase::kQuery ? after_query() : after_fetch();
 }
 
@@ -246,6 +252,26 @@ std::vector<size_t> Coordinator::after_fetch() {
     for (const MergedHit& hit : page_) {
         if (!shards_[hit.shard].error) shards_[hit.shard].position = hit.position;
     }
+    if (search_ && search_->request.collapse && !search_->request.collapse->inner_hits.empty() && !page_.empty()) {
+        for (const MergedHit& hit : page_) ByteWriter(&groups_).string(hit.group);
+        phase_ = Phase::kExpand;
+        return shards_where([](const Shard& shard) { return !shard.error; });
+    }
+    render();
+    return close();
+}
+
+std::vector<size_t> Coordinator::after_expand() {
+    std::vector<std::string_view> answers;
+    for (Shard& shard : shards_) {
+        // Only a shard that has answered the query has a page size.
+        if (shard.error && shard.error->status == 503 && shard.reply.page_size > 0 && !required_nodes_.empty()) {
+            return restart();
+        }
+        if (!shard.error) answers.push_back(keep_reply(&shard));
+    }
+    check_failures("expand");
+    inner_hits_ = merge_inner_hits(*search_->request.collapse, page_.size(), answers, options_.has_plain_total);
     render();
     return close();
 }
@@ -259,6 +285,7 @@ std::vector<size_t> Coordinator::restart() {
     required_nodes_.clear();
     buffers_.clear();
     statistics_.clear();
+    groups_.clear();
     budget_ = Budget(options_.memory_bytes_max);
     return start();
 }

@@ -7,8 +7,8 @@
 //     }
 //     std::string response = coordinator.finish(took_ms);
 //
-// The rounds are: term statistics (only for dfs_query_then_fetch), the query, and fetches until every selected hit has
-// arrived. A single shard fetches in its query round. For one thread at a time.
+// The rounds are: term statistics (only for dfs_query_then_fetch), the query, fetches until every selected hit has
+// arrived, and the inner hits of `collapse`. A single shard fetches in its query round. For one thread at a time.
 #pragma once
 
 #include <cstdint>
@@ -79,7 +79,7 @@ class Coordinator {
     std::string finish(uint64_t took_ms);
 
  private:
-    enum class Phase : uint8_t { kStart, kStatistics, kQuery, kFetch, kClose, kDone };
+    enum class Phase : uint8_t { kStart, kStatistics, kQuery, kFetch, kExpand, kClose, kDone };
 
     struct Shard {
         SearchTarget target;
@@ -100,6 +100,7 @@ class Coordinator {
     std::vector<size_t> after_statistics();
     std::vector<size_t> after_query();
     std::vector<size_t> after_fetch();
+    std::vector<size_t> after_expand();
     std::vector<size_t> restart();
     std::vector<size_t> close();
     std::vector<size_t> shards_where(bool (*is_wanted)(const Shard&)) const;
@@ -127,6 +128,8 @@ class Coordinator {
     std::list<std::string> buffers_;  // What the shards' views point into.
     std::string statistics_;
     std::vector<MergedHit> page_;
+    std::string groups_;                   // Of the page, for a kExpand.
+    std::vector<std::string> inner_hits_;  // The JSON for each hit of the page, or none.
     std::optional<Error> failure_;
     std::string head_;  // The response up to `took`,
     std::string tail_;  // and after it.

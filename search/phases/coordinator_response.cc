@@ -39,6 +39,9 @@ void Coordinator::render_hits() {
             text.remove_prefix(1);
         }
         tail_ += text;
+        if (inner_hits_.empty()) continue;
+        tail_.back() = ',';
+        str_append(&tail_, "\"inner_hits\":", inner_hits_[&hit - page_.data()], "}");
     }
     tail_ += "]}";
 }
@@ -48,12 +51,14 @@ void Coordinator::render() {
     std::optional<bool> terminated_early;
     uint64_t total = 0;
     std::vector<std::string_view> partial_aggregations;
+    std::vector<std::string_view> suggestions;
     for (const Shard& shard : shards_) {
         if (shard.error) continue;
         timed_out = timed_out || shard.reply.timed_out;
         if (shard.reply.terminated_early && terminated_early != true) terminated_early = shard.reply.terminated_early;
         total += shard.reply.total;
         partial_aggregations.push_back(shard.reply.aggregations);
+        if (!shard.reply.suggestions.empty()) suggestions.push_back(shard.reply.suggestions);
     }
     const std::string terminated = terminated_early ? str_cat("\"terminated_early\":", *terminated_early, ",") : "";
     const std::string shards = render_shard_counts(shards_.size(), failures()).dump();
@@ -77,6 +82,10 @@ void Coordinator::render() {
         } catch (const Error& error) {
             throw reduce_phase_error(error);
         }
+    }
+    if (search_ && !suggestions.empty()) {
+        tail_ += ",\"suggest\":";
+        merge_suggestions(search_->request.suggesters, suggestions, options_.has_typed_keys).append_to(&tail_);
     }
     tail_ += '}';
     buffers_.clear();

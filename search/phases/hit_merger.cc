@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <set>
 
 namespace sandstore::search {
 
@@ -9,6 +10,7 @@ std::vector<MergedHit> merge_hits(std::span<const QueryReply* const> replies, si
     struct Cursor {
         size_t shard;
         ByteReader rest;
+        ByteReader groups;
         size_t rank = 0;
         Hit hit = {};
     };
@@ -17,7 +19,8 @@ std::vector<MergedHit> merge_hits(std::span<const QueryReply* const> replies, si
     for (size_t shard = 0; shard < replies.size(); ++shard) {
         if (replies[shard] == nullptr || replies[shard]->hits.empty()) continue;
         directions = replies[shard]->directions;
-        Cursor& cursor = heap.emplace_back(Cursor{shard, ByteReader(replies[shard]->hits)});
+        Cursor& cursor =
+            heap.emplace_back(Cursor{shard, ByteReader(replies[shard]->hits), ByteReader(replies[shard]->groups)});
         cursor.hit.decode(&cursor.rest);
     }
     const auto comes_later = [directions](const Cursor& a, const Cursor& b) {
@@ -26,10 +29,14 @@ std::vector<MergedHit> merge_hits(std::span<const QueryReply* const> replies, si
     };
     std::make_heap(heap.begin(), heap.end(), comes_later);
     std::vector<MergedHit> merged;
-    for (size_t place = 0; !heap.empty() && merged.size() < size; ++place) {
+    std::set<std::string_view> groups;
+    for (size_t place = 0; !heap.empty() && merged.size() < size;) {
         std::pop_heap(heap.begin(), heap.end(), comes_later);
         Cursor& next = heap.back();
-        if (place >= from) merged.push_back({next.shard, next.rank, {next.hit.document, next.hit.score}});
+        const std::string_view group = next.groups.at_end() ? "" : next.groups.string();
+        if ((group.empty() || groups.insert(group).second) && place++ >= from) {
+            merged.push_back({next.shard, next.rank, {next.hit.document, next.hit.score}, group});
+        }
         if (next.rest.at_end()) {
             heap.pop_back();
             continue;

@@ -13,6 +13,7 @@ struct MergedHit {
     size_t shard = 0;  // A position in the list of replies.
     size_t rank = 0;   // Among that shard's hits.
     ScrollPosition position;
+    std::string_view group;  // With `collapse`, which leaves only the first hit of each.
 };
 
 // Returns up to `size` hits after the first `from`. Ties go to the earlier reply. Null replies are left out. Throws 400

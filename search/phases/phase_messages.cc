@@ -21,7 +21,7 @@ PhaseRequest read_phase_request(ByteReader in) {
                                    &request.alias_filter, &request.statistics, &request.text}) {
         *text = in.string();
     }
-    for (uint64_t* number : {&request.buckets_max, &request.first, &request.end}) *number = in.varint();
+    for (uint64_t* number : {&request.buckets_max, &request.first, &request.end, &request.shard}) *number = in.varint();
     request.keep_alive_ms = in.signed_varint();
     request.now_ms = in.signed_varint();
     request.boost = in.fixed<float>();
@@ -41,7 +41,7 @@ std::string PhaseRequest::encode() const {
     out.fixed(kind);
     out.fixed(scope);
     for (const std::string_view part : {token, context, owner, body, alias_filter, statistics, text}) out.string(part);
-    for (const uint64_t number : {buckets_max, first, end}) out.varint(number);
+    for (const uint64_t number : {buckets_max, first, end, shard}) out.varint(number);
     out.signed_varint(keep_alive_ms);
     out.signed_varint(now_ms);
     out.fixed(boost);
@@ -80,7 +80,7 @@ std::string QueryReply::encode() const {
          {timed_out, has_context, has_explanations, terminated_early.has_value(), terminated_early.value_or(false)}) {
         out.boolean(flag);
     }
-    for (const std::string_view part : {directions, hits, aggregations}) out.string(part);
+    for (const std::string_view part : {directions, hits, aggregations, groups, suggestions}) out.string(part);
     out.boolean(position.has_value());
     if (position) out.fixed(*position);
     out.varint(fetched.size());
@@ -98,7 +98,10 @@ QueryReply QueryReply::decode(std::string_view bytes) {
     const bool may_terminate = in.boolean();
     const bool has_terminated = in.boolean();
     if (may_terminate) reply.terminated_early = has_terminated;
-    for (std::string_view* part : {&reply.directions, &reply.hits, &reply.aggregations}) *part = in.string();
+    for (std::string_view* part :
+         {&reply.directions, &reply.hits, &reply.aggregations, &reply.groups, &reply.suggestions}) {
+        *part = in.string();
+    }
     if (in.boolean()) reply.position = in.fixed<ScrollPosition>();
     reply.fetched.resize(in.count());
     for (std::string_view& hit : reply.fetched) hit = in.string();

@@ -37,6 +37,7 @@ struct PhaseRequest {
         kRelease,     // Of the context or, if that is empty, all in the scope. -> The number released, as JSON.
         kExplain,     // Of the document with the id `text`. -> The response of _explain, as JSON.
         kValidate,    // -> The description of the query.
+        kExpand,      // The groups of a collapsed page are strings in `text`. -> search_groups() (collapse.h).
     };
     enum class Scope : uint8_t { kNone, kScroll, kPointInTime };
 
@@ -50,6 +51,7 @@ struct PhaseRequest {
     std::string_view owner;      // Only this user can reach the contexts that the request creates.
     int64_t keep_alive_ms = 0;   // 0: unchanged.
     int64_t now_ms = 0;
+    uint64_t shard = 0;  // Its number in the index.
 
     std::string_view body;          // Of the search.
     std::string_view alias_filter;  // A query. Empty: none.
@@ -85,6 +87,8 @@ struct QueryReply {
     std::string_view hits;                   // Hit::encode() of each, in order.
     std::vector<std::string_view> fetched;   // The JSON of the first so many hits.
     std::string_view aggregations;
+    std::string_view groups;  // With `collapse`: the group of each hit, as a string.
+    std::string_view suggestions;
 };
 
 std::string encode_hits(std::span<const Hit> hits);

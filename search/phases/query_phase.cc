@@ -7,6 +7,7 @@
 #include "runtime/crc32c.h"
 #include "search/base/error.h"
 #include "search/mapping/mapping.h"
+#include "search/phases/collapse.h"
 #include "search/phases/top_documents.h"
 #include "search/phases/top_hits_aggregation.h"
 
@@ -99,6 +100,7 @@ class QueryPhase {
     SortKeys keys_;
     std::optional<Hit> after_;
     std::optional<TopDocuments> top_;
+    std::optional<GroupCollector> groups_;  // Instead of `top_`, with `collapse`.
 
     bool is_segment_counted_ = false;
     bool is_aggregating_ = false;  // In the current segment.
@@ -156,12 +158,13 @@ void QueryPhase::prepare_hits(const QueryOptions& options) {
         keys_.enter(reader_.segments()[address.segment]);
         after_ = keys_.hit_of(address.doc, options.position->score);
     }
-    top_.emplace(&keys_, hits.from + hits.size, after_ ? &*after_ : nullptr, context_.budget);
+    if (request_.collapse) groups_.emplace(search_, reader_, context_.budget);
+    if (!groups_) top_.emplace(&keys_, hits.from + hits.size, after_ ? &*after_ : nullptr, context_.budget);
     has_scores_ = has_scores_ || hits.tracks_scores || search_.sort.uses_scores();
     tracks_max_score_ = hits.tracks_scores && !hits.sort.empty() && !options.is_later_page;
     // Pruning may add up a score in another order. A scroll compares scores between pages, so they must be identical.
     const bool scrolls_by_score = search_.is_scroll && search_.sort.keys()[0].source == SortPlan::Key::Source::kScore;
-    is_exhaustive_ = tracks_max_score_ || scrolls_by_score;
+    is_exhaustive_ = tracks_max_score_ || scrolls_by_score || groups_;
 }
 
 // The segment with the best bound comes first, where the order is free.
@@ -184,6 +187,7 @@ QueryResult QueryPhase::run() {
         if (!has_stopped() && reader_.segments()[segment].live_count() > 0) search_segment(segment);
     }
     if (top_) result_.hits = std::move(top_->hits());
+    if (groups_) result_.hits = groups_->finish();
     if (request_.hits.sort.empty() && !result_.hits.empty()) result_.max_score = result_.hits.front().score;
     if (aggregations_) result_.aggregations = aggregations_->finish();
     return std::move(result_);
@@ -200,7 +204,8 @@ void QueryPhase::search_segment(size_t segment) {
     is_segment_counted_ = false;
     if (is_counting() && !drops_matches_ && !is_aggregating_) {
         std::optional<uint64_t> count = weight_->quick_count(segment);
-        const bool only_counts = !top_ && count_limit_ == SearchRequest::kCountAll && deadline_ms_ == INT64_MAX;
+        const bool only_counts =
+            !top_ && !groups_ && count_limit_ == SearchRequest::kCountAll && deadline_ms_ == INT64_MAX;
         if (!count && only_counts) count = weight_->count(segment);
         result_.total += count.value_or(0);
         is_segment_counted_ = count.has_value();
@@ -291,13 +296,15 @@ void QueryPhase::process(size_t segment, Scorer* post_filter, Batch* batch) {
     }
     const size_t count = result_.terminated_early ? terminate_after_ - result_.total : accepted.size;
     if (!is_segment_counted_) result_.total += count;
+    for (size_t i = 0; tracks_max_score_ && i < count; ++i)
+        result_.max_score = std::fmax(result_.max_score, accepted.scores[i]);
+    if (groups_)
+        groups_->offer(segment, {accepted.documents.data(), count}, has_scores_ ? accepted.scores.data() : nullptr);
     if (!top_) return;
     std::array<int64_t, Batch::kCapacity> keys;
     keys_.read_first({accepted.documents.data(), count}, accepted.scores.data(), keys.data());
     for (size_t i = 0; i < count; ++i)
         top_->offer(keys[i], accepted.documents[i], has_scores_ ? accepted.scores[i] : 0);
-    if (!tracks_max_score_) return;
-    for (size_t i = 0; i < count; ++i) result_.max_score = std::fmax(result_.max_score, accepted.scores[i]);
 }
 
 }  // namespace

@@ -41,6 +41,23 @@ Json query_of_parameters(const UrlParameters& parameters) {
     return query;
 }
 
+// `suggest_field` asks for a term suggestion of that name.
+void add_suggest_parameters(const UrlParameters& parameters, Json* body) {
+    const auto field = url_parameter(parameters, "suggest_field");
+    Json suggestion;
+    if (const auto query = url_parameter(parameters, "q")) suggestion["text"] = *query;
+    for (const auto& [key, value] : parameters) {
+        if (!key.starts_with("suggest_")) continue;
+        if (!field) illegal_argument("the parameter [", key, "] needs the parameter [suggest_field]");
+        if (key == "suggest_text") {
+            suggestion["text"] = value;
+        } else {
+            suggestion["term"][key == "suggest_mode" ? key : key.substr(key.find('_') + 1)] = value;
+        }
+    }
+    if (field) (*body)["suggest"] = Json::object({{std::string(*field), std::move(suggestion)}});
+}
+
 // "date:desc,name" continues the body's sort.
 void append_sort_parameter(std::string_view list, Json* sort) {
     if (!sort->is_null() && !sort->is_array()) *sort = Json::array({*sort});
@@ -74,11 +91,12 @@ void apply_search_parameters(const UrlParameters& parameters, Json* body) {
             for (std::string& name : split_list(value)) list.push(std::move(name));
         } else if (key == "sort" && !value.empty()) {
             append_sort_parameter(value, &(*body)[key]);
-        } else if (key.starts_with("suggest_") || (key == "search_pipeline" && value != "_none")) {
+        } else if (key == "search_pipeline" && value != "_none") {
             unsupported("the parameter [", key, "]");
         }
     }
     if (Json query = query_of_parameters(parameters); !query.is_null()) (*body)["query"] = std::move(query);
+    add_suggest_parameters(parameters, body);
     const auto source = SourceFilter::from_parameters(url_parameter(parameters, "_source"),
                                                       url_parameter(parameters, "_source_includes"),
                                                       url_parameter(parameters, "_source_excludes"));

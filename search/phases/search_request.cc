@@ -5,6 +5,7 @@
 #include "search/base/error.h"
 #include "search/base/values.h"
 #include "search/highlight/highlighter.h"
+#include "search/phases/collapse.h"
 #include "search/query/query.h"
 
 namespace sandstore::search {
@@ -118,13 +119,20 @@ Json parse_search_after(Json values) {
 
 // Returns false for a key that is not one of a feature that Sandstore lacks. Empty values ask for nothing.
 bool refuse_missing_feature(std::string_view key, const Json& value) {
-    constexpr std::string_view kMissing[] = {"collapse", "derived",         "ext", "profile",         "rescore",
-                                             "suggest",  "search_pipeline", "knn", "verbose_pipeline"};
+    constexpr std::string_view kMissing[] = {"derived",         "ext", "profile",         "rescore",
+                                             "search_pipeline", "knn", "verbose_pipeline"};
     if (std::ranges::find(kMissing, key) == std::end(kMissing)) return false;
     const bool is_set =
         value.is_scalar() ? value.text() != "false" : !value.members().empty() || !value.items().empty();
     if (is_set) unsupported("[", key, "] in a search");
     return true;
+}
+
+void show_collapse_field(const std::string& name, HitOptions* hits) {
+    for (const HitOptions::FieldFormat& field : hits->docvalue_fields) {
+        if (matches_pattern(field.pattern, name)) return;
+    }
+    hits->docvalue_fields.push_back({name, ""});
 }
 
 void parse_search_member(const std::string& key, Json& value, SearchRequest* request) {
@@ -148,6 +156,10 @@ void parse_search_member(const std::string& key, Json& value, SearchRequest* req
         request->search_after = parse_search_after(std::move(value));
     } else if (key == "slice" && value.is_object()) {
         request->slice = parse_slice(value);
+    } else if (key == "collapse" && value.is_object()) {
+        request->collapse = parse_collapse(value);
+    } else if (key == "suggest" && value.is_object()) {
+        request->suggesters = parse_suggesters(value);
     } else if (key == "pit" && value.is_object()) {
         parse_point_in_time(value, request);
     } else if (key == "indices_boost" && (value.is_object() || value.is_array())) {
@@ -250,6 +262,10 @@ SearchRequest SearchRequest::parse(Json body) {
     SearchRequest request;
     for (auto& [key, value] : body.members()) parse_search_member(key, value, &request);
     request.hits.complete();
+    if (body.find("suggest") != nullptr && request.query.is_null() && !request.aggregations) {
+        request.query["match_none"] = Json::object();  // The search asks only for suggestions.
+    }
+    if (request.collapse) show_collapse_field(request.collapse->field, &request.hits);
     return request;
 }
 
@@ -266,6 +282,9 @@ void SearchRequest::validate(bool is_scroll) const {
     if (!search_after.is_null() && hits.from > 0) {
         illegal_argument("`from` parameter must be set to 0 when `search_after` is used.");
     }
+    if (collapse && is_scroll) illegal_argument("cannot use `collapse` in a scroll context");
+    if (collapse && !search_after.is_null())
+        illegal_argument("cannot use `collapse` in conjunction with `search_after`");
     if (!is_scroll) {
         if (slice && !pit_id) illegal_argument("`slice` cannot be used outside of a scroll context or PIT context");
         return;

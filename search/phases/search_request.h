@@ -13,6 +13,7 @@
 #include "search/base/json.h"
 #include "search/phases/sort.h"
 #include "search/phases/source_filter.h"
+#include "search/suggest/suggest.h"
 
 namespace sandstore::search {
 
@@ -65,6 +66,18 @@ struct SearchRequest {
         std::string field = "_id";
     };
 
+    struct Collapse {
+        struct InnerHits {
+            std::string name;
+            int64_t from = 0;
+            int64_t size = 0;
+            Json body;  // Of the search in each group, without a query.
+        };
+
+        std::string field;
+        std::vector<InnerHits> inner_hits;
+    };
+
     // `body` is an object or null. Does not look into queries or `highlight`.
     static SearchRequest parse(Json body);
     // Checks what parse() does not, as far as that is possible without a mapping.
@@ -80,6 +93,8 @@ struct SearchRequest {
     int64_t timeout_ms = -1;      // -1: none.
     Json search_after;
     std::optional<Slice> slice;
+    std::optional<Collapse> collapse;
+    std::vector<Suggester> suggesters;
     std::vector<std::pair<std::string, float>> index_boosts;  // By index expression; the first match counts.
     std::optional<std::string> pit_id;
     int64_t pit_keep_alive_ms = 0;  // 0: unchanged.

@@ -49,6 +49,7 @@ ShardSearch::ShardSearch(const PhaseRequest& message, IndexPointer index, Budget
     : definition(std::move(index)),
       request(SearchRequest::parse(Json::parse(message.body))),
       now_ms(message.now_ms),
+      shard(message.shard),
       is_scroll(message.scope == PhaseRequest::Scope::kScroll) {
     check_search_limits(request, is_scroll, definition->settings());
     const QueryContext context = query_context(budget);
@@ -80,6 +81,7 @@ QueryContext ShardSearch::query_context(Budget* budget) const {
     context.index_uuid = definition->uuid;
     for (const Alias& alias : definition->aliases) context.aliases.push_back(alias.name);
     context.now_ms = now_ms;
+    context.shard = shard;
     context.default_fields = settings.default_fields;
     context.is_lenient = settings.query_string_lenient;
     context.terms_max = settings.max_terms_count;

@@ -21,6 +21,7 @@ struct ShardSearch {
     IndexPointer definition;
     SearchRequest request;
     int64_t now_ms = 0;
+    uint64_t shard = 0;
     bool is_scroll = false;
     Json alias_filter;
     QueryPtr user_query;   // As the request has it.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "search/base/error.h"
+#include "search/phases/collapse.h"
 #include "search/phases/hit_fetcher.h"
 #include "search/phases/query_phase.h"
 #include "search/phases/search_contexts.h"
@@ -31,7 +32,10 @@ class PhaseHandler {
     std::string piece_of(std::string_view reply, uint64_t offset) const;
     SearchContexts::Pointer require(Kind kind, std::string_view token, int64_t keep_alive_ms = 0);
     SearchContext new_context() const;
+    std::shared_ptr<const ShardReader> choose_reader(PhaseRequest* message);
     SearchContext prepare();
+    std::string expand();
+    std::string suggest(const SearchContext& context) const;
     std::string statistics();
     std::string query();
     std::string scroll();
@@ -42,6 +46,7 @@ class PhaseHandler {
     std::string explain();
 
     PhaseRequest request_;
+    SearchContexts::Pointer point_in_time_;
     const ShardContext& shard_;
     SearchContexts* contexts_;
     const SearcherLimits& limits_;
@@ -96,6 +101,8 @@ std::string PhaseHandler::answer() {
             return explain();
         case PhaseRequest::Kind::kValidate:
             return describe_query(*prepare().search->query);
+        case PhaseRequest::Kind::kExpand:
+            return expand();
         default:
             fail(500, "illegal_state_exception", "unknown kind of search request [", request_.kind, "]");
     }
@@ -115,16 +122,39 @@ SearchContext PhaseHandler::new_context() const {
     return context;
 }
 
+// A point in time also replaces the message's alias filter.
+std::shared_ptr<const ShardReader> PhaseHandler::choose_reader(PhaseRequest* message) {
+    if (request_.scope != PhaseRequest::Scope::kPointInTime) return shard_.reader;
+    point_in_time_ = require(Kind::kPointInTime, request_.context, request_.keep_alive_ms);
+    message->alias_filter = point_in_time_->alias_filter;
+    return point_in_time_->reader;
+}
+
+std::string PhaseHandler::expand() {
+    PhaseRequest message = request_;
+    const std::shared_ptr<const ShardReader> reader = choose_reader(&message);
+    return search_groups(message, *reader, shard_);
+}
+
+std::string PhaseHandler::suggest(const SearchContext& context) const {
+    const ShardSearch& search = *context.search;
+    if (search.request.suggesters.empty() || request_.kind != PhaseRequest::Kind::kQuery) return {};
+    HitOptions options = search.request.hits;
+    options.tracks_scores = true;
+    options.shows_explanation = false;
+    HitFetcher fetcher(search, options, search.sort, *context.reader, shard_.budget);
+    const auto render = [&fetcher](DocId document, float score) {
+        const Hit hit{document, score, {}};
+        return std::move(fetcher.fetch({&hit, 1}, SIZE_MAX).front());
+    };
+    return suggest_on_shard(search.request.suggesters, *context.reader, search.query_context(shard_.budget), render);
+}
+
 // Returns a context with the reader to search and the prepared search.
 SearchContext PhaseHandler::prepare() {
     SearchContext context = new_context();
     PhaseRequest message = request_;
-    SearchContexts::Pointer pinned;
-    if (request_.scope == PhaseRequest::Scope::kPointInTime) {
-        pinned = require(Kind::kPointInTime, request_.context, request_.keep_alive_ms);
-        message.alias_filter = pinned->alias_filter;
-    }
-    context.reader = pinned ? pinned->reader : shard_.reader;
+    context.reader = choose_reader(&message);
     context.bytes = (message.body.size() + message.alias_filter.size()) * kParsedBytesPerByte;
     const uint64_t reserved_before = shard_.budget->reserved_bytes();
     context.search = std::make_shared<const ShardSearch>(message, shard_.definition, shard_.budget);
@@ -185,6 +215,8 @@ std::string PhaseHandler::reply_with_hits(SearchContext context, QueryResult res
         }
     }
     const std::string encoded_hits = encode_hits(hits);
+    const std::string groups = search.request.collapse ? encode_groups(search, *context.reader, hits) : "";
+    const std::string suggestions = suggest(context);
     QueryReply reply;
     reply.total = result.total;
     reply.max_score = result.max_score;
@@ -198,6 +230,8 @@ std::string PhaseHandler::reply_with_hits(SearchContext context, QueryResult res
     reply.hits = encoded_hits;
     reply.fetched.assign(fetched.begin(), fetched.end());
     reply.aggregations = result.aggregations;
+    reply.groups = groups;
+    reply.suggestions = suggestions;
     std::string bytes = reply.encode();
     if (reply.has_context) {
         for (const Hit& hit : hits) context.bytes += memory_bytes_of(hit);

@@ -10,7 +10,7 @@ namespace queries {
 namespace {
 
 constexpr std::string_view kUnsupportedQueries =
-    "common distance_feature field_masking_span function_score geo_bounding_box geo_distance geo_polygon geo_shape "
+    "common distance_feature field_masking_span geo_bounding_box geo_distance geo_polygon geo_shape "
     "has_child has_parent hybrid intervals knn more_like_this nested neural neural_sparse parent_id percolate "
     "rank_feature script script_score span_containing span_field_masking span_first span_multi span_near span_not "
     "span_or span_term span_within template terms_set xy_shape";
@@ -127,6 +127,7 @@ constexpr QueryType kQueryTypes[] = {
     {"constant_score", parse_constant_score},
     {"dis_max", parse_dis_max},
     {"exists", parse_exists},
+    {"function_score", parse_function_score},
     {"fuzzy", parse_fuzzy},
     {"ids", parse_ids},
     {"match", parse_match},

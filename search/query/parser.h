@@ -38,6 +38,10 @@ QueryPtr parse_wildcard(QueryParser* parser, const Json& body);
 QueryPtr parse_regexp(QueryParser* parser, const Json& body);
 QueryPtr parse_fuzzy(QueryParser* parser, const Json& body);
 
+uint32_t parse_regexp_flags(const Parameters& parameters);  // `flags` or `flags_value`.
+
+QueryPtr parse_function_score(QueryParser* parser, const Json& body);  // function_score.cc
+
 // full_text_parsers.cc
 QueryPtr parse_match(QueryParser* parser, const Json& body);
 QueryPtr parse_match_phrase(QueryParser* parser, const Json& body);

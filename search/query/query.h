@@ -36,6 +36,7 @@ struct QueryContext {
     Budget* budget = nullptr;  // Required. Pays for the memory of compiled patterns.
     std::string index_name;    // For queries on _index, and for errors.
     std::string index_uuid;
+    uint64_t shard = 0;                               // Its number, for random_score.
     std::vector<std::string> aliases;                 // Queries on _index match these too.
     int64_t now_ms = 0;                               // "now" in date math.
     std::vector<std::string> default_fields = {"*"};  // index.query.default_field

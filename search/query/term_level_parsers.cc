@@ -167,13 +167,17 @@ void check_regexp_length(std::string_view pattern, std::string_view where, const
                      "]. This maximum can be set by changing the [index.max_regex_length] index level setting.");
 }
 
+uint32_t parse_regexp_flags(const Parameters& parameters) {
+    return parameters.count("flags_value", parse_flags(parameters, kRegexpFlagNames));
+}
+
 QueryPtr parse_regexp(QueryParser* parser, const Json& body) {
     const Parameters parameters = Parameters::of_field(
         "regexp", body, "value flags flags_value rewrite case_insensitive max_determinized_states");
     QueryBuilder& builder = parser->builder;
     const std::string& pattern = required_value(parameters).text();
     PatternOptions options = pattern_options(parameters, builder);
-    options.regexp_flags = parameters.count("flags_value", parse_flags(parameters, kRegexpFlagNames));
+    options.regexp_flags = parse_regexp_flags(parameters);
     parameters.count("max_determinized_states", 0);  // RE2 builds states on demand, in bounded memory.
     const Field* field = builder.find(parameters.field());
     if (field == nullptr) return parser->finish(builder.unmapped(parameters.field()), parameters);

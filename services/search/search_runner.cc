@@ -208,6 +208,7 @@ Task<ShardAnswer> ask_search_shard(Call& call, const ChosenShard& shard, PhaseRe
     ShardCallOptions options;
     options.node = shard.target.address.node;
     request.alias_filter = shard.target.alias_filter;
+    request.shard = shard.target.address.shard;
     std::string whole;
     while (true) {
         ShardAnswer answer = co_await call_search_shard(call, shard, request.encode(), options);
