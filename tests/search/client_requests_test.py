@@ -218,7 +218,7 @@ class Requests(SearchTest):
                     ("geo_distance", {"distance": "1km", "place": point}), ("geo_bounding_box", {"place": {}}),
                     ("knn", {"vector": {"vector": [1, 2], "k": 1}}), ("script_score", {"query": {"match_all": {}}})]),
                 ("_geo_distance", "POST", "/events/_search", {"sort": {"_geo_distance": {"place": point}}}),
-                ("collapse", "POST", "/events/_search", {"collapse": {"field": "level", "inner_hits": {}}}),
+                ("phrase", "POST", "/events/_search", {"suggest": {"a": {"text": "a", "phrase": {"field": "level"}}}}),
                 ("nested", "POST", "/events/_search", {"aggs": {"a": {"nested": {"path": "a"}}}}),
                 ("knn", "PUT", "/vectors", {"settings": {"index": {"knn": True, "knn.algo_param.ef_search": 512}}}),
                 ("knn_vector", "PUT", "/vectors", {"mappings": {"properties": {"v": {"type": "knn_vector"}}}})]:

@@ -1,16 +1,20 @@
 #!/usr/bin/env python3
-"""Fills in "expected" in search_cases.jsonl with the answers of the OpenSearch at $OPENSEARCH_PEER_URL.
+"""Fills in "expected" in a file of cases with the answers of the OpenSearch at $OPENSEARCH_PEER_URL.
 
-It replaces the index "test" there."""
+    record_cases.py [FILE.jsonl [INDEX]]
+
+The defaults are search_cases.jsonl and "test". It replaces that index."""
 import json
 import os
 import pathlib
 import re
+import sys
 import urllib.error
 import urllib.parse
 import urllib.request
 
-CASES = pathlib.Path(__file__).with_name("search_cases.jsonl")
+CASES = pathlib.Path(__file__).parent / (sys.argv[1] if len(sys.argv) > 1 else "search_cases.jsonl")
+INDEX = sys.argv[2] if len(sys.argv) > 2 else "test"
 
 
 def compact(value):
@@ -18,7 +22,7 @@ def compact(value):
 
 
 def request(method, path, body=None, **parameters):
-    url = f"{os.environ['OPENSEARCH_PEER_URL']}/test{path}?{urllib.parse.urlencode(parameters)}"
+    url = f"{os.environ['OPENSEARCH_PEER_URL']}/{INDEX}{path}?{urllib.parse.urlencode(parameters)}"
     data = None if body is None else compact(body).encode()
     try:
         with urllib.request.urlopen(urllib.request.Request(url, data, {"Content-Type": "application/json"},
@@ -36,12 +40,16 @@ def main():
         routing = {"routing": document["routing"]} if "routing" in document else {}
         request("PUT", f"/_doc/{document['id']}", document["source"], **routing)
     request("POST", "/_refresh")
+    for deleted in index.get("deleted", []):
+        request("DELETE", f"/_doc/{deleted}", refresh="true")
     lines = [compact(index)]
     for case in cases:
         case.pop("expected", None)
         # Numbers keep Java's spelling, so the response is edited as text.
         text = request("POST", "/_search", case["body"], **case.get("parameters", {}))
         text = re.sub(r'"took":\d+,"timed_out":false,|"_shards":\{[^}]*\},', "", text)
+        text = text.replace(f'"_index":"{INDEX}"', '"_index":"test"')
+        text = re.sub(r'"_shard":"[^"]*","_node":"[^"]*"', '"_shard":"[test][0]","_node":"node"', text)
         lines.append(f'{compact(case)[:-1]},"expected":{text}}}')
     request("DELETE", "")
     CASES.write_text("\n".join(lines) + "\n")

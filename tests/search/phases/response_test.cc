@@ -18,8 +18,8 @@ void sort_unordered_members(Json* json, bool is_unordered) {
 }
 
 // The first line has the index. A case that does not depend on the shard also runs on three, with tiny replies.
-TEST(SearchPhases, responses_equal_those_of_opensearch) {
-    const std::vector<Json> lines = read_recorded_cases("phases/search_cases.jsonl");
+void expect_recorded_responses(std::string_view file) {
+    const std::vector<Json> lines = read_recorded_cases(file);
     SearcherLimits tiny;
     tiny.fetch_bytes = 1;
     tiny.reply_bytes_max = 50;
@@ -32,6 +32,12 @@ TEST(SearchPhases, responses_equal_those_of_opensearch) {
             shard.put(document.get("id").text(), document.get("source").dump(), document.get("routing").text());
             if (number == 3) shard.end_segment();
         }
+        for (const Json& id : lines[0].get("deleted").items()) {
+            for (const auto& replica : index.replicas) {
+                replica->data.end_segment();
+                replica->data.remove(id.text());
+            }
+        }
         for (Json recorded : std::span(lines).subspan(1)) {
             if (shards > 1 && recorded.find("one_shard") != nullptr) continue;
             sort_unordered_members(&recorded["expected"], false);
@@ -43,6 +49,7 @@ TEST(SearchPhases, responses_equal_those_of_opensearch) {
                 SearchOptions options = index.new_options();
                 options.uses_global_statistics = true;
                 options.has_plain_total = recorded.get("parameters").find("rest_total_hits_as_int") != nullptr;
+                options.has_typed_keys = recorded.get("parameters").find("typed_keys") != nullptr;
                 try {
                     Json body = recorded.get("body");
                     apply_search_parameters(parameters, &body);
@@ -58,6 +65,14 @@ TEST(SearchPhases, responses_equal_those_of_opensearch) {
             EXPECT_EQ(index.shards_with_contexts(), 0U) << recorded.dump();
         }
     }
+}
+
+TEST(SearchPhases, responses_equal_those_of_opensearch) {
+    expect_recorded_responses("phases/search_cases.jsonl");
+}
+
+TEST(SearchPhases, function_scores_collapsing_and_suggestions_equal_those_of_opensearch) {
+    expect_recorded_responses("phases/ranking_cases.jsonl");
 }
 
 TEST(SearchPhases, an_unfiltered_source_keeps_its_bytes) {
