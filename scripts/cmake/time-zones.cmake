@@ -19,12 +19,23 @@ function(sandstore_embed_time_zones target)
 
     # The hash makes the source change with the database, so that it is compiled again.
     file(SHA256 ${index} hash)
-    set(text "// ${hash}\nasm(R\"(\n.pushsection .rodata\n.globl sandstore_time_zones\nsandstore_time_zones:\n")
-    foreach(zone ${zones})
-        string(APPEND text ".asciz \" ${zone} ${links_${zone}}\"\n.4byte 2f - 1f\n"
-               "1: .incbin \"${ZONEINFO_DIR}/${zone}\"\n2:\n")
-    endforeach()
-    string(APPEND text ".byte 0\n.popsection\n)\");\n")
+    set(folder ${PROJECT_BINARY_DIR}/generated/time_zones/${hash})
+    if(NOT EXISTS ${folder}/all.zst)
+        set(parts)
+        foreach(zone ${zones})
+            file(SIZE ${ZONEINFO_DIR}/${zone} bytes)
+            file(WRITE ${folder}/${zone}.txt "${bytes} ${zone} ${links_${zone}}\n")
+            list(APPEND parts ${folder}/${zone}.txt ${ZONEINFO_DIR}/${zone})
+        endforeach()
+        execute_process(COMMAND ${CMAKE_COMMAND} -E cat ${parts} OUTPUT_FILE ${folder}/all COMMAND_ERROR_IS_FATAL ANY)
+        file(ARCHIVE_CREATE OUTPUT ${folder}/all.zst PATHS ${folder}/all FORMAT raw COMPRESSION Zstd
+             COMPRESSION_LEVEL 9)
+    endif()
+    file(SIZE ${folder}/all bytes)
+    file(SIZE ${folder}/all.zst compressed_bytes)
+    string(CONCAT text "asm(R\"(\n.pushsection .rodata\n.balign 4\n.globl sandstore_time_zone_bytes\n"
+           "sandstore_time_zone_bytes: .4byte ${bytes}, ${compressed_bytes}\n.globl sandstore_time_zones\n"
+           "sandstore_time_zones: .incbin \"${folder}/all.zst\"\n.popsection\n)\");\n")
     set(source ${PROJECT_BINARY_DIR}/generated/time_zones.cc)
     file(CONFIGURE OUTPUT ${source} CONTENT "${text}" @ONLY)
     target_sources(${target} PRIVATE ${source})

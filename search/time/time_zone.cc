@@ -1,17 +1,21 @@
 #include "search/time/time_zone.h"
 
+#include <zstd.h>
+
+#include <charconv>
 #include <cstdlib>
-#include <cstring>
 #include <map>
 #include <mutex>
 
+#include "runtime/check.h"
 #include "search/base/error.h"
 #include "search/time/calendar.h"
 #include "search/time/tzif.h"
 
-// From scripts/cmake/time-zones.cmake. For each zone: its names, each between spaces, and a zero byte; a 32-bit length;
-// and that many bytes of TZif data. A zero byte ends the list.
+// A zstd frame, and its sizes after and before decompression. For each zone it has a line with the length of its TZif
+// data and its names, each followed by a space, and then that data.
 extern "C" const char sandstore_time_zones[];
+extern "C" const uint32_t sandstore_time_zone_bytes[2];
 
 namespace sandstore::search {
 
@@ -29,17 +33,27 @@ constexpr int64_t kZoneCycleMs = 146'097 * kMillisPerDay;
 constexpr int64_t kZoneOffsetMaxMs = 18 * kMillisPerHour;
 constexpr size_t kZoneNameBytesMax = 64;
 
+std::string decompress_zones() {
+    std::string zones(sandstore_time_zone_bytes[0], '\0');
+    const size_t frame_bytes = ZSTD_findFrameCompressedSize(sandstore_time_zones, sandstore_time_zone_bytes[1]);
+    SANDSTORE_CHECK(!ZSTD_isError(frame_bytes), "the embedded time zones are damaged");
+    const size_t bytes = ZSTD_decompress(zones.data(), zones.size(), sandstore_time_zones, frame_bytes);
+    SANDSTORE_CHECK(bytes == zones.size(), "the embedded time zones have ", bytes, " bytes");
+    return zones;
+}
+
 // Empty if there is no such zone.
 std::string_view embedded_zone(std::string_view name) {
     if (name.size() > kZoneNameBytesMax || name.find(' ') != std::string_view::npos) return {};
+    static const std::string& zones = *new std::string(decompress_zones());
     const std::string wanted = str_cat(' ', name, ' ');
-    for (const char* at = sandstore_time_zones; *at != 0;) {
-        const std::string_view names(at);
-        uint32_t length = 0;
-        std::memcpy(&length, at + names.size() + 1, sizeof(length));
-        at += names.size() + 1 + sizeof(length);
-        if (names.find(wanted) != std::string_view::npos) return {at, length};
-        at += length;
+    for (std::string_view rest = zones; !rest.empty();) {
+        const std::string_view line = rest.substr(0, rest.find('\n'));
+        size_t length = 0;
+        std::from_chars(line.data(), line.data() + line.size(), length);
+        rest.remove_prefix(line.size() + 1);
+        if (line.find(wanted) != std::string_view::npos) return rest.substr(0, length);
+        rest.remove_prefix(length);
     }
     return {};
 }
