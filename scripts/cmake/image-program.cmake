@@ -5,7 +5,7 @@ set(libraries ${PROJECT_BINARY_DIR}/libraries)
 # These two files depend on which build of spdlog and ISA-L they are linked with. They replace the libraries' objects.
 sandstore_modules_of(modules SELECTED ${SANDSTORE_MODULE_OPTIONS})
 add_executable(sandstore_image EXCLUDE_FROM_ALL runtime/logging.cc actors/stripe/erasure_code.cc)
-foreach(objects sandstore_main build_facts ${modules})
+foreach(objects string_instances sandstore_main build_facts ${modules})
     target_sources(sandstore_image PRIVATE $<TARGET_OBJECTS:${objects}>)
 endforeach()
 target_include_directories(sandstore_image SYSTEM PRIVATE ${libraries}/include)

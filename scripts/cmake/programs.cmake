@@ -62,6 +62,9 @@ foreach(folder sandstore smoke)  # Compiled once for the programs of all profile
     target_compile_options(${folder}_main PRIVATE ${SANDSTORE_COLD_OPTIONS})
 endforeach()
 
+add_library(string_instances OBJECT ${modules_folder}/string_instances.cc)
+set_target_properties(string_instances PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+
 # sandstore_programs(<suffix> <prefix>): the programs sandstore<suffix> and smoke<suffix> for the selection under the
 # prefix. The smoke check is a client, so its only module is the communicator.
 function(sandstore_programs suffix prefix)
@@ -91,7 +94,7 @@ std::vector<std::pair<std::string, std::string>> build_modules() {
     target_link_libraries(build_facts${suffix} PRIVATE sandstore_messages)
     set_target_properties(build_facts${suffix} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 
-    add_executable(sandstore${suffix} $<TARGET_OBJECTS:build_facts${suffix}>)
+    add_executable(sandstore${suffix} $<TARGET_OBJECTS:string_instances> $<TARGET_OBJECTS:build_facts${suffix}>)
     sandstore_modules_of(modules ${prefix} ${SANDSTORE_MODULE_OPTIONS})
     target_link_libraries(sandstore${suffix} PRIVATE sandstore_main ${modules})
 
