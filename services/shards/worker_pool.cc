@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <utility>
 
 #include "runtime/check.h"
 
@@ -51,7 +52,9 @@ void WorkerPool::stop() {
         const std::lock_guard lock(mutex_);
         is_stopping_ = true;
     }
-    for (Queue& queue : queues_) queue.arrived.notify_all();
+    for (Queue& queue : queues_) {
+        for (std::condition_variable& waker : queue.wakers) waker.notify_one();
+    }
     for (Queue& queue : queues_) {
         for (std::thread& thread : queue.threads) thread.join();
         queue.threads.clear();
@@ -62,16 +65,20 @@ void WorkerPool::stop() {
 
 void WorkerPool::post(Lane lane, std::function<void()> work, std::function<void()> done) {
     Queue& queue = queues_[static_cast<size_t>(lane)];
+    std::condition_variable* waker = nullptr;
     {
         const std::lock_guard lock(mutex_);
         if (is_stopping_) return;
         queue.jobs.push_back({std::move(work), std::move(done)});
         const size_t threads_max = lane == Lane::kBackground ? threads_ / 2 + 1 : threads_;
-        if (queue.jobs.size() > queue.idle && queue.threads.size() < threads_max) {
-            queue.threads.emplace_back([this, lane] { serve(lane); });
+        if (!queue.idle.empty()) {
+            waker = queue.idle.back();
+            queue.idle.pop_back();
+        } else if (queue.threads.size() < threads_max) {
+            queue.threads.emplace_back([this, lane, own = &queue.wakers.emplace_back()] { serve(lane, own); });
         }
     }
-    queue.arrived.notify_one();
+    if (waker != nullptr) waker->notify_one();
 }
 
 Task<> WorkerPool::run_for_task(const std::function<void()>& work) {
@@ -91,7 +98,7 @@ Task<> WorkerPool::run_for_task(const std::function<void()>& work) {
     if (lender.borrowed->failure) std::rethrow_exception(std::exchange(lender.borrowed->failure, nullptr));
 }
 
-void WorkerPool::serve(Lane lane) {
+void WorkerPool::serve(Lane lane, std::condition_variable* waker) {
     sigset_t signals;
     sigfillset(&signals);
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
@@ -100,22 +107,27 @@ void WorkerPool::serve(Lane lane) {
     }
     Queue& queue = queues_[static_cast<size_t>(lane)];
     std::unique_lock lock(mutex_);
-    for (;;) {
-        ++queue.idle;
-        queue.arrived.wait(lock, [&] { return is_stopping_ || !queue.jobs.empty(); });
-        --queue.idle;
+    for (bool must_wake_loop = false;;) {
+        while (!is_stopping_ && queue.jobs.empty()) {
+            queue.idle.push_back(waker);
+            // The loop is woken only now, so that the job with which it answers goes to this thread again.
+            if (std::exchange(must_wake_loop, false)) {
+                lock.unlock();
+                eventfd_write(wake_.number(), 1);
+                lock.lock();
+            }
+            waker->wait(lock, [&] { return is_stopping_ || std::ranges::count(queue.idle, waker) == 0; });
+        }
         if (is_stopping_) return;
         Job job = std::move(queue.jobs.front());
         queue.jobs.pop_front();
         lock.unlock();
+        if (must_wake_loop) eventfd_write(wake_.number(), 1);
         job.work();
         job.work = nullptr;
         lock.lock();
         finished_.push_back(std::move(job.done));
-        if (finished_.size() > 1) continue;
-        lock.unlock();
-        eventfd_write(wake_.number(), 1);
-        lock.lock();
+        must_wake_loop = finished_.size() == 1;
     }
 }
 

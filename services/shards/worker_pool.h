@@ -68,13 +68,14 @@ class WorkerPool {
     };
     struct Queue {
         std::deque<Job> jobs;
-        std::condition_variable arrived;
-        size_t idle = 0;
+        // The thread that has waited for the shortest time gets the next job: its CPU cache and malloc arena are warm.
+        std::vector<std::condition_variable*> idle;
+        std::deque<std::condition_variable> wakers;  // One for each thread.
         std::vector<std::thread> threads;
     };
 
     Task<> run_for_task(const std::function<void()>& work);
-    void serve(Lane lane);
+    void serve(Lane lane, std::condition_variable* waker);
     void deliver();
 
     const size_t threads_;
