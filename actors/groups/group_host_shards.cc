@@ -11,6 +11,8 @@ namespace {
 
 // A shard's log holds whole documents, and the segments make most of it unnecessary soon.
 constexpr uint64_t kShardLogBytesMax = 64 << 20;
+// The tail has the recent batches in memory already. This is twice what a leader sends ahead to a follower by default.
+constexpr uint64_t kShardLogCacheBytesMax = 16 << 20;
 // Not 0: a witness may be the only replica that has a committed entry, and then has to lead for a moment.
 constexpr uint32_t kWitnessPriority = 10;
 
@@ -27,6 +29,8 @@ Message shard_event(pb::HostShard::Event event, uint32_t group, const std::strin
 
 void GroupHost::adapt_to_shard(const pb::Group& group, pb::StartRaft* raft) const {
     raft->set_snapshot_log_bytes(std::min(raft->snapshot_log_bytes(), kShardLogBytesMax));
+    const uint64_t cache_bytes = std::max(kShardLogCacheBytesMax, raft->append_window_bytes());
+    if (raft->cache_bytes() == 0 || raft->cache_bytes() > cache_bytes) raft->set_cache_bytes(cache_bytes);
     if (own_replica(group)->witness() && !raft->has_election_priority()) raft->set_election_priority(kWitnessPriority);
 }
 

@@ -18,7 +18,7 @@ DEFINE_string(search_listen, "", "listen address for the OpenSearch-compatible R
 DEFINE_string(search_advertise, "",
               "address of this node in the search API's node list, as host:port or :port; empty: --search-listen");
 DEFINE_uint32(search_threads, 0, "number of threads for searches, and again for indexing; 0: one per CPU, up to 32");
-DEFINE_string(search_cache, "256MiB", "size of the cache for blocks of search segments");
+DEFINE_string(search_cache, "128MiB", "size of the cache for blocks of search segments");
 DEFINE_string(search_buffer, "512MiB",
               "memory for the search API's requests and responses in flight; beyond it, requests get HTTP 429");
 
