@@ -50,6 +50,14 @@ bool Aggregations::empty() const {
     return root_->children.empty();
 }
 
+bool Aggregations::is_reduced_quickly() const {
+    constexpr uint32_t kAggregationsMax = 8;
+    const auto is_simple = [](const AggregationSpec* spec) {
+        return spec->type == aggs::Type::kTerms || spec->is_stats();
+    };
+    return root_->id <= kAggregationsMax && std::ranges::all_of(aggregations_by_id(*root_), is_simple);
+}
+
 std::vector<const Json*> Aggregations::top_hits_bodies() const {
     std::vector<const Json*> bodies;
     for (const AggregationSpec* spec : aggregations_by_id(*root_)) {

@@ -35,6 +35,8 @@ class Aggregations {
     explicit Aggregations(const Json& json);
 
     bool empty() const;  // "aggs": {}. The response then has no "aggregations".
+    // Whether the work of reduce() is proportional to the size of its input. Filling a histogram's gaps is not.
+    bool is_reduced_quickly() const;
     // The body of each top_hits aggregation, which the caller must validate. They live as long as this object.
     std::vector<const Json*> top_hits_bodies() const;
 

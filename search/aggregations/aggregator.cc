@@ -47,7 +47,8 @@ void Aggregator::collect(const DocumentBatch& batch) {
 }
 
 bool Aggregator::end_pass() {
-    if (std::exchange(segment_, kNoSegment) != kNoSegment) close_segment();
+    if (segment_ != kNoSegment) close_segment();
+    segment_ = kNoSegment;
     return finish_pass();
 }
 

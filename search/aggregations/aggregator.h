@@ -68,6 +68,7 @@ class Aggregator {
     virtual bool finish_pass() { return false; }
 
     const ShardSegment& segment_at(size_t segment) const { return collection_->context.reader->segments()[segment]; }
+    size_t current_segment() const { return segment_; }  // Also in close_segment().
     std::unique_ptr<ValueSource> make_source(const Spec& spec);
 
     const Spec& spec_;

@@ -1,5 +1,6 @@
 // The aggregators of histograms, and of the aggregations whose buckets the request lists.
 #include "search/aggregations/aggregator.h"
+#include "search/aggregations/date_buckets.h"
 #include "search/query/query.h"
 
 namespace sandstore::search::aggs {
@@ -12,6 +13,7 @@ class HistogramAggregator final : public BucketAggregator {
         if (spec.type != Type::kDateHistogram) return;
         budget_->reserve(BatchRounding::kMemoryBytesMax, kMemoryPurpose);
         rounding_ = std::make_unique<BatchRounding>(spec.rounding);
+        if (has_one_owner && source_->binding().kind != ValueKind::kDouble) known_.emplace(spec.rounding, budget_);
     }
 
     void write(uint32_t owner, std::string* out) override {
@@ -27,9 +29,10 @@ class HistogramAggregator final : public BucketAggregator {
  private:
     void route(const DocumentBatch& batch) override {
         const ValueBatch keys = source_->read(batch.documents);
-        round_to_buckets(spec_, *source_, rounding_.get(), keys.values);
         const int64_t min = source_->binding().hard_bounds.min.value_or(INT64_MIN);
         const int64_t max = source_->binding().hard_bounds.max.value_or(INT64_MAX);
+        if (known_ && !keys.is_multi_valued && credit_ > 0) return route_dates(batch, keys, min, max);
+        round_to_buckets(spec_, *source_, rounding_.get(), keys.values);
         for (size_t at = 0; at < keys.size(); ++at) {
             const int64_t key = keys.values[at];
             if (keys.repeats(at) || key < min || key > max) continue;
@@ -39,8 +42,38 @@ class HistogramAggregator final : public BucketAggregator {
         }
     }
 
+    void route_dates(const DocumentBatch& batch, const ValueBatch& times, int64_t min, int64_t max) {
+        const DateBuckets& known = *known_;
+        const bool only_counts = is_first_pass_ && !has_active_children_;
+        credit_ += static_cast<int64_t>(times.size());
+        for (size_t at = 0; at < times.size(); ++at) {
+            uint32_t bucket = known.find(times.values[at]);
+            if (bucket == kNoBucket) [[unlikely]] {
+                bucket = learn_bucket(times.values[at], min, max);
+                if (bucket == kNoBucket) continue;
+            }
+            if (only_counts) ++counts_[bucket];
+            if (!only_counts) add(batch, times.rows[at], bucket);
+        }
+    }
+
+    // Returns kNoBucket if the key is outside [min, max].
+    uint32_t learn_bucket(int64_t time_ms, int64_t min, int64_t max) {
+        credit_ -= kValuesPerMiss;
+        const DateRounding::Stretch stretch = spec_.rounding.stretch(time_ms);
+        if (stretch.key_ms < min || stretch.key_ms > max) return kNoBucket;
+        const uint32_t bucket = table_.find_or_add(0, stretch.key_ms);
+        need_buckets(table_.size());
+        known_->remember(time_ms, stretch, bucket);
+        return bucket;
+    }
+
+    static constexpr int64_t kValuesPerMiss = 8;  // With more misses, `known_` costs more than it saves.
+
     KeyTable table_;
     std::unique_ptr<BatchRounding> rounding_;
+    std::optional<DateBuckets> known_;
+    int64_t credit_ = 2 * DateBuckets::kCells * kValuesPerMiss;  // Once it is used up, `known_` is given up.
 };
 
 // Every owner has the same number of buckets, with consecutive numbers.

@@ -1,8 +1,11 @@
 #include "search/aggregations/digest.h"
 
 #include <algorithm>
+#include <bit>
+#include <utility>
 
 #include "search/base/error.h"
+#include "search/base/values.h"
 
 namespace sandstore::search::aggs {
 namespace {
@@ -15,11 +18,44 @@ size_t digest_values_max(const Spec& spec) {
     return static_cast<size_t>(20 * digest_compression(spec));
 }
 
+// A radix sort by the highest 24 bits in which the values differ, which leaves little for comparisons to do.
+void sort_digest_values(std::vector<double>* values) {
+    constexpr size_t kRadixValuesMin = 256;
+    if (values->size() < kRadixValuesMin) return std::sort(values->begin(), values->end());
+    int64_t min = INT64_MAX;
+    int64_t max = INT64_MIN;
+    for (const double value : *values) {
+        min = std::min(min, sortable_of(value));
+        max = std::max(max, sortable_of(value));
+    }
+    const auto distance = [min](int64_t key) { return static_cast<uint64_t>(key) - static_cast<uint64_t>(min); };
+    const uint64_t shift = std::max<uint64_t>(std::bit_width(distance(max)), 24) - 24;
+    const auto prefix = [&](double value) { return distance(sortable_of(value)) >> shift; };
+    uint32_t places[3][256] = {};
+    for (const double value : *values) {
+        for (uint32_t digit = 0; digit < 3; ++digit) ++places[digit][prefix(value) >> 8 * digit & 255];
+    }
+    std::vector<double> moved(values->size());
+    for (uint32_t digit = 0; digit < 3; ++digit) {
+        uint32_t total = 0;
+        for (uint32_t& place : places[digit]) total += std::exchange(place, total);
+        for (const double value : *values) moved[places[digit][prefix(value) >> 8 * digit & 255]++] = value;
+        values->swap(moved);
+    }
+    for (auto at = values->begin(); (at = std::is_sorted_until(at, values->end())) != values->end();) {
+        const uint64_t shared = prefix(*at);
+        auto begin = at;
+        while (begin != values->begin() && prefix(begin[-1]) == shared) --begin;
+        while (at != values->end() && prefix(*at) == shared) ++at;
+        std::sort(begin, at);
+    }
+}
+
 }  // namespace
 
 std::vector<Digest::Centroid> Digest::all_sorted() const {
     std::vector<double> values = values_;
-    std::sort(values.begin(), values.end());
+    sort_digest_values(&values);
     std::vector<Centroid> all;
     all.reserve(values.size() + centroids_.size());
     auto centroid = centroids_.begin();

@@ -112,18 +112,40 @@ class CardinalityAggregator final : public MetricAggregator<DistinctCounter> {
     }
 
     void close_segment() override {
-        if (!has_one_owner_) return;
-        for (size_t word = 0; word < by_ordinal_.size(); ++word) {
-            budget_->work(std::popcount(by_ordinal_[word]));
-            for (uint64_t bits = by_ordinal_[word]; bits != 0; bits &= bits - 1) {
-                states_[0].add(hash_text(source_->text(word * 64 + std::countr_zero(bits))), spec_, budget_);
-            }
+        if (!has_one_owner_ || !source_->is_string()) return;
+        size_t seen = 0;
+        for (const uint64_t bits : by_ordinal_) seen += std::popcount(bits);
+        budget_->work(seen);
+        if (shard_ordinals_ == nullptr) shard_ordinals_ = source_->shard_ordinals(*collection_->context.reader, seen);
+        if (shard_ordinals_ == nullptr) {
+            return for_each_bit(by_ordinal_, [&](size_t ordinal) { add_text(source_->text(ordinal)); });
+        }
+        grow_charged(&by_shard_ordinal_, shard_ordinals_->size() / 64 + 1, budget_);
+        const uint32_t* numbers = shard_ordinals_->of_segment(current_segment());
+        for_each_bit(by_ordinal_, [&](size_t ordinal) {
+            by_shard_ordinal_[numbers[ordinal] / 64] |= uint64_t{1} << (numbers[ordinal] % 64);
+        });
+    }
+
+    bool finish_pass() override {
+        for_each_bit(by_shard_ordinal_, [&](size_t number) { add_text(shard_ordinals_->text(number)); });
+        return false;
+    }
+
+    void add_text(std::string_view text) { states_[0].add(hash_text(text), spec_, budget_); }
+
+    template <typename Visit>
+    static void for_each_bit(const std::vector<uint64_t>& words, const Visit& visit) {
+        for (size_t word = 0; word < words.size(); ++word) {
+            for (uint64_t bits = words[word]; bits != 0; bits &= bits - 1) visit(word * 64 + std::countr_zero(bits));
         }
     }
 
     // With one owner, a bitmap of the ordinals that were seen, so that the dictionary is read once and in order.
     // Otherwise the hash of each ordinal, or 0 until it is needed.
     std::vector<uint64_t> by_ordinal_;
+    std::shared_ptr<const ShardOrdinals> shard_ordinals_;
+    std::vector<uint64_t> by_shard_ordinal_;  // A bitmap of the strings that are yet to be added.
 };
 
 class TopHitsAggregator final : public Aggregator {

@@ -36,7 +36,7 @@ class TermsAggregator final : public BucketAggregator {
     }
 
     void write(uint32_t owner, std::string* out) override {
-        int64_t other_count = 0;
+        int64_t other_count = owner == 0 ? unlisted_count_ : 0;
         std::vector<Candidate> top = select(owner, &other_count);
         // The most documents that a term which is left out can have. -1: unknown.
         int64_t error = 0;
@@ -107,6 +107,7 @@ class TermsAggregator final : public BucketAggregator {
             for (const int64_t ordinal : read.values) ++by_ordinal_[ordinal];
             return;
         }
+        if (source_->is_string() && has_one_owner_ && is_first_pass_) return route_by_ordinal(batch, read);
         for (size_t at = 0; at < read.size(); ++at) {
             int64_t term = read.values[at];
             if (read.repeats(at) || !to_term(&term)) continue;
@@ -122,6 +123,18 @@ class TermsAggregator final : public BucketAggregator {
         }
     }
 
+    void route_by_ordinal(const DocumentBatch& batch, const ValueBatch& read) {
+        for (size_t at = 0; at < read.size(); ++at) {
+            uint32_t& known = by_ordinal_[read.values[at]];
+            if (known == 0) {
+                const std::string_view text = source_->text(read.values[at]);
+                known = filter_.accepts(text) ? table_.find_or_add(0, strings_.find_or_add(text)) + 1 : kRejected;
+                need_buckets(table_.size());
+            }
+            if (known != kRejected) add(batch, read.rows[at], known - 1);
+        }
+    }
+
     void count_string(std::string_view text, uint32_t count) {
         budget_->work(1);
         if (!filter_.accepts(text)) return;
@@ -132,12 +145,42 @@ class TermsAggregator final : public BucketAggregator {
 
     void close_segment() override {
         if (!counts_by_ordinal()) return;
+        if (shard_ordinals_ == nullptr) {
+            const size_t seen = by_ordinal_.size() - std::count(by_ordinal_.begin(), by_ordinal_.end(), 0U);
+            shard_ordinals_ = source_->shard_ordinals(*collection_->context.reader, seen);
+        }
+        if (shard_ordinals_ != nullptr) {
+            grow_charged(&by_shard_ordinal_, shard_ordinals_->size(), budget_);
+            const uint32_t* numbers = shard_ordinals_->of_segment(current_segment());
+            for (size_t at = 0; at + 1 < by_ordinal_.size(); ++at) by_shard_ordinal_[numbers[at]] += by_ordinal_[at];
+            return;
+        }
         for (size_t ordinal = 0; ordinal < by_ordinal_.size(); ++ordinal) {
             if (by_ordinal_[ordinal] > 0) count_string(source_->text(ordinal), by_ordinal_[ordinal]);
         }
     }
 
+    // If these counts are the only ones and decide the order, only the highest need buckets.
+    void count_shard_ordinals() {
+        uint32_t count_min = 1;
+        const SortCriterion& order = spec_.order[0];
+        if (table_.size() == 0 && order.by == SortCriterion::By::kCount && order.is_descending &&
+            filter_.accepts_all() && spec_.min_doc_count > 0 && spec_.shard_size > 0 &&
+            spec_.shard_size < static_cast<int64_t>(by_shard_ordinal_.size())) {
+            std::vector<uint32_t> counts = by_shard_ordinal_;
+            const auto last = counts.end() - spec_.shard_size;
+            std::nth_element(counts.begin(), last, counts.end());
+            count_min = std::max(*last, 1U);
+        }
+        for (size_t number = 0; number < by_shard_ordinal_.size(); ++number) {
+            const uint32_t count = by_shard_ordinal_[number];
+            if (count >= count_min) count_string(shard_ordinals_->text(number), count);
+            if (count < count_min) unlisted_count_ += count;
+        }
+    }
+
     void end_first_pass() override {
+        count_shard_ordinals();
         if (spec_.min_doc_count == 0) find_all_terms();
         if (!is_deferring_) return;
         grow_charged(&is_selected_, table_.size(), budget_);
@@ -223,8 +266,12 @@ class TermsAggregator final : public BucketAggregator {
     const TermFilter filter_;
     StringTable strings_;
     KeyTable table_;
-    // For the open segment: if counts_by_ordinal(), counts. Otherwise each term plus one, or 0 until it is needed.
+    // For the open segment: if counts_by_ordinal(), counts. Otherwise 0 until the ordinal is needed, and then one more
+    // than its term, or for route_by_ordinal() than its bucket.
     std::vector<uint32_t> by_ordinal_;
+    std::shared_ptr<const ShardOrdinals> shard_ordinals_;
+    std::vector<uint32_t> by_shard_ordinal_;  // Counts that are not in buckets yet.
+    int64_t unlisted_count_ = 0;              // Of the terms that were too rare to get a bucket.
     bool is_deferring_ = false;
     std::vector<uint8_t> is_selected_;  // By bucket.
     std::vector<int64_t> all_terms_;    // For a min_doc_count of 0: those of the shard's live documents, in order.

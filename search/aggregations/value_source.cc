@@ -36,6 +36,13 @@ ValueBatch ValueSource::read(std::span<const DocId> documents) {
         if (!std::exchange(are_rows_consecutive_, true))
             std::iota(rows_.begin(), rows_.begin() + kBatchDocumentsMax, 0);
         size = documents.size();
+    } else if (!column.empty() && !widens && binding_.missing.kind == ValueKind::kNull) {
+        are_rows_consecutive_ = false;
+        for (size_t row = 0;
+             (row = column.read_flat(documents, row, values_, rows_.data(), &size)) < documents.size();) {
+            grow_charged(&values_, 2 * values_.size(), budget_);
+            grow_charged(&rows_, values_.size(), budget_);
+        }
     } else if (!column.empty() || binding_.missing.kind != ValueKind::kNull) {
         are_rows_consecutive_ = false;
         const int64_t missing = is_string() ? static_cast<int64_t>(strings_.size()) : binding_.missing.number;
@@ -61,6 +68,11 @@ ValueBatch ValueSource::read(std::span<const DocId> documents) {
 
 std::string_view ValueSource::text(int64_t ordinal) {
     return static_cast<uint64_t>(ordinal) < strings_.size() ? strings_.value(ordinal) : binding_.missing.text;
+}
+
+std::shared_ptr<const ShardOrdinals> ValueSource::shard_ordinals(const ShardReader& reader, size_t seen) const {
+    if (binding_.field == nullptr || spec_.field == "_id" || binding_.missing.kind != ValueKind::kNull) return nullptr;
+    return ShardOrdinals::of(reader, binding_.field->path, seen, strings_.size(), budget_);
 }
 
 int64_t ValueSource::position_of(std::string_view text) {

@@ -7,6 +7,7 @@
 
 #include "search/aggregations/aggregations.h"
 #include "search/aggregations/binding.h"
+#include "search/aggregations/shard_ordinals.h"
 #include "search/store/shard_reader.h"
 
 namespace sandstore::search::aggs {
@@ -43,6 +44,8 @@ class ValueSource {
     // For strings, in the open segment. The last ordinal stands for `missing`, and is out of order.
     size_t ordinal_count() const { return strings_.size() + 1; }
     std::string_view text(int64_t ordinal);
+    // As ShardOrdinals::of(), after `seen` ordinals of the open segment. Null if there is a `missing`.
+    std::shared_ptr<const ShardOrdinals> shard_ordinals(const ShardReader& reader, size_t seen) const;
     // A number that sorts as `text` does: twice the ordinal plus one, or an even number if the segment lacks the text.
     int64_t position_of(std::string_view text);
 

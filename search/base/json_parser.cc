@@ -4,11 +4,49 @@
 #include <rapidjson/reader.h>
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
+#include <cstring>
 
 #include "search/base/error.h"
 #include "search/base/json.h"
 #include "search/base/utf8.h"
+
+namespace sandstore::search {
+
+// As the encoding of the input, it selects the Transcoder below.
+struct JsonInputEncoding : rapidjson::UTF8<> {};
+
+}  // namespace sandstore::search
+
+// RapidJSON copies a string byte by byte. This copies up to the next byte that the reader has to look at.
+template <>
+struct rapidjson::Transcoder<sandstore::search::JsonInputEncoding, rapidjson::UTF8<>> {
+    template <typename Output>
+    static bool Transcode(MemoryStream& in, Output& out) {
+        constexpr uint64_t kOnes = 0x0101'0101'0101'0101;
+        const char* end = in.src_ + 1;
+        for (uint64_t word = 0; in.end_ - end >= 8; end += 8) {
+            std::memcpy(&word, end, sizeof(word));
+            // The highest bit is set in the first byte that is a control character, a quote or a backslash.
+            const uint64_t special =
+                ((word - kOnes * ' ') | ((word ^ kOnes * '"') - kOnes) | ((word ^ kOnes * '\\') - kOnes)) & ~word &
+                kOnes << 7;
+            if (special == 0) continue;
+            end += std::countr_zero(special) / 8;
+            break;
+        }
+        const auto size = static_cast<SizeType>(end - in.src_);
+        std::memcpy(out.Push(size), in.src_, size);
+        in.src_ = end;
+        return true;
+    }
+
+    template <typename Input, typename Output>
+    static bool Validate(Input& in, Output& out) {
+        return UTF8<>::Validate(in, out);
+    }
+};
 
 namespace sandstore::search {
 namespace {
@@ -131,7 +169,7 @@ Json Json::parse(std::string_view text) {
     std::string copy;
     text = with_lone_surrogates_replaced(text, &copy);
     rapidjson::MemoryStream stream(text.data(), text.size());
-    rapidjson::Reader reader;
+    rapidjson::GenericReader<JsonInputEncoding, rapidjson::UTF8<>> reader;
     TreeBuilder builder;
     // The builder limits the depth, and with it the reader's recursion.
     const rapidjson::ParseResult result =

@@ -143,7 +143,8 @@ void Coordinator::on_failure(size_t number, const std::string& node, Error error
 
 bool Coordinator::is_next_round_light() const {
     if (phase_ == Phase::kStart || phase_ == Phase::kClose) return true;
-    return received_bytes_ <= kLightRoundBytes && !(search_ && search_->request.aggregations);
+    if (!search_ || !search_->request.aggregations) return received_bytes_ <= kLightRoundBytes;
+    return received_bytes_ <= kLightRoundBytes / 4 && search_->request.aggregations->is_reduced_quickly();
 }
 
 std::vector<size_t> Coordinator::shards_where(bool (*is_wanted)(const Shard&)) const {

@@ -67,6 +67,7 @@ class QueryPhase {
  private:
     void prepare_aggregations(const QueryOptions& options);
     void prepare_hits(const QueryOptions& options);
+    void count_by_statistics();
     std::vector<size_t> segment_order();
     void search_segment(size_t segment);
     void scan(size_t segment, DocId first, DocId end);
@@ -182,7 +183,16 @@ std::vector<size_t> QueryPhase::segment_order() {
     return order;
 }
 
+// Hits are counted only up to a limit. If the terms' frequencies already exceed it, pruning can start at once.
+void QueryPhase::count_by_statistics() {
+    if (!is_counting() || drops_matches_ || count_limit_ >= reader_.live_count()) return;
+    uint64_t least = 0;
+    for (size_t segment = 0; segment < reader_.segments().size(); ++segment) least += weight_->least_count(segment);
+    if (static_cast<int64_t>(least) > count_limit_) result_.total = least;
+}
+
 QueryResult QueryPhase::run() {
+    count_by_statistics();
     for (const size_t segment : segment_order()) {
         if (!has_stopped() && reader_.segments()[segment].live_count() > 0) search_segment(segment);
     }

@@ -31,6 +31,7 @@ class ColumnMatcher final : public Matcher {
         const double share = covered / (static_cast<double>(column_.max()) - static_cast<double>(column_.min()) + 1);
         cost = static_cast<uint64_t>(std::min(share, 1.0) * column_.docs_with_values()) +
                workspace->segment.doc_count() / kColumnDocsPerPosting;
+        crosses_windows = true;
         budget_->work(ranges_.size());
     }
 

@@ -21,7 +21,12 @@ class ConjunctionMatcher final : public Matcher {
         }
         for (const Required& clause : required_)
             is_slow_to_select = is_slow_to_select || clause.matcher->is_slow_to_select;
+        crosses_windows = clauses_.optional == nullptr || clauses_.optional->crosses_windows;
+        for (const Required& clause : required_) crosses_windows = crosses_windows && clause.matcher->crosses_windows;
+        for (const MatcherPtr& clause : clauses_.excluded) crosses_windows = crosses_windows && clause->crosses_windows;
     }
+
+    DocId reach(DocId from, uint32_t hits_max) override { return required_[0].matcher->reach(from, hits_max); }
 
     DocId first(DocId from) override {
         DocId latest = from;

@@ -27,13 +27,25 @@ class ImpactBounds {
     float of_range(DocId from, DocId to, Postings* postings, const Bm25& similarity) {
         if (to == kNoMoreDocs) return highest(postings->term_impacts(), similarity);
         float bound = 0;
-        for (from = std::max(from, postings->doc()); from < to; from = end_) {
+        from = std::max(from, postings->doc());
+        for (uint32_t blocks = 0; from < to && blocks < kBlocksMax; from = end_, ++blocks) {
             bound = std::max(bound, of_block(from, postings, similarity));
+        }
+        for (; from < to; from = group_end_) {
+            if (from < group_begin_ || from >= group_end_) {
+                const Impacts impacts = postings->group_impacts(from);
+                group_begin_ = from;
+                group_end_ = impacts.last_doc + 1;
+                group_bound_ = highest(impacts, similarity);
+            }
+            bound = std::max(bound, group_bound_);
         }
         return bound;
     }
 
  private:
+    static constexpr uint32_t kBlocksMax = 2;  // Beyond, the bounds of groups are nearly as low, and much cheaper.
+
     static float highest(const Impacts& impacts, const Bm25& similarity) {
         float bound = 0;
         for (const Impacts::Pair& pair : impacts) {
@@ -45,6 +57,9 @@ class ImpactBounds {
     DocId begin_ = 0;
     DocId end_ = 0;
     float bound_ = 0;
+    DocId group_begin_ = 0;
+    DocId group_end_ = 0;
+    float group_bound_ = 0;
 };
 
 }  // namespace sandstore::search::queries

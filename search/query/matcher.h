@@ -14,6 +14,10 @@ namespace sandstore::search::queries {
 // A window never crosses a multiple of this.
 inline constexpr uint32_t kWindowDocs = 2048;
 
+constexpr DocId window_end(DocId doc) {
+    return (doc / kWindowDocs + 1) * kWindowDocs;
+}
+
 // Documents of one window, in increasing order. The scores of a matcher that does not score mean nothing.
 struct WindowHits {
     std::span<const DocId> span() const { return {docs.data(), size}; }
@@ -24,8 +28,8 @@ struct WindowHits {
     void drop_below(float min_score);
 
     uint32_t size = 0;
-    std::array<DocId, kWindowDocs> docs = {};
-    std::array<float, kWindowDocs> scores = {};
+    std::array<DocId, kWindowDocs> docs;  // Clearing the arrays would cost more than a small query does.
+    std::array<float, kWindowDocs> scores;
 };
 
 // As WindowHits, for documents whose scores are being added up clause by clause.
@@ -41,8 +45,8 @@ struct Candidates {
     void write(WindowHits* out) const;
 
     uint32_t size = 0;
-    std::array<DocId, kWindowDocs> docs = {};
-    std::array<double, kWindowDocs> sums = {};
+    std::array<DocId, kWindowDocs> docs;
+    std::array<double, kWindowDocs> sums;
 };
 
 // The union of several clauses' hits, indexed by the position in the window. All zero while it is not in use.
@@ -70,6 +74,7 @@ class Workspace {
     // Scratch space. Matchers at the same depth of the tree never run at the same time, so they share it.
     WindowHits& hits(uint32_t depth) { return get(&scratch(depth).hits); }
     Candidates& candidates(uint32_t depth) { return get(&scratch(depth).candidates); }
+    Candidates& spare_candidates(uint32_t depth) { return get(&scratch(depth).spare_candidates); }
     Accumulator& accumulator(uint32_t depth) { return get(&scratch(depth).accumulator); }
 
     const SegmentReader& segment;
@@ -80,6 +85,7 @@ class Workspace {
     struct Scratch {
         std::unique_ptr<WindowHits> hits;
         std::unique_ptr<Candidates> candidates;
+        std::unique_ptr<Candidates> spare_candidates;
         std::unique_ptr<Accumulator> accumulator;
     };
 
@@ -91,7 +97,7 @@ class Workspace {
     Buffer& get(std::unique_ptr<Buffer>* buffer) {
         if (*buffer == nullptr) {
             reserve(sizeof(Buffer));
-            *buffer = std::make_unique<Buffer>();
+            *buffer = std::make_unique_for_overwrite<Buffer>();
         }
         return **buffer;
     }
@@ -120,12 +126,20 @@ class Matcher {
     virtual void select(std::span<const DocId> docs, WindowHits* out) = 0;
     // No match in [from, to) scores higher. Does not move. A `to` of kNoMoreDocs asks about the whole segment.
     virtual float max_score(DocId /*from*/, DocId /*to*/) { return 0; }
+    // Only with `crosses_windows`: an end such that [from, end) has at most `hits_max` matches, which collect() then
+    // accepts as `to`. It may move as first() does. An end that is not above `from` means that there is none.
+    virtual DocId reach(DocId from, uint32_t /*hits_max*/) { return from; }
+    // Only for the root: from now on, first() and reach() may ignore the matches that score below `min_score`.
+    virtual void raise_floor(float /*min_score*/) {}
     // What BM25 was given for the document that select() has just accepted.
     virtual Occurrence occurrence() { return {}; }
 
     uint64_t cost = 0;               // Of collecting the whole segment, in about the time that one posting takes.
     bool is_slow_to_select = false;  // It reads positions, so other clauses should narrow down the candidates first.
     bool matches_all = false;
+    // select() accepts up to kWindowDocs documents of any windows, and max_score() any range. Rare terms then need far
+    // fewer calls.
+    bool crosses_windows = false;
 };
 
 // Null stands for a matcher without matches, in arguments and in results.
@@ -141,6 +155,8 @@ MatcherPtr match_ids(const Query& query, Workspace* workspace);
 MatcherPtr match_everything(Workspace* workspace);
 // phrase_matcher.cc. Also for synonyms.
 MatcherPtr match_slots(const Plan& plan, const Bm25* similarity, Workspace* workspace);
+// exact_phrase_matcher.cc. For match_slots(): the segment has each slot's only term, and there is no slop.
+MatcherPtr match_exact_phrase(const Plan& plan, const Bm25* similarity, Workspace* workspace);
 // column_matcher.cc. `ranges` are normalized.
 MatcherPtr match_column(NumericColumn column, std::span<const NumberRange> ranges, Workspace* workspace);
 MatcherPtr match_addresses(const Query& query, Workspace* workspace);

@@ -1,5 +1,5 @@
-// Matches phrases, and synonyms as a phrase of one position. Positions are read last, and only for documents that have
-// all terms and could score high enough.
+// Matches phrases with slop or alternatives, and synonyms as a phrase of one position. Positions are read last, and
+// only for documents that have all terms and could score high enough.
 #include <algorithm>
 
 #include "search/query/impact_bounds.h"
@@ -79,6 +79,7 @@ class PhraseMatcher final : public Matcher {
         std::sort(order_.begin(), order_.end(),
                   [this](size_t a, size_t b) { return slots_[a].documents < slots_[b].documents; });
         is_slow_to_select = slots_.size() > 1;
+        crosses_windows = true;
         cost = slots_[order_[0]].documents * (is_slow_to_select ? 4 : 1);
     }
 
@@ -161,6 +162,10 @@ MatcherPtr match_slots(const Plan& plan, const Bm25* similarity, Workspace* work
     for (size_t i = 0; i < slots.size(); ++i) {
         for (const Plan::Term& term : plan.slots[i]) slots[i].documents += term[workspace->index].doc_frequency;
         if (slots[i].documents == 0) return nullptr;
+    }
+    const auto has_one_term = [](const std::vector<Plan::Term>& slot) { return slot.size() == 1; };
+    if (slots.size() > 1 && plan.query->phrase.slop == 0 && std::ranges::all_of(plan.slots, has_one_term)) {
+        return match_exact_phrase(plan, similarity, workspace);
     }
     for (size_t i = 0; i < slots.size(); ++i) {
         workspace->reserve(plan.slots[i].size() * sizeof(Postings));

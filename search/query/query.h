@@ -138,7 +138,8 @@ class Weight {
     std::unique_ptr<Scorer> scorer(size_t segment) const;
     // The number of matches, if it is known without visiting them.
     std::optional<uint64_t> quick_count(size_t segment) const;
-    uint64_t count(size_t segment) const;  // By the fastest way.
+    uint64_t least_count(size_t segment) const;  // A lower bound that is known without visiting the matches.
+    uint64_t count(size_t segment) const;        // By the fastest way.
 
     // {"value":..., "description":..., "details":[...]}. Sets `*is_match`. Needs Scoring::kAll.
     Json explain(size_t segment, uint32_t document, bool* is_match) const;

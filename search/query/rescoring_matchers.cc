@@ -12,9 +12,11 @@ class ConstantScoreMatcher final : public Matcher {
     ConstantScoreMatcher(MatcherPtr inner, float score) : inner_(std::move(inner)), score_(score) {
         cost = inner_->cost;
         is_slow_to_select = inner_->is_slow_to_select;
+        crosses_windows = inner_->crosses_windows;
     }
 
     DocId first(DocId from) override { return inner_->first(from); }
+    DocId reach(DocId from, uint32_t hits_max) override { return inner_->reach(from, hits_max); }
     void collect(DocId from, DocId to, float min_score, WindowHits* out) override {
         out->size = 0;
         if (score_ >= min_score) inner_->collect(from, to, 0, out);

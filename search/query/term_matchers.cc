@@ -17,9 +17,15 @@ class TermMatcher final : public Matcher {
     TermMatcher(const TermInfo& term, const Bm25* similarity, Workspace* workspace)
         : postings_(workspace->segment.postings(term)), similarity_(similarity), budget_(workspace->budget) {
         cost = term.doc_frequency;
+        crosses_windows = true;
     }
 
     DocId first(DocId from) override { return postings_.advance(from); }
+
+    DocId reach(DocId from, uint32_t hits_max) override {
+        postings_.advance(from);
+        return postings_.reach(hits_max);
+    }
 
     void collect(DocId from, DocId to, float min_score, WindowHits* out) override {
         out->size = 0;
@@ -47,13 +53,13 @@ class TermMatcher final : public Matcher {
     void select(std::span<const DocId> docs, WindowHits* out) override {
         budget_->work(docs.size());
         uint32_t size = 0;
-        DocId current = postings_.doc();
-        for (const DocId doc : docs) {
-            if (doc > current) current = postings_.advance(doc);
-            if (doc != current) continue;
-            out->docs[size] = doc;
-            if (similarity_ != nullptr) out->scores[size] = similarity_->score(postings_.frequency(), postings_.norm());
-            ++size;
+        Postings::Matches found;
+        for (; !docs.empty() && postings_.advance(docs[0]) != kNoMoreDocs; docs = docs.subspan(found.taken)) {
+            postings_.find_in_block(docs, &found);
+            if (found.count == 0) continue;
+            for (uint32_t i = 0; i < found.count; ++i) out->docs[size + i] = docs[found.rows[i]];
+            if (similarity_ != nullptr) score_found(found, &out->scores[size]);
+            size += found.count;
         }
         out->size = size;
     }
@@ -69,6 +75,15 @@ class TermMatcher final : public Matcher {
         for (size_t i = 0; i < count; ++i) scores[i] = similarity.score(static_cast<float>(frequencies[i]), norms[i]);
     }
 
+    void score_found(const Postings::Matches& found, float* __restrict scores) {
+        const uint32_t* frequencies = postings_.block_frequencies();
+        const uint8_t* norms = postings_.block_norms();
+        const Bm25& similarity = *similarity_;
+        for (uint32_t i = 0; i < found.count; ++i) {
+            scores[i] = similarity.score(static_cast<float>(frequencies[found.offsets[i]]), norms[found.offsets[i]]);
+        }
+    }
+
     Postings postings_;
     const Bm25* similarity_;
     Budget* budget_;
@@ -82,6 +97,7 @@ class BitmapMatcher final : public Matcher {
         workspace->reserve(words * sizeof(uint64_t));
         words_.resize(words);
         cost = words;
+        crosses_windows = true;
     }
 
     void set(std::span<const DocId> docs) {
@@ -133,6 +149,7 @@ class EverythingMatcher final : public Matcher {
     explicit EverythingMatcher(Workspace* workspace) : budget_(workspace->budget) {
         cost = workspace->segment.doc_count();
         matches_all = true;
+        crosses_windows = true;
     }
 
     DocId first(DocId from) override { return from; }

@@ -37,6 +37,7 @@ class WindowScorer final : public Scorer {
         if (!is_scored_ || root_ == nullptr || !(score > min_score_)) return;
         if (min_score_ == 0) max_score_ = root_->max_score(0, kNoMoreDocs);
         min_score_ = score;
+        root_->raise_floor(score);
     }
 
     void skip_to(uint32_t document) override {
@@ -62,20 +63,21 @@ class WindowScorer final : public Scorer {
     }
 
  private:
-    static DocId window_end(DocId doc) { return (doc / kWindowDocs + 1) * kWindowDocs; }
-
     // May leave `hits_` empty. Returns false at the end of the segment.
     bool next_window() {
         const DocId end = segment_.reader->doc_count();
         if (min_score_ > max_score_) return false;
-        while (min_score_ > 0 && from_ < end &&
+        while (!root_->crosses_windows && min_score_ > 0 && from_ < end &&
                root_->max_score(from_, std::min(window_end(from_), end)) < min_score_) {
             workspace_.budget->work(1);
             from_ = window_end(from_);
         }
         if (from_ < end) from_ = root_->first(from_);
         if (from_ >= end) return false;
-        const DocId to = std::min(window_end(from_), end);
+        DocId to = window_end(from_);
+        if (root_->crosses_windows) to = std::max(to, root_->reach(from_, reach_));
+        to = std::min(to, end);
+        reach_ = std::min(2 * reach_, kWindowDocs);
         root_->collect(from_, to, min_score_, hits_);
         from_ = to;
         taken_ = 0;
@@ -101,6 +103,7 @@ class WindowScorer final : public Scorer {
     bool is_scored_;
     size_t taken_ = 0;  // Of `hits_`.
     DocId from_ = 0;
+    uint32_t reach_ = kWindowDocs / 4;  // It starts lower, so that a collector can set a minimum score early.
     DocId tested_ = kNoMoreDocs;
     float min_score_ = 0;
     float max_score_ = 0;  // Of the segment; known once there is a minimum.
@@ -140,6 +143,22 @@ std::optional<uint64_t> known_count(const Plan& plan, const ShardSegment& segmen
     return narrowest;
 }
 
+uint64_t least_count(const Plan& plan, const ShardSegment& segment, size_t index) {
+    const Query& query = *plan.query;
+    if (query.is_term()) {
+        const uint32_t documents = plan.slots[0][0][index].doc_frequency;
+        return documents - std::min(documents, segment.live == nullptr ? 0 : segment.live->deleted_count());
+    }
+    const auto is_optional = [](const Clause& clause) { return clause.occur == Occur::kShould; };
+    const bool is_union =
+        query.kind == Query::Kind::kDisMax || (query.kind == Query::Kind::kBool && query.minimum_should_match <= 1 &&
+                                               std::ranges::all_of(query.clauses, is_optional));
+    if (!is_union) return known_count(plan, segment, index).value_or(0);
+    uint64_t least = 0;
+    for (const Plan& child : plan.children) least = std::max(least, least_count(child, segment, index));
+    return least;
+}
+
 }  // namespace
 }  // namespace queries
 
@@ -167,6 +186,10 @@ std::unique_ptr<Scorer> Weight::scorer(size_t segment) const {
 
 std::optional<uint64_t> Weight::quick_count(size_t segment) const {
     return queries::known_count(state_->plan, state_->reader.segments()[segment], segment);
+}
+
+uint64_t Weight::least_count(size_t segment) const {
+    return queries::least_count(state_->plan, state_->reader.segments()[segment], segment);
 }
 
 uint64_t Weight::count(size_t segment) const {

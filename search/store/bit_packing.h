@@ -53,6 +53,15 @@ void pack_bits(std::span<const Number> values, uint32_t bits, std::string* out) 
 // Appends a byte with the smallest sufficient width, and then the values.
 void pack_with_width(std::span<const uint32_t> values, std::string* out);
 
-void unpack_bits(const char* data, uint32_t count, uint32_t bits, uint32_t* out);  // `bits` is at most 32.
+// For these, `bits` is at most 32, and `out` has room for `count` rounded up to a multiple of eight. They use AVX2
+// where the CPU has it.
+void unpack_bits(const char* data, uint32_t count, uint32_t bits, uint32_t* out);
+// Writes running sums modulo 2^32: each is the one before it, or at first `before`, plus the value plus `step`.
+void unpack_sums(const char* data, uint32_t count, uint32_t bits, uint32_t before, uint32_t step, uint32_t* out);
+
+// The same on any CPU.
+void unpack_bits_portably(const char* data, uint32_t count, uint32_t bits, uint32_t* out);
+void unpack_sums_portably(const char* data, uint32_t count, uint32_t bits, uint32_t before, uint32_t step,
+                          uint32_t* out);
 
 }  // namespace sandstore::search

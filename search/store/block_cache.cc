@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <mutex>
-#include <unordered_map>
+#include <utility>
+#include <vector>
 
 #include "search/store/hash.h"
 
@@ -11,39 +12,63 @@ namespace sandstore::search {
 namespace {
 
 constexpr uint64_t kCachePartitionsMax = 16;
-constexpr uint64_t kCachePartitionBytesMin = uint64_t{1} << 20;
-constexpr uint64_t kCacheEntryBytes = 160;  // The map's node and bucket, and the block's control block.
+constexpr uint64_t kCachePartitionBytesMin = uint64_t{4} << 20;
+constexpr uint64_t kCacheEntryBytes = 192;  // Slots of the table, and the object's control block.
+constexpr uint8_t kCacheUsesMax = 3;
+// The hand jumps through the table. Walking it in order would leave the part ahead of the hand crowded.
+constexpr size_t kCacheHandStride = 0x9E37'79B1;
 
 }  // namespace
 
+// A hash table with linear probing, at most half full.
 struct BlockCache::Partition {
-    using Key = std::pair<uint64_t, uint64_t>;
-    struct KeyHash {
-        size_t operator()(const Key& key) const noexcept { return store_hash_mix(key.first, key.second); }
+    struct Slot {
+        uint64_t owner = 0;
+        uint64_t key = 0;
+        Object object;  // Null: the slot is free.
+        uint32_t bytes = 0;
+        uint8_t uses = 0;  // A hit raises it, and the hand lowers it. The hand evicts an entry at 0.
     };
-    // A node of a circular list, in the order of use.
-    struct Entry {
-        void unlink() const {
-            older->newer = newer;
-            newer->older = older;
+
+    size_t home_of(uint64_t owner, uint64_t key) const { return store_hash_mix(owner, key) & (slots.size() - 1); }
+
+    // The entry's slot, or the free one where it belongs.
+    Slot& slot_of(uint64_t owner, uint64_t key) {
+        for (size_t at = home_of(owner, key);; at = (at + 1) & (slots.size() - 1)) {
+            Slot& slot = slots[at];
+            if (slot.object == nullptr || (slot.key == key && slot.owner == owner)) return slot;
         }
+    }
 
-        Key key;
-        Block block;
-        Entry* older = this;
-        Entry* newer = this;
-    };
+    void grow() {
+        for (Slot& slot : std::exchange(slots, std::vector<Slot>(2 * slots.size()))) {
+            if (slot.object != nullptr) slot_of(slot.owner, slot.key) = std::move(slot);
+        }
+    }
 
-    void link_as_newest(Entry* entry) {
-        entry->older = ends.older;
-        entry->newer = &ends;
-        ends.older->newer = entry;
-        ends.older = entry;
+    // There must be an entry.
+    void evict() {
+        const size_t mask = slots.size() - 1;
+        do {
+            hand = (hand + kCacheHandStride) & mask;
+        } while (slots[hand].object == nullptr || slots[hand].uses-- > 0);
+        stats.bytes -= slots[hand].bytes;
+        ++stats.evictions;
+        --size;
+        // Later entries of the run move into the gap, unless that would put them before their home.
+        size_t gap = hand;
+        for (size_t at = (gap + 1) & mask; slots[at].object != nullptr; at = (at + 1) & mask) {
+            if (((at - home_of(slots[at].owner, slots[at].key)) & mask) < ((at - gap) & mask)) continue;
+            slots[gap] = std::move(slots[at]);
+            gap = at;
+        }
+        slots[gap] = {};
     }
 
     std::mutex mutex;
-    std::unordered_map<Key, Entry, KeyHash> entries;
-    Entry ends;  // `ends.newer` is the oldest entry.
+    std::vector<Slot> slots = std::vector<Slot>(16);  // A power of two.
+    size_t size = 0;
+    size_t hand = 0;
     Stats stats;
 };
 
@@ -58,39 +83,29 @@ BlockCache::Partition& BlockCache::partition_of(uint64_t owner, uint64_t key) co
     return partitions_[(store_hash_mix(key, owner) & UINT32_MAX) * partition_count_ >> 32];
 }
 
-BlockCache::Block BlockCache::find(uint64_t owner, uint64_t key) {
+BlockCache::Object BlockCache::find_object(uint64_t owner, uint64_t key) {
     Partition& partition = partition_of(owner, key);
     const std::lock_guard lock(partition.mutex);
-    const auto found = partition.entries.find({owner, key});
-    if (found == partition.entries.end()) {
+    Partition::Slot& slot = partition.slot_of(owner, key);
+    if (slot.object == nullptr) {
         ++partition.stats.misses;
         return nullptr;
     }
     ++partition.stats.hits;
-    found->second.unlink();
-    partition.link_as_newest(&found->second);
-    return found->second.block;
+    if (slot.uses < kCacheUsesMax) ++slot.uses;
+    return slot.object;
 }
 
-void BlockCache::insert(uint64_t owner, uint64_t key, const Block& block) {
-    const uint64_t bytes = block->capacity() + kCacheEntryBytes;
-    if (bytes > partition_bytes_max_) return;
+void BlockCache::insert_object(uint64_t owner, uint64_t key, Object object, uint64_t bytes) {
+    bytes += kCacheEntryBytes;
+    if (bytes > std::min<uint64_t>(partition_bytes_max_, UINT32_MAX)) return;
     Partition& partition = partition_of(owner, key);
     const std::lock_guard lock(partition.mutex);
-    const auto [added, is_new] = partition.entries.try_emplace({owner, key});
-    if (!is_new) return;
-    added->second.key = added->first;
-    added->second.block = block;
-    partition.link_as_newest(&added->second);
+    if (partition.slot_of(owner, key).object != nullptr) return;
+    while (partition.stats.bytes + bytes > partition_bytes_max_) partition.evict();
+    if (2 * ++partition.size > partition.slots.size()) partition.grow();
+    partition.slot_of(owner, key) = {owner, key, std::move(object), static_cast<uint32_t>(bytes), 0};
     partition.stats.bytes += bytes;
-    while (partition.stats.bytes > partition_bytes_max_) {
-        const Partition::Entry* oldest = partition.ends.newer;
-        const Partition::Key oldest_key = oldest->key;
-        oldest->unlink();
-        partition.stats.bytes -= oldest->block->capacity() + kCacheEntryBytes;
-        ++partition.stats.evictions;
-        partition.entries.erase(oldest_key);
-    }
 }
 
 BlockCache::Stats BlockCache::stats() const {

@@ -1,4 +1,5 @@
-// A bounded cache of immutable blocks, shared by all shards of a node. It evicts the least recently used block.
+// A bounded cache of immutable blocks, shared by all shards of a node. It evicts by CLOCK, so blocks that are
+// read once, such as those of stored documents, leave before those that queries share.
 #pragma once
 
 #include <atomic>
@@ -12,6 +13,7 @@ namespace sandstore::search {
 class BlockCache {
  public:
     using Block = std::shared_ptr<const std::string>;
+    using Object = std::shared_ptr<const void>;  // Anything derived from blocks. Its owner and key imply its type.
     struct Stats {
         uint64_t bytes = 0;  // Including the bookkeeping.
         uint64_t hits = 0;
@@ -25,9 +27,16 @@ class BlockCache {
     // Returns a number that no other owner of blocks has had, so a file never sees the blocks of an earlier one.
     uint64_t new_owner() { return next_owner_++; }
 
-    Block find(uint64_t owner, uint64_t key);  // Null if the block is not cached.
-    // Does nothing if the key is present or the block is too large for the cache.
-    void insert(uint64_t owner, uint64_t key, const Block& block);
+    Object find_object(uint64_t owner, uint64_t key);  // Null if it is not cached.
+    // Does nothing if the key is present or the object, which holds `bytes` of memory, is too large for the cache.
+    void insert_object(uint64_t owner, uint64_t key, Object object, uint64_t bytes);
+
+    Block find(uint64_t owner, uint64_t key) {
+        return std::static_pointer_cast<const std::string>(find_object(owner, key));
+    }
+    void insert(uint64_t owner, uint64_t key, const Block& block) {
+        insert_object(owner, key, block, block->capacity());
+    }
 
     Stats stats() const;
 

@@ -2,6 +2,7 @@
 #include "search/store/columns.h"
 
 #include <numeric>
+#include <utility>
 
 #include "runtime/check.h"
 #include "search/base/bytes.h"
@@ -116,6 +117,33 @@ void NumericColumn::read(std::span<const DocId> docs, ColumnValues* out) {
         for (uint64_t index = begin; index < end; ++index) out->values.push_back(value_at(index));
         out->starts[i + 1] = static_cast<uint32_t>(out->values.size());
     }
+}
+
+size_t NumericColumn::read_flat(std::span<const DocId> docs, size_t row, std::span<int64_t> values, uint32_t* rows,
+                                size_t* size) {
+    constexpr uint64_t kAtOnce = 4;  // Surplus entries are overwritten, which is faster than a mispredicted loop.
+    for (bool has_room = true; has_room && row < docs.size();) {
+        locate(docs[row]);
+        const DocId first_doc = header_.first_doc;
+        const uint32_t loaded_docs = loaded_docs_;
+        size_t end = *size;
+        for (; row < docs.size() && docs[row] - first_doc < loaded_docs; ++row) {
+            const auto [first, last] = value_range(docs[row] - first_doc);
+            has_room = last - first + kAtOnce <= values.size() - end;
+            if (!has_room) break;
+            uint64_t done = 0;
+            do {
+#pragma GCC unroll 4
+                for (uint64_t i = 0; i < kAtOnce; ++i) {
+                    values[end + done + i] = static_cast<int64_t>(first + done + i);
+                    rows[end + done + i] = static_cast<uint32_t>(row);
+                }
+            } while ((done += kAtOnce) < last - first);
+            end += last - first;
+        }
+        for (size_t at = std::exchange(*size, end); at < end; ++at) values[at] = value_at(values[at]);
+    }
+    return row;
 }
 
 void NumericColumn::read_dense(std::span<const DocId> docs, int64_t* out) {

@@ -66,6 +66,9 @@ class NumericColumn {
     void read(std::span<const DocId> docs, ColumnValues* out);
     // Only if is_dense(): writes one value per document.
     void read_dense(std::span<const DocId> docs, int64_t* out);
+    // Appends the values of the documents from `docs[row]` on to `values`, and for each its document's index in `docs`
+    // to `rows`. `*size` is the number of elements in use in both. Returns the row for which they had no more room.
+    size_t read_flat(std::span<const DocId> docs, size_t row, std::span<int64_t> values, uint32_t* rows, size_t* size);
 
     // Block `i` starts at document `i * block_docs()`. block() reads no values.
     uint32_t block_docs() const { return 1U << block_shift_; }

@@ -52,6 +52,7 @@ class DictionaryCursor {
     void next_leaf();
     void enter_leaf();
     void read_key();
+    bool seek_in_new_leaf(std::string_view target);
     bool finish();
 
     const DictionaryInfo* info_ = nullptr;

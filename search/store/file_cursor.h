@@ -11,8 +11,8 @@ namespace sandstore::search {
 
 class PagedFile;
 
-// So many bytes after the end of every range may be loaded, so that bit unpacking can read whole words.
-inline constexpr size_t kReadPaddingBytes = 8;
+// So many bytes after the end of every range may be loaded, so that bit unpacking can read whole vectors.
+inline constexpr size_t kReadPaddingBytes = 32;
 
 // For one thread. The file must outlive it.
 class FileCursor {

@@ -105,7 +105,7 @@ uint64_t NestedBuffer::memory_bytes() const {
 
 void NestedBuffer::write(const StoreOptions& options, SegmentWriter& parents, PagedWriter* out) const {
     SegmentInfo& info = parents.info();
-    objects_->write(options, out);
+    objects_->write(options, {}, out);
     info.nested_end = out->offset();
     ColumnWriter ends = parents.new_column();
     for (DocId doc = 0; doc < info.doc_count; ++doc) ends.add(doc, doc < ends_.size() ? ends_[doc] : ends_.back());

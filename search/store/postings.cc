@@ -2,7 +2,6 @@
 #include "search/store/postings.h"
 
 #include <algorithm>
-#include <numeric>
 
 #include "search/base/bytes.h"
 #include "search/base/error.h"
@@ -12,6 +11,9 @@ namespace sandstore::search {
 
 namespace {
 
+constexpr uint32_t kSummableBitsMax = 24;         // The sum of a block of such numbers stays within 2^31.
+constexpr uint32_t kMaskedPositionsMax = 16'384;  // Bounds the memory of mask_positions().
+
 [[noreturn]] void damaged_postings(std::string_view problem) {
     corrupt("a segment's posting list has ", problem);
 }
@@ -20,6 +22,17 @@ void read_pack(ByteReader& reader, uint32_t count, uint32_t bits_max, uint32_t* 
     const uint32_t bits = reader.fixed<uint8_t>();
     if (bits > bits_max) damaged_postings("an invalid bit width");
     unpack_bits(reader.raw(packed_bytes(count, bits)).data(), count, bits, out);
+}
+
+// Reads numbers that are stored as their differences minus one. They rise strictly from `next` on.
+void read_rising_pack(ByteReader& reader, uint32_t count, uint32_t next, uint32_t* out) {
+    const uint32_t bits = reader.fixed<uint8_t>();
+    if (bits > 31) damaged_postings("an invalid bit width");
+    unpack_sums(reader.raw(packed_bytes(count, bits)).data(), count, bits, next - 1, 1, out);
+    if (bits <= kSummableBitsMax) return;
+    for (uint32_t i = 0; i < count; ++i) {
+        if (i == 0 ? out[0] < next : out[i] <= out[i - 1]) damaged_postings("numbers out of range");
+    }
 }
 
 // Reads the last document of a table entry. `next_doc` follows that of the entry before.
@@ -150,19 +163,14 @@ DocId Postings::enter_block(size_t group, size_t block) {
     const size_t before = (group * group_blocks_ + block) * kPostingsBlockDocs;
     const auto count = static_cast<uint32_t>(std::min<size_t>(kPostingsBlockDocs, term_.doc_frequency - before));
     ByteReader reader(doc_cursor_.read(entry.doc_offset, entry.doc_bytes));
-    read_pack(reader, count, 31, docs_);
-
-    uint64_t doc = UINT64_MAX;  // The document before the first, modulo 2^64.
+    DocId next_doc = 0;
     if (block > 0) {
-        doc = table_.blocks[block - 1].last_doc;
+        next_doc = table_.blocks[block - 1].last_doc + 1;
     } else if (group > 0) {
-        doc = groups_[group - 1].last_doc;
+        next_doc = groups_[group - 1].last_doc + 1;
     }
-    for (uint32_t i = 0; i < count; ++i) {
-        doc += docs_[i] + 1;
-        docs_[i] = static_cast<DocId>(doc);
-    }
-    if (doc != entry.last_doc) damaged_postings("a block that disagrees with its skip data");
+    read_rising_pack(reader, count, next_doc, docs_);
+    if (docs_[count - 1] != entry.last_doc) damaged_postings("a block that disagrees with its skip data");
 
     block_ = block;
     index_ = 0;
@@ -207,50 +215,116 @@ void Postings::decode_scores() {
     ByteReader reader(score_bytes_);
     read_pack(reader, count, 31, frequencies_);
     const auto lowest_norm = reader.fixed<uint8_t>();
-    uint32_t norms[kPostingsBlockDocs] = {};
-    read_pack(reader, count, 8, norms);
+    read_pack(reader, count, 8, wide_norms_);
     // A constant length lets the compiler vectorize this. The elements past `count` are never used.
     for (uint32_t i = 0; i < kPostingsBlockDocs; ++i) {
         ++frequencies_[i];
-        norms_[i] = static_cast<uint8_t>(norms[i] + lowest_norm);
+        norms_[i] = static_cast<uint8_t>(wide_norms_[i] + lowest_norm);
     }
     has_scores_ = true;
 }
 
-void Postings::open_position_pack() {
+DocId Postings::reach(uint32_t docs_max) const {
+    if (docs_max < kPostingsBlockDocs) return 0;
+    if (groups_.empty() || doc() == kNoMoreDocs) return kNoMoreDocs;
+    const size_t last = std::min(block_ + docs_max / kPostingsBlockDocs, table_.blocks.size()) - 1;
+    const DocId last_doc = table_.blocks[last].last_doc;
+    return last_doc == groups_.back().last_doc ? kNoMoreDocs : last_doc + 1;
+}
+
+// The searches have no branch that depends on the data, and do not depend on each other, so the CPU overlaps them.
+void Postings::find_in_block(std::span<const DocId> docs, Matches* out) const {
+    const DocId* block = docs_ + index_;
+    const uint32_t size = count_ - index_;
+    const DocId last = block[size - 1];
+    const size_t rows = std::min<size_t>(docs.size(), UINT16_MAX);
+    uint32_t row = 0;
+    uint32_t count = 0;
+    for (; row < rows && docs[row] <= last && count < kPostingsBlockDocs; ++row) {
+        const DocId doc = docs[row];
+        uint32_t at = 0;
+        for (uint32_t left = size, half = size / 2; half > 0; left -= half, half = left / 2) {
+            at += half & (0U - static_cast<uint32_t>(block[at + half - 1] < doc));
+        }
+        out->rows[count] = static_cast<uint16_t>(row);
+        out->offsets[count] = static_cast<uint8_t>(at);
+        count += static_cast<uint32_t>(block[at] == doc);
+    }
+    out->taken = row;
+    out->count = count;
+}
+
+void Postings::decode_position_ends() {
+    if (term_.doc_frequency == 1) {
+        position_ends_[1] = frequencies_[0];
+    } else {
+        ByteReader reader(score_bytes_);
+        read_rising_pack(reader, count_, 1, position_ends_ + 1);
+    }
+    position_.has_ends = true;
+}
+
+// Returns the sum before the difference numbered `begin`, followed by the sums up to `end`. `begin` must not fall.
+const uint32_t* Postings::position_sums(uint32_t begin, uint32_t end) {
     PositionState& state = position_;
-    state.pack_start = state.pack_end;
-    state.pack_end = std::min(state.total, state.pack_start + kPostingsBlockDocs);
-    state.bits = static_cast<uint8_t>(position_cursor_.read(state.offset, 1)[0]);
-    const uint64_t bytes = packed_bytes(state.pack_end - state.pack_start, state.bits);
-    if (state.bits > 32 || bytes >= state.end_offset - state.offset) damaged_postings("invalid positions");
-    state.pack = position_cursor_.read(state.offset + 1, bytes).data();
-    state.offset += 1 + bytes;
+    if (end <= state.end) return position_sums_.data() + (begin - state.first);
+    const uint32_t first = begin / kPostingsBlockDocs * kPostingsBlockDocs;
+    if (first > state.first && first < state.end) {
+        std::copy(&position_sums_[first - state.first], &position_sums_[state.end - state.first] + 1,
+                  position_sums_.begin());
+    }
+    state.first = first;
+    while (state.end < end) {
+        const uint32_t count = std::min(kPostingsBlockDocs, position_ends_[count_] - state.end);
+        const uint32_t bits = static_cast<uint8_t>(position_cursor_.read(state.offset, 1)[0]);
+        const uint64_t bytes = packed_bytes(count, bits);
+        if (bits > 32 || bytes >= state.end_offset - state.offset) damaged_postings("invalid positions");
+        if (state.end >= first) {
+            // The vector grows pack by pack, so a damaged frequency cannot cause a huge allocation.
+            const size_t at = state.end - first;
+            if (position_sums_.size() <= at + kPostingsBlockDocs) position_sums_.resize(at + kPostingsBlockDocs + 1);
+            const char* pack = position_cursor_.read(state.offset + 1, bytes).data();
+            unpack_sums(pack, count, bits, position_sums_[at], 0, &position_sums_[at + 1]);
+        }
+        state.offset += 1 + bytes;
+        state.end += count;
+    }
+    return position_sums_.data() + (begin - first);
 }
 
 std::span<const uint32_t> Postings::positions() {
     if (!term_.has_positions || doc() == kNoMoreDocs) return {};
-    PositionState& state = position_;
-    if (state.is_decoded && state.doc_index == index_) return positions_;
-    if (!has_scores_) decode_scores();
-    if (state.total == 0) state.total = std::accumulate(frequencies_, frequencies_ + count_, uint64_t{0});
-    state.doc_start = std::accumulate(frequencies_ + state.doc_index, frequencies_ + index_, state.doc_start);
-    state.doc_index = index_;
-
-    // The vector grows pack by pack, so a damaged frequency cannot cause a huge allocation.
-    positions_.clear();
-    uint64_t position = 0;
-    const uint64_t end = state.doc_start + frequencies_[index_];
-    for (uint64_t at = state.doc_start; at < end;) {
-        while (at >= state.pack_end) open_position_pack();
-        for (const uint64_t stop = std::min(end, state.pack_end); at < stop; ++at) {
-            position += packed_at(state.pack, at - state.pack_start, state.bits);
-            positions_.push_back(static_cast<uint32_t>(position));
-        }
+    if (!position_.has_ends) decode_position_ends();
+    const uint32_t count = position_ends_[index_ + 1] - position_ends_[index_];
+    const uint32_t* sums = position_sums(position_ends_[index_], position_ends_[index_ + 1]);
+    if (positions_.size() < count) positions_.resize(count);
+    for (uint32_t i = 0, previous = 0; i < count; previous = positions_[i++]) {
+        positions_[i] = sums[i + 1] - sums[0];
+        if (positions_[i] < previous) damaged_postings("a position out of range");
     }
-    if (position > UINT32_MAX) damaged_postings("a position out of range");
-    state.is_decoded = true;
-    return positions_;
+    return {positions_.data(), count};
+}
+
+void Postings::mask_positions(std::span<const uint8_t> offsets, uint32_t shift, uint64_t* masks) {
+    if (!term_.has_positions || offsets.empty()) return;
+    if (!position_.has_ends) decode_position_ends();
+    const uint32_t* ends = position_ends_ + index_;
+    const uint32_t begin = ends[offsets.front()];
+    const uint32_t end = ends[offsets.back() + 1];
+    if (end - begin > kMaskedPositionsMax) return;
+    const uint32_t* sums = position_sums(begin, end);
+    for (const uint8_t offset : offsets) {
+        uint32_t at = ends[offset] - begin;
+        const uint32_t last = ends[offset + 1] - begin;
+        const uint32_t origin = sums[at] + shift;
+        uint64_t mask = 0;
+        // Repeating the last position makes the loop run once for most documents, which the CPU predicts.
+        do {
+#pragma GCC unroll 4
+            for (uint32_t i = 1; i <= 4; ++i) mask |= uint64_t{1} << ((sums[std::min(at + i, last)] - origin) % 64);
+        } while ((at += 4) < last);
+        *masks++ &= mask;
+    }
 }
 
 Impacts Postings::block_impacts(DocId target) {

@@ -49,7 +49,7 @@ struct Impacts {
     Pair pairs[kPairsMax] = {};    // By rising frequency and norm.
 };
 
-// Starts at the first document. About 2 KB. For one thread; the segment must outlive it. Every function may throw
+// Starts at the first document. About 2.5 KB. For one thread; the segment must outlive it. Every function may throw
 // corrupt(). Even with damaged bytes, documents rise strictly and stay below the segment's doc_count().
 class Postings {
  public:
@@ -93,6 +93,23 @@ class Postings {
     }
     DocId next_block();  // Moves to the first document after block_docs().
 
+    // An end such that at most `docs_max` postings lie from doc() up to it. Decodes nothing.
+    DocId reach(uint32_t docs_max) const;
+
+    // Where documents of a list are in the decoded block. An offset is an index into block_docs().
+    struct Matches {
+        uint32_t taken = 0;  // So many of the list's documents were looked at.
+        uint32_t count = 0;
+        uint16_t rows[kPostingsBlockDocs];  // Indexes into the list.
+        uint8_t offsets[kPostingsBlockDocs];
+    };
+    // Looks for the first of `docs`, which rise, until one is past the block. Only before the end. Does not move.
+    void find_in_block(std::span<const DocId> docs, Matches* out) const;
+    // A filter for phrases. For the posting at each of `offsets`, which rise, it keeps in `masks` only the bits
+    // (position - shift) % 64 of its positions. It may keep more. Does not move; later calls and positions() must not
+    // concern a posting before the first of these.
+    void mask_positions(std::span<const uint8_t> offsets, uint32_t shift, uint64_t* masks);
+
     // Bounds for block-max pruning. They decode no documents and do not move the cursor; `target` may be anywhere.
     // The range runs from `target` to Impacts::last_doc. Past the last posting it is empty and ends at kNoMoreDocs.
     Impacts block_impacts(DocId target);  // To the end of the block of 128 postings.
@@ -122,7 +139,8 @@ class Postings {
     DocId advance_far(DocId target);
     DocId finish();
     void decode_scores();
-    void open_position_pack();
+    void decode_position_ends();
+    const uint32_t* position_sums(uint32_t begin, uint32_t end);
 
     uint32_t index_ = 0;
     uint32_t count_ = 0;
@@ -130,6 +148,7 @@ class Postings {
     DocId docs_[kPostingsBlockDocs] = {};
     uint32_t frequencies_[kPostingsBlockDocs] = {};
     uint8_t norms_[kPostingsBlockDocs] = {};
+    uint32_t wide_norms_[kPostingsBlockDocs] = {};
 
     TermInfo term_;
     uint32_t doc_count_ = 0;
@@ -146,17 +165,14 @@ class Postings {
     struct PositionState {
         uint64_t offset = 0;  // Of the next pack.
         uint64_t end_offset = 0;
-        uint64_t total = 0;       // Positions in the block; 0 until they are first needed.
-        uint64_t pack_start = 0;  // The current pack holds these numbers.
-        uint64_t pack_end = 0;
-        uint64_t doc_start = 0;  // The first number of the posting at `doc_index`.
-        uint32_t doc_index = 0;
-        bool is_decoded = false;  // positions_ belongs to `doc_index`.
-        uint32_t bits = 0;
-        const char* pack = nullptr;
+        bool has_ends = false;
+        uint32_t first = 0;  // The packs with the numbers from `first` up to `end` are decoded.
+        uint32_t end = 0;
     };
     FileCursor position_cursor_;
     PositionState position_;
+    uint32_t position_ends_[kPostingsBlockDocs + 1] = {};  // 0, and then the number after each posting's last.
+    std::vector<uint32_t> position_sums_;  // Running sums of the decoded differences, after the sum before them.
     std::vector<uint32_t> positions_;
 };
 

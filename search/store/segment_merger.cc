@@ -49,7 +49,7 @@ class SegmentMerger {
  public:
     SegmentMerger(std::span<const ShardSegment> inputs, const StoreOptions& options,
                   const std::function<bool()>& is_cancelled, PagedWriter* out)
-        : is_cancelled_(is_cancelled), writer_(out, live_count_of(inputs), options) {
+        : options_(options), is_cancelled_(is_cancelled), writer_(out, live_count_of(inputs), options) {
         DocId first_doc = 0;
         inputs_.reserve(inputs.size());
         for (const ShardSegment& input : inputs) {
@@ -62,7 +62,13 @@ class SegmentMerger {
 
     // Writes all but the vectors, the nested objects and the end of the segment.
     SegmentWriter& run() {
-        for (const Input& input : inputs_) copy_documents(input);
+        const bool is_nested = writer_.stored().is_nested();
+        const SourceDictionary dictionary = is_nested ? SourceDictionary() : choose_dictionary();
+        writer_.stored().use_dictionary(dictionary);
+        for (const Input& input : inputs_) {
+            copy_documents(
+                input, is_nested || SourceDictionary::of_segment(input.reader.file()).content == dictionary.content);
+        }
         writer_.finish_stored();
         SegmentInfo& info = writer_.info();
         info.ids = merge_strings(true, [](const SegmentReader& reader) { return reader.ids(); });
@@ -91,7 +97,27 @@ class SegmentMerger {
         if (steps_++ % kMergeStepsBetweenPolls == 0 && is_cancelled_ && is_cancelled_()) throw MergeCancelled();
     }
 
-    void copy_documents(const Input& input) {
+    // The candidate is that of the largest input, which then need not be recompressed.
+    SourceDictionary choose_dictionary() {
+        uint64_t bytes = 0;
+        uint32_t documents = 0;
+        const SegmentReader* largest = &inputs_[0].reader;
+        for (const Input& input : inputs_) {
+            bytes += input.reader.bytes();
+            documents += input.reader.doc_count();
+            if (input.reader.bytes() >= largest->bytes()) largest = &input.reader;
+        }
+        SourceDictionary inherited = SourceDictionary::of_segment(largest->file());
+        if (bytes < options_.source_dictionary_bytes_min) return inherited;
+        return SourceDictionary::choose(std::move(inherited), documents, [this](uint32_t doc) {
+            step();
+            const Input* input = inputs_.data();
+            for (; doc >= input->reader.doc_count(); ++input) doc -= input->reader.doc_count();
+            return encode_stored_record(input->reader.document(doc));
+        });
+    }
+
+    void copy_documents(const Input& input, bool has_same_dictionary) {
         NumericColumn locations = input.reader.column(input.reader.info().locations);
         for (DocId first = 0; first < input.reader.doc_count();) {
             step();
@@ -101,7 +127,7 @@ class SegmentMerger {
             if (end > input.reader.doc_count()) corrupt("a segment stores more documents than it has");
             uint32_t live = 0;
             for (DocId doc = first; doc < end; ++doc) live += input.docs.is_live(doc) ? 1 : 0;
-            if (live == block.doc_count() && writer_.stored().should_copy(block)) {
+            if (has_same_dictionary && live == block.doc_count() && writer_.stored().should_copy(block)) {
                 writer_.stored().copy(block);
             } else if (live > 0) {
                 const std::string records = block.records();
@@ -235,6 +261,7 @@ class SegmentMerger {
         writer_.info().fields.push_back(std::move(field));
     }
 
+    const StoreOptions& options_;
     const std::function<bool()>& is_cancelled_;
     SegmentWriter writer_;
     std::vector<Input> inputs_;

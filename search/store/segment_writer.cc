@@ -28,9 +28,9 @@ SegmentWriter::SegmentWriter(PagedWriter* out, uint32_t doc_count, const StoreOp
 void SegmentWriter::finish_stored() {
     ColumnWriter locations = new_column();
     DocId doc = 0;
-    for (const StoredWriter::Written& block : stored_.finish()) {
-        for (uint32_t i = 0; i < block.doc_count; ++i) {
-            locations.add(doc++, static_cast<int64_t>(block.offset * kStoredBlockDocsMax + i));
+    for (const uint64_t last : stored_.finish()) {
+        for (uint64_t location = last - last % kStoredBlockDocsMax; location <= last; ++location) {
+            locations.add(doc++, static_cast<int64_t>(location));
         }
     }
     info_.locations = locations.finish();

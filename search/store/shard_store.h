@@ -55,7 +55,7 @@ class ShardStore {
     // which saves the lookup; the call then reads no file.
     void put(const StoredDocument& document, const IndexedDocument& indexed, bool is_new_id = false);
     bool remove(std::string_view id);  // Returns whether the document existed.
-    // Makes all writes so far visible to reader(). Never touches the disk or fails. Free if nothing has changed.
+    // Makes all writes so far visible to reader(). Never writes to the disk or fails. Free if nothing has changed.
     void refresh();
     // Makes all writes so far durable, together with `user_data`. Does not change which documents reader() sees.
     void commit(std::string_view user_data);

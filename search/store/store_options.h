@@ -14,6 +14,7 @@ struct StoreOptions {
         options.postings_group_blocks = 2;
         options.column_block_docs = 8;
         options.stored_block_bytes = 256;
+        options.source_dictionary_bytes_min = 16 << 10;
         options.merge_factor = 3;
         options.memory_merge_factor = 3;
         options.merge_floor_bytes = 0;
@@ -24,7 +25,9 @@ struct StoreOptions {
     uint32_t dictionary_block_keys = 32;   // 2 to 256.
     uint32_t postings_group_blocks = 32;   // Blocks of 128 documents per upper-level skip entry: 1 to 256.
     uint32_t column_block_docs = 512;      // A power of two, at most kColumnBlockDocsMax.
-    uint32_t stored_block_bytes = 16'384;  // Before compression.
+    uint32_t stored_block_bytes = 16'384;  // Before compression, in a segment without a dictionary.
+    // From this size on, a segment compresses its stored documents with a dictionary.
+    uint64_t source_dictionary_bytes_min = uint64_t{4} << 20;
 
     uint32_t merge_factor = 10;                            // This many neighboring files of similar size become one.
     uint64_t merge_floor_bytes = uint64_t{1} << 20;        // Smaller files count as this size.

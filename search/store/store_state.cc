@@ -12,6 +12,7 @@ namespace {
 
 // A merge reads each page about once. It has a cache of its own so that it does not evict the pages of searches.
 constexpr uint64_t kMergeCachePagesPerInput = 32;
+constexpr uint64_t kMergeCacheDictionaryBytes = 512 << 10;
 
 void check_store_options(const StoreOptions& options) {
     SANDSTORE_CHECK(options.page_bytes >= kPageBytesMin && options.page_bytes <= kPageBytesMax, options.page_bytes);
@@ -137,7 +138,7 @@ void ShardStore::State::seal_buffer() {
     std::vector<ShardSegment> segments = view->segments;
     if (view->buffer != nullptr && view->buffer->live_count() > 0) {
         PagedWriter out;
-        std::shared_ptr<const LiveDocs> live = view->buffer->write(options, &out);
+        std::shared_ptr<const LiveDocs> live = view->buffer->write(options, segments, &out);
         segments.push_back({std::make_shared<SegmentReader>(out.finish_and_open(cache)), std::move(live), 0});
     }
     const auto is_empty = [](const ShardSegment& segment) { return segment.live_count() == 0; };
@@ -173,8 +174,9 @@ bool ShardStore::State::is_commit_file_unchanged() {
     }
 }
 
-// Makes `commit`, whose files are synced, the last one, and `segments` the current view.
-void ShardStore::State::write_commit(const std::shared_ptr<Commit>& commit, std::vector<ShardSegment> segments) {
+// Makes `commit`, whose files are synced, the last one, and `segments` with `buffer` the current view.
+void ShardStore::State::write_commit(const std::shared_ptr<Commit>& commit, std::vector<ShardSegment> segments,
+                                     std::shared_ptr<WriteBuffer> buffer) {
     commit->record.next_file_number = next_file_number_;
     commit->record.files = commit->files();
     try {
@@ -186,16 +188,20 @@ void ShardStore::State::write_commit(const std::shared_ptr<Commit>& commit, std:
     doubtful_commits_.clear();
     const std::lock_guard lock(mutex);
     committed = commit;
-    replace_view(std::move(segments), view->buffer);
+    replace_view(std::move(segments), std::move(buffer));
     // The same documents in other segments. Otherwise the old segments stay in use until the next refresh.
     if (!has_invisible_writes) visible = snapshot();
 }
 
 void ShardStore::State::commit(std::string_view user_data) {
-    seal_buffer();
+    const size_t files = committed == nullptr ? 0 : committed->segments.size();
+    // In a bulk load, all new documents are in the buffer, which then goes to its file without a copy in memory.
+    const std::shared_ptr<WriteBuffer> buffer = view->buffer;
+    const bool writes_buffer =
+        buffer != nullptr && buffer->live_count() == buffer->doc_count() && view->segments.size() == files;
+    if (!writes_buffer) seal_buffer();
     auto next = std::make_shared<Commit>();
     next->record.user_data = user_data;
-    const size_t files = committed == nullptr ? 0 : committed->segments.size();
     for (size_t i = 0; i < files; ++i) {
         const ShardSegment& segment = view->segments[i];
         if (segment.live_count() == 0 && !is_merging_) continue;
@@ -205,8 +211,12 @@ void ShardStore::State::commit(std::string_view user_data) {
     if (view->segments.size() > files) {
         PagedWriter out(new_file(FileRecord::Kind::kSegment));
         next->add(merge_into(std::move(out), std::span(view->segments).subspan(files)), nullptr);
+    } else if (writes_buffer) {
+        PagedWriter out(new_file(FileRecord::Kind::kSegment));
+        buffer->write(options, view->segments, &out);
+        next->add({std::make_shared<SegmentReader>(out.finish_and_open(cache)), nullptr, 0}, nullptr);
     }
-    write_commit(next, next->segments);
+    write_commit(next, next->segments, nullptr);
 }
 
 bool ShardStore::State::run_merges(const std::function<void()>& work) {
@@ -232,7 +242,7 @@ bool ShardStore::State::run_merges(const std::function<void()>& work) {
 void ShardStore::State::merge_files(MergeRange range, const IsCancelled& is_cancelled) {
     directory->remove_unused();
     // Only committed deletes are dropped, so the result can replace the inputs in the last commit without changing it.
-    BlockCache merge_cache(range.count * kMergeCachePagesPerInput * options.page_bytes);
+    BlockCache merge_cache(range.count * kMergeCachePagesPerInput * options.page_bytes + kMergeCacheDictionaryBytes);
     std::vector<ShardSegment> inputs;
     {
         const std::shared_ptr<const Commit> commit = last_commit();
@@ -257,7 +267,7 @@ void ShardStore::State::merge_files(MergeRange range, const IsCancelled& is_canc
     std::vector<ShardSegment> segments = view->segments;
     merged.live = deletes_since_merge(inputs, std::span(segments).subspan(range.first, range.count));
     replace_segments(segments, range, merged);
-    write_commit(next, std::move(segments));
+    write_commit(next, std::move(segments), view->buffer);
     const std::lock_guard lock(mutex);
     ++merge_count;
 }

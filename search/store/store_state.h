@@ -74,7 +74,8 @@ class ShardStore::State {
     std::shared_ptr<const StoreFile> new_deletes_file(const ShardSegment& segment);
     ShardSegment merge_into(PagedWriter out, std::span<const ShardSegment> inputs,
                             const IsCancelled& is_cancelled = {});
-    void write_commit(const std::shared_ptr<Commit>& commit, std::vector<ShardSegment> segments);
+    void write_commit(const std::shared_ptr<Commit>& commit, std::vector<ShardSegment> segments,
+                      std::shared_ptr<WriteBuffer> buffer);
     bool is_commit_file_unchanged();
 
     std::atomic<uint64_t> next_file_number_ = 1;

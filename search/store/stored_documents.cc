@@ -1,9 +1,5 @@
 #include "search/store/stored_documents.h"
 
-#include <zstd.h>
-
-#include <new>
-
 #include "search/base/bytes.h"
 #include "search/base/error.h"
 
@@ -11,16 +7,9 @@ namespace sandstore::search {
 
 namespace {
 
-constexpr uint32_t kStoredHeaderBytes = 9;
-constexpr int kStoredZstdLevel = 1;
+constexpr uint32_t kStoredHeaderBytesMax = 9;
 constexpr uint64_t kStoredCacheKeyBit = uint64_t{1} << 63;
-
-// Creating a context costs about as much as decompressing a block. It carries nothing from one call to the next.
-ZSTD_DCtx* decompression_context() {
-    thread_local const std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context(ZSTD_createDCtx(), ZSTD_freeDCtx);
-    if (context == nullptr) throw std::bad_alloc();
-    return context.get();
-}
+constexpr uint32_t kUncachedBlockDocsMax = 2;  // The cache would hold such a block twice, and save little.
 
 }  // namespace
 
@@ -51,86 +40,98 @@ StoredDocument read_stored_document(const PagedFile& file, uint64_t location) {
     const uint64_t offset = location / kStoredBlockDocsMax;
     BlockCache::Block records = file.cache().find(file.cache_owner(), kStoredCacheKeyBit | offset);
     if (records == nullptr) {
-        records = std::make_shared<std::string>(StoredBlock(file, offset).records());
-        file.cache().insert(file.cache_owner(), kStoredCacheKeyBit | offset, records);
+        StoredBlock block(file, offset);
+        records = std::make_shared<std::string>(block.records());
+        if (block.doc_count() > kUncachedBlockDocsMax)
+            file.cache().insert(file.cache_owner(), kStoredCacheKeyBit | offset, records);
     }
     ByteReader reader(*records);
     for (uint64_t skip = location % kStoredBlockDocsMax; skip > 0; --skip) reader.string();
     return decode_stored_record(reader.string());
 }
 
-StoredBlock::StoredBlock(const PagedFile& file, uint64_t offset) : cursor_(&file), offset_(offset) {
-    ByteReader header(cursor_.read(offset, kStoredHeaderBytes));
+StoredBlock::StoredBlock(const PagedFile& file, uint64_t offset) : file_(file), cursor_(&file), offset_(offset) {
+    ByteReader header(cursor_.read(offset, kStoredHeaderBytesMax));
     doc_count_ = header.fixed<uint8_t>();
-    record_bytes_ = header.fixed<uint32_t>();
-    compressed_bytes_ = header.fixed<uint32_t>();
-    if (doc_count_ == 0 || doc_count_ > kStoredBlockDocsMax || compressed_bytes_ >= record_bytes_ ||
-        record_bytes_ > kStoredRecordBytesMax + 2 * kStoredBlockTargetBytesMax) {
+    uses_dictionary_ = doc_count_ > kStoredBlockDocsMax;
+    if (uses_dictionary_) doc_count_ -= kStoredBlockDocsMax;
+    const uint64_t record_bytes = uses_dictionary_ ? header.varint() : header.fixed<uint32_t>();
+    const uint64_t compressed_bytes = uses_dictionary_ ? header.varint() : header.fixed<uint32_t>();
+    if (doc_count_ == 0 || compressed_bytes >= record_bytes ||
+        record_bytes > kStoredRecordBytesMax + 2 * kStoredBlockTargetBytesMax) {
         corrupt("a segment has an invalid block of stored documents at offset ", offset);
     }
+    header_bytes_ = kStoredHeaderBytesMax - static_cast<uint32_t>(header.rest().size());
+    record_bytes_ = static_cast<uint32_t>(record_bytes);
+    compressed_bytes_ = static_cast<uint32_t>(compressed_bytes);
 }
 
 std::string_view StoredBlock::encoded() {
-    return cursor_.read(offset_, kStoredHeaderBytes + (is_compressed() ? compressed_bytes_ : record_bytes_));
+    return cursor_.read(offset_, header_bytes_ + (is_compressed() ? compressed_bytes_ : record_bytes_));
 }
 
 std::string StoredBlock::records() {
-    const std::string_view data = encoded().substr(kStoredHeaderBytes);
-    if (!is_compressed()) return std::string(data);
-    if (ZSTD_getFrameContentSize(data.data(), data.size()) == record_bytes_) {
-        std::string records(record_bytes_, '\0');
-        const size_t size =
-            ZSTD_decompressDCtx(decompression_context(), records.data(), records.size(), data.data(), data.size());
-        if (size == records.size()) return records;
-    }
-    corrupt("cannot decompress a segment's stored documents at offset ", offset_);
+    const std::string_view data = encoded().substr(header_bytes_);
+    return is_compressed() ? decompress_sources(file_, data, record_bytes_, uses_dictionary_) : std::string(data);
 }
 
-void StoredWriter::FreeContext::operator()(ZSTD_CCtx_s* context) const {
-    ZSTD_freeCCtx(context);
+void StoredWriter::use_dictionary(const SourceDictionary& dictionary) {
+    if (dictionary.empty()) return;
+    dictionary.write(out_);
+    compressor_.emplace(dictionary.content);
+    has_dictionary_ = true;
+    block_bytes_ = dictionary.block_bytes;
+    block_docs_max_ = kStoredBlockDocsMax - 1;
 }
 
 void StoredWriter::add(std::string_view record) {
     ByteWriter(&records_).string(record);
-    if (++doc_count_ == kStoredBlockDocsMax || records_.size() >= block_bytes_) end_block();
+    if (++doc_count_ == block_docs_max_ || records_.size() >= block_bytes_) end_block();
 }
 
 bool StoredWriter::should_copy(const StoredBlock& block) const {
-    return block.record_bytes() >= block_bytes_ / 2 || block.doc_count() == kStoredBlockDocsMax;
+    return block.record_bytes() >= block_bytes_ / 2 || block.doc_count() == block_docs_max_;
 }
 
 void StoredWriter::copy(StoredBlock& block) {
     end_block();
-    written_.push_back({out_->offset(), block.doc_count()});
+    note_block(block.doc_count());
     out_->append(block.encoded());
+}
+
+void StoredWriter::note_block(uint32_t doc_count) {
+    written_.push_back(out_->offset() * kStoredBlockDocsMax + doc_count - 1);
 }
 
 void StoredWriter::end_block() {
     if (doc_count_ == 0) return;
-    size_t compressed_bytes = 0;
+    std::string_view compressed;
     // A merge will soon rewrite a small block of an in-memory segment, so compressing it would only slow refreshes.
-    if (!out_->is_in_memory() || records_.size() >= block_bytes_ / 2 || doc_count_ == kStoredBlockDocsMax) {
-        if (context_ == nullptr) context_.reset(ZSTD_createCCtx());
-        if (context_ == nullptr) throw std::bad_alloc();
-        compressed_.resize(ZSTD_compressBound(records_.size()));
-        compressed_bytes = ZSTD_compressCCtx(context_.get(), compressed_.data(), compressed_.size(), records_.data(),
-                                             records_.size(), kStoredZstdLevel);
-        if (ZSTD_isError(compressed_bytes) != 0 || compressed_bytes >= records_.size()) compressed_bytes = 0;
+    if (!out_->is_in_memory() || records_.size() >= block_bytes_ / 2 || doc_count_ == block_docs_max_) {
+        if (!compressor_) compressor_.emplace("");
+        compressed = compressor_->compress(records_);
     }
     std::string header;
     ByteWriter writer(&header);
-    writer.fixed(static_cast<uint8_t>(doc_count_));
-    writer.fixed(static_cast<uint32_t>(records_.size()));
-    writer.fixed(static_cast<uint32_t>(compressed_bytes));
-    written_.push_back({out_->offset(), doc_count_});
+    if (has_dictionary_) {
+        writer.fixed(static_cast<uint8_t>(kStoredBlockDocsMax + doc_count_));
+        writer.varint(records_.size());
+        writer.varint(compressed.size());
+    } else {
+        writer.fixed(static_cast<uint8_t>(doc_count_));
+        writer.fixed(static_cast<uint32_t>(records_.size()));
+        writer.fixed(static_cast<uint32_t>(compressed.size()));
+    }
+    note_block(doc_count_);
     out_->append(header);
-    out_->append(compressed_bytes == 0 ? records_ : std::string_view(compressed_).substr(0, compressed_bytes));
+    out_->append(compressed.empty() ? std::string_view(records_) : compressed);
     records_.clear();
     doc_count_ = 0;
 }
 
-std::vector<StoredWriter::Written> StoredWriter::finish() {
+std::vector<uint64_t> StoredWriter::finish() {
     end_block();
+    compressor_.reset();
     return std::move(written_);
 }
 

@@ -3,11 +3,12 @@
 // copy them as they are.
 //
 //   block: u8 documents, u32 bytes of the records, u32 compressed bytes (0: not compressed), data
+//   block that uses the segment's dictionary (source_dictionary.h): u8 128 + documents, the two sizes as varints, data
 //   record: a string that holds signed varints version and seq_no, strings id and routing, and the source
 #pragma once
 
 #include <cstdint>
-#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,8 +16,7 @@
 #include "search/base/document.h"
 #include "search/store/file_cursor.h"
 #include "search/store/paged_file.h"
-
-struct ZSTD_CCtx_s;
+#include "search/store/source_dictionary.h"
 
 namespace sandstore::search {
 
@@ -27,7 +27,7 @@ inline constexpr uint32_t kStoredBlockTargetBytesMax = 1 << 20;
 std::string encode_stored_record(const StoredDocument& document);
 StoredDocument decode_stored_record(std::string_view record);
 
-// The record at `location`, through the file's cache of decompressed blocks.
+// Reads the record at `location`, and caches its block if that has several more.
 StoredDocument read_stored_document(const PagedFile& file, uint64_t location);
 
 // One block of a file, for one thread. Throws corrupt() for damaged bytes.
@@ -42,8 +42,11 @@ class StoredBlock {
     std::string records();
 
  private:
+    const PagedFile& file_;
     FileCursor cursor_;
     uint64_t offset_;
+    bool uses_dictionary_ = false;
+    uint32_t header_bytes_ = 0;
     uint32_t doc_count_ = 0;
     uint32_t record_bytes_ = 0;
     uint32_t compressed_bytes_ = 0;
@@ -51,32 +54,34 @@ class StoredBlock {
 
 class StoredWriter {
  public:
-    struct Written {
-        uint64_t offset = 0;
-        uint32_t doc_count = 0;
-    };
+    // Before the segment's header is written.
+    StoredWriter(PagedWriter* out, uint32_t block_bytes)
+        : out_(out), block_bytes_(block_bytes), is_nested_(out->offset() > 0) {}
 
-    StoredWriter(PagedWriter* out, uint32_t block_bytes) : out_(out), block_bytes_(block_bytes) {}
-
+    // A segment of nested objects has no dictionary: readers look for one at the start of the file.
+    bool is_nested() const { return is_nested_; }
+    // Only directly after the segment's header. An empty dictionary changes nothing.
+    void use_dictionary(const SourceDictionary& dictionary);
     void add(std::string_view record);
-    // Whether the block is full enough to be copied instead of being recompressed with its neighbors.
+    // Whether the block is full enough to be copied instead of being recompressed with its neighbors. For these two,
+    // its segment must have the same dictionary, or like this one none.
     bool should_copy(const StoredBlock& block) const;
     void copy(StoredBlock& block);
-    std::vector<Written> finish();
+    std::vector<uint64_t> finish();  // Returns the location of each block's last document.
 
  private:
-    struct FreeContext {
-        void operator()(ZSTD_CCtx_s* context) const;
-    };
     void end_block();
+    void note_block(uint32_t doc_count);
 
     PagedWriter* out_;
     uint32_t block_bytes_;
+    bool is_nested_;
+    uint32_t block_docs_max_ = kStoredBlockDocsMax;
+    bool has_dictionary_ = false;
     uint32_t doc_count_ = 0;
     std::string records_;
-    std::string compressed_;
-    std::unique_ptr<ZSTD_CCtx_s, FreeContext> context_;
-    std::vector<Written> written_;
+    std::optional<SourceCompressor> compressor_;
+    std::vector<uint64_t> written_;
 };
 
 }  // namespace sandstore::search

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "search/base/error.h"
+
 namespace sandstore::search {
 
 namespace {
@@ -93,6 +95,23 @@ const WriteBuffer::Document* WriteBuffer::find(std::string_view id) const {
     return number ? &documents_[last_docs_[*number]] : nullptr;
 }
 
+SourceDictionary WriteBuffer::choose_dictionary(const StoreOptions& options,
+                                                std::span<const ShardSegment> earlier) const {
+    uint64_t bytes = 0;
+    for (const Document& document : documents_) bytes += document.record.size();
+    if (bytes < options.source_dictionary_bytes_min) return {};
+    SourceDictionary inherited;
+    try {
+        for (size_t at = earlier.size(); at-- > 0 && inherited.empty();) {
+            inherited = SourceDictionary::of_segment(earlier[at].reader->file());
+        }
+    } catch (const Error&) {
+        inherited = {};  // A refresh must not fail. The next read of that segment's documents reports the damage.
+    }
+    return SourceDictionary::choose(std::move(inherited), doc_count(),
+                                    [this](uint32_t doc) { return documents_[doc].record; });
+}
+
 void WriteBuffer::write_documents(SegmentWriter& writer) const {
     for (const Document& document : documents_) writer.stored().add(document.record);
     writer.finish_stored();
@@ -169,8 +188,10 @@ StringColumnInfo WriteBuffer::write_strings(const Field& field, const SegmentWri
     return info;
 }
 
-std::shared_ptr<const LiveDocs> WriteBuffer::write(const StoreOptions& options, PagedWriter* out) const {
+std::shared_ptr<const LiveDocs> WriteBuffer::write(const StoreOptions& options, std::span<const ShardSegment> earlier,
+                                                   PagedWriter* out) const {
     SegmentWriter writer(out, doc_count(), options);
+    if (!writer.stored().is_nested()) writer.stored().use_dictionary(choose_dictionary(options, earlier));
     write_documents(writer);
     std::vector<uint8_t> norms(doc_count());
     writer.info().fields.reserve(fields_.size());

@@ -14,6 +14,7 @@
 #include "search/store/nested_objects.h"
 #include "search/store/segment_reader.h"
 #include "search/store/segment_writer.h"
+#include "search/store/shard_reader.h"
 #include "search/store/vectors.h"
 
 namespace sandstore::search {
@@ -43,8 +44,10 @@ class WriteBuffer {
     // The last document with the id, live or not, or null. Valid until the next add().
     const Document* find(std::string_view id) const;
 
-    // Writes a segment with all documents, and returns its deletes, or null if there are none.
-    std::shared_ptr<const LiveDocs> write(const StoreOptions& options, PagedWriter* out) const;
+    // Writes a segment with all documents, and returns its deletes, or null if there are none. It may take over
+    // the dictionary of the last of `earlier` that has one.
+    std::shared_ptr<const LiveDocs> write(const StoreOptions& options, std::span<const ShardSegment> earlier,
+                                          PagedWriter* out) const;
 
  private:
     struct Token {
@@ -71,6 +74,7 @@ class WriteBuffer {
     };
 
     void add_field(DocId doc, const IndexedField& indexed);
+    SourceDictionary choose_dictionary(const StoreOptions& options, std::span<const ShardSegment> earlier) const;
     void write_documents(SegmentWriter& writer) const;
     void write_terms(const Field& field, SegmentWriter& writer, std::vector<uint8_t>& norms, FieldInfo* info) const;
     StringColumnInfo write_strings(const Field& field, const SegmentWriter& writer) const;

@@ -34,6 +34,7 @@ class DateRounding {
     int64_t next(int64_t key_ms) const;
 
     int64_t offset_ms() const { return offset_ms_; }
+    int64_t shortest_ms() const { return length_ms_; }  // Of a bucket in which the zone's offset does not change.
 
  private:
     friend class BatchRounding;
