@@ -7,6 +7,7 @@
 #include "services/policy/arn.h"
 #include "services/policy/principal.h"
 #include "services/policy/roles.h"
+#include "services/policy/whole_prefix.h"
 
 namespace sandstore {
 
@@ -73,6 +74,29 @@ void ask_for_prefix(const Policy& policy, const AccessRequest& request, bool is_
     }
 }
 
+bool depends_on_object(const Condition& condition) {
+    std::vector<std::string> keys;
+    condition.add_keys(&keys);
+    return std::ranges::any_of(keys, [](const std::string& key) { return key.starts_with("s3:existingobjecttag/"); });
+}
+
+// For allows_whole_prefix(): whether an Allow applies to every object below the prefix, or a Deny may apply to any.
+bool decides_whole_prefix(const PolicyStatement& statement, const AccessRequest& request) {
+    const PatternList& list = statement.resources;
+    const auto can_match = [&](size_t at) { return list.patterns[at].can_match_prefix(request.resource); };
+    const auto covers_all = [&](size_t at) {
+        return list.texts[at].ends_with('*') && list.patterns[at].matches(request.resource, request.context);
+    };
+    bool has_pattern = false;
+    for (size_t at = 0; at < list.patterns.size() && !has_pattern; ++at)
+        has_pattern = statement.denies == list.negated ? covers_all(at) : can_match(at);
+    const auto holds = [&](const Condition& condition) {
+        return depends_on_object(condition) ? statement.denies : condition.holds(request.context, statement.denies);
+    };
+    return has_pattern != list.negated && covers_action(statement, request) &&
+           std::ranges::all_of(statement.conditions, holds);
+}
+
 }  // namespace
 
 AccessRequest access_request(std::string_view principal, std::string_view action, std::string_view resource) {
@@ -104,6 +128,23 @@ Decision::Result decide_for_prefix(const AccessRequest& request, std::span<const
     for (const Policy* policy : identity_policies) ask_for_prefix(*policy, request, false, &result);
     if (resource_policy != nullptr) ask_for_prefix(*resource_policy, request, true, &result);
     return result;
+}
+
+bool allows_whole_prefix(const AccessRequest& request, std::span<const Policy* const> identity_policies,
+                         const Policy* resource_policy) {
+    bool is_allowed = false;
+    for (size_t at = 0; at <= identity_policies.size(); ++at) {
+        const bool is_resource_policy = at == identity_policies.size();
+        const Policy* policy = is_resource_policy ? resource_policy : identity_policies[at];
+        if (policy == nullptr) continue;
+        for (const PolicyStatement& statement : policy->statements) {
+            if (!concerns(statement, request.principal, is_resource_policy)) continue;
+            if (!decides_whole_prefix(statement, request)) continue;
+            if (statement.denies) return false;
+            is_allowed = true;
+        }
+    }
+    return is_allowed;
 }
 
 }  // namespace sandstore

@@ -1,0 +1,199 @@
+#include "services/search/indexer/attached_index.h"
+
+#include <map>
+
+#include "runtime/hex.h"
+#include "search/phases/coordinator.h"
+#include "services/objects/router.h"
+#include "services/search/indexer/source_document.h"
+#include "services/shards/worker_pool.h"
+
+namespace sandstore::search {
+namespace {
+
+Json wrapped(std::string key, Json value) {
+    Json object;
+    object.add(std::move(key), std::move(value));
+    return object;
+}
+
+Json tree_query(const std::string& key) {
+    return wrapped("prefix", wrapped(kSyncKeyField, to_hex(key + kKeySeparator)));
+}
+
+Json unreadable_query() {
+    return wrapped("term", wrapped(kContentStatusField, kUnreadableStatus));
+}
+
+Json page_request(Json query, const std::string& after) {
+    Json body = Json::parse(R"({"_source": false, "seq_no_primary_term": true, "track_total_hits": false})");
+    body.add("size", AttachedIndex::kPageEntries);
+    body.add("sort", kSyncKeyField);
+    body.add("docvalue_fields", Json::array()).push(kSyncStampField);
+    Json& filters = body["query"]["bool"]["filter"];
+    filters.push(std::move(query));
+    if (!after.empty()) filters.push(wrapped("range", wrapped(kSyncKeyField, wrapped("gt", to_hex(after)))));
+    return body;
+}
+
+std::vector<IndexedEntry> entries_in(const Json& response) {
+    const auto first_text = [](const Json& list) { return list.items().empty() ? "" : list.items()[0].text(); };
+    std::vector<IndexedEntry> entries;
+    for (const Json& hit : response.get("hits").get("hits").items()) {
+        entries.push_back({from_hex(first_text(hit.get("sort"))).value_or(""),
+                           first_text(hit.get("fields").get(kSyncStampField)), hit.get("_id").text(),
+                           hit.get("_seq_no").as_int64("_seq_no")});
+    }
+    return entries;
+}
+
+WriteItem write_item_of(const AttachedSource& source, const DocumentChange& change, bool with_content) {
+    WriteItem item;
+    item.action = !change.item     ? WriteItem::Action::kDelete
+                  : change.indexed ? WriteItem::Action::kIndex
+                                   : WriteItem::Action::kCreate;
+    item.id = change.indexed ? change.indexed->id : source_document_id(source, change.item->entry.key);
+    if (change.indexed) {
+        item.if_seq_no = change.indexed->seq_no;
+        item.if_primary_term = kPrimaryTerm;
+    }
+    if (change.item) item.body = render_source_document(source, *change.item, with_content);
+    return item;
+}
+
+}  // namespace
+
+// --- Reading
+
+Task<Json> AttachedIndex::search(Json body) {
+    const IndexPointer index = index_;
+    SearchOptions options;
+    options.token = shared_.router.world().random(kSearchTokenBytes);
+    options.now_ms = static_cast<int64_t>(shared_.router.wall_us() / 1000);
+    options.allows_partial_results = false;
+    std::vector<SearchTarget> targets(index->settings().shards);
+    for (uint32_t shard = 0; shard < targets.size(); ++shard)
+        targets[shard].address = {index->name, index->uuid, shard, ""};
+    std::optional<Coordinator> coordinator;
+    Json response;
+    const auto advance = [&] {
+        if (!coordinator) coordinator.emplace(CheckedSearch(std::move(body), options), std::move(targets), options);
+        std::vector<size_t> round = coordinator->next_round();
+        if (round.empty()) response = Json::parse(coordinator->finish(0));
+        return round;
+    };
+    while (true) {
+        const std::vector<size_t> round = co_await shared_.pool.run(advance);
+        if (round.empty()) co_return response;
+        std::vector<Task<ShardAnswer>> calls;
+        for (const size_t at : round) {
+            ShardCallOptions where;
+            where.node = coordinator->address(at).node;
+            calls.push_back(shared_.shards.call(index, coordinator->address(at).shard, ShardRequest::Kind::kSearch,
+                                                coordinator->request(at), std::move(where)));
+        }
+        for (size_t at = 0; at < round.size(); ++at) {
+            ShardAnswer answer = co_await calls[at];
+            if (answer.error) throw Error(*answer.error);
+            coordinator->on_reply(round[at], answer.node, std::move(answer.body));
+        }
+    }
+}
+
+Task<std::vector<IndexedEntry>> AttachedIndex::find(Json query, std::string after) {
+    const Json response = co_await search(page_request(std::move(query), after));
+    co_return entries_in(response);
+}
+
+Task<std::vector<IndexedEntry>> AttachedIndex::find_below(const std::string& below, const std::string& after) {
+    return find(below.empty() ? wrapped("match_all", Json::object()) : tree_query(below), after);
+}
+
+Task<std::vector<IndexedEntry>> AttachedIndex::find_keys(const std::vector<std::string>& keys, bool with_trees) {
+    Json terms;
+    Json choices;
+    for (const std::string& key : keys) {
+        terms.push(to_hex(key));
+        if (with_trees) choices.push(tree_query(key));
+    }
+    choices.push(wrapped("terms", wrapped(kSyncKeyField, std::move(terms))));
+    return find(wrapped("bool", wrapped("should", std::move(choices))), "");
+}
+
+Task<std::vector<IndexedEntry>> AttachedIndex::find_inodes(const std::vector<uint64_t>& inodes,
+                                                           const std::string& after) {
+    Json terms;
+    for (const uint64_t inode : inodes) terms.push(str_cat(inode));
+    return find(wrapped("terms", wrapped(kSyncInodeField, std::move(terms))), after);
+}
+
+Task<std::vector<IndexedEntry>> AttachedIndex::find_unreadable(const std::string& after) {
+    return find(unreadable_query(), after);
+}
+
+Task<> AttachedIndex::count(int64_t* documents, int64_t* unreadable) {
+    Json body = Json::parse(R"({"size": 0, "track_total_hits": true})");
+    const Json all = co_await search(body);
+    body.add("query", unreadable_query());
+    const Json some = co_await search(std::move(body));
+    *documents = all.get("hits").get("total").get("value").as_int64("total");
+    *unreadable = some.get("hits").get("total").get("value").as_int64("total");
+}
+
+// --- Writing
+
+Task<ShardWriteOutcome> AttachedIndex::send(uint32_t shard, std::vector<WriteItem> items) {
+    ShardWriteOptions options;
+    options.refresh = true;
+    options.guard = guard_;
+    return shared_.shards.write(index_, shard, std::move(items), std::move(options));
+}
+
+Task<> AttachedIndex::refresh() {
+    for (uint32_t shard = 0; shard < index_->settings().shards; ++shard) {
+        const ShardWriteOutcome outcome = co_await send(shard, std::vector<WriteItem>());
+        if (outcome.error) throw Error(*outcome.error);
+    }
+}
+
+// A user's analyzer may refuse some content, as with an immense term. Such a file must not block the others.
+Task<> AttachedIndex::write(std::vector<DocumentChange> changes) {
+    if (!changes.empty()) co_await write_some(&changes, true);
+    if (!changes.empty()) co_await write_some(&changes, false);
+}
+
+// Leaves in `changes` those that the shards have refused as invalid.
+Task<> AttachedIndex::write_some(std::vector<DocumentChange>* changes, bool with_content) {
+    struct Batch {
+        std::vector<WriteItem> items;
+        std::vector<DocumentChange> changes;
+    };
+    const IndexPointer index = index_;
+    std::map<uint32_t, Batch> batches;
+    const auto render = [&] {
+        const AttachedSource source = source_of(*index).value();
+        for (DocumentChange& change : std::exchange(*changes, {})) {
+            WriteItem item = write_item_of(source, change, with_content);
+            Batch& batch = batches[index->shard_of(item.id)];
+            batch.items.push_back(std::move(item));
+            batch.changes.push_back(std::move(change));
+        }
+        return true;
+    };
+    co_await shared_.pool.run(render);
+    std::vector<Task<ShardWriteOutcome>> writes;
+    writes.reserve(batches.size());
+    for (auto& [shard, batch] : batches) writes.push_back(send(shard, std::move(batch.items)));
+    size_t next = 0;
+    for (auto& entry : batches) {
+        const ShardWriteOutcome outcome = co_await writes[next++];
+        if (outcome.error) throw Error(*outcome.error);
+        for (size_t at = 0; at < outcome.results.size(); ++at) {
+            const std::optional<Error>& error = outcome.results[at].error;
+            if (error && error->status != 400) throw Error(*error);
+            if (error) changes->push_back(std::move(entry.second.changes[at]));
+        }
+    }
+}
+
+}  // namespace sandstore::search

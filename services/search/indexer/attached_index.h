@@ -1,0 +1,62 @@
+// The job's access to its index, which is also its only memory of the source. Tasks throw Error.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "services/search/core/call.h"
+#include "services/search/sources/source_reader.h"
+
+namespace sandstore::search {
+
+struct IndexedEntry {
+    std::string key;
+    std::string stamp;
+    std::string id;
+    int64_t seq_no = 0;
+};
+
+// One document to write or delete.
+struct DocumentChange {
+    std::optional<SourceItem> item;       // Empty: delete it.
+    std::optional<IndexedEntry> indexed;  // Empty: create it.
+};
+
+class AttachedIndex {
+ public:
+    static constexpr size_t kPageEntries = 512;
+
+    // `guard` runs before each attempt to write, and may throw.
+    AttachedIndex(Shared& shared, IndexPointer index, std::function<Task<>(bool is_retry)> guard)
+        : shared_(shared), index_(std::move(index)), guard_(std::move(guard)) {}
+
+    const IndexPointer& definition() const { return index_; }
+    void set_definition(IndexPointer index) { index_ = std::move(index); }
+
+    // These return the first kPageEntries matches in the order of their keys, from after the key `after`.
+    Task<std::vector<IndexedEntry>> find_below(const std::string& below, const std::string& after);
+    Task<std::vector<IndexedEntry>> find_keys(const std::vector<std::string>& keys, bool with_trees);
+    Task<std::vector<IndexedEntry>> find_inodes(const std::vector<uint64_t>& inodes, const std::string& after);
+    Task<std::vector<IndexedEntry>> find_unreadable(const std::string& after);
+    Task<> count(int64_t* documents, int64_t* unreadable);
+
+    // Applies the changes and makes them searchable. Each is conditional on `indexed`, so a delayed write of an earlier
+    // job cannot undo a later one. A conflict throws 409.
+    Task<> write(std::vector<DocumentChange> changes);
+    Task<> refresh();
+
+ private:
+    Task<Json> search(Json body);
+    Task<std::vector<IndexedEntry>> find(Json query, std::string after);
+    Task<ShardWriteOutcome> send(uint32_t shard, std::vector<WriteItem> items);
+    Task<> write_some(std::vector<DocumentChange>* changes, bool with_content);
+
+    Shared& shared_;
+    IndexPointer index_;
+    const std::function<Task<>(bool is_retry)> guard_;
+};
+
+}  // namespace sandstore::search

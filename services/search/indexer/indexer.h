@@ -1,0 +1,48 @@
+// Runs the jobs of attached indices on this node: it takes each one whose lease has expired, and ends those whose index
+// is gone. While the node knows of no attached index, it sends no requests.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "search/index/metadata.h"
+#include "services/search/core/call.h"
+
+namespace sandstore::search {
+
+class SourceJob;
+class SourcePermissions;
+
+inline constexpr size_t kAttachedIndicesMax = 64;
+
+std::span<const Route> source_routes();  // source_api.cc
+
+class Indexer {
+ public:
+    explicit Indexer(Shared& shared);  // Sets `shared.sources`. `shared` must outlive this.
+    ~Indexer();
+
+ private:
+    struct SeenLease {
+        uint64_t version = 0;
+        uint64_t since_us = 0;
+    };
+
+    Task<> keep_supervising();
+    Task<> supervise();
+    bool learn_indices(const MetadataPointer& metadata);  // Returns whether an index was attached or detached.
+
+    Shared& shared_;
+    const std::unique_ptr<SourcePermissions> permissions_;
+    MetadataPointer metadata_;
+    std::map<std::string, IndexPointer> attached_;  // By UUID, as are the next two.
+    std::map<std::string, SeenLease> leases_;
+    std::map<std::string, std::unique_ptr<SourceJob>> jobs_;
+    std::optional<Task<>> supervisor_;
+};
+
+}  // namespace sandstore::search

@@ -1,0 +1,211 @@
+#include "services/search/indexer/plain_text.h"
+
+#include <utf8proc.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cstdlib>
+#include <memory>
+
+#include "search/base/utf8.h"
+
+namespace sandstore::search {
+namespace {
+
+using namespace std::string_view_literals;
+
+constexpr char32_t kReplacementCharacter = 0xFFFD;
+constexpr size_t kTextPerControlMin = 50;  // Random bytes have a control character in every eleven.
+
+// The characters 0x80 to 0x9F.
+constexpr char16_t kWindows1252[] = u"€\uFFFD‚ƒ„…†‡ˆ‰Š‹Œ\uFFFDŽ\uFFFD\uFFFD‘’“”•–—˜™š›œ\uFFFDžŸ";
+static_assert(std::size(kWindows1252) == 33);
+
+struct WideEncoding {
+    std::string_view mark;  // Its size is that of a code unit.
+    bool is_big_endian;
+};
+constexpr WideEncoding kUtf16Little = {"\xFF\xFE"sv, false};
+constexpr WideEncoding kUtf16Big = {"\xFE\xFF"sv, true};
+constexpr WideEncoding kWideEncodings[] = {{"\xFF\xFE\0\0"sv, false}, {"\0\0\xFE\xFF"sv, true}, kUtf16Little, kUtf16Big};
+
+bool is_surrogate(char32_t unit, char32_t first) {
+    return unit >= first && unit < first + 0x400;
+}
+
+char32_t join_surrogates(char32_t high, char32_t low) {
+    return 0x10000 + ((high - 0xD800) << 10) + (low - 0xDC00);
+}
+
+void append_character(char32_t character, std::string* out) {
+    if (character > 0x10FFFF || (character >= 0xD800 && character < 0xE000)) character = kReplacementCharacter;
+    utf8proc_uint8_t bytes[4];
+    out->append(bytes, bytes + utf8proc_encode_char(static_cast<utf8proc_int32_t>(character), bytes));
+}
+
+// Text may have white space, the bell and the backspace, DOS's end of file, and terminal escapes.
+bool is_binary_control(char32_t character) {
+    return character < 0x20 && (character < '\a' || character > '\r') && character != 0x1A && character != 0x1B;
+}
+
+bool looks_like_text(std::string_view bytes) {
+    if (bytes.find('\0') != std::string_view::npos || bytes.starts_with("%PDF-")) return false;
+    const size_t controls =
+        std::ranges::count_if(bytes, [](char byte) { return is_binary_control(static_cast<uint8_t>(byte)); });
+    return controls <= 1 + bytes.size() / kTextPerControlMin;
+}
+
+std::u32string decode_wide(std::string_view bytes, const WideEncoding& encoding) {
+    const size_t width = encoding.mark.size();
+    std::u32string text;
+    for (size_t at = 0; at + width <= bytes.size(); at += width) {
+        char32_t unit = 0;
+        for (size_t i = 0; i < width; ++i)
+            unit = unit << 8 | static_cast<uint8_t>(bytes[at + (encoding.is_big_endian ? i : width - 1 - i)]);
+        if (!text.empty() && is_surrogate(text.back(), 0xD800) && is_surrogate(unit, 0xDC00)) {
+            text.back() = join_surrogates(text.back(), unit);
+        } else {
+            text += unit;
+        }
+    }
+    if (!text.empty() && is_surrogate(text.back(), 0xD800)) text.pop_back();
+    return text;
+}
+
+std::string encode_as_utf8(const std::u32string& text) {
+    std::string out;
+    for (const char32_t character : text) append_character(character, &out);
+    return out;
+}
+
+// How much a decoding as UTF-16 looks like text; 0: not at all. Text has no NUL and few control, unassigned or
+// private-use characters. It has some ASCII, or else stays within one script.
+size_t utf16_score(const std::u32string& text) {
+    size_t odd = 0;
+    size_t ascii = 0;
+    size_t same_block = 0;
+    for (const char32_t character : text) {
+        const utf8proc_category_t category = utf8proc_category(static_cast<utf8proc_int32_t>(character));
+        if (character == 0 || category == UTF8PROC_CATEGORY_CS) return 0;
+        odd += is_binary_control(character) || category == UTF8PROC_CATEGORY_CN || category == UTF8PROC_CATEGORY_CO;
+        ascii += character < 0x80;
+        same_block += character >> 8 == text.front() >> 8;
+    }
+    if (odd > text.size() / kTextPerControlMin) return 0;
+    return 2 * ascii + (text.size() > 1 && same_block == text.size() ? 1 : 0);
+}
+
+std::optional<std::string> decode_text(std::string_view bytes, bool is_cut) {
+    for (const WideEncoding& encoding : kWideEncodings) {
+        if (!bytes.starts_with(encoding.mark)) continue;
+        std::string text = encode_as_utf8(decode_wide(bytes.substr(encoding.mark.size()), encoding));
+        return looks_like_text(text) ? std::optional(std::move(text)) : std::nullopt;
+    }
+    if (looks_like_text(bytes)) {
+        if (bytes.starts_with(kByteOrderMark)) bytes.remove_prefix(kByteOrderMark.size());
+        const size_t valid = valid_utf8_prefix(bytes);
+        return to_utf8(is_cut && valid + 4 > bytes.size() ? bytes.substr(0, valid) : bytes);
+    }
+    const std::u32string little = decode_wide(bytes, kUtf16Little);
+    const std::u32string big = decode_wide(bytes, kUtf16Big);
+    const size_t little_score = utf16_score(little);
+    const size_t big_score = utf16_score(big);
+    if (little_score == 0 && big_score == 0) return std::nullopt;
+    return encode_as_utf8(little_score >= big_score ? little : big);
+}
+
+// Reads "\uXXXX" at the start of `text`. Returns 0 for anything else.
+char32_t unicode_escape_in(std::string_view text) {
+    uint16_t unit = 0;
+    if (text.size() < 6 || !text.starts_with("\\u")) return 0;
+    return std::from_chars(text.data() + 2, text.data() + 6, unit, 16).ptr == text.data() + 6 ? unit : 0;
+}
+
+// Appends the character for the escape at the start of `text`, and returns the escape's length.
+size_t append_json_escape(std::string_view text, std::string* out) {
+    constexpr std::string_view kLetters = "\"\\/bfnrt", kMeanings = "\"\\/  \n\r\t";
+    if (text.size() >= 2 && kLetters.find(text[1]) != std::string_view::npos) {
+        *out += kMeanings[kLetters.find(text[1])];
+        return 2;
+    }
+    if (text.size() < 6 || text[1] != 'u') {
+        *out += '\\';
+        return 1;
+    }
+    const char32_t unit = unicode_escape_in(text);
+    const char32_t next = unicode_escape_in(text.substr(6));
+    const bool is_pair = is_surrogate(unit, 0xD800) && is_surrogate(next, 0xDC00);
+    append_character(is_pair ? join_surrogates(unit, next) : std::max(unit, U' '), out);
+    return is_pair ? 12 : 6;
+}
+
+// Accepts what only resembles JSON, such as several values, comments and a missing end. Returns nothing for other text.
+std::optional<std::string> unescape_json(std::string_view text) {
+    constexpr std::string_view kBetweenStrings = " \t\r\n{}[],:+-.0123456789eE true false null NaN Infinity";
+    const size_t first = text.find_first_not_of(" \t\r\n");
+    if (text.find('\\') == text.npos || "{[\"/"sv.find(text[first]) == text.npos) return std::nullopt;
+    std::string out;
+    for (bool is_in_string = false; !text.empty();) {
+        if (is_in_string && text[0] == '\\') {
+            text.remove_prefix(append_json_escape(text, &out));
+            continue;
+        }
+        size_t length = 1;
+        if (text[0] == '"') {
+            is_in_string = !is_in_string;
+        } else if (!is_in_string && (text.starts_with("//") || text.starts_with("/*"))) {
+            const std::string_view end = text[1] == '/' ? "\n" : "*/";
+            length = std::min(text.find(end, 2), text.size() - end.size()) + end.size();
+        } else if (!is_in_string && kBetweenStrings.find(text[0]) == text.npos) {
+            return std::nullopt;
+        }
+        out += text.substr(0, length);
+        text.remove_prefix(length);
+    }
+    return out;
+}
+
+// macOS writes "é" as "e" and an accent, and people type it as one character.
+std::string composed(std::string text) {
+    if (std::ranges::all_of(text, [](char byte) { return static_cast<uint8_t>(byte) < 0xCC; })) return text;
+    // The library reorders a run of combining marks in quadratic time.
+    constexpr size_t kPieceBytes = 1024;
+    std::string out;
+    for (size_t at = 0; at < text.size();) {
+        const std::string_view piece = std::string_view(text).substr(at, kPieceBytes);
+        size_t end = at + std::min(piece.find_first_of(" \n", kPieceBytes / 2), piece.size());
+        while (end < text.size() && (text[end] & 0xC0) == 0x80) ++end;
+        utf8proc_uint8_t* result = nullptr;
+        const utf8proc_ssize_t size =
+            utf8proc_map(reinterpret_cast<const utf8proc_uint8_t*>(&text[at]), static_cast<utf8proc_ssize_t>(end - at),
+                         &result, static_cast<utf8proc_option_t>(UTF8PROC_STABLE | UTF8PROC_COMPOSE));
+        const std::unique_ptr<utf8proc_uint8_t, void (*)(void*)> owner(result, std::free);
+        if (size < 0) return text;
+        out.append(result, result + size);
+        at = end;
+    }
+    return out;
+}
+
+}  // namespace
+
+std::string to_utf8(std::string_view bytes) {
+    std::string text;
+    while (true) {
+        const size_t valid = valid_utf8_prefix(bytes);
+        text += bytes.substr(0, valid);
+        if (valid == bytes.size()) return text;
+        const auto byte = static_cast<uint8_t>(bytes[valid]);
+        append_character(byte < 0xA0 ? kWindows1252[byte - 0x80] : byte, &text);
+        bytes.remove_prefix(valid + 1);
+    }
+}
+
+std::optional<std::string> extract_text(std::string_view bytes, bool is_cut) {
+    std::optional<std::string> text = decode_text(bytes, is_cut);
+    if (!text) return std::nullopt;
+    std::optional<std::string> unescaped = unescape_json(*text);
+    return composed(std::move(unescaped ? *unescaped : *text));
+}
+
+}  // namespace sandstore::search

@@ -1,0 +1,18 @@
+// Turns the bytes of a file, or of its name, into UTF-8 text.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace sandstore::search {
+
+// Keeps valid UTF-8 sequences, and reads every other byte as Windows-1252, which includes Latin-1.
+std::string to_utf8(std::string_view bytes);
+
+// Returns the text in `bytes` in Unicode's form NFC, or nothing if they are binary. It recognizes UTF-8, UTF-16 and
+// UTF-32 by a byte-order mark, UTF-16 also without one, and resolves the escapes in JSON strings. `is_cut` says that the
+// file continues, so that the last character may be incomplete.
+std::optional<std::string> extract_text(std::string_view bytes, bool is_cut);
+
+}  // namespace sandstore::search

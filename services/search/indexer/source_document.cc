@@ -1,0 +1,144 @@
+#include "services/search/indexer/source_document.h"
+
+#include <algorithm>
+
+#include "net/tls/signer.h"
+#include "runtime/hex.h"
+#include "runtime/text.h"
+#include "search/base/utf8.h"
+#include "services/access/audit_chain.h"
+#include "services/search/core/url.h"
+#include "services/search/indexer/plain_text.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr size_t kPlainIdBytesMax = 512;
+constexpr uint64_t kLatestDateUs = 253'402'300'799'000'000;  // The end of the year 9999.
+
+// The standard analyzer would keep "annual_report.txt" as one word.
+constexpr std::string_view kAttachedDefaults = R"({
+  "settings": {
+    "index.analysis.analyzer.file_name.type": "pattern",
+    "index.analysis.analyzer.file_name.pattern": "[^\\p{L}\\p{M}\\p{N}]+",
+    "index.highlight.max_analyzed_offset": 4194304,
+    "index.query.default_field": ["content", "name", "path.text", "tags.text", "metadata.text"]
+  },
+  "mappings": {"dynamic": "strict", "properties": {
+    "type": {"type": "keyword"},
+    "bucket": {"type": "keyword"},
+    "path": {"type": "keyword", "ignore_above": 8191, "fields": {"text": {"type": "text", "analyzer": "file_name"}}},
+    "path_encoded": {"type": "keyword", "ignore_above": 8191},
+    "name": {"type": "text", "analyzer": "file_name", "fields": {"keyword": {"type": "keyword"}}},
+    "extension": {"type": "keyword"},
+    "size": {"type": "long"},
+    "modified": {"type": "date"},
+    "changed": {"type": "date"},
+    "created": {"type": "date"},
+    "owner": {"type": "keyword"},
+    "group": {"type": "keyword"},
+    "mode": {"type": "keyword"},
+    "etag": {"type": "keyword"},
+    "content_type": {"type": "keyword", "ignore_above": 8191},
+    "tags": {"type": "keyword", "fields": {"text": {"type": "text"}}},
+    "metadata": {"type": "keyword", "ignore_above": 8191, "fields": {"text": {"type": "text"}}},
+    "content": {"type": "text"},
+    "content_status": {"type": "keyword"},
+    "sync": {"properties": {"key": {"type": "keyword"}, "stamp": {"type": "keyword"}, "inode": {"type": "keyword"}}}
+  }}
+})";
+
+std::string path_of_key(const AttachedSource& source, std::string key) {
+    if (source.is_bucket()) return key;
+    std::ranges::replace(key, kKeySeparator, '/');
+    return str_cat(source.directory == "/" ? "" : source.directory, "/", key);
+}
+
+std::string document_date(uint64_t time_us) {
+    std::string text = iso_time(std::min(time_us, kLatestDateUs));
+    return text.erase(text.size() - 4, 3);  // Dates have milliseconds.
+}
+
+// A pair whose value is binary keeps only its name.
+Json pairs_as_json(const std::vector<std::string>& pairs) {
+    Json list = Json::array();
+    for (const std::string& pair : pairs)
+        list.push(to_utf8(pair.find('\0') == pair.npos ? pair : pair.substr(0, pair.find('=') + 1)));
+    return list;
+}
+
+void add_path_fields(const std::string& path, Json* document) {
+    const std::string text = to_utf8(path);
+    document->add("path", text);
+    if (text != path) {
+        std::string encoded;
+        for (const char byte : path) encoded += byte == '/' ? "/" : percent_encode({&byte, 1});
+        document->add("path_encoded", std::move(encoded));
+    }
+    const size_t end = text.find_last_not_of('/') + 1;  // The key of a folder ends with a slash.
+    const std::string name = text.substr(0, end).substr(end == 0 ? 0 : text.rfind('/', end - 1) + 1);
+    document->add("name", extract_text(name, false).value_or(name));
+    const size_t dot = name.rfind('.');
+    if (dot == name.npos || dot == 0 || dot + 1 == name.size()) return;
+    std::string extension = name.substr(dot + 1);
+    for (char& letter : extension) letter = letter >= 'A' && letter <= 'Z' ? letter - 'A' + 'a' : letter;
+    document->add("extension", std::move(extension));
+}
+
+const char* add_content(const SourceItem& item, Json* document) {
+    if (item.state == SourceItem::State::kEncrypted) return "encrypted";
+    if (item.state != SourceItem::State::kRead) return kUnreadableStatus;
+    const bool is_cut = item.entry.attributes.size() > kIndexedBytesMax;
+    std::optional<std::string> text = extract_text(item.content, is_cut);
+    if (!text) return "binary";
+    document->add("content", std::move(*text));
+    return is_cut ? "truncated" : "text";
+}
+
+}  // namespace
+
+IndexDefinition define_attached_index(std::string name, std::string uuid, const AttachedSource& source,
+                                      const Json& settings, int64_t now_ms) {
+    Json body = Json::parse(kAttachedDefaults);
+    for (const auto& [setting, value] : flatten_settings(settings, "index.")) body["settings"][setting] = value;
+    IndexDefinition index = IndexDefinition::create(std::move(name), std::move(uuid), body, now_ms);
+    set_source(&index, source);
+    return index;
+}
+
+std::string source_document_id(const AttachedSource& source, const std::string& key) {
+    std::string path = path_of_key(source, key);
+    if (path.size() <= kPlainIdBytesMax && valid_utf8_prefix(path) == path.size() && !path.starts_with('~')) return path;
+    return "~" + to_hex(Signer("path").sign(path));
+}
+
+std::string render_source_document(const AttachedSource& source, const SourceItem& item, bool with_content) {
+    const pb::Attributes& attributes = item.entry.attributes;
+    Json document;
+    document.add("type", source.is_bucket() ? "object" : "file");
+    if (source.is_bucket()) document.add("bucket", source.bucket);
+    add_path_fields(path_of_key(source, item.entry.key), &document);
+    document.add("size", attributes.size());
+    document.add("modified", document_date(attributes.modify_time_us()));
+    Json sync = Json::object({{"key", to_hex(item.entry.key)}, {"stamp", item.entry.stamp}});
+    if (source.is_bucket()) {
+        if (!item.owner.empty()) document.add("owner", item.owner);
+        if (!item.etag.empty()) document.add("etag", item.etag);
+        if (!item.content_type.empty()) document.add("content_type", to_utf8(item.content_type));
+        document.add("metadata", pairs_as_json(item.metadata));
+    } else {
+        document.add("changed", document_date(attributes.change_time_us()));
+        document.add("created", document_date(attributes.birth_time_us()));
+        document.add("owner", str_cat(attributes.uid()));
+        document.add("group", str_cat(attributes.gid()));
+        document.add("mode", str_format("%04o", attributes.mode()));
+        sync.add("inode", str_cat(attributes.inode()));
+    }
+    document.add("tags", pairs_as_json(item.tags));
+    const char* status = with_content ? add_content(item, &document) : "rejected";
+    document.add(kContentStatusField, status);
+    document.add("sync", std::move(sync));
+    return document.dump();
+}
+
+}  // namespace sandstore::search

@@ -1,0 +1,85 @@
+// Keeps one attached index equal to its source.
+//
+// Changes are only hints at what to compare. Each round polls the feed, compares the keys that it names, and then
+// advances the scans: of directories that have come or gone, and of the whole source at the start, after a loss of
+// history, and now and then. A comparison writes only what differs, so any step may be repeated.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+
+#include "search/index/attached_source.h"
+#include "services/search/indexer/attached_index.h"
+#include "services/search/indexer/source_lease.h"
+#include "services/search/sources/file_classes.h"
+
+namespace sandstore::search {
+
+class SourceJob {
+ public:
+    // Starts to run. `previous` is the record of an expired lease, or the default one.
+    SourceJob(Shared& shared, IndexPointer index, SourceRecord previous);
+
+    bool has_ended() const { return lease_.is_lost(); }
+    void set_definition(IndexPointer index) { index_.set_definition(std::move(index)); }
+
+ private:
+    static constexpr int64_t kNoLag = INT64_MAX;
+
+    struct Scan {
+        std::string after;
+        int64_t since_ms = kNoLag;        // Until the scan ends, the index is known to be complete only up to this time.
+        std::optional<int64_t> again_ms;  // A second pass follows, with this as its `since_ms`.
+    };
+    using Changes = std::vector<DocumentChange>;
+
+    Task<> keep_running();
+    Task<> run_round();
+    Task<> prepare();
+    Task<> poll();
+    Task<> find_changed_inodes();
+    Task<> compare_changed_keys();
+    Task<> advance_scan(std::string below);
+    Task<> end_round();
+    Task<> keep_retrying_unreadable();
+    Task<> retry_unreadable(std::string* after);
+
+    void add_scan(const std::string& below, int64_t since_ms);
+    Changes differences(std::vector<SourceEntry> entries, std::vector<IndexedEntry> indexed) const;
+    Task<> apply(Changes changes, bool is_retry);
+    Task<> read_items(Changes* changes, uint64_t timeout_us);
+    Task<Requirements> current_requirements();
+    Task<> record_requirements();
+    Task<> demand_lease(bool is_retry);
+    bool is_paused() const;
+
+    Shared& shared_;
+    const AttachedSource source_;
+    const std::unique_ptr<SourceReader> reader_;
+    const std::shared_ptr<FileClasses> classes_;  // Null for a bucket, and without authentication.
+    AttachedIndex index_;
+    SourceLease lease_;
+
+    std::map<std::string, bool> changed_keys_;  // True: rewrite the document even if its stamp is the same.
+    std::set<uint64_t> changed_inodes_;
+    std::set<std::string> replaced_keys_;  // They changed while they were read, and are left to the next round.
+    std::map<std::string, Scan> scans_;    // By the directory's key; the empty key is the whole source.
+    std::string last_scanned_;             // Scans take turns.
+    int64_t polled_ms_ = 0;                // When the last poll began.
+    int64_t compared_ms_ = 0;              // The changes before this time were compared, or are covered by `scans_`.
+
+    Requirements stored_;  // Known to be in the stored record.
+    Requirements needed_;  // Those that the source has had since the round began.
+    bool is_prepared_ = false;
+    uint64_t writes_ = 0;  // Counts batches of changes.
+    uint64_t counted_writes_ = 0;
+    uint64_t counted_us_ = 0;
+    uint64_t scan_work_us_ = 0;  // Of the full scan in progress.
+    uint64_t next_scan_us_ = 0;
+
+    std::optional<Task<>> runner_;
+    std::optional<Task<>> retrier_;
+};
+
+}  // namespace sandstore::search

@@ -1,0 +1,154 @@
+// SourceJob: reads what differs, records who may see it, and writes it to the index.
+#include <algorithm>
+
+#include "services/search/indexer/source_job.h"
+#include "services/search/sources/waiting.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr size_t kChangesPerWrite = 128;
+constexpr uint64_t kContentBytesPerWrite = uint64_t{4} << 20;
+// A file that takes longer is indexed without its content, and retried beside the rounds.
+constexpr uint64_t kContentTimeoutUs = 2'000'000;
+constexpr uint64_t kShortContentTimeoutUs = 200'000;  // After one has timed out.
+constexpr uint64_t kUnreadableRetryMinUs = 2'000'000;
+constexpr uint64_t kUnreadableRetryMaxUs = 60'000'000;
+// A request that was authorized just before a new requirement has this long to read the index.
+constexpr uint64_t kNewRequirementPauseUs = 500'000;
+
+bool has_item_in_state(const DocumentChange& change, SourceItem::State state) {
+    return change.item && change.item->state == state;
+}
+
+}  // namespace
+
+// Both lists are in the order of their keys.
+SourceJob::Changes SourceJob::differences(std::vector<SourceEntry> entries, std::vector<IndexedEntry> indexed) const {
+    Changes changes;
+    auto document = indexed.begin();
+    for (SourceEntry& entry : entries) {
+        if (entry.is_directory()) continue;
+        while (document != indexed.end() && document->key < entry.key)
+            changes.emplace_back().indexed = std::move(*document++);
+        DocumentChange change;
+        if (document != indexed.end() && document->key == entry.key) change.indexed = std::move(*document++);
+        // A file's times can stand still when a leader's clock is behind. A newer access time explains the change.
+        const auto changed = changed_keys_.find(entry.key);
+        const bool is_forced = changed != changed_keys_.end() && changed->second &&
+                               entry.attributes.access_time_us() <= entry.attributes.change_time_us();
+        if (change.indexed && change.indexed->stamp == entry.stamp && !is_forced) continue;
+        change.item.emplace().entry = std::move(entry);
+        changes.push_back(std::move(change));
+    }
+    while (document != indexed.end()) changes.emplace_back().indexed = std::move(*document++);
+    return changes;
+}
+
+Task<> SourceJob::apply(Changes changes, bool is_retry) {
+    if (changes.empty()) co_return;
+    co_await record_requirements();
+    uint64_t timeout_us = is_retry ? shared_.router.world().timeout_us : kContentTimeoutUs;
+    for (size_t next = 0; next < changes.size();) {
+        Changes batch;
+        for (uint64_t bytes = 0; next < changes.size() && batch.size() < kChangesPerWrite; ++next) {
+            if (changes[next].item) bytes += std::min(changes[next].item->entry.attributes.size(), kIndexedBytesMax);
+            if (bytes > kContentBytesPerWrite) break;
+            batch.push_back(std::move(changes[next]));
+        }
+        const uint64_t start_us = shared_.router.now_us();
+        co_await read_items(&batch, timeout_us);
+        if (!is_retry && shared_.router.now_us() >= start_us + timeout_us) timeout_us = kShortContentTimeoutUs;
+        std::erase_if(batch, [this, is_retry](const DocumentChange& change) {
+            const bool is_replaced = has_item_in_state(change, SourceItem::State::kReplaced);
+            if (is_replaced) replaced_keys_.insert(change.item->entry.key);
+            return is_replaced || (is_retry && has_item_in_state(change, SourceItem::State::kUnreadable));
+        });
+        if (batch.empty()) continue;
+        ++writes_;
+        co_await index_.write(std::move(batch));
+        ++writes_;
+    }
+}
+
+Task<> SourceJob::read_items(Changes* changes, uint64_t timeout_us) {
+    std::vector<Task<>> reads;
+    for (DocumentChange& change : *changes) {
+        if (change.item) reads.push_back(reader_->read(&*change.item));
+    }
+    const std::function<bool()> are_done = [&reads] { return std::ranges::all_of(reads, &Task<>::is_done); };
+    co_await await_condition(shared_.router, timeout_us, are_done);
+}
+
+// --- Requirements
+
+Task<Requirements> SourceJob::current_requirements() {
+    Requirements requirements;
+    if (classes_) {
+        co_await classes_->refresh(kWaitForever);
+        requirements = classes_->classes();
+    }
+    co_return requirements;
+}
+
+// Makes sure that the stored record covers all that the source has now.
+Task<> SourceJob::record_requirements() {
+    Requirements current = co_await current_requirements();
+    current.insert(shared_.keeper == nullptr ? kUnknownRequirement : identity_requirement(reader_->identity()));
+    needed_.insert(current.begin(), current.end());
+    if (std::ranges::includes(stored_, current)) co_return;
+    Requirements& recorded = lease_.record.requirements;
+    const bool has_readers = !stored_.empty() && !stored_.contains(kUnknownRequirement);
+    recorded.insert(current.begin(), current.end());
+    size_t bytes = 0;
+    for (const std::string& requirement : recorded) bytes += requirement.size();
+    if (bytes > 2 * FileClasses::kBytesMax) {  // The index has been behind for long.
+        recorded = current;
+        recorded.insert(kUnknownRequirement);
+    }
+    const Requirements saved = recorded;
+    co_await lease_.save();
+    if (has_readers) co_await shared_.router.world().sleep(kNewRequirementPauseUs);
+    stored_ = saved;
+}
+
+// --- Unreadable files
+
+Task<> SourceJob::keep_retrying_unreadable() {
+    for (uint64_t pause_us = kUnreadableRetryMinUs;;) {
+        co_await shared_.router.world().sleep(pause_us);
+        if (lease_.record.unreadable == 0 || !is_prepared_ || is_paused()) {
+            pause_us = kUnreadableRetryMinUs;
+            continue;
+        }
+        pause_us = std::min(2 * pause_us, kUnreadableRetryMaxUs);
+        try {
+            std::string after;
+            do {
+                co_await retry_unreadable(&after);
+            } while (!after.empty());
+        } catch (const std::exception&) {
+            is_prepared_ = false;
+        }
+    }
+}
+
+// Files that have changed or are gone are left to the rounds.
+Task<> SourceJob::retry_unreadable(std::string* after) {
+    const std::vector<IndexedEntry> indexed = co_await index_.find_unreadable(*after);
+    *after = indexed.size() < AttachedIndex::kPageEntries ? "" : indexed.back().key;
+    std::vector<std::string> keys;
+    keys.reserve(indexed.size());
+    for (const IndexedEntry& entry : indexed) keys.push_back(entry.key);
+    std::vector<SourceEntry> entries = co_await reader_->look_up(std::move(keys));
+    Changes changes;
+    for (SourceEntry& entry : entries) {
+        const IndexedEntry& document = *std::ranges::lower_bound(indexed, entry.key, {}, &IndexedEntry::key);
+        if (document.stamp != entry.stamp) continue;
+        changes.emplace_back().indexed = document;
+        changes.back().item.emplace().entry = std::move(entry);
+    }
+    co_await apply(std::move(changes), true);
+}
+
+}  // namespace sandstore::search

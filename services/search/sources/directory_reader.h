@@ -1,0 +1,43 @@
+// A directory tree as a source. It follows no symbolic link, and leaves out the trash, snapshots and object data.
+#pragma once
+
+#include <optional>
+
+#include "services/objects/router.h"
+#include "services/search/sources/source_reader.h"
+
+namespace sandstore::search {
+
+class DirectoryReader final : public SourceReader {
+ public:
+    static constexpr size_t kKeyBytesMax = 16'000;  // Longer paths are left out: in hexadecimal, a key is one term.
+
+    // `path` is absolute and has no symbolic links.
+    DirectoryReader(s3::Router& router, std::string path) : router_(router), path_(std::move(path)) {}
+
+    Task<SourceChanges> poll() override;
+    std::string identity() const override;
+    Task<SourcePage> list(std::string below, std::string after, size_t limit) override;
+    Task<std::vector<SourceEntry>> look_up(std::vector<std::string> keys) override;  // The empty key is the source.
+    Task<> read(SourceItem* item) override;
+
+    // The entries of those `inodes` that exist. Their keys are empty.
+    Task<std::vector<SourceEntry>> look_up_inodes(std::vector<uint64_t> inodes);
+    Task<std::string> attribute(uint64_t inode, std::string name);  // An extended attribute. Empty: there is none.
+
+ private:
+    struct Level;
+
+    Task<pb::QueryResult> ask(Message query);
+    Task<std::optional<SourceEntry>> find(uint64_t directory, std::string key);
+    Task<std::vector<Level>> descend(std::string below, std::string after);
+    Task<> add_changed_names(const pb::Changes& feed, SourceChanges* changes);
+    bool is_left_out(std::string_view key) const;
+
+    s3::Router& router_;
+    const std::string path_;
+    uint64_t root_ = 0;   // Its inode. 0: it does not exist.
+    uint64_t index_ = 0;  // Of the root group's log, at the last poll.
+};
+
+}  // namespace sandstore::search

@@ -1,0 +1,49 @@
+// The state of an attached index's job: the row source/UUID of the table search:tasks, as JSON. It is also the job's
+// lease. The table can be lost without harm. Tasks throw s3::Error.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "services/objects/router.h"
+
+namespace sandstore::search {
+
+// What a reader of an index must be allowed to read. Each element is a file class (file_classes.h), an
+// identity_requirement(), or kUnknownRequirement.
+using Requirements = std::set<std::string>;
+
+// The documents have not been compared with the source yet, so only administrators may read them.
+inline constexpr const char* kUnknownRequirement = "?";
+// The documents are from the source with this SourceReader::identity(), and not from a later one of its name.
+inline std::string identity_requirement(const std::string& identity) {
+    return "=" + identity;
+}
+
+struct SourceRecord {
+    uint64_t version = 0;  // Of the row. 0: there is none.
+    std::string node;
+    std::string token;  // Random, for each run of a job.
+    std::string state = "starting";
+    std::string error;
+    int64_t synced_ms = 0;  // Every change before this time is searchable. 0: the first scan has not ended.
+    int64_t documents = 0;
+    int64_t unreadable = 0;
+    std::string scan_after;  // The key that a scan in progress has reached.
+    Requirements requirements = {kUnknownRequirement};
+};
+
+// A row that is missing, or of an unknown format, gives the defaults.
+Task<SourceRecord> read_source_record(s3::Router& router, std::string uuid);
+Task<std::map<std::string, uint64_t>> read_source_record_versions(s3::Router& router);  // By the index's UUID.
+
+// Compare-and-swap on `record.version`. A row that has the same token is replaced too, because the reply to the
+// previous write may have been lost. Returns the new version, or nothing if another job has written the row.
+Task<std::optional<uint64_t>> write_source_record(s3::Router& router, std::string uuid, SourceRecord record);
+Task<> remove_source_record(s3::Router& router, std::string uuid);
+
+}  // namespace sandstore::search
