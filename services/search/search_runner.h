@@ -36,6 +36,8 @@ Task<> for_each_concurrently(size_t count, size_t in_flight_max, const std::func
 // Runs `work` on the WorkerPool if it is heavy, and otherwise at once.
 Task<> run_search_work(Call& call, bool is_heavy, const std::function<void()>& work);
 
+Task<> release_scroll(Call& call, const SearchId& id);  // Frees its readers, as far as they can be reached.
+
 // The handlers of search_routes().
 Task<> handle_multi_search(Call& call);  // search_multi.cc
 Task<> handle_scroll(Call& call);        // search_sessions.cc, as are the next four.

@@ -149,6 +149,12 @@ std::vector<ShardFailure> pin_replicas(const std::vector<ShardAnswer>& answers, 
 
 }  // namespace
 
+Task<> release_scroll(Call& call, const SearchId& id) {
+    ReleasedContexts released;
+    const MetadataPointer metadata = call.shared.catalog.last_known();
+    co_await release_contexts(call, replicas_to_release(*metadata, id), id.scope, id.context, &released);
+}
+
 Task<> handle_scroll(Call& call) {
     SearchParameters parameters(call.parameters());
     if (const std::string& id = call.path_value("scroll_id"); !id.empty())

@@ -199,7 +199,11 @@ Json cat_epoch(const Call& call) {
 }
 
 Json cat_time_of_day(const Call& call) {
-    const auto seconds = static_cast<int>(wall_ms(call) / 1000 % 86'400);
+    return cat_time_of_day(wall_ms(call));
+}
+
+Json cat_time_of_day(int64_t time_ms) {
+    const auto seconds = static_cast<int>(time_ms / 1000 % 86'400);
     return str_format("%02d:%02d:%02d", seconds / 3600, seconds / 60 % 60, seconds % 60);
 }
 

@@ -63,5 +63,6 @@ class CatTable {
 // The first two columns of some tables: seconds since the epoch, and HH:MM:SS in UTC.
 Json cat_epoch(const Call& call);
 Json cat_time_of_day(const Call& call);
+Json cat_time_of_day(int64_t time_ms);
 
 }  // namespace sandstore::search::admin

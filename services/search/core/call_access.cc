@@ -21,7 +21,7 @@ constexpr size_t kAuditedReasonBytesMax = 1024;
 
 bool is_index_permission(Permission permission) {
     return permission != Permission::kAuthenticated && permission != Permission::kMonitor &&
-           permission != Permission::kManageCluster;
+           permission != Permission::kManageCluster && permission != Permission::kChangeOwn;
 }
 
 Need search_need(Permission permission, std::string_view index = "") {
@@ -172,7 +172,7 @@ Task<> CallAccess::admit(const Route& route) {
     const Permission permission = route.permission;
     Need need = search_need(is_index_permission(permission) ? Permission::kAuthenticated : permission);
     need.changes = permission == Permission::kWrite || permission == Permission::kManageIndex ||
-                   permission == Permission::kManageCluster;
+                   permission == Permission::kManageCluster || permission == Permission::kChangeOwn;
     pass_ = shared_.keeper->admit(*guest_, need, 0, true);
     pass_->event.operation = str_cat("search:", route.name);
     pass_->event.request = str_cat("search-", number_);

@@ -19,6 +19,7 @@ enum class Permission : uint8_t {
     kViewIndex,      // Any of the three above: whether it exists, its settings, mappings, aliases and statistics.
     kMonitor,        // search:MonitorCluster: health, nodes, cluster settings and templates.
     kManageCluster,  // search:ManageCluster: change cluster settings and templates.
+    kChangeOwn,      // Any valid key, but audited as a change: the handler checks whose object it is.
 };
 
 enum class Body : uint8_t {

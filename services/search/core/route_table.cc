@@ -15,19 +15,15 @@ struct MissingApi {
 };
 
 constexpr MissingApi kMissingApis[] = {
-    {"_snapshot", "snapshots; use `sandstore backup`"},
     {"_ingest", "ingest pipelines"},
     {"_scripts _script_context _script_language _render", "scripts and search templates"},
-    {"_reindex", "the reindex API; copy documents with scroll and _bulk"},
-    {"_update_by_query _delete_by_query", "changing documents by query; use scroll and _bulk"},
     {"_data_stream", "data streams"},
-    {"_rollover _shrink _split _clone", "rolling over, shrinking, splitting and cloning indices"},
+    {"_shrink _split _clone", "shrinking, splitting and cloning indices"},
     {"_termvectors _mtermvectors", "term vectors"},
-    {"_tasks", "the task API"},
     {"_security _xpack _license", "this API; manage users with `sandstore user`, `key` and `policy`"},
     {"_plugins _opendistro _ilm _sql _insights _wlm", "plugins"},
     {"_alias _aliases _block _cache _cat _cluster _component_template _dangling _index_template _list _msearch _nodes "
-     "_rank_eval _recovery _remote _remotestore _resolve _search _segments _shard_stores _tier _upgrade",
+     "_rank_eval _recovery _remote _remotestore _resolve _search _segments _shard_stores _snapshot _tier _upgrade",
      "this API"},
 };
 
