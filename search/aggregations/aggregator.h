@@ -32,9 +32,12 @@ struct DocumentBatch {
     const float* scores;  // Null unless the request needs them.
 };
 
-// What the aggregators of one request share.
+// What the aggregators of one request share. Those below a nested aggregation have a copy.
 struct Collection {
     AggregationContext context;
+    const ShardReader* shard = nullptr;   // The top level. `context.reader` is that of `nested_scope`.
+    const Field* nested_scope = nullptr;  // The field whose objects are collected. Null: top-level documents.
+    bool is_in_nested = false;            // Below a nested aggregation.
     Budget* budget = nullptr;
     bool needs_scores = false;
     bool needs_more_passes = false;
@@ -145,6 +148,8 @@ void round_to_buckets(const Spec& spec, const ValueSource& source, BatchRounding
 std::unique_ptr<Aggregator> make_terms_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);
 std::unique_ptr<Aggregator> make_composite_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);
 std::unique_ptr<Aggregator> make_bucket_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);
+std::unique_ptr<Aggregator> make_nested_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);
+std::unique_ptr<Aggregator> make_geo_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);
 std::unique_ptr<Aggregator> make_metric_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);
 
 }  // namespace sandstore::search::aggs

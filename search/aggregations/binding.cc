@@ -14,6 +14,7 @@ bool accepts_strings(const Spec& spec) {
 
 FieldType type_of_unmapped(const Spec& spec) {
     const std::string& hint = spec.value_type;
+    if (spec.is_geo()) return FieldType::kGeoPoint;
     if (spec.type == Type::kDateHistogram || spec.type == Type::kDateRange || hint == "date") return FieldType::kDate;
     if (hint == "boolean") return FieldType::kBoolean;
     if (hint == "long" || hint == "integer" || hint == "short" || hint == "byte") return FieldType::kLong;
@@ -37,7 +38,9 @@ void bind_type(const Spec& spec, FieldType type, Binding* binding) {
         illegal_argument("Field [", spec.field, "] of type [", field != nullptr ? field->type_name : spec.field, "] ",
                          reason);
     };
-    if (is_string && !accepts_strings(spec)) {
+    const bool only_counts = accepts_strings(spec) && spec.type != Type::kTerms && spec.missing.is_null();
+    const bool fits_points = type == FieldType::kGeoPoint ? spec.is_geo() || only_counts : !spec.is_geo();
+    if (!fits_points || (is_string && !accepts_strings(spec))) {
         refuse(str_cat("is not supported for aggregation [", info_of(spec.type).name, "]"));
     }
     if ((is_string || type == FieldType::kBoolean) && !spec.format.empty() && field != nullptr) {
@@ -114,7 +117,7 @@ Binding::Binding(const Spec& spec, const QueryContext& context) {
         origin = Origin::kField;
     } else if (const Field* mapped = context.mapping == nullptr ? nullptr : context.mapping->find(spec.field)) {
         field = mapped;
-        field->require_aggregatable();
+        if (!field->has_points() || !field->has_doc_values) field->require_aggregatable();
         type = field->type;
         origin = Origin::kField;
     }
@@ -122,7 +125,8 @@ Binding::Binding(const Spec& spec, const QueryContext& context) {
     if (spec.field == "_index") {
         missing = {ValueKind::kString, 0, context.index_name};
     } else if (!spec.missing.is_null() && (field != nullptr || origin != Origin::kField)) {
-        missing = format.parse(spec.missing.text(), kind, context.now_ms);
+        missing = spec.is_geo() ? Key{kind, spec.missing.as_int64("missing"), {}}
+                                : format.parse(spec.missing.text(), kind, context.now_ms);
         kind = missing.kind;
         origin = std::max(origin, Origin::kMissingOnly);
     }

@@ -160,7 +160,7 @@ class FiltersAggregator final : public FixedBucketsAggregator {
     std::vector<std::unique_ptr<Scorer>> scorers_;
 };
 
-// Serves `missing`, and `global`, which has no field and takes every document that it is given.
+// Serves `missing`, and those without a field, such as `global`, which take every document that they are given.
 class MissingAggregator final : public FixedBucketsAggregator {
  public:
     MissingAggregator(const Spec& spec, bool has_one_owner, Collection* collection)

@@ -91,6 +91,7 @@ AggregationCollector::AggregationCollector(const Aggregations& aggregations, con
     State& state = *state_;
     state.root = aggregations.root_;
     state.collection.context = context;
+    state.collection.shard = context.reader;
     state.collection.budget = context.query->budget;
     state.collection.bindings.resize(state.root->id);
     for (const AggregationSpec& spec : state.root->children) {

@@ -125,7 +125,7 @@ bool has_value(const Spec& spec, std::string_view name) {
     if (spec.is_stats() || spec.is_sibling_pipeline()) return !stat_name(spec, name).empty();
     if (spec.is_percentiles()) return percent_position(spec, name) < spec.percents.size();
     if (spec.type == Type::kDerivative && name == "normalized_value") return true;
-    return spec.type != Type::kTopHits && (name.empty() || name == "value");
+    return spec.type != Type::kTopHits && !spec.is_geo_metric() && (name.empty() || name == "value");
 }
 
 double value_of(const Result& result, std::string_view name) {

@@ -4,6 +4,7 @@
 
 #include "search/aggregations/digest.h"
 #include "search/aggregations/distinct_counter.h"
+#include "search/aggregations/geo.h"
 #include "search/aggregations/result.h"
 #include "search/base/error.h"
 
@@ -86,6 +87,11 @@ class BucketReducer {
     Result run(const Parts& parts) {
         if (spec_.type == Type::kTerms) {
             merge_terms(parts);
+        } else if (spec_.is_grid()) {
+            merge_terms(parts);
+            for (MergedBucket& merged : buckets_) {
+                merged.bucket.key = {ValueKind::kString, 0, cell_name(spec_, merged.bucket.key.number)};
+            }
         } else if (spec_.is_histogram()) {
             merge_histogram(parts);
         } else if (spec_.type == Type::kComposite) {
@@ -332,6 +338,11 @@ Result reduce(const Spec& spec, const Parts& parts, Reduction* reduction) {
     if (spec.type == Type::kTopHits) {
         if (reduction->options.top_hits == nullptr) unsupported("[top_hits] in this request");
         result.json = reduction->options.top_hits->merge(spec.top_hits, parts).dump();
+        budget->reserve(result.json.size(), kMemoryPurpose);
+        return result;
+    }
+    if (spec.is_geo_metric()) {
+        result.json = reduce_points(spec, parts);
         budget->reserve(result.json.size(), kMemoryPurpose);
         return result;
     }

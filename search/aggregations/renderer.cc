@@ -32,6 +32,9 @@ class Renderer {
             stats(result);
         } else if (spec.is_percentiles()) {
             percentiles(result);
+        } else if (spec.is_geo_metric()) {
+            if (result.json != "{}") separate();
+            out_.append(result.json, 1, result.json.size() - 2);
         } else if (spec.type == Type::kTopHits) {
             raw("hits", result.json);
         } else if (spec.type == Type::kValueCount || spec.type == Type::kCardinality) {
@@ -146,6 +149,8 @@ class Renderer {
             if (!spec.keyed) text("key", bucket.key.text);
             if (!std::isinf(range.from)) formatted("from", range.from, true, format);
             if (!std::isinf(range.to)) formatted("to", range.to, true, format);
+        } else if (spec.is_grid()) {
+            text("key", bucket.key.text);
         } else if (spec.is_histogram()) {
             if (!format.is_raw()) text("key_as_string", format.format(bucket.key));
             number("key", bucket.key);
@@ -245,6 +250,7 @@ std::string render_composite_key(const Spec& composite, const Bucket& bucket, co
 }
 
 std::string key_as_string(const Spec& spec, const Bucket& bucket, const Reduction& reduction) {
+    if (spec.is_grid()) return bucket.key.text;
     if (spec.sources.empty()) return reduction.format_of(spec).format(bucket.key);
     std::string text;
     for (size_t at = 0; at < spec.sources.size(); ++at) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "search/base/json.h"
+#include "search/mapping/geo.h"
 #include "search/time/rounding.h"
 
 namespace sandstore::search {
@@ -18,12 +19,17 @@ enum class Type : uint8_t {
     kRoot,
     kFilter,
     kMissing,
+    kNested,
+    kReverseNested,
     kGlobal,
     kTerms,
     kHistogram,
     kDateHistogram,
     kRange,
     kDateRange,
+    kGeoDistance,
+    kGeohashGrid,
+    kGeotileGrid,
     kFilters,
     kComposite,
     kMin,
@@ -36,6 +42,8 @@ enum class Type : uint8_t {
     kCardinality,
     kPercentiles,
     kPercentileRanks,
+    kGeoBounds,
+    kGeoCentroid,
     kTopHits,
     kDerivative,
     kCumulativeSum,
@@ -77,6 +85,15 @@ struct RangeSpec {
     Json to;
 };
 
+struct GeoSpec {
+    std::optional<GeoPoint> origin;
+    double unit_meters = 1;
+    DistanceFunction distance = arc_distance_meters;
+    int32_t precision = -1;
+    GeoBox bounds;
+    bool wraps_longitude = true;
+};
+
 // `include` or `exclude`.
 struct TermFilterSpec {
     std::optional<std::string> pattern;
@@ -92,7 +109,11 @@ struct AggregationSpec {
     bool is_single_bucket() const { return type <= Type::kGlobal; }
     bool is_multi_bucket() const { return type >= Type::kTerms && type <= Type::kComposite; }
     bool is_histogram() const { return type == Type::kHistogram || type == Type::kDateHistogram; }
-    bool is_range() const { return type == Type::kRange || type == Type::kDateRange; }
+    bool is_range() const { return type >= Type::kRange && type <= Type::kGeoDistance; }
+    bool is_nested() const { return type == Type::kNested || type == Type::kReverseNested; }
+    bool is_grid() const { return type == Type::kGeohashGrid || type == Type::kGeotileGrid; }
+    bool is_geo_metric() const { return type == Type::kGeoBounds || type == Type::kGeoCentroid; }
+    bool is_geo() const { return type == Type::kGeoDistance || is_grid() || is_geo_metric(); }
     bool is_stats() const { return type >= Type::kMin && type <= Type::kExtendedStats; }
     bool is_percentiles() const { return type == Type::kPercentiles || type == Type::kPercentileRanks; }
     bool is_pipeline() const { return type >= Type::kDerivative; }
@@ -151,6 +172,8 @@ struct AggregationSpec {
     double compression = 100;
     std::vector<double> percents;  // Also `values`. Sorted.
     Json top_hits;
+    std::string nested_path;  // `path`
+    aggs::GeoSpec geo;        // With it, `missing` is a column value.
 
     aggs::Path buckets_path;
     bool inserts_zeros = false;  // `gap_policy`

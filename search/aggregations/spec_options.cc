@@ -3,6 +3,7 @@
 #include <cmath>
 #include <span>
 
+#include "search/aggregations/geo.h"
 #include "search/aggregations/spec.h"
 #include "search/base/error.h"
 #include "search/base/values.h"
@@ -273,6 +274,7 @@ bool read_bucket_option(const std::string& key, const Json& value, Spec* spec) {
 }  // namespace
 
 void read_option(const std::string& key, const Json& value, Spec* spec) {
+    if (read_geo_option(key, value, spec)) return;
     if (read_source_option(key, value, spec) || read_bucket_option(key, value, spec)) return;
     if (key == "sigma") {
         spec->sigma = read_not_negative(key, value, *spec);
@@ -288,6 +290,8 @@ void read_option(const std::string& key, const Json& value, Spec* spec) {
     } else if (key == "buckets_path") {
         if (elements_of(value).size() != 1) illegal_argument("buckets_path must contain a single entry");
         spec->buckets_path = parse_path(elements_of(value)[0].as_string(key));
+    } else if (key == "path") {
+        spec->nested_path = value.as_string(key);
     } else if (key == "gap_policy") {
         const size_t choice = read_choice(key, value, {"skip", "insert_zeros"});
         spec->inserts_zeros = choice == 1;

@@ -29,6 +29,8 @@ constexpr TypeInfo kTypes[] = {
     {"", "", ""},
     {"filter", "filter", ""},
     {"missing", "missing", " field "},
+    {"nested", "nested", " path "},
+    {"reverse_nested", "reverse_nested", " path "},
     {"global", "global", ""},
     {"terms", "",
      " field size shard_size min_doc_count shard_min_doc_count show_term_doc_count_error order include exclude "
@@ -39,6 +41,9 @@ constexpr TypeInfo kTypes[] = {
      "hard_bounds order "},
     {"range", "range", " field ranges keyed "},
     {"date_range", "date_range", " field ranges keyed time_zone "},
+    {"geo_distance", "geo_distance", " field ranges keyed origin unit distance_type "},
+    {"geohash_grid", "geohash_grid", " field precision size shard_size bounds "},
+    {"geotile_grid", "geotile_grid", " field precision size shard_size bounds "},
     {"filters", "filters", " filters other_bucket other_bucket_key "},
     {"composite", "composite", " sources size after "},
     {"min", "min", " field "},
@@ -51,6 +56,8 @@ constexpr TypeInfo kTypes[] = {
     {"cardinality", "cardinality", " field precision_threshold execution_hint "},
     {"percentiles", "tdigest_percentiles", " field percents keyed tdigest hdr "},
     {"percentile_ranks", "tdigest_percentile_ranks", " field values keyed tdigest hdr "},
+    {"geo_bounds", "geo_bounds", " field wrap_longitude "},
+    {"geo_centroid", "geo_centroid", " field "},
     {"top_hits", "top_hits", ""},
     {"derivative", "derivative", " buckets_path gap_policy format unit "},
     {"cumulative_sum", "simple_value", " buckets_path format "},
@@ -65,9 +72,9 @@ static_assert(std::size(kTypes) == static_cast<size_t>(Type::kStatsBucket) + 1);
 
 constexpr std::string_view kUnsupportedTypes =
     " adjacency_matrix auto_date_histogram bucket_script bucket_selector children diversified_sampler "
-    "extended_stats_bucket geo_bounds geo_centroid geo_distance geohash_grid geohex_grid geotile_grid ip_range "
-    "matrix_stats median_absolute_deviation moving_avg moving_fn multi_terms nested parent percentiles_bucket "
-    "rare_terms reverse_nested sampler scripted_metric serial_diff significant_terms significant_text "
+    "extended_stats_bucket geohex_grid ip_range "
+    "matrix_stats median_absolute_deviation moving_avg moving_fn multi_terms parent percentiles_bucket "
+    "rare_terms sampler scripted_metric serial_diff significant_terms significant_text "
     "variable_width_histogram weighted_avg ";
 
 bool is_listed(std::string_view list, const std::string& word) {
@@ -212,6 +219,7 @@ class RequestParser {
 
     void parse_source(const Json::Member& definition, Spec* source) {
         source->type = type_named(definition.key);
+        if (source->type == Type::kGeotileGrid) unsupported("[geotile_grid] as a source of [composite]");
         if (source->type != Type::kTerms && !source->is_histogram()) {
             parsing_error("invalid source type: ", definition.key);
         }

@@ -1,6 +1,7 @@
 // The rules that span several parameters or several aggregations.
 #include <algorithm>
 
+#include "search/aggregations/geo.h"
 #include "search/aggregations/result.h"
 #include "search/aggregations/spec.h"
 #include "search/aggregations/value_format.h"
@@ -148,6 +149,10 @@ void complete_options(Spec* spec) {
     if (spec->type == Type::kTerms || spec->is_histogram()) complete_order(spec);
     if (spec->type == Type::kTerms) complete_terms(spec);
     if (spec->type == Type::kDateHistogram) complete_date_histogram(spec);
+    if (spec->is_geo()) complete_geo_options(spec);
+    if (spec->type == Type::kNested && spec->nested_path.empty()) {
+        parsing_error("Missing [path] field for nested aggregation [", spec->name, "]");
+    }
     if (spec->type == Type::kComposite) complete_composite(spec);
     if (spec->type == Type::kHistogram && spec->interval == 0) illegal_argument("interval must be positive, got: 0.0");
     if (spec->is_range() && spec->ranges.empty()) {

@@ -13,6 +13,9 @@
 
 namespace sandstore::search {
 
+class ShardReader;
+struct Field;
+
 // Keeps the best hits of each bucket of one top_hits aggregation on one shard. Charges the request's Budget.
 class TopHitsCollector {
  public:
@@ -33,6 +36,8 @@ class TopHitsSource {
  public:
     virtual ~TopHitsSource() = default;
     virtual std::unique_ptr<TopHitsCollector> make_collector(const Json& body) = 0;
+    // For the objects of a nested field, or for top-level documents if that is null. `reader` is that of their level.
+    virtual std::unique_ptr<TopHitsSource> of_objects(const Field* nested, const ShardReader& reader) = 0;
 };
 
 // On the coordinating node.

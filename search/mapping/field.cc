@@ -56,6 +56,9 @@ void Field::require_aggregatable() const {
             "] in order to load field data by "
             "uninverting the inverted index. Note that this can use significant memory.");
     }
+    if (type == FieldType::kGeoPoint && has_doc_values) {
+        illegal_argument("can't sort on geo_point field without using specific sorting feature, like geo_distance");
+    }
     if (has_doc_values) unsupported("sorting and aggregations on the ", type_name, " field [", path, "]");
     illegal_argument("Can't load fielddata on [", path, "] because fielddata is unsupported on fields of type [",
                      type_name, "]. Use doc values instead.");

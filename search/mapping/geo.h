@@ -9,6 +9,7 @@
 namespace sandstore::search {
 
 inline constexpr double kEarthRadiusMeters = 6'371'008.7714;  // The mean radius of WGS 84.
+inline constexpr std::string_view kGeohashDigits = "0123456789bcdefghjkmnpqrstuvwxyz";
 
 struct GeoPoint {
     double latitude = 0;
@@ -21,6 +22,23 @@ GeoPoint parse_geo_point(const Json& value);
 bool is_valid_point(const GeoPoint& point);
 // The same place with both coordinates in range.
 GeoPoint normalized_point(GeoPoint point);
+
+// It includes its edges, and crosses the date line if `left` is above `right`.
+struct GeoBox {
+    bool contains(const GeoPoint& point) const {
+        if (point.latitude < bottom || point.latitude > top) return false;
+        return left <= right ? point.longitude >= left && point.longitude <= right
+                             : point.longitude >= left || point.longitude <= right;
+    }
+
+    double top = 90;
+    double left = -180;
+    double bottom = -90;
+    double right = 180;
+};
+// From two opposite corners, four edges or `wkt`. A corner that is a geohash includes its whole cell. Throws
+// parse_exception (400). Does not check the ranges.
+GeoBox parse_geo_box(const Json& value);
 
 // A column value has the latitude in its high half and the longitude in its low half, each as a signed number of
 // 2^-32 of its range, rounded down as in OpenSearch. Column values therefore sort by latitude. The point must be valid.

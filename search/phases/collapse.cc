@@ -40,7 +40,7 @@ GroupCollector::GroupCollector(const ShardSearch& search, const ShardReader& rea
       reader_(reader),
       budget_(budget),
       size_(search.request.hits.from + search.request.hits.size),
-      keys_(search.sort) {}
+      keys_(search.sort, reader, budget) {}
 
 void GroupCollector::offer(size_t segment, std::span<const DocId> docs, const float* scores) {
     if (segment != segment_) {

@@ -25,14 +25,18 @@ void add_ignored_fields(const SegmentReader& segment, DocId doc, Budget* budget,
 }  // namespace
 
 HitFetcher::HitFetcher(const ShardSearch& search, const HitOptions& options, const SortPlan& sort,
-                       const ShardReader& reader, Budget* budget)
+                       const ShardReader& reader, Budget* budget, const HitScope& scope)
     : search_(search),
       options_(options),
       sort_(sort),
       reader_(reader),
       mapping_(*search.definition->mapping()),
       budget_(budget),
-      named_(named_queries(search.user_query)) {
+      named_(named_queries(search.user_query)),
+      explained_(scope.query ? scope.query : search.query) {
+    if (scope.nested != nullptr) objects_.emplace(*scope.nested, reader, budget);
+    const QueryPtr queries[] = {objects_ ? scope.query : search.user_query, objects_ ? nullptr : search.post_filter};
+    inner_hits_ = InnerHitsFetcher::make(search, queries, reader, budget);
     const SourceOptions& source = mapping_.source_options();
     mapping_filter_ = {source.is_enabled, source.includes, source.excludes};
     if (!source.is_enabled && (!options.fields.empty() || (options.source.enabled && !options.source.selects_all()))) {
@@ -47,8 +51,8 @@ HitFetcher::HitFetcher(const ShardSearch& search, const HitOptions& options, con
     if (!options.highlight.is_null()) {
         query_context_ = search.query_context(budget);
         const auto analyzed_max = static_cast<size_t>(search.definition->settings().highlight_max_analyzed_offset);
-        highlighter_ =
-            std::make_unique<Highlighter>(options.highlight, *search.user_query, query_context_, analyzed_max);
+        highlighter_ = std::make_unique<Highlighter>(options.highlight, scope.query ? *scope.query : *search.user_query,
+                                                     query_context_, analyzed_max);
         parses_source_ = true;
     }
     if (search.post_filter) {
@@ -76,7 +80,7 @@ void HitFetcher::want_fields(Wanted::From from, const std::string& pattern, cons
             parses_source_ = true;
             continue;
         }
-        field.require_aggregatable();
+        if (!field.has_points() || !field.has_doc_values) field.require_aggregatable();
         if (format.empty()) continue;
         if (field.is_number()) {
             wanted.number_format.emplace(format);
@@ -134,7 +138,7 @@ StoredDocument HitFetcher::read_document(const DocAddress& address) const {
 }
 
 Json HitFetcher::explanation(const DocAddress& address, bool* is_match) {
-    if (!explainer_) explainer_.emplace(search_.query, reader_, Scoring::kAll, budget_, search_.statistics());
+    if (!explainer_) explainer_.emplace(explained_, reader_, Scoring::kAll, budget_, search_.statistics());
     return explainer_->explain(address.segment, address.doc, is_match);
 }
 
@@ -153,7 +157,10 @@ Json HitFetcher::column_values(const Wanted& wanted, const DocAddress& address) 
     } else {
         NumericColumn column = segment.numbers(wanted.field->path);
         for (const int64_t number : column.values(address.doc)) {
-            if (wanted.date_format) {
+            if (wanted.field->has_points()) {
+                const GeoPoint point = decode_point(number);
+                values.push(str_cat(java_text(point.latitude), ", ", java_text(point.longitude)));
+            } else if (wanted.date_format) {
                 values.push(wanted.date_format->format(number));
             } else if (wanted.number_format) {
                 values.push(wanted.number_format->format(wanted.field->to_double(number)));
@@ -205,12 +212,15 @@ void HitFetcher::add_content(const DocAddress& address, std::string source, Json
 
 Json HitFetcher::render(const Hit& hit, Json matched) {
     const DocAddress address = reader_.address_of(hit.document);
-    StoredDocument document = read_document(address);
+    NestedSources::Object object;
+    if (objects_) object = objects_->read(address);
+    StoredDocument document = objects_ ? std::move(object.document) : read_document(address);
     budget_->work(kWorkPerFetch + document.source.size() / 16);
     Json json = Json::object();
     json.members().reserve(6);
     json.add("_index", search_.definition->name);
     if (options_.shows_id) json.add("_id", std::move(document.id));
+    if (objects_) json.add("_nested", std::move(object.identity));
     if (options_.shows_version) json.add("_version", document.version);
     if (options_.shows_seq_no) {
         json.add("_seq_no", document.seq_no);
@@ -220,6 +230,7 @@ Json HitFetcher::render(const Hit& hit, Json matched) {
     if (options_.shows_id && !document.routing.empty()) json.add("_routing", std::move(document.routing));
     if (options_.shows_id) add_ignored_fields(*reader_.segments()[address.segment].reader, address.doc, budget_, &json);
     add_content(address, std::move(document.source), &json);
+    if (Json* source = objects_ ? json.find("_source") : nullptr) *source = objects_->unwrap(*source);
     if (!hit.values.empty()) json.add("sort", sort_.values_to_json(hit));
     if (!matched.is_null()) json.add("matched_queries", std::move(matched));
     bool is_match = false;
@@ -229,10 +240,13 @@ Json HitFetcher::render(const Hit& hit, Json matched) {
 
 std::vector<std::string> HitFetcher::fetch(std::span<const Hit> hits, size_t bytes_max) {
     std::vector<Json> matched = matched_queries(hits);
+    if (inner_hits_) inner_hits_->select(hits);
     std::vector<std::string> rendered;
     size_t bytes = 0;
     for (size_t i = 0; i < hits.size() && bytes <= bytes_max; ++i) {
-        const std::string& text = rendered.emplace_back(render(hits[i], std::move(matched[i])).dump());
+        Json json = render(hits[i], std::move(matched[i]));
+        if (inner_hits_) json.add("inner_hits", inner_hits_->render(i));
+        const std::string& text = rendered.emplace_back(json.dump());
         budget_->reserve(text.size(), "fetched hits");
         bytes += text.size();
     }

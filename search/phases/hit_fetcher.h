@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "search/aggregations/value_format.h"
+#include "search/phases/inner_hits.h"
 #include "search/phases/shard_search.h"
 #include "search/store/shard_reader.h"
 
@@ -15,12 +16,18 @@ namespace sandstore::search {
 
 class Highlighter;
 
+// What the hits are, if they are not top-level documents.
+struct HitScope {
+    const Field* nested = nullptr;  // The hits are its objects, and the reader is that of its level.
+    QueryPtr query;                 // Of inner hits: the query that found them.
+};
+
 // For one thread. The constructor's arguments must outlive it. Every function throws Error.
 class HitFetcher {
  public:
     // `options` and `sort` are those of the search or of one of its top_hits aggregations.
     HitFetcher(const ShardSearch& search, const HitOptions& options, const SortPlan& sort, const ShardReader& reader,
-               Budget* budget);
+               Budget* budget, const HitScope& scope = {});
     ~HitFetcher();
 
     // The JSON of the first hits, up to the one that passes `bytes_max` in total. Charges the Budget for the result.
@@ -61,7 +68,10 @@ class HitFetcher {
     QueryContext query_context_;
     std::unique_ptr<Highlighter> highlighter_;
     std::vector<NamedQuery> named_;
+    QueryPtr explained_;
     std::optional<Weight> explainer_;
+    std::optional<NestedSources> objects_;
+    std::unique_ptr<InnerHitsFetcher> inner_hits_;
 };
 
 }  // namespace sandstore::search

@@ -116,7 +116,7 @@ QueryPhase::QueryPhase(const ShardSearch& search, const ShardReader& reader, con
       context_(context),
       count_limit_(request_.track_total_hits.value_or(SearchRequest::kCountDefault)),
       terminate_after_(request_.terminate_after),
-      keys_(search.sort) {
+      keys_(search.sort, reader, context.budget) {
     if (search.is_scroll) count_limit_ = options.is_later_page ? SearchRequest::kCountNone : SearchRequest::kCountAll;
     // A page that had timed out would hide the hits that it has missed from the following pages.
     if (request_.timeout_ms >= 0 && context.clock_ms && !search.is_scroll) {

@@ -2,6 +2,7 @@
 
 #include "search/base/error.h"
 #include "search/mapping/mapping.h"
+#include "search/phases/inner_hits.h"
 
 namespace sandstore::search {
 namespace {
@@ -60,6 +61,8 @@ ShardSearch::ShardSearch(const PhaseRequest& message, IndexPointer index, Budget
         query = filtered_query(query, parse_query(alias_filter, context));
     }
     if (!request.post_filter.is_null()) post_filter = parse_query(request.post_filter, context);
+    check_inner_hits(*user_query, definition->settings());
+    if (post_filter) check_inner_hits(*post_filter, definition->settings());
     if (!message.statistics.empty()) {
         ByteReader in(message.statistics);
         global_statistics = Statistics::decode(&in);

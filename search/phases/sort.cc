@@ -5,6 +5,7 @@
 
 #include "search/base/error.h"
 #include "search/base/values.h"
+#include "search/phases/computed_sort.h"
 
 namespace sandstore::search {
 namespace {
@@ -38,6 +39,7 @@ SortField::Mode parse_sort_mode(const Json& mode) {
 
 void parse_sort_option(const std::string& key, const Json& value, SortField* field) {
     if (field->name == "_score") fail(400, "x_content_parse_exception", "[_score] unknown field [", key, "]");
+    if (parse_computed_sort_option(key, value, field)) return;
     if (key == "mode") {
         field->mode = parse_sort_mode(value);
     } else if (key == "missing") {
@@ -53,8 +55,6 @@ void parse_sort_option(const std::string& key, const Json& value, SortField* fie
         if (type != "long" && type != "double" && type != "date") {
             illegal_argument("invalid value for [numeric_type], must be one of [long, double, date], got ", type);
         }
-    } else if (key == "nested" || key == "nested_path" || key == "nested_filter") {
-        unsupported("the sort option [", key, "]");
     } else {
         fail(400, "x_content_parse_exception", "[field_sort] unknown field [", key, "]");
     }
@@ -62,7 +62,7 @@ void parse_sort_option(const std::string& key, const Json& value, SortField* fie
 
 // `options` is null, an order or an object.
 SortField parse_sort_field(const std::string& name, const Json& options) {
-    if (name == "_script" || name == "_geo_distance" || name == "_geoDistance") unsupported("sorting by [", name, "]");
+    if (name == "_script") unsupported("sorting by [", name, "]");
     if (options.is_array()) parsing_error("the sort on [", name, "] must be an order or an object");
     SortField field;
     field.name = name;
@@ -72,6 +72,10 @@ SortField parse_sort_field(const std::string& name, const Json& options) {
     for (const auto& [key, value] : options.members()) {
         if (key != "order") parse_sort_option(key, value, &field);
     }
+    if (!field.is_by_distance()) return field;
+    if (field.distance.origins.empty()) illegal_argument("Geo distance sorting needs at least one point.");
+    if (field.mode == SortField::Mode::kSum)
+        illegal_argument("sort_mode [sum] isn't supported for sorting by geo distance");
     return field;
 }
 

@@ -8,11 +8,31 @@
 
 #include "search/base/bytes.h"
 #include "search/base/json.h"
+#include "search/mapping/geo.h"
 
 namespace sandstore::search {
 
+// One level of a sort's `nested`.
+struct NestedSort {
+    std::string path;
+    Json filter;  // Null: none.
+    int64_t children_max = INT64_MAX;
+};
+
+// The options of a sort by `_geo_distance`.
+struct DistanceSort {
+    std::string field;
+    std::vector<GeoPoint> origins;
+    double unit_meters = 1;
+    DistanceFunction function = arc_distance_meters;
+    bool ignores_unmapped = false;
+    bool is_strict = true;  // An origin that is out of range is an error.
+};
+
 struct SortField {
     enum class Mode : uint8_t { kMin, kMax, kSum, kAvg, kMedian };  // Selects one of a document's values.
+
+    bool is_by_distance() const { return name == "_geo_distance" || name == "_geoDistance"; }
 
     std::string name;
     bool is_descending = false;
@@ -22,6 +42,8 @@ struct SortField {
     std::string unmapped_type;
     std::string numeric_type;
     std::string format;
+    std::vector<NestedSort> nested;  // From the outermost.
+    DistanceSort distance;
 };
 
 // The result is empty for the default order, which is by descending score. Throws 400.

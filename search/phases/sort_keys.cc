@@ -20,7 +20,7 @@ int64_t directed(const SortPlan::Key& key, int64_t value) {
 }
 
 bool stores_floating(const SortPlan::Key& key) {
-    return key.field != nullptr && key.field->is_floating();
+    return key.field != nullptr ? key.field->is_floating() : key.computed != nullptr;  // Distances have no field.
 }
 
 int64_t saturated_integer(double value) {
@@ -48,6 +48,14 @@ int64_t combine_values(const SortPlan::Key& key, std::span<const int64_t> values
 
 }  // namespace
 
+SortKeys::SortKeys(const SortPlan& plan, const ShardReader& reader, Budget* budget)
+    : plan_(plan), columns_(plan.keys().size()) {
+    for (size_t index = 0; index < size(); ++index) {
+        const ComputedSort* computed = plan.keys()[index].computed.get();
+        if (computed != nullptr) columns_[index].computed = std::make_unique<ComputedValues>(*computed, reader, budget);
+    }
+}
+
 void SortKeys::enter(const ShardSegment& segment) {
     base_ = segment.base;
     doc_count_ = segment.reader->doc_count();
@@ -59,6 +67,8 @@ void SortKeys::enter(const ShardSegment& segment) {
         if (key.source == KeySource::kSeqNos) column.numbers = segment.reader->seq_nos();
         if (key.source == KeySource::kStrings) column.strings = segment.reader->strings(path);
         if (key.source == KeySource::kIds) column.strings = segment.reader->ids();
+        if (column.computed)
+            column.computed->enter(segment, key.source == KeySource::kStrings ? &column.strings : nullptr);
         column.missing_key = key_of_value(index, key.missing);
     }
 }
@@ -97,7 +107,8 @@ int64_t SortKeys::read(size_t index, DocId doc, float score) {
     const SortPlan::Key& key = plan_.keys()[index];
     if (key.source == KeySource::kScore) return directed(key, sortable_of(score));
     if (key.source == KeySource::kDocument) return directed(key, int64_t{base_} + doc);
-    const std::span<const int64_t> stored = values(index).values(doc);
+    const std::span<const int64_t> stored =
+        key.computed ? columns_[index].computed->values(doc) : values(index).values(doc);
     if (stored.empty()) return columns_[index].missing_key;
     if (key.mode == SortField::Mode::kMin) return key_of_stored(index, stored.front());
     return key_of_stored(index, key.mode == SortField::Mode::kMax ? stored.back() : combine_values(key, stored));
@@ -110,7 +121,7 @@ void SortKeys::read_first(std::span<const DocId> docs, const float* scores, int6
         for (size_t i = 0; i < docs.size(); ++i) out[i] = sortable_of(scores[i]) ^ flip;
     } else if (key.source == KeySource::kDocument) {
         for (size_t i = 0; i < docs.size(); ++i) out[i] = (int64_t{base_} + docs[i]) ^ flip;
-    } else if (!values(0).is_dense()) {
+    } else if (key.computed || !values(0).is_dense()) {
         for (size_t i = 0; i < docs.size(); ++i) out[i] = read(0, docs[i], 0);
     } else {
         values(0).read_dense(docs, out);
@@ -149,7 +160,7 @@ Hit SortKeys::hit_of(DocId doc, float score) {
 
 bool SortKeys::has_bounds() const {
     const SortPlan::Key& key = plan_.keys()[0];
-    return key.source != KeySource::kScore && key.mode != SortField::Mode::kSum;
+    return key.source != KeySource::kScore && key.mode != SortField::Mode::kSum && !key.computed;
 }
 
 uint32_t SortKeys::block_docs() {

@@ -6,6 +6,7 @@
 #include <span>
 #include <vector>
 
+#include "search/phases/computed_sort.h"
 #include "search/phases/sort_plan.h"
 #include "search/store/shard_reader.h"
 
@@ -16,12 +17,12 @@ struct KeyRange {  // Both ends are included.
     int64_t high = INT64_MAX;
 };
 
-// For one thread. `index` is a position in SortPlan::keys(). The plan and the segment must outlive it.
+// For one thread. `index` is a position in SortPlan::keys(). The constructor's arguments must outlive it.
 class SortKeys {
  public:
-    explicit SortKeys(const SortPlan& plan) : plan_(plan), columns_(plan.keys().size()) {}
+    SortKeys(const SortPlan& plan, const ShardReader& reader, Budget* budget);
 
-    void enter(const ShardSegment& segment);
+    void enter(const ShardSegment& segment);  // An element of the reader's segments().
     const SortPlan& plan() const { return plan_; }
     size_t size() const { return columns_.size(); }
     DocId base() const { return base_; }
@@ -44,6 +45,7 @@ class SortKeys {
     struct Column {
         NumericColumn numbers;
         StringColumn strings;
+        std::unique_ptr<ComputedValues> computed;  // If set, it replaces the columns' values.
         int64_t missing_key = 0;
     };
 

@@ -6,6 +6,7 @@
 
 #include "search/base/error.h"
 #include "search/mapping/mapping.h"
+#include "search/phases/computed_sort.h"
 #include "search/query/query.h"
 
 namespace sandstore::search {
@@ -107,8 +108,14 @@ PlanKey resolve_sort_key(const SortField& sort, const QueryContext& context) {
     } else if (sort.name == "_id" || sort.name == "_index") {
         key.source = sort.name == "_id" ? PlanKey::Source::kIds : PlanKey::Source::kStrings;
         key.type = PlanKey::Type::kString;
+    } else if (sort.is_by_distance()) {
+        key.type = PlanKey::Type::kDouble;
+        key.computed = ComputedSort::of(sort, context);
+        key.missing = {SortValue::Type::kFloating, sortable_of(HUGE_VAL)};  // In either direction.
+        return key;
     } else {
         resolve_mapped_key(sort, context, &key);
+        key.computed = ComputedSort::of(sort, context);
     }
     if (key.type == PlanKey::Type::kString && key.mode > SortField::Mode::kMax) {
         refuse_sort(context, "we only support AVG, MEDIAN and SUM on number based fields");

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -11,6 +12,7 @@
 
 namespace sandstore::search {
 
+struct ComputedSort;
 struct Field;
 struct QueryContext;
 
@@ -31,6 +33,7 @@ class SortPlan {
         SortField::Mode mode = SortField::Mode::kMin;
         SortValue missing;
         std::optional<DateFormat> format;
+        std::shared_ptr<const ComputedSort> computed;  // Null if the values are those of the document's column.
     };
 
     SortPlan() = default;

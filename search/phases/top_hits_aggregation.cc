@@ -25,13 +25,14 @@ HitOptions checked_top_hits_options(const Json& body, const IndexSettings& setti
 
 class BucketHitsCollector final : public TopHitsCollector {
  public:
-    BucketHitsCollector(const ShardSearch& search, const Json& body, const ShardReader& reader, Budget* budget)
+    BucketHitsCollector(const ShardSearch& search, const Json& body, const ShardReader& reader, Budget* budget,
+                        const Field* nested)
         : reader_(reader),
           budget_(budget),
           options_(checked_top_hits_options(body, search.definition->settings())),
           sort_(options_.sort, search.query_context(budget), false),
-          keys_(sort_),
-          fetcher_(search, options_, sort_, reader, budget) {}
+          keys_(sort_, reader, budget),
+          fetcher_(search, options_, sort_, reader, budget, {nested, nullptr}) {}
 
     bool needs_scores() const override { return options_.tracks_scores || sort_.uses_scores(); }
 
@@ -118,7 +119,7 @@ class BucketHitsCollector final : public TopHitsCollector {
 }  // namespace
 
 std::unique_ptr<TopHitsCollector> ShardTopHits::make_collector(const Json& body) {
-    return std::make_unique<BucketHitsCollector>(search_, body, reader_, budget_);
+    return std::make_unique<BucketHitsCollector>(search_, body, reader_, budget_, nested_);
 }
 
 Json CoordinatorTopHits::merge(const Json& body, const std::vector<std::string_view>& results) {

@@ -164,11 +164,13 @@ QueryPtr QueryBuilder::compound(Query::Kind kind, std::vector<Clause> clauses, f
     return query;
 }
 
-QueryPtr QueryBuilder::extended(std::shared_ptr<const Extension> extension, std::vector<Clause> clauses) {
+QueryPtr QueryBuilder::extended(std::shared_ptr<const Extension> extension, std::vector<Clause> clauses,
+                                const Field* field) {
     if (!has_mapping()) return unchecked_;
     std::shared_ptr<Query> query = leaf(Query::Kind::kExtension, nullptr);
     *query = *compound(Query::Kind::kExtension, std::move(clauses));
     query->extension = std::move(extension);
+    if (field != nullptr) query->field = field->path;
     return query;
 }
 

@@ -91,7 +91,8 @@ class QueryBuilder {
     QueryPtr all();
     QueryPtr boosted(const QueryPtr& query, float boost);  // Null stays null.
     QueryPtr compound(Query::Kind kind, std::vector<Clause> clauses, float factor = 0);
-    QueryPtr extended(std::shared_ptr<const Extension> extension, std::vector<Clause> clauses = {});
+    QueryPtr extended(std::shared_ptr<const Extension> extension, std::vector<Clause> clauses = {},
+                      const Field* field = nullptr);
     QueryPtr boolean(std::vector<Clause> clauses) { return compound(Query::Kind::kBool, std::move(clauses)); }
     // A bool query that, with nothing but must_not clauses, matches all other documents.
     QueryPtr boolean_or_complement(std::vector<Clause> clauses);

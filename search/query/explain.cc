@@ -39,6 +39,7 @@ Explained explain_leaf(const Plan& plan, DocId doc, Workspace* workspace) {
         return explained_miss(is_phrase ? "no matching terms" : "no matching term");
     }
     if (!plan.is_scored) return explained_match(1, text);
+    if (query.extension != nullptr) return explained_match(hits.scores[0], text);
     if (plan.similarity == nullptr) {
         return explained_match(plan.boost, plan.boost == 1 ? text : str_cat(text, '^', java_text(plan.boost)));
     }
@@ -130,6 +131,10 @@ Explained explain_boosting(const Plan& plan, DocId doc, Workspace* workspace) {
 }
 
 }  // namespace
+
+Explained Extension::explain(const Plan& plan, DocId doc, Workspace* workspace) const {
+    return explain_leaf(plan, doc, workspace);
+}
 
 Explained explain_plan(const Plan& plan, DocId doc, Workspace* workspace) {
     const Query::Kind kind = plan.query->kind;

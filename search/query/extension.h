@@ -13,9 +13,11 @@ class Extension {
  public:
     virtual ~Extension() = default;
 
-    // As make_matcher() and explain_plan().
+    // Called once for each shard. Returns true if the clauses are not to be planned in the usual way.
+    virtual bool prepare(Planner* /*planner*/, Plan* /*plan*/) const { return false; }
+    // As make_matcher() and explain_plan(). The default explanation has only the score and the description.
     virtual MatcherPtr match(const Plan& plan, bool is_scored, uint32_t depth, Workspace* workspace) const = 0;
-    virtual Explained explain(const Plan& plan, DocId doc, Workspace* workspace) const = 0;
+    virtual Explained explain(const Plan& plan, DocId doc, Workspace* workspace) const;
     virtual std::string describe(const Query& query) const = 0;  // In Lucene's notation, without the boost.
 
     bool needs_scores = false;  // The scores of the clauses decide what matches, so they are computed in a filter too.

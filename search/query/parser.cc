@@ -10,9 +10,9 @@ namespace queries {
 namespace {
 
 constexpr std::string_view kUnsupportedQueries =
-    "common distance_feature field_masking_span geo_bounding_box geo_distance geo_polygon geo_shape "
-    "has_child has_parent hybrid intervals knn more_like_this nested neural neural_sparse parent_id percolate "
-    "rank_feature script script_score span_containing span_field_masking span_first span_multi span_near span_not "
+    "common distance_feature field_masking_span geo_shape "
+    "has_child has_parent hybrid intervals more_like_this neural neural_sparse parent_id percolate "
+    "rank_feature script span_containing span_field_masking span_first span_multi span_near span_not "
     "span_or span_term span_within template terms_set xy_shape";
 
 void add_clauses(QueryParser* parser, const Parameters& parameters, std::string_view name, Occur occur,
@@ -129,7 +129,11 @@ constexpr QueryType kQueryTypes[] = {
     {"exists", parse_exists},
     {"function_score", parse_function_score},
     {"fuzzy", parse_fuzzy},
+    {"geo_bounding_box", parse_geo_bounding_box},
+    {"geo_distance", parse_geo_distance},
+    {"geo_polygon", parse_geo_polygon},
     {"ids", parse_ids},
+    {"knn", parse_knn},
     {"match", parse_match},
     {"match_all", parse_match_all},
     {"match_bool_prefix", parse_match_bool_prefix},
@@ -137,10 +141,12 @@ constexpr QueryType kQueryTypes[] = {
     {"match_phrase", parse_match_phrase},
     {"match_phrase_prefix", parse_match_phrase_prefix},
     {"multi_match", parse_multi_match},
+    {"nested", parse_nested},
     {"prefix", parse_prefix},
     {"query_string", parse_query_string},
     {"range", parse_range},
     {"regexp", parse_regexp},
+    {"script_score", parse_script_score},
     {"simple_query_string", parse_simple_query_string},
     {"term", parse_term},
     {"terms", parse_terms},

@@ -51,6 +51,14 @@ QueryPtr parse_multi_match(QueryParser* parser, const Json& body);
 QueryPtr parse_query_string(QueryParser* parser, const Json& body);
 QueryPtr parse_simple_query_string(QueryParser* parser, const Json& body);
 
+// nested.cc, geo_queries.cc, knn.cc and knn_script.cc
+QueryPtr parse_nested(QueryParser* parser, const Json& body);
+QueryPtr parse_geo_bounding_box(QueryParser* parser, const Json& body);
+QueryPtr parse_geo_distance(QueryParser* parser, const Json& body);
+QueryPtr parse_geo_polygon(QueryParser* parser, const Json& body);
+QueryPtr parse_knn(QueryParser* parser, const Json& body);
+QueryPtr parse_script_score(QueryParser* parser, const Json& body);
+
 struct FlagName {
     std::string_view name;  // In lower case.
     uint32_t bits;

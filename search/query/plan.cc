@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cfloat>
+#include <utility>
 
 #include "search/query/extension.h"
 
@@ -23,7 +24,34 @@ std::string statistics_key(const std::string& field, const std::string& term) {
     return field + '\0' + term;
 }
 
+// With include_in_parent, a field is on several levels. OpenSearch's statistics cover all of them.
+void add_counts_of_other_levels(const ShardReader& reader, std::string_view key, Statistics::Counts* counts) {
+    const size_t end = key.find('\0');
+    for (uint32_t level = 0; !reader.at_level(level).segments().empty(); ++level) {
+        if (level == reader.level()) continue;
+        const ShardReader& other = reader.at_level(level);
+        if (end == std::string_view::npos) {
+            const FieldStats stats = other.field_stats(key);
+            counts->documents += stats.doc_count;
+            counts->occurrences += stats.sum_total_frequency;
+            continue;
+        }
+        for (const ShardSegment& segment : other.segments()) {
+            const std::optional<TermInfo> term = segment.reader->find_term(key.substr(0, end), key.substr(end + 1));
+            if (term) counts->documents += term->doc_frequency;
+        }
+    }
+}
+
 }  // namespace
+
+Plan Planner::plan_at(uint32_t level, QueryPtr query, float boost, bool is_scored) {
+    const ShardReader& other = reader_.at_level(level);
+    Planner planner(other, budget_, given_, other.segments().empty() ? nullptr : collected_);
+    Plan result = planner.plan(std::move(query), boost, is_scored);
+    reserved_bytes_ += std::exchange(planner.reserved_bytes_, 0);
+    return result;
+}
 
 void Planner::reserve(uint64_t bytes) {
     budget_->reserve(bytes, "the terms of the query");
@@ -45,6 +73,7 @@ uint64_t Planner::doc_frequency(const std::string& field, const std::string& ter
 }
 
 Statistics::Counts Planner::counts(const std::string& key, Statistics::Counts own) {
+    if (reader_.has_levels()) add_counts_of_other_levels(reader_, key, &own);
     if (collected_ != nullptr) collected_->counts[key] = own;
     if (given_ == nullptr) return own;
     const auto found = given_->counts.find(key);
@@ -111,7 +140,9 @@ Plan Planner::plan(QueryPtr query, float boost, bool is_scored) {
     result.query = std::move(query);
     result.boost = boost;
     result.is_scored = is_scored;
+    result.level = reader_.level();
     const Query& node = *result.query;
+    if (node.extension != nullptr && node.extension->prepare(this, &result)) return result;
     if (node.kind == Query::Kind::kTerm || node.kind == Query::Kind::kPhrase) plan_terms(&result);
     if (node.kind == Query::Kind::kNumbers && !node.terms.empty() && is_scored) plan_boolean_term(&result);
     if (node.extension != nullptr && node.extension->needs_scores) is_scored = true;

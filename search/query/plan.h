@@ -11,15 +11,25 @@
 
 namespace sandstore::search::queries {
 
+// A match of a knn query.
+struct Neighbor {
+    uint32_t segment = 0;
+    DocId doc = 0;
+    DocId root = 0;  // The top-level document that is or has `doc`.
+    float score = 0;
+};
+
 struct Plan {
     using Term = std::vector<TermInfo>;  // By segment.
 
     QueryPtr query;   // Never kBlended, and a kTermSet has a constant score.
     float boost = 1;  // The product of the boosts from the root down to this query.
     bool is_scored = false;
+    uint32_t level = 0;                    // ShardReader::level()
     std::vector<std::vector<Term>> slots;  // The alternatives at each position of a phrase. A kTerm has one slot.
     std::unique_ptr<Bm25> similarity;      // If scored: for terms, phrases and a term of a boolean field.
     std::vector<Plan> children;            // One for each clause.
+    std::vector<Neighbor> neighbors;       // Of a knn query, in document order.
 };
 
 class Planner {
@@ -32,6 +42,13 @@ class Planner {
     ~Planner() { budget_->release(reserved_bytes_); }  // It holds the reservation for its plans.
 
     Plan plan(QueryPtr query, float boost, bool is_scored);
+
+    // For extensions.
+    Plan plan_at(uint32_t level, QueryPtr query, float boost, bool is_scored);  // For the documents of another level.
+    const ShardReader& reader() const { return reader_; }
+    Budget* budget() const { return budget_; }
+    bool only_collects_statistics() const { return collected_ != nullptr; }
+    void reserve(uint64_t bytes);
 
  private:
     // rewrite.cc. Returns an equivalent query of a simpler kind, or null if there is none.
@@ -47,7 +64,6 @@ class Planner {
     Statistics::Counts counts(const std::string& key, Statistics::Counts own);
     void plan_terms(Plan* plan);
     void plan_boolean_term(Plan* plan);
-    void reserve(uint64_t bytes);
 
     const ShardReader& reader_;
     Budget* budget_;

@@ -356,7 +356,7 @@ TEST(Aggregations, costly_and_unsupported_requests_are_refused) {
         {nested(1, R"("date_histogram":{"field":"at","interval":"1ms","extended_bounds":{"min":-9e18}})"),
          "too_many_buckets"},
         {nested(1, R"("terms":{"script":"1"})"), "does not support scripts"},
-        {nested(1, R"("geo_bounds":{})"), "does not support the [geo_bounds]"},
+        {nested(1, R"("sampler":{})"), "does not support the [sampler]"},
         {nested(1, R"("percentiles":{"field":"n","hdr":{}})"), "does not support the [hdr]"},
     };
     for (const auto& [aggs, expected] : cases) {

@@ -1,0 +1,292 @@
+// The knn query. It is exact: while the query is planned, every live vector that passes the filter is scored, and the
+// shard's nearest ones are kept.
+#include <algorithm>
+#include <cfloat>
+#include <tuple>
+
+#include "search/mapping/mapping.h"
+#include "search/query/extension.h"
+#include "search/query/nested.h"
+#include "search/query/parser.h"
+#include "search/query/vector_scorer.h"
+#include "search/store/nested_objects.h"
+
+namespace sandstore::search::queries {
+namespace {
+
+constexpr int32_t kNeighborsMax = 10'000;
+
+struct KnnOptions {
+    VectorTarget target;
+    uint32_t level = 0;  // Of the field.
+    size_t k = 0;        // 0: all that reach `min_score`.
+    float min_score = 0;
+    bool expands_nested = false;  // All objects of the nearest documents match, and not only the best one of each.
+    QueryPtr filter = match_all_query();  // On top-level documents.
+    QueryPtr object_filter;               // On the field's level. Null: none.
+};
+
+bool is_earlier_neighbor(const Neighbor& a, const Neighbor& b) {
+    return std::tie(a.segment, a.doc) < std::tie(b.segment, b.doc);
+}
+
+// One pass over the vectors of a shard.
+class NeighborSearch {
+ public:
+    NeighborSearch(const KnnOptions& options, Planner* planner)
+        : options_(options), planner_(planner), top_level_(planner->reader().at_level(0)), k_(options.k) {
+        if (options.object_filter)
+            object_filter_.emplace(options.object_filter, planner->reader(), Scoring::kNone, planner->budget());
+    }
+
+    // Returns the neighbors in document order.
+    std::vector<Neighbor> run() {
+        const Weight filter(options_.filter, top_level_, Scoring::kNone, planner_->budget());
+        for (uint32_t segment = 0; segment < top_level_.segments().size(); ++segment) {
+            if (!enter(segment)) continue;
+            const std::unique_ptr<Scorer> scorer = filter.scorer(segment);
+            for (Batch batch; scorer->next(&batch);) {
+                for (size_t i = 0; i < batch.size; ++i) add_document(batch.documents[i]);
+            }
+            flush();
+        }
+        if (k_ > 0 && found_.size() > k_) keep_nearest();
+        std::ranges::sort(found_, is_earlier_neighbor);
+        if (options_.expands_nested && k_ > 0) expand();
+        return std::move(found_);
+    }
+
+ private:
+    bool enter(uint32_t segment) {
+        segment_ = segment;
+        ranges_ = NestedRanges(*top_level_.segments()[segment].reader, options_.level);
+        if (ranges_.objects() == nullptr) return false;
+        scorer_.emplace(options_.target, *ranges_.objects(), planner_->budget());
+        if (object_filter_) accepted_ = object_filter_->scorer(segment);
+        return scorer_->has_vectors();
+    }
+
+    void add_document(DocId document) {
+        for (DocId doc = ranges_.begin(document), end = ranges_.begin(document + 1); doc < end; ++doc) {
+            if (accepted_ != nullptr && !accepted_->matches(doc)) continue;
+            documents_[pending_.size] = document;
+            pending_.documents[pending_.size++] = doc;
+            if (pending_.size == Batch::kCapacity) flush();
+        }
+    }
+
+    void flush() {
+        scorer_->score({pending_.documents.data(), pending_.size}, pending_.scores.data());
+        for (size_t i = 0; i < pending_.size; ++i) {
+            const float score = pending_.scores[i];
+            if (score >= options_.min_score && score > limit_)
+                offer({segment_, pending_.documents[i], documents_[i], score});
+        }
+        pending_.size = 0;
+    }
+
+    // Among the k nearest, a document counts once, with its best object.
+    void offer(const Neighbor& next) {
+        if (k_ > 0 && !found_.empty() && found_.back().segment == next.segment && found_.back().root == next.root) {
+            if (next.score > found_.back().score) found_.back() = next;
+            return;
+        }
+        if (k_ > 0 && found_.size() == 2 * k_) keep_nearest();
+        if (found_.size() == found_.capacity()) {
+            planner_->reserve((found_.size() + 16) * sizeof(Neighbor));
+            found_.reserve(2 * found_.size() + 16);
+        }
+        found_.push_back(next);
+    }
+
+    // A tie goes to the earlier document, so all replicas agree.
+    void keep_nearest() {
+        std::ranges::nth_element(found_, found_.begin() + static_cast<ptrdiff_t>(k_ - 1),
+                                 [](const Neighbor& a, const Neighbor& b) {
+                                     return a.score != b.score ? a.score > b.score : is_earlier_neighbor(a, b);
+                                 });
+        found_.resize(k_);
+        limit_ = found_.back().score;
+    }
+
+    void expand() {
+        const std::vector<Neighbor> nearest = std::exchange(found_, {});
+        k_ = 0;
+        limit_ = VectorScorer::kNoVector;
+        for (size_t i = 0; i < nearest.size(); ++i) {
+            if (i == 0 || nearest[i].segment != segment_) enter(nearest[i].segment);
+            add_document(nearest[i].root);
+            flush();
+        }
+    }
+
+    const KnnOptions& options_;
+    Planner* planner_;
+    const ShardReader& top_level_;
+    size_t k_;
+    std::optional<Weight> object_filter_;
+    std::vector<Neighbor> found_;
+    float limit_ = VectorScorer::kNoVector;  // Only a higher score can be among the nearest.
+
+    uint32_t segment_ = 0;
+    NestedRanges ranges_;
+    std::optional<VectorScorer> scorer_;
+    std::unique_ptr<Scorer> accepted_;
+    Batch pending_;
+    std::array<DocId, Batch::kCapacity> documents_;  // The top-level document of each pending one.
+};
+
+class NeighborMatcher final : public Matcher {
+ public:
+    NeighborMatcher(std::span<const Neighbor> neighbors, float boost) : rest_(neighbors), boost_(boost) {
+        cost = neighbors.size();
+        for (const Neighbor& neighbor : neighbors) max_score_ = std::max(max_score_, score_of(neighbor));
+    }
+
+    DocId first(DocId from) override {
+        while (!rest_.empty() && rest_[0].doc < from) rest_ = rest_.subspan(1);
+        return rest_.empty() ? kNoMoreDocs : rest_[0].doc;
+    }
+    void collect(DocId from, DocId to, float /*min_score*/, WindowHits* out) override {
+        out->size = 0;
+        for (DocId doc = first(from); doc < to; doc = first(doc + 1)) out->add(doc, score_of(rest_[0]));
+    }
+    void select(std::span<const DocId> docs, WindowHits* out) override {
+        out->size = 0;
+        for (const DocId doc : docs) {
+            if (first(doc) == doc) out->add(doc, score_of(rest_[0]));
+        }
+    }
+    float max_score(DocId /*from*/, DocId /*to*/) override { return max_score_; }
+
+ private:
+    float score_of(const Neighbor& neighbor) const { return std::min(neighbor.score * boost_, FLT_MAX / 4096); }
+
+    std::span<const Neighbor> rest_;
+    float boost_;
+    float max_score_ = 0;
+};
+
+class KnnQuery final : public Extension {
+ public:
+    bool prepare(Planner* planner, Plan* plan) const override {
+        if (plan->level == options.level && !planner->only_collects_statistics()) {
+            plan->neighbors = NeighborSearch(options, planner).run();
+        }
+        return true;
+    }
+
+    MatcherPtr match(const Plan& plan, bool /*is_scored*/, uint32_t /*depth*/, Workspace* workspace) const override {
+        const auto own = std::ranges::equal_range(plan.neighbors, workspace->index, {}, &Neighbor::segment);
+        if (own.empty()) return nullptr;
+        workspace->budget->work(own.size());
+        return std::make_unique<NeighborMatcher>(std::span(own.begin(), own.end()), plan.boost);
+    }
+
+    std::string describe(const Query& /*query*/) const override {
+        return options.k > 0 ? str_cat("within top ", options.k, " of ", options.target.field)
+                             : str_cat("score of ", options.target.field, " at least ", java_text(options.min_score));
+    }
+
+    KnnOptions options;
+};
+
+// Whether the query names a field of the nested objects at `scope`, outside of any nested query.
+bool reads_objects_of(const Query& query, const Field& scope, const QueryBuilder& builder) {
+    const auto is_in_scope = [&](const std::string& path) {
+        const Field* field = builder.context().mapping->find(path);
+        return field != nullptr && field->nested_scope == &scope;
+    };
+    if (is_in_scope(query.field) || (query.kind == Query::Kind::kExists && is_in_scope(query.terms[0]))) return true;
+    if (query.extension != nullptr && !nested_clauses(query).empty()) return false;
+    return std::ranges::any_of(query.clauses,
+                               [&](const Clause& clause) { return reads_objects_of(*clause.query, scope, builder); });
+}
+
+// The filter of a nested vector may be about the object or about its top-level document.
+void set_knn_filter(const QueryPtr& filter, const Field& field, const QueryBuilder& builder, KnnOptions* options) {
+    const Field* scope = field.nested_scope;
+    const std::vector<const NestedClause*> nested = nested_clauses(*filter);
+    if (scope != nullptr && filter->extension != nullptr && nested.size() == 1 && nested[0]->path == scope->path) {
+        options->object_filter = nested[0]->query;
+    } else if (scope != nullptr && reads_objects_of(*filter, *scope, builder)) {
+        options->object_filter = filter;
+    } else {
+        options->filter = filter;
+    }
+}
+
+void check_knn_parameters(const Json& body) {
+    for (const auto& [key, value] : body.members()) {
+        constexpr std::string_view kKnown =
+            "vector k filter min_score max_distance ignore_unmapped method_parameters rescore expand_nested_docs boost "
+            "_name";
+        if (!has_word(kKnown, key)) fail(400, "x_content_parse_exception", "[knn] unknown field [", key, "]");
+    }
+    if (body.get("vector").is_null()) illegal_argument("[knn] requires query vector");
+    if (body.get("vector").items().empty())
+        fail(400, "x_content_parse_exception", "[knn] failed to parse field [vector]");
+    int limits = 0;
+    for (const std::string_view name : {"k", "min_score", "max_distance"}) limits += body.get(name).is_null() ? 0 : 1;
+    if (limits != 1) illegal_argument("[knn] requires exactly one of k, distance or score to be set");
+    if (const Json& k = body.get("k"); !k.is_null() && (k.as_int32("k") <= 0 || k.as_int32("k") > kNeighborsMax)) {
+        illegal_argument("[knn] requires k to be in the range (0, ", kNeighborsMax, "]");
+    }
+    if (const Json& score = body.get("min_score"); !score.is_null() && score.as_double("min_score") <= 0) {
+        illegal_argument("[knn] requires minScore to be greater than 0");
+    }
+}
+
+float score_at_max_distance(const Field& field, double distance) {
+    if (field.vector.space != VectorSpace::kInnerProduct) {
+        if (distance < 0) illegal_argument("[knn] requires distance to be non-negative for the field's space type");
+    } else if (field.definition.get("method").get("engine").text() == "lucene") {
+        distance = -distance;  // That engine takes it for the least product.
+    }
+    return score_of_distance(field.vector.space, distance);
+}
+
+}  // namespace
+
+QueryPtr parse_knn(QueryParser* parser, const Json& body) {
+    if (body.members().size() != 1 || !body.members()[0].value.is_object()) {
+        parsing_error("[knn] query needs exactly one field, with an object as its value");
+    }
+    const auto& [name, given] = body.members()[0];
+    check_knn_parameters(given);
+    const Parameters parameters(
+        "knn", given,
+        "vector k filter min_score max_distance ignore_unmapped method_parameters rescore expand_nested_docs");
+    auto knn = std::make_shared<KnnQuery>();
+    KnnOptions& options = knn->options;
+    options.target.values = parse_vector(given.get("vector"));
+    options.k = parameters.count("k", 0);
+    options.min_score = parameters.number("min_score", 0);
+    options.expands_nested = parameters.flag("expand_nested_docs", false);
+    const float max_distance = parameters.number("max_distance", 0);
+    const bool ignores_unmapped = parameters.flag("ignore_unmapped", false);
+    const QueryPtr filter = parameters.find("filter") != nullptr ? parser->parse(given.get("filter")) : nullptr;
+
+    QueryBuilder& builder = parser->builder;
+    const Field* field = builder.find(name);
+    if (field == nullptr && (ignores_unmapped || !builder.has_mapping())) {
+        return parser->finish(builder.unmapped(name), parameters);
+    }
+    if (field == nullptr || field->type != FieldType::kKnnVector) {
+        illegal_argument("Field '", name, "' is not knn_vector type.");
+    }
+    if (options.target.values.size() != field->vector.size()) {
+        illegal_argument("Query vector has invalid dimension: ", options.target.values.size(),
+                         ". Dimension should be: ", field->vector.size());
+    }
+    field->vector.check_values(options.target.values, field->vector.space);
+    builder.budget()->reserve(options.target.values.size() * sizeof(float), "the query");
+    options.target.field = field->path;
+    options.target.space = field->vector.space;
+    options.level = field->nested_level;
+    if (parameters.find("max_distance") != nullptr) options.min_score = score_at_max_distance(*field, max_distance);
+    if (filter != nullptr) set_knn_filter(filter, *field, builder, &options);
+    return parser->finish(builder.extended(knn, {}, field), parameters);
+}
+
+}  // namespace sandstore::search::queries
