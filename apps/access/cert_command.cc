@@ -1,8 +1,10 @@
 // sandstore cert: a cluster's own authority, and the certificates of its nodes and clients.
 #include <gflags/gflags.h>
 #include <json/json.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
@@ -30,6 +32,7 @@ DEFINE_string(cert_hosts, "", "DNS names and IP addresses of the node, comma sep
 DEFINE_string(cert_nodes, "", "node IDs, comma separated");
 DEFINE_string(cert_out, "",
               "write PREFIX.crt and PREFIX.key; empty: name the files after the node or client, next to ca.crt");
+DEFINE_bool(cert_replace, false, "overwrite an existing certificate and key, for example to renew them");
 DEFINE_uint32(cert_ca_days, 3650, "validity of the CA certificate, in days");
 DEFINE_uint32(cert_days, 825, "validity of the certificate, in days; capped at the CA's expiry");
 
@@ -104,6 +107,21 @@ int cert_ca(int argc, char** argv) {
     return made ? write_and_tell(spec, authority_prefix(), *made) : fail(spec, error);
 }
 
+// Returns an error, or an empty string if neither file exists any more.
+std::string remove_leaf_certificate(const std::string& prefix) {
+    std::string error;
+    const std::vector<CertificateFacts> old =
+        read_certificate_facts(read_pem_file(prefix + ".crt", &error).value_or(""));
+    if (!old.empty() && old.front().is_authority) {
+        return str_cat(prefix, ".crt is a CA certificate, which --replace does not overwrite; choose another --out");
+    }
+    for (const std::string& path : {prefix + ".crt", prefix + ".key"}) {
+        if (::unlink(path.c_str()) != 0 && errno != ENOENT)
+            return str_cat("cannot replace ", path, ": ", strerror(errno));
+    }
+    return "";
+}
+
 // Reads the authority, has it sign, and writes what came of that.
 template <typename Make>
 int sign_and_write(const CommandSpec& spec, const std::string& name, Make make) {
@@ -113,7 +131,11 @@ int sign_and_write(const CommandSpec& spec, const std::string& name, Make make) 
     const std::optional<Certificate> made = make(*authority, Validity{now_s(), FLAGS_cert_days}, &error);
     if (!made) return fail(spec, error);
     const std::string beside = authority_prefix().substr(0, authority_prefix().size() - 2) + name;
-    return write_and_tell(spec, FLAGS_cert_out.empty() ? beside : FLAGS_cert_out, *made);
+    const std::string prefix = FLAGS_cert_out.empty() ? beside : FLAGS_cert_out;
+    if (FLAGS_cert_replace) {
+        if (error = remove_leaf_certificate(prefix); !error.empty()) return fail(spec, error);
+    }
+    return write_and_tell(spec, prefix, *made);
 }
 
 int cert_node(int argc, char** argv) {
@@ -122,7 +144,8 @@ int cert_node(int argc, char** argv) {
         .summary = "Create a node's TLS certificate and private key.",
         .usage = "sandstore cert node --dir=DIR --node-id=ID [--hosts=NAME,ADDRESS,...] [flags]",
         .groups = {{"Authority", {"dir=cert_dir"}},
-                   {"Certificate", {"node_id", "hosts=cert_hosts", "days=cert_days", "out=cert_out"}}},
+                   {"Certificate",
+                    {"node_id", "hosts=cert_hosts", "days=cert_days", "out=cert_out", "replace=cert_replace"}}},
         .required = {"dir", "node_id"},
         .notes =
             "--hosts lists the names and addresses that others connect to, as in the member list. localhost, 127.0.0.1 "
@@ -138,12 +161,14 @@ int cert_node(int argc, char** argv) {
 }
 
 int cert_client(int argc, char** argv) {
-    const CommandSpec spec = {.name = "cert client",
-                              .summary = "Create a client certificate and private key for mTLS.",
-                              .usage = "sandstore cert client --dir=DIR --name=NAME [flags]",
-                              .groups = {{"Authority", {"dir=cert_dir"}},
-                                         {"Certificate", {"name=cert_client_name", "days=cert_days", "out=cert_out"}}},
-                              .required = {"dir", "name"}};
+    const CommandSpec spec = {
+        .name = "cert client",
+        .summary = "Create a client certificate and private key for mTLS.",
+        .usage = "sandstore cert client --dir=DIR --name=NAME [flags]",
+        .groups = {{"Authority", {"dir=cert_dir"}},
+                   {"Certificate",
+                    {"name=cert_client_name", "days=cert_days", "out=cert_out", "replace=cert_replace"}}},
+        .required = {"dir", "name"}};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     return sign_and_write(spec, FLAGS_cert_client_name,

@@ -111,6 +111,14 @@ class Certificates(unittest.TestCase):
         self.assertIn("Verification: OK", done.stdout)
         self.assertNotEqual(connect("-verify_hostname", "node-2", *alice).returncode, 0)
 
+    def test_replace_renews_a_certificate_but_never_the_ca(self):
+        self.make_all()
+        old = self.cert("show", self.path("node-1.crt"))
+        renew = ["node", f"--dir={self.folder}", "--node-id=node-1", "--replace"]
+        self.assertIn("is a CA certificate", self.cert(*renew, f"--out={self.path('ca')}", expected=1))
+        self.cert(*renew)
+        self.assertNotEqual(self.cert("show", self.path("node-1.crt")), old)
+
     def test_nothing_is_replaced(self):
         self.make_all()
         with open(self.path("ca.key"), "rb") as file:
