@@ -1,8 +1,10 @@
 // sandstore status: what the cluster is doing. sandstore health: whether one node serves.
 #include <gflags/gflags.h>
 
+#include <chrono>
 #include <cstdio>
 #include <optional>
+#include <thread>
 #include <vector>
 
 #include "apps/common/client_flags.h"
@@ -25,14 +27,20 @@
 DEFINE_bool(state_hash, false, "also compute a hash of each node's replicated state");
 DEFINE_string(http, ":9400", "HTTP address of the node");
 DEFINE_bool(maintenance, false, "check instead whether the node can be stopped safely now");
+DEFINE_string(health_delay, "0", "time to wait before the first check");
+DEFINE_string(health_wait, "0", "repeat a failing check for up to this long; 0: check once");
 
 namespace sandstore {
 
 namespace {
 
 constexpr uint64_t kHealthTimeoutMs = 2'000;
+constexpr uint64_t kHealthWaitMaxUs = 86'400'000'000;
+constexpr std::chrono::milliseconds kHealthRetryPause(250);
 
 const FlagRule kHttpRule("http", listen_address());
+const FlagRule kHealthDelayRule("health_delay", duration_between(0, kHealthWaitMaxUs));
+const FlagRule kHealthWaitRule("health_wait", duration_between(0, kHealthWaitMaxUs));
 
 const CommandSpec& status_spec() {
     static const CommandSpec kSpec = {
@@ -50,12 +58,14 @@ const CommandSpec& health_spec() {
         .name = "health",
         .summary = "Check whether one node is ready: in contact with the leader, and able to write to its disk.",
         .usage = "sandstore health [flags]",
-        .groups = {with_security({"Node", {"config", "http", "maintenance"}})},
+        .groups = {with_security(
+            {"Node", {"config", "http", "maintenance", "delay=health_delay", "wait=health_wait"}})},
         .notes =
             "Exit status: 0 if the node is ready (with --maintenance: safe to stop), 1 otherwise.\n"
             "Inside a node's container no flags are needed.",
+        .command_line_only = {"delay", "wait"},
         .read_config = read_config_file,
-        .not_in_config = {"http", "maintenance"},
+        .not_in_config = {"http", "maintenance", "delay", "wait"},
     };
     return kSpec;
 }
@@ -189,6 +199,20 @@ void print_status(const pb::ClusterStatus& status) {
     for (const std::string& line : repair_lines(status)) std::printf("%s\n", line.c_str());
 }
 
+HttpAnswer check_health(const std::string& address) {
+    const char* question = FLAGS_maintenance ? "/health?maintenance" : "/readyz?verbose";
+    const char* scheme = program_security() ? "https://" : "http://";
+    HttpAnswer answer;
+    if (const std::string alias = http_address_alias(process_environment()); !alias.empty()) {
+        answer = http_call(str_cat(scheme, alias, question), "", kHealthTimeoutMs);
+    }
+    // The node may have ignored the alias.
+    if (answer.code != 200 && answer.code != 503) {
+        answer = http_call(str_cat(scheme, address, question), "", kHealthTimeoutMs);
+    }
+    return answer;
+}
+
 }  // namespace
 
 int status_command(int argc, char** argv) {
@@ -218,15 +242,13 @@ int health_command(int argc, char** argv) {
     if (address.starts_with(':')) address = "127.0.0.1" + address;
     if (address.starts_with("0.0.0.0:")) address.replace(0, 7, "127.0.0.1");
     if (address.starts_with("[::]:")) address.replace(0, 4, "[::1]");
-    const char* question = FLAGS_maintenance ? "/health?maintenance" : "/readyz?verbose";
-    const char* scheme = program_security() ? "https://" : "http://";
-    HttpAnswer answer;
-    if (const std::string alias = http_address_alias(process_environment()); !alias.empty()) {
-        answer = http_call(str_cat(scheme, alias, question), "", kHealthTimeoutMs);
-    }
-    // The node may have ignored the alias.
-    if (answer.code != 200 && answer.code != 503) {
-        answer = http_call(str_cat(scheme, address, question), "", kHealthTimeoutMs);
+    std::this_thread::sleep_for(std::chrono::microseconds(parse_duration_us(FLAGS_health_delay).value_or(0)));
+    const auto deadline =
+        std::chrono::steady_clock::now() + std::chrono::microseconds(parse_duration_us(FLAGS_health_wait).value_or(0));
+    HttpAnswer answer = check_health(address);
+    while (answer.code != 200 && std::chrono::steady_clock::now() < deadline) {
+        std::this_thread::sleep_for(kHealthRetryPause);
+        answer = check_health(address);
     }
     if (answer.code == 0) {
         std::fprintf(stderr,

@@ -8,6 +8,7 @@
 #include "services/status/history_json.h"
 #include "services/status/maintenance.h"
 #include "services/status/readiness.h"
+#include "services/status/rollout.h"
 #include "services/status/status_json.h"
 
 namespace sandstore {
@@ -71,8 +72,14 @@ std::vector<ReadyCheck> ready_checks_of(const pb::ClusterStatus* local_status, c
     return ready_checks(local_status->nodes(0));
 }
 
-HttpAnswerText readyz(const pb::ClusterStatus& status, const std::string&, const QueryParameters& query) {
-    return ready_answer(ready_checks_of(&status, ""), query);
+HttpAnswerText readyz(const pb::ClusterStatus& status, const std::string& self, const QueryParameters& query) {
+    if (!query.contains("rollout")) return ready_answer(ready_checks_of(&status, ""), query);
+    const auto own = std::ranges::find(status.nodes(), self, &pb::NodeStatus::id);
+    if (own == status.nodes().end()) return ready_answer({{"status", false, "the node is still starting"}}, query);
+    std::vector<ReadyCheck> checks = ready_checks(*own);
+    const std::string hold = rollout_hold(status, self);
+    checks.push_back({"rollout", hold.empty(), hold.empty() ? "ok" : hold});
+    return ready_answer(checks, query);
 }
 
 HttpAnswerText readyz_failure(const std::string& error, const QueryParameters& query) {
@@ -142,7 +149,7 @@ const StatusRoute* find_status_route(std::string_view path) {
 
 bool question_of(const StatusRoute& route, const QueryParameters& query, pb::ClusterStatusRequest* question,
                  std::string* error) {
-    question->set_local(route.local);
+    question->set_local(route.local && !query.contains("rollout"));
     const auto [first, last] = query.equal_range("exclude");
     for (auto name = first; name != last; ++name) {
         if (std::ranges::find(kReadyChecks, name->second) != std::end(kReadyChecks)) continue;

@@ -245,6 +245,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     }
 
     void ask(HttpSession& session, const StatusRoute& route, QueryParameters query) {
+        if (passed_rollout_) query.erase("rollout");
         pb::ClusterStatusRequest asked;
         std::string error;
         if (!question_of(route, query, &asked, &error)) return send(session, error_answer(kBadRequest, error));
@@ -270,8 +271,11 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
         }
         const std::string s3 = s3_origin(session);
         if (status != nullptr) {
-            return send(session, question.route->answer(*status, node_id_, question.query),
-                        s3.empty() ? "" : str_cat("X-Sandstore-S3: ", s3, "\r\n"));
+            const HttpAnswerText text = question.route->answer(*status, node_id_, question.query);
+            const bool is_rollout =
+                question.route->local && question.query.contains("rollout") && !question.query.contains("exclude");
+            if (is_rollout && text.code == kOk) passed_rollout_ = true;
+            return send(session, text, s3.empty() ? "" : str_cat("X-Sandstore-S3: ", s3, "\r\n"));
         }
         if (question.route->failure == nullptr) return send(session, error_answer(kUnavailable, error));
         send(session, question.route->failure(error, question.query));
@@ -318,6 +322,8 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     Listener listener_;
     Sessions sessions_;  // By number: the oldest first.
     uint64_t last_session_ = 0;
+    // /readyz?rollout has succeeded once. From then on it equals /readyz, or one node's failure would unready the rest.
+    bool passed_rollout_ = false;
     std::map<uint64_t, std::string> guarded_;  // Sources of the sessions that wait for the guard.
     std::map<uint64_t, Question> questions_;   // By the number of the session that waits.
     std::map<std::string, HttpHandler, std::less<>> handlers_;

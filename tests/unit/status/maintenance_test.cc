@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "runtime/text.h"
+#include "services/status/rollout.h"
 
 namespace sandstore {
 namespace {
@@ -90,6 +91,54 @@ TEST(Maintenance, a_learner_is_needed_where_new_chunks_could_not_be_stored_witho
     EXPECT_TRUE(cluster_serves(status).yes);
     take_down(status, 2);
     EXPECT_EQ(cluster_serves(status).why, "only 1 of 2 nodes could store new file data, and 2 are needed");
+}
+
+// node-2 has just restarted, and the others have been up for an hour.
+pb::ClusterStatus rolling_cluster_of(int size) {
+    pb::ClusterStatus status = cluster_of(size);
+    for (pb::NodeStatus& node : *status.mutable_nodes()) node.set_uptime_us(node.id() == "node-2" ? 1 : 3'600'000'000);
+    return status;
+}
+
+TEST(Rollout, waits_until_every_other_node_may_be_stopped) {
+    pb::ClusterStatus status = rolling_cluster_of(3);
+    EXPECT_EQ(rollout_hold(status, "node-2"), "");
+    report_of(status).set_current(false);
+    EXPECT_EQ(rollout_hold(status, "node-2"),
+              "node-1 cannot be stopped yet: chunk replicas are still being counted: try again shortly");
+
+    status = rolling_cluster_of(5);
+    take_down(status, 5);
+    EXPECT_EQ(rollout_hold(status, "node-2"), "") << "five voters tolerate a second failure";
+}
+
+TEST(Rollout, does_not_wait_for_redundancy_that_was_never_configured) {
+    EXPECT_EQ(rollout_hold(rolling_cluster_of(2), "node-2"), "");
+
+    pb::ClusterStatus status = rolling_cluster_of(3);
+    pb::GroupsReport::Node* holder = status.mutable_groups()->add_nodes();
+    holder->set_node_id("node-3");
+    holder->mutable_needed()->set_count(1);
+    holder->mutable_needed()->add_examples()->set_why("no other node has all its documents");
+    EXPECT_EQ(rollout_hold(status, "node-2"), "");
+    status.mutable_nodes(1)->mutable_groups()->mutable_replicas()->add_incomplete(7);
+    EXPECT_NE(rollout_hold(status, "node-2"), "") << "a replica that is catching up may be the missing one";
+}
+
+TEST(Rollout, a_lost_member_holds_all_but_the_longest_running_node_of_each_role) {
+    pb::ClusterStatus status = rolling_cluster_of(3);
+    take_down(status, 3);
+    status.mutable_nodes(1)->set_uptime_us(kRolloutPatienceUs);
+    EXPECT_TRUE(rollout_hold(status, "node-2").ends_with("node-3 is down"));
+    EXPECT_EQ(rollout_hold(status, "node-1"), "");
+
+    status.mutable_nodes(0)->set_uptime_us(kRolloutPatienceUs - 1);
+    EXPECT_NE(rollout_hold(status, "node-1"), "") << "the member may only be slow to start";
+    EXPECT_EQ(rollout_hold(status, "node-2"), "");
+
+    status.mutable_nodes(0)->set_uptime_us(10 * kRolloutPatienceUs);
+    status.mutable_nodes(1)->mutable_node_profile()->set_no_coordination(true);
+    EXPECT_EQ(rollout_hold(status, "node-2"), "");
 }
 
 // From seed 6074.

@@ -1,0 +1,59 @@
+#include "services/status/rollout.h"
+
+#include <algorithm>
+
+#include "runtime/node_profile.h"
+#include "runtime/text.h"
+#include "services/status/maintenance.h"
+#include "services/status/readiness.h"
+
+namespace sandstore {
+namespace {
+
+// Nodes measure their uptime at slightly different moments. Without a margin, two could each take the other for older.
+constexpr uint64_t kUptimeMarginUs = 2'000'000;
+
+const pb::NodeStatus* status_line(const pb::ClusterStatus& status, std::string_view id) {
+    const auto found = std::ranges::find(status.nodes(), id, &pb::NodeStatus::id);
+    return found == status.nodes().end() ? nullptr : &*found;
+}
+
+bool is_at_rest(const pb::ClusterStatus& status, const pb::NodeStatus& leader) {
+    const pb::RaftConfiguration& members = leader.raft().configuration();
+    if (!members.old_voters().empty() || !leader.copies_report().current() || !copies_are_intact(status).yes) {
+        return false;
+    }
+    for (const std::string& id : members_of(members)) {
+        const pb::NodeStatus* node = status_line(status, id);
+        if (node == nullptr || !not_ready(*node).empty()) return false;
+        const pb::ReplicasHere& replicas = node->groups().replicas();
+        if (!replicas.unsound().empty() || !replicas.incomplete().empty()) return false;
+    }
+    return true;
+}
+
+bool is_longest_running(const pb::ClusterStatus& status, const pb::NodeStatus& self) {
+    return std::ranges::none_of(status.nodes(), [&self](const pb::NodeStatus& other) {
+        return other.uptime_us() > self.uptime_us() + kUptimeMarginUs &&
+               roles_text(other.node_profile()) == roles_text(self.node_profile()) && not_ready(other).empty();
+    });
+}
+
+}  // namespace
+
+std::string rollout_hold(const pb::ClusterStatus& status, std::string_view self) {
+    const pb::NodeStatus* own = status_line(status, self);
+    if (own == nullptr) return "the node did not report its status";
+    if (own->uptime_us() >= kRolloutPatienceUs && is_longest_running(status, *own)) return "";
+    const pb::NodeStatus* leader = status_line(status, status.leader_id());
+    if (leader == nullptr || !leader->up()) return "the cluster has no leader";
+    if (is_at_rest(status, *leader)) return "";
+    for (const std::string& id : members_of(leader->raft().configuration())) {
+        if (id == self || status_line(status, id) == nullptr) continue;
+        const Verdict verdict = may_be_stopped(status, id);
+        if (!verdict.yes) return str_cat(id, " cannot be stopped yet: ", verdict.why);
+    }
+    return "";
+}
+
+}  // namespace sandstore
