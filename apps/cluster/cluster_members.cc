@@ -1,4 +1,4 @@
-// sandstore cluster members, add, remove, replace, promote, demote, drain, rejoin, raise-features, transfer, snapshot.
+// sandstore cluster members, add, remove and the other commands that change membership or leadership.
 #include <gflags/gflags.h>
 #include <json/json.h>
 
@@ -159,12 +159,22 @@ std::string words_problem(const std::vector<std::string>& words, size_t names) {
     return "";
 }
 
+std::string sizes_problem(const std::vector<std::string>& words) {
+    for (const std::string& word : words) {
+        if (!parse_node_set_size(word)) return str_cat("\"", word, "\" is not NAME=REPLICAS, such as sandstore=3");
+    }
+    return "";
+}
+
+// In place of a number of node names: all words are NAME=REPLICAS.
+constexpr size_t kSizesOnly = SIZE_MAX;
+
 int run(int argc, char** argv, const CommandSpec& spec, size_t names, const Operation& operation) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
-    if (const std::string problem = words_problem(parsed.positionals, names); !problem.empty()) {
-        return usage_error(spec, problem);
-    }
+    const std::string misuse =
+        names == kSizesOnly ? sizes_problem(parsed.positionals) : words_problem(parsed.positionals, names);
+    if (!misuse.empty()) return usage_error(spec, misuse);
     const std::string prefix = str_cat("sandstore ", spec.name);
     ClusterOperator cluster(servers_from_flags(), parse_duration_us(FLAGS_change_timeout).value(),
                             [&](const std::string& text) {
@@ -226,6 +236,22 @@ int cluster_remove(int argc, char** argv) {
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.remove(words[0], FLAGS_force_removal);
     });
+}
+
+int cluster_scale_down(int argc, char** argv) {
+    constexpr size_t kSetsMax = 64;
+    static const CommandSpec kSpec = spec_of(
+        "cluster scale-down",
+        "Drain and remove every member named NAME-N whose number N is REPLICAS or higher, before a StatefulSet of that "
+        "name is scaled down. Non-voting masters then get the free votes. It succeeds if there is no such member.",
+        "sandstore cluster scale-down NAME=REPLICAS... [flags]", 1, kSetsMax, "NAME=REPLICAS");
+    const auto scale_down = [](ClusterOperator& cluster, const std::vector<std::string>& words) {
+        std::vector<NodeSetSize> sizes;
+        sizes.reserve(words.size());
+        for (const std::string& word : words) sizes.push_back(parse_node_set_size(word).value_or(NodeSetSize()));
+        return cluster.scale_down(sizes);
+    };
+    return run_change(argc, argv, kSpec, kSizesOnly, scale_down);
 }
 
 int cluster_replace(int argc, char** argv) {

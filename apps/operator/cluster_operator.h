@@ -19,6 +19,15 @@ enum class Standing { kNone, kVoter, kLearner, kHost, kJoining, kLeaving };
 Standing standing_of(const pb::RaftConfiguration& configuration, std::string_view node);
 std::string_view standing_name(Standing standing);  // "voter", "learner", "host" and so on.
 
+// The nodes NAME-0 to NAME-(replicas - 1), as a Kubernetes StatefulSet names its pods.
+struct NodeSetSize {
+    std::string name;
+    uint32_t replicas = 0;
+};
+
+// Parses "NAME=REPLICAS". Returns nothing if the text has another form.
+std::optional<NodeSetSize> parse_node_set_size(std::string_view text);
+
 class ClusterOperator {
  public:
     // Tells how far it is; a line each time.
@@ -36,6 +45,9 @@ class ClusterOperator {
     // then.
     [[nodiscard]] std::string drain(const std::string& node);
     [[nodiscard]] std::string undrain(const std::string& node);
+    // Drains and removes the members of these sets that are beyond their sizes, then gives the free votes to non-voting
+    // masters. Refused if no voter or no data node would remain. After a failure the drains continue.
+    [[nodiscard]] std::string scale_down(const std::vector<NodeSetSize>& sizes);
     [[nodiscard]] std::string promote(const std::string& node);
     [[nodiscard]] std::string demote(const std::string& node);
     [[nodiscard]] std::string rejoin(const std::string& node);
@@ -67,6 +79,7 @@ class ClusterOperator {
     std::string change(const std::vector<Step>& steps, const IsDone& is_done);
     std::string change(const pb::ChangeMembership& request, const IsDone& is_done);
     bool has_its_voters() const;
+    std::string fill_voters();
     bool lacks_master_role(const std::string& node, const std::string& address);  // False if that is unknown.
     std::string add_host(const std::string& node, const std::string& address);
     std::string add_learner(const std::string& node, const std::string& address);

@@ -1,0 +1,88 @@
+// ClusterOperator: removal of the highest-numbered nodes, before an orchestrator deletes them.
+#include <algorithm>
+#include <charconv>
+
+#include "apps/operator/cluster_operator.h"
+#include "runtime/members.h"
+#include "runtime/node_profile.h"
+#include "runtime/text.h"
+#include "services/status/readiness.h"
+
+namespace sandstore {
+
+namespace {
+
+bool parse_ordinal(std::string_view text, uint32_t* number) {
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *number);
+    return error == std::errc() && end == text.data() + text.size();
+}
+
+bool is_surplus(std::string_view node, const std::vector<NodeSetSize>& sizes) {
+    const size_t dash = node.rfind('-');
+    uint32_t ordinal = 0;
+    if (dash == std::string_view::npos || !parse_ordinal(node.substr(dash + 1), &ordinal)) return false;
+    return std::ranges::any_of(
+        sizes, [&](const NodeSetSize& size) { return size.name == node.substr(0, dash) && ordinal >= size.replicas; });
+}
+
+}  // namespace
+
+std::optional<NodeSetSize> parse_node_set_size(std::string_view text) {
+    const size_t equals = text.find('=');
+    uint32_t replicas = 0;
+    if (equals == 0 || equals == std::string_view::npos || !parse_ordinal(text.substr(equals + 1), &replicas)) {
+        return std::nullopt;
+    }
+    return NodeSetSize{std::string(text.substr(0, equals)), replicas};
+}
+
+std::string ClusterOperator::scale_down(const std::vector<NodeSetSize>& sizes) {
+    if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+    const pb::RaftConfiguration members = leader().configuration();
+    std::vector<std::string> surplus;
+    bool keeps_voter = false;
+    bool keeps_data_node = false;
+    bool loses_data_node = false;
+    for (const std::string& node : members_of(members)) {
+        if (is_surplus(node, sizes)) {
+            surplus.push_back(node);
+            loses_data_node = loses_data_node || is_data_node(members, node);
+        } else {
+            keeps_voter = keeps_voter || standing_of(members, node) == Standing::kVoter;
+            keeps_data_node = keeps_data_node || is_data_node(members, node);
+        }
+    }
+    if (!keeps_voter || (loses_data_node && !keeps_data_node)) {
+        return str_cat("no ", keeps_voter ? "data node" : "voter", " would remain; nothing was changed");
+    }
+    if (surplus.empty()) note("no member is beyond the given sizes");
+
+    // All are marked first, so that no data moves to a node that leaves next. None is removed until all are empty, so
+    // that a drain that fails leaves the membership as it was.
+    for (const std::string& node : surplus) {
+        if (std::string problem = begin_leaving(node); !problem.empty()) return problem;
+    }
+    for (const std::string& node : surplus) {
+        if (std::string problem = drain(node); !problem.empty()) return problem;
+    }
+    for (const std::string& node : surplus) {
+        if (std::string problem = remove(node, false); !problem.empty()) return problem;
+    }
+    return fill_voters();
+}
+
+// Nodes get their votes in the order in which they join, so the ones that left may have had votes that others lack.
+std::string ClusterOperator::fill_voters() {
+    const pb::RaftConfiguration members = leader().configuration();
+    for (const std::string& host : members.hosts()) {
+        if (static_cast<uint32_t>(leader().configuration().voters_size()) >= status_.voters()) break;
+        const auto line = std::ranges::find(status_.nodes(), host, &pb::NodeStatus::id);
+        if (profile_of(members, host).no_master() || line == status_.nodes().end() || !not_ready(*line).empty()) {
+            continue;
+        }
+        if (std::string problem = promote(host); !problem.empty()) return problem;
+    }
+    return "";
+}
+
+}  // namespace sandstore

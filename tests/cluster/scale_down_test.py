@@ -1,0 +1,57 @@
+"""What an orchestrator calls: `cluster scale-down`, /readyz?rollout and `health --wait`."""
+import json
+import os
+
+from harness import PATIENCE_S, ClusterTest, Node, main, wait_until
+
+
+class ScaleDown(ClusterTest):
+    def test_the_highest_nodes_leave_and_a_restarted_node_holds_the_rollout(self):
+        flags = {"voters": "3", "election-timeout": "600", "repair-interval": "500ms"}
+        cluster = self.cluster(size=0)
+        founders = [Node(cluster, name, **flags) for name in ("set-0", "set-3", "set-10")]
+        cluster.nodes = founders
+        peers = cluster.peers()
+        cluster.nodes = founders + [Node(cluster, name, **flags) for name in ("set-1", "set-a-7")]
+        for node in cluster.nodes:
+            node.flags["peers"] = peers
+        cluster.start()
+        first, _, _, second, other = cluster.nodes
+        for node in cluster.nodes:
+            wait_until(f"{node.node_id} is ready", node.ready)
+        files = {f"/file-{number}": os.urandom(20_000) for number in range(8)}
+        for path, content in files.items():
+            cluster.put(path, content)
+
+        def health(node, *options):
+            return cluster.sandstore("health", f"--http=127.0.0.1:{node.http_port}", *options, timeout=2 * PATIENCE_S)
+
+        for words, status, why in [(["set"], 2, "NAME=REPLICAS"), (["set=-1"], 2, "NAME=REPLICAS"),
+                                   (["set=0"], 1, "no voter would remain; nothing was changed")]:
+            done = cluster.sandstore("cluster", "scale-down", *words)
+            self.assertEqual(done.returncode, status, words)
+            self.assertIn(why, done.stderr.decode())
+        for said in ("set-10 is no longer a member", "no member is beyond"):
+            done = cluster.sandstore("cluster", "scale-down", "set=2", "none=0", "--json", timeout=4 * PATIENCE_S)
+            self.assertEqual(done.returncode, 0, done.stderr.decode())
+            self.assertIn(said, done.stderr.decode())
+            members = json.loads(done.stdout)["configuration"]
+            self.assertEqual((members["voters"], members["hosts"]), (["set-0", "set-1", "set-a-7"], []))
+        for node in founders[1:]:
+            node.kill()
+        cluster.nodes = [first, second, other]
+        for path, content in files.items():
+            self.assertEqual(cluster.cat(path), content)
+
+        wait_until("a rollout may pass set-0", lambda: first.get("/readyz?rollout")[0] == 200)
+        other.kill()
+        wait_until("set-a-7 is missed", lambda: b"set-a-7 is down" in second.get("/readyz?rollout")[1])
+        wait_until("set-0, which has passed once, is ready", lambda: first.get("/readyz?rollout")[0] == 200)
+        self.assertEqual(health(second, "--maintenance", "--delay=10ms", "--wait=300ms").returncode, 1)
+        other.start()
+        self.assertEqual(health(second, "--maintenance", f"--wait={PATIENCE_S:.0f}s").returncode, 0)
+        wait_until("a rollout may pass set-1", lambda: second.get("/readyz?rollout")[0] == 200)
+
+
+if __name__ == "__main__":
+    main()
