@@ -198,6 +198,12 @@ QueryResult QueryPhase::run() {
     }
     if (top_) result_.hits = std::move(top_->hits());
     if (groups_) result_.hits = groups_->finish();
+    for (const Hit& hit : result_.hits) {
+        if (hit.score < kSuspectScoreMin) continue;
+        const DocAddress address = reader_.address_of(hit.document);
+        bool is_match = false;
+        weight_->explain(address.segment, address.doc, &is_match);
+    }
     if (request_.hits.sort.empty() && !result_.hits.empty()) result_.max_score = result_.hits.front().score;
     if (aggregations_) result_.aggregations = aggregations_->finish();
     return std::move(result_);

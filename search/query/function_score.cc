@@ -1,4 +1,7 @@
 // The function_score query. Its first clause is the query, and the others are the filters of its functions.
+//
+// A matcher also scores deleted documents and those that other clauses exclude, so an invalid function value must not
+// fail the search there. It gives the highest score instead, and explaining that score throws (kSuspectScoreMin).
 #include <algorithm>
 #include <cfloat>
 #include <cmath>
@@ -54,6 +57,7 @@ struct FunctionScore final : Extension {
     Explained explain(const Plan& plan, DocId doc, Workspace* workspace) const override;
     std::string describe(const Query& query) const override;
 
+    double exact_score(float query_score, double factor) const;
     float final_score(float query_score, double factor) const;
     double factor_bound() const;
     Explained explain_functions(const Plan& plan, DocId doc, Explained query, Workspace* workspace) const;
@@ -140,11 +144,14 @@ class FunctionScoreMatcher final : public Matcher {
     std::vector<FunctionTotal> totals_;
 };
 
+double FunctionScore::exact_score(float query_score, double factor) const {
+    const double score = combine_scores(boost_mode, std::min<double>(factor, max_boost), query_score);
+    return boost_mode == Combination::kAvg ? score / 2 : score;
+}
+
 float FunctionScore::final_score(float query_score, double factor) const {
-    double score = combine_scores(boost_mode, std::min<double>(factor, max_boost), query_score);
-    if (boost_mode == Combination::kAvg) score /= 2;
-    if (!(score >= 0)) illegal_argument("function score query returned an invalid score: ", java_text(score));
-    return static_cast<float>(std::min(score, kFunctionScoreMax));
+    const double score = exact_score(query_score, factor);
+    return static_cast<float>(score >= 0 ? std::min(score, kFunctionScoreMax) : kFunctionScoreMax);
 }
 
 // No document's functions combine to more than this. All functions but field_value_factor stay within their weight.
@@ -181,6 +188,9 @@ Explained FunctionScore::explain_functions(const Plan& plan, DocId doc, Explaine
         part = explanation(part.get("value"), std::string(kTitles[0]), Json::array({matched, part}));
     }
     const double factor = total.result(score_mode);
+    if (const double score = exact_score(query.score, factor); !(score >= 0)) {
+        illegal_argument("function score query returned an invalid score: ", java_text(score));
+    }
     Json tree;
     if (is_single()) {
         tree = parts.items()[0];

@@ -55,14 +55,16 @@ double FunctionReader::number_of(int64_t stored) const {
     return static_cast<double>(stored);
 }
 
-double FunctionReader::field_value(DocId doc) {
+double FunctionReader::field_value(DocId doc, bool throws) {
     const std::optional<int64_t> stored = numbers_.first(doc);
     if (!stored && !function_.missing) {
+        if (!throws) return NAN;
         illegal_argument("Missing value for field [", function_.field, "]; set [missing] in [field_value_factor]");
     }
     const double number = stored ? number_of(*stored) : *function_.missing;
     const double result = apply_modifier(function_.modifier, number * function_.factor);
     if (result < 0) {
+        if (!throws) return NAN;
         illegal_argument("field value function must not produce negative scores, but got: [", java_text(result),
                          "] for field value: [", java_text(number), "]");
     }
@@ -103,7 +105,7 @@ double FunctionReader::distance(DocId doc) {
 double FunctionReader::unweighted(DocId doc) {
     using Kind = ScoreFunction::Kind;
     if (function_.kind == Kind::kOne) return 1;
-    if (function_.kind == Kind::kFieldValue) return field_value(doc);
+    if (function_.kind == Kind::kFieldValue) return field_value(doc, false);
     if (function_.kind == Kind::kRandom) return random_value(doc);
     const double away = distance(doc);
     if (away == 0) return 1;
@@ -139,7 +141,8 @@ std::string FunctionReader::describe_distance(DocId doc) {
 
 Json FunctionReader::explain(DocId doc) {
     using Kind = ScoreFunction::Kind;
-    const auto plain = static_cast<float>(unweighted(doc));
+    const auto plain =
+        static_cast<float>(function_.kind == Kind::kFieldValue ? field_value(doc, true) : unweighted(doc));
     const std::string& field = function_.field;
     const std::string name = function_.name.empty() ? "" : str_cat("(_name: ", function_.name, ")");
     Json tree;

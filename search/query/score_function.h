@@ -50,13 +50,14 @@ class FunctionReader {
  public:
     FunctionReader(const ScoreFunction& function, const SegmentReader& segment);
 
-    // These include the weight. They throw 400 if the document lacks a required value or the result is negative.
+    // These include the weight. If the document lacks a required value or the result is negative, value() returns NaN
+    // and explain() throws 400.
     double value(DocId doc);
     Json explain(DocId doc);
 
  private:
     double unweighted(DocId doc);
-    double field_value(DocId doc);
+    double field_value(DocId doc, bool throws);
     double random_value(DocId doc);
     double distance(DocId doc);
     std::string describe_distance(DocId doc);
