@@ -120,6 +120,7 @@ test-long: build ## run the long tests (hours): other builds, upgrades, SEEDS=20
 	@scripts/test-search-long
 	@scripts/chaos --duration 600s
 	@scripts/chaos --duration 600s --load=s3
+	@scripts/chaos --duration 600s --load=search
 	@$(MAKE) --no-print-directory test-clouds
 
 test-clouds: build ## lose workers and whole clouds under MapReduce jobs and under scripts/chaos; needs Docker

@@ -11,7 +11,8 @@ from chaos_tool import schedule
 EXIT_HELD, EXIT_BROKEN, EXIT_USAGE, EXIT_INTERRUPTED = 0, 1, 2, 130
 LOADS = {"light": {"groups": 2, "clients": 3, "journals": 2, "pause_ms": 50},
          "normal": {"groups": 3, "clients": 3, "journals": 4, "pause_ms": 40},
-         "s3": {"groups": 2, "clients": 3, "journals": 3, "pause_ms": 40}}
+         "s3": {"groups": 2, "clients": 3, "journals": 3, "pause_ms": 40},
+         "search": {"groups": 2, "clients": 3, "journals": 3, "pause_ms": 40}}
 
 
 def parse(arguments):
@@ -35,7 +36,7 @@ def parse(arguments):
     parser.add_argument("--node-flag", action="append", default=[], metavar="NAME=VALUE",
                         help="a flag for every local node, such as lease-reads=true; may be repeated")
     parser.add_argument("--load", choices=LOADS, default="normal",
-                        help="workload: light or normal file clients, or S3 clients (default: normal)")
+                        help="workload: light or normal file clients, S3 or search clients (default: normal)")
     parser.add_argument("--report", metavar="DIR", help="directory for the report, chart, history and logs "
                                                         "(default: run/chaos/seed-N)")
     parser.set_defaults(mode=schedule.LOCAL)
@@ -50,8 +51,8 @@ def parse(arguments):
             raise ValueError(f"--nodes: must be 3 with --{options.mode}")
         if options.node_flag and options.mode != schedule.LOCAL:
             raise ValueError("--node-flag: local nodes only; containers take theirs from docker-compose.yaml")
-        if options.load == "s3" and options.mode != schedule.LOCAL:
-            raise ValueError("--load=s3: local nodes only")
+        if options.load in ("s3", "search") and options.mode != schedule.LOCAL:
+            raise ValueError(f"--load={options.load}: local nodes only")
         if any("=" not in flag for flag in options.node_flag):
             raise ValueError("--node-flag: expected NAME=VALUE")
         if options.duration_s < 10:
@@ -114,7 +115,7 @@ def execute(options, faults):
         return EXIT_USAGE
     try:
         run = Run(cluster, faults, options.duration_s, options.seed, options.report,
-                  say=lambda text: print(text, flush=True), clients=LOADS[options.load], s3=options.load == "s3")
+                  say=lambda text: print(text, flush=True), clients=LOADS[options.load], load=options.load)
         run.take_signals()
         try:
             held = run.execute()

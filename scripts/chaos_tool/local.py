@@ -44,6 +44,13 @@ class LocalCluster(harness.Cluster):
                           "root-secret-key": "a-secret-of-the-tests", "s3-reclaim-delay": "30s", **node.flags}
         return ports
 
+    def serve_search(self):
+        """Call it before the start. Returns the ports."""
+        ports = [harness.free_port() for _ in self.nodes]
+        for node, port in zip(self.nodes, ports):
+            node.flags = {"search-listen": f"127.0.0.1:{port}", **node.flags}
+        return ports
+
     def names(self):
         return list(self.by_id)
 

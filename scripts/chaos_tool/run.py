@@ -15,7 +15,8 @@ from chaos_tool import faults as fault_steps
 from chaos_tool.watch import LeaderWatch
 
 LOAD = os.path.join(harness.BINARY_DIR, "tests", "chaos_load")
-S3_LOAD = [sys.executable, os.path.join(harness.SOURCE_DIR, "tests", "history", "s3_load.py")]
+API_LOADS = {api: [sys.executable, os.path.join(harness.SOURCE_DIR, "tests", "history", f"{api}_load.py")]
+             for api in ("s3", "search")}
 CHECK = os.path.join(harness.BINARY_DIR, "tests", "chaos_check")
 CONVERGENCE_S = 90
 READY_S = 60
@@ -54,13 +55,14 @@ class Journal:
 
 
 class Run:
-    def __init__(self, cluster, schedule, duration_s, seed, folder, say=print, clients=None, s3=False):
+    def __init__(self, cluster, schedule, duration_s, seed, folder, say=print, clients=None, load=None):
         self.cluster, self.schedule, self.duration_s, self.seed = cluster, schedule, duration_s, seed
         self.folder = folder
         self.history_path = os.path.join(folder, "history.txt")
         self.clients = clients or {}
-        self.program = S3_LOAD if s3 else [LOAD]
-        self.s3_ports = cluster.serve_s3() if s3 else []
+        self.program = API_LOADS.get(load, [LOAD])
+        self.ports = {"S3_PORTS": cluster.serve_s3() if load == "s3" else [],
+                      "SEARCH_PORTS": cluster.serve_search() if load == "search" else []}
         self.stop = None  # The name of the signal that wants it to end.
         self.load = None
         self.watch = None
@@ -133,7 +135,8 @@ class Run:
 
     def _client_environment(self):
         servers = ",".join(self.cluster.host_address(name) for name in self.cluster.names())
-        return harness.clean_environment(SANDSTORE_SERVERS=servers, S3_PORTS=",".join(map(str, self.s3_ports)))
+        return harness.clean_environment(SANDSTORE_SERVERS=servers,
+                                         **{name: ",".join(map(str, ports)) for name, ports in self.ports.items()})
 
     def _faults(self):
         began = time.monotonic()
