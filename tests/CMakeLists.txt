@@ -349,6 +349,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             endforeach()
         endif()
         sandstore_process_test(s3_origins s3/origins_test.py)
+        sandstore_process_test(s3_console_api s3/console_api_test.py)
         sandstore_process_test(s3_records s3/records_test.py)
         add_dependencies(programs sandstore_http-etcd)  # For origins_test.py.
         sandstore_process_test(s3_model s3/model_test.py)

@@ -49,6 +49,7 @@ constexpr Belonging kFlags[] = {
     {"root_secret_key", "TLS", "on"},
     {"root_secret_key_file", "TLS", "on"},
     {"open_metrics", "TLS", "on"},
+    {"http_data_api", "TLS", "on"},
     {"audit_file", "TLS", "on"},
     {"audit_file_size", "TLS", "on"},
     {"audit_files", "TLS", "on"},

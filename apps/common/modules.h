@@ -17,6 +17,7 @@
 #include "net/gate.h"
 #include "runtime/descriptors.h"
 #include "runtime/flags.h"
+#include "runtime/task.h"
 #include "services/status/http_guard.h"
 
 namespace sandstore {
@@ -26,6 +27,8 @@ class DiskCipher;
 class Dispatcher;
 class EventRuntime;
 class Gatekeeper;
+class HttpExchange;
+class WebSessions;
 
 namespace s3 {
 class ObjectStore;
@@ -54,18 +57,22 @@ struct NodeGates {
     std::shared_ptr<Gate> frames;
     HttpGuard http;
     std::shared_ptr<Gatekeeper> keeper;  // Behind both.
+    std::shared_ptr<WebSessions> sessions;
 };
 
 // What one more port of a node stands on.
 struct NodeDoors {
     EventRuntime& runtime;
-    const DescriptorPlan& descriptors;
+    const DescriptorPlan descriptors;
     const Transport& transport;
     HttpServer& http;
     std::shared_ptr<Gatekeeper> keeper;  // Null without identities.
     const NodeOptions& options;
     std::function<std::shared_ptr<DiskCipher>()> disk_cipher;  // Of the data directory. It returns null for none.
+    std::shared_ptr<WebSessions> sessions;                     // Null without identities.
 };
+
+using ExchangeHandler = std::function<Task<>(HttpExchange&)>;
 
 // What a module brings along. What it leaves empty it does not have.
 struct Module {
@@ -80,7 +87,8 @@ struct Module {
     std::function<std::shared_ptr<void>(const NodeDoors&)> open_doors = {};  // As apps/gateways/node_s3.h says,
     std::vector<std::string_view> s3_flags = {};                             // by these flags of `sandstore node`.
     std::vector<std::string_view> etcd_api_flags = {};                       // Likewise, for the etcd gateway.
-    std::shared_ptr<void> (*open_search)(const NodeDoors&, s3::ObjectStore&) = nullptr;  // apps/search/node_search.h
+    // See apps/search/node_search.h.
+    std::shared_ptr<void> (*open_search)(const NodeDoors&, s3::ObjectStore&, ExchangeHandler*) = nullptr;
     void (*add_bucket_view)(EventRuntime& runtime, uint64_t timeout_us) = nullptr;
     // Makes cluster.key, and certificates for these nodes and a client of this name, in a directory, and this program
     // use them. Empty, or a sentence.

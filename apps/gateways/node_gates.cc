@@ -101,8 +101,9 @@ NodeGates make_gates(EventRuntime& runtime, const NodeOptions& node) {
     }
     if (!FLAGS_audit_webhook.empty()) options.audit.webhook = std::bind_front(post, FLAGS_audit_webhook);
     const auto keeper = std::make_shared<Gatekeeper>(runtime.base(), runtime.dispatcher(), std::move(options));
-    return {std::make_shared<FrameGate>(keeper), std::bind_front(&WebGate::take, std::make_shared<WebGate>(keeper)),
-            keeper};
+    const auto sessions = std::make_shared<WebSessions>(runtime.dispatcher());
+    return {std::make_shared<FrameGate>(keeper),
+            std::bind_front(&WebGate::take, std::make_shared<WebGate>(keeper, sessions)), keeper, sessions};
 }
 
 }  // namespace sandstore

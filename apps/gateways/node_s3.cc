@@ -2,6 +2,7 @@
 
 #include <gflags/gflags.h>
 
+#include "apps/gateways/node_console.h"
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
 #include "apps/terminal/units.h"
@@ -110,39 +111,40 @@ HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
     return options;
 }
 
-struct S3Service {
-    S3Service(const NodeDoors& node, s3::ObjectStore& store, const s3::GatewayOptions& options)
-        : gateway(store, options),
-          door(node.runtime.base(), node.runtime.dispatcher(), door_options(node.descriptors),
-               std::bind_front(&s3::Gateway::serve, &gateway)),
-          sweeper(s3::keep_sweeping(store)) {}
-
-    s3::Gateway gateway;
-    HttpDoor door;
-    Task<> sweeper;
-};
-
 struct Doors {
-    explicit Doors(const NodeDoors& node) : store(world_of(node), store_options()) {
-        const s3::GatewayOptions options = gateway_options(node);
+    explicit Doors(const NodeDoors& node)
+        : store(world_of(node), store_options()), gateway(store, gateway_options(node)) {
         std::string address;
         if (!FLAGS_s3_listen.empty()) {
-            Listener& listener = objects.emplace(node, store, options).door.listener();
+            s3_door.emplace(node.runtime.base(), node.runtime.dispatcher(), door_options(node.descriptors),
+                            std::bind_front(&s3::Gateway::serve, &gateway));
+            start_sweeper();
+            Listener& listener = s3_door->listener();
             const std::string problem = listener.listen(FLAGS_s3_listen);
             if (!problem.empty())
                 throw std::runtime_error(str_cat(problem, " (use --s3-listen to choose another address)"));
             address = FLAGS_s3_advertise.empty() ? str_cat(":", listener.port()) : FLAGS_s3_advertise;
         }
-        node.http.set_api(&api.emplace(store, options, address));
+        node.http.set_api(&api.emplace(store, gateway.options(), address));
         etcd_api = open_etcd_api(node, store.router());
-        if (search_module().open_search != nullptr) search_api = search_module().open_search(node, store);
+        ExchangeHandler search;
+        if (search_module().open_search != nullptr) search_api = search_module().open_search(node, store, &search);
+        console = open_console(node, gateway, std::move(search), std::bind_front(&Doors::start_sweeper, this));
+    }
+
+    // A node without --s3-listen has nothing to sweep until the console changes a bucket through it.
+    void start_sweeper() {
+        if (!sweeper) sweeper.emplace(s3::keep_sweeping(store));
     }
 
     s3::ObjectStore store;
-    std::optional<S3Service> objects;
+    s3::Gateway gateway;
+    std::optional<HttpDoor> s3_door;
+    std::optional<Task<>> sweeper;
     std::optional<api::ClusterApi> api;
     std::shared_ptr<void> etcd_api;
     std::shared_ptr<void> search_api;
+    std::shared_ptr<void> console;
 };
 
 }  // namespace

@@ -391,7 +391,7 @@ std::string Node::listen() {
     if (!tls_module().open_doors) return "";
     const auto cipher = [this] { return parts_->disk_cipher(options_.data_directory, logger_); };
     parts_->s3 = tls_module().open_doors(
-        {runtime, descriptors, *parts_->transport, *parts_->http, gates.keeper, options_, cipher});
+        {runtime, descriptors, *parts_->transport, *parts_->http, gates.keeper, options_, cipher, gates.sessions});
     return "";
 }
 

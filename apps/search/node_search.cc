@@ -4,6 +4,7 @@
 #include <sched.h>
 
 #include <algorithm>
+#include <optional>
 #include <stdexcept>
 
 #include "net/http/browsers.h"
@@ -75,6 +76,23 @@ struct SearchApiService {
     HttpDoor door;
 };
 
+// Without --search-listen the gateway starts at the console's first search request, so that a cluster that does not
+// use search sends no requests for it.
+class SearchApiOnDemand {
+ public:
+    SearchApiOnDemand(const NodeDoors& node, s3::ObjectStore& store, std::shared_ptr<search::WorkerPool> pool)
+        : node_(node), store_(store), pool_(std::move(pool)) {}
+
+    SearchApiService& started() { return service_ ? *service_ : service_.emplace(node_, store_, pool_); }
+    Task<> serve(HttpExchange& exchange) { return started().gateway.serve(exchange); }
+
+ private:
+    const NodeDoors node_;
+    s3::ObjectStore& store_;
+    const std::shared_ptr<search::WorkerPool> pool_;
+    std::optional<SearchApiService> service_;
+};
+
 }  // namespace
 
 void read_search_flags(NodeOptions* options) {
@@ -92,12 +110,13 @@ std::string problem_with_search_flags(const NodeOptions& options) {
     return options.profile.no_coordination() ? "--search-listen needs the coordination role in --roles" : "";
 }
 
-std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store) {
+std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store, ExchangeHandler* for_console) {
     auto pool = std::make_shared<search::WorkerPool>(node.runtime.base(), search_threads());
-    std::shared_ptr<SearchApiService> service;
+    auto service = std::make_shared<SearchApiOnDemand>(node, store, pool);
+    if (!node.options.profile.no_coordination())
+        *for_console = std::bind_front(&SearchApiOnDemand::serve, service.get());
     if (!FLAGS_search_listen.empty()) {
-        service = std::make_shared<SearchApiService>(node, store, pool);
-        const std::string problem = service->door.listener().listen(FLAGS_search_listen);
+        const std::string problem = service->started().door.listener().listen(FLAGS_search_listen);
         if (!problem.empty())
             throw std::runtime_error(str_cat(problem, " (use --search-listen to choose another address)"));
     }

@@ -16,6 +16,7 @@ std::string problem_with_search_flags(const NodeOptions& options);
 
 // Adds the shard service to the node and, with --search-listen, serves the API for as long as the result lives.
 // `store` must outlive the result. Throws std::runtime_error if it cannot listen or open the data directory.
-std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store);
+// On a node with the coordination role, `*for_console` then serves search requests for as long as the result lives.
+std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store, ExchangeHandler* for_console);
 
 }  // namespace sandstore

@@ -34,9 +34,16 @@ HttpSession::HttpSession(event_base* base, const Limits& limits, uint64_t number
 HttpSession::~HttpSession() {
     read_event_.reset();
     write_event_.reset();
+    if (!channel_) return;  // Released.
     channel_->say_goodbye();
     channel_.reset();
     ::close(socket_);
+}
+
+HttpConnection HttpSession::release() {
+    read_event_.reset();
+    write_event_.reset();
+    return {socket_, remote_, std::move(channel_), first_bytes_};
 }
 
 // --- The request
@@ -74,6 +81,14 @@ void HttpSession::read_some() {
 }
 
 bool HttpSession::take(std::string_view bytes) {
+    if (!has_target_) {
+        first_bytes_ += bytes;
+        const size_t space = first_bytes_.find(' ');
+        const std::string_view target =
+            space == std::string::npos ? "" : std::string_view(first_bytes_).substr(space + 1);
+        has_target_ = target.size() >= kTargetPrefixBytes || first_bytes_.find('\n') != std::string::npos;
+        if (has_target_ && owner_.on_target(*this, target)) return false;
+    }
     if (!has_head_) {
         switch (parser_.feed(&bytes)) {
             case HttpHeadParser::Result::kMore:

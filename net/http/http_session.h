@@ -8,6 +8,7 @@
 
 #include "net/channel.h"
 #include "net/event_handle.h"
+#include "net/http/http_connection.h"
 #include "net/http/http_head.h"
 
 struct event_base;
@@ -24,10 +25,15 @@ class HttpSessionOwner {
     virtual void on_request(HttpSession& session) = 0;
     virtual void on_malformed(HttpSession& session, int code, std::string_view why) = 0;
     virtual void on_closed(HttpSession& session) = 0;
+    // Comes first, with at least HttpSession::kTargetPrefixBytes of the request's target, or all of it. Returns true
+    // if the owner has released the connection and destroyed the session.
+    virtual bool on_target(HttpSession& session, std::string_view target) = 0;
 };
 
 class HttpSession {
  public:
+    static constexpr size_t kTargetPrefixBytes = 8;
+
     struct Limits {
         uint64_t timeout_us = 0;    // For the whole request; and for each progress in writing the answer.
         size_t body_bytes_max = 0;  // The head's limit is the parser's own.
@@ -48,6 +54,7 @@ class HttpSession {
     const HttpHead& head() const { return parser_.head(); }  // Valid in and after on_request(),
     const std::string& body() const { return body_; }        // and so is this.
     void answer(std::string bytes);  // All of them, head and body. What the socket takes at once is written at once.
+    HttpConnection release();        // Only in on_target().
 
  private:
     enum class State { kGreeting, kReading, kWaiting, kAnswering };
@@ -69,6 +76,8 @@ class HttpSession {
     std::unique_ptr<Channel> channel_;
     State state_ = State::kGreeting;
     HttpHeadParser parser_;
+    std::string first_bytes_;  // Until on_target().
+    bool has_target_ = false;
     bool has_head_ = false;
     std::string body_;
     std::string output_;

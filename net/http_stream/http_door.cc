@@ -36,6 +36,11 @@ HttpDoor::HttpDoor(event_base* base, PortHost& host, Options options, Handler ha
       remove_timer_(base, [this] { remove_ended(); }) {}
 
 void HttpDoor::on_accept(int socket, std::string remote) {
+    adopt({socket, std::move(remote), nullptr, ""});
+}
+
+void HttpDoor::adopt(HttpConnection connection) {
+    const int socket = connection.socket;
     remove_ended();
     if (connections_.size() >= options_.connections_max) {
         const auto idlest = std::ranges::min_element(connections_, {}, [](const auto& entry) {
@@ -43,25 +48,33 @@ void HttpDoor::on_accept(int socket, std::string remote) {
         });
         if (idlest->second->idle_since_us_ == 0) {
             net_.count_refused("too_many_http_connections");
+            connection.channel.reset();
             ::close(socket);
             return;
         }
         net_.count_refused("idle_http_connection");
         connections_.erase(idlest);
     }
-    connections_.emplace(socket, std::make_unique<HttpExchange>(*this, socket, std::move(remote)));
+    connections_.emplace(socket, std::make_unique<HttpExchange>(*this, std::move(connection)));
 }
 
 void HttpDoor::remove_ended() {
     for (const int socket : std::exchange(ended_, {})) connections_.erase(socket);
 }
 
-HttpExchange::HttpExchange(HttpDoor& door, int socket, std::string remote)
-    : door_(door), socket_(socket), remote_(std::move(remote)), timer_(door.net_.base, [this] { wake(false); }) {
+HttpExchange::HttpExchange(HttpDoor& door, HttpConnection connection)
+    : door_(door),
+      socket_(connection.socket),
+      remote_(std::move(connection.remote)),
+      channel_(std::move(connection.channel)),
+      timer_(door.net_.base, [this] { wake(false); }),
+      input_(std::move(connection.received)) {
+    const int socket = socket_;
     const int on = 1;
     setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
     Security* security = door.options_.security.get();
-    channel_ = security ? security->open(socket, Security::Side::kAcceptedHttp) : std::make_unique<Channel>(socket);
+    if (!channel_)
+        channel_ = security ? security->open(socket, Security::Side::kAcceptedHttp) : std::make_unique<Channel>(socket);
     const auto on_event = [](int, short events, void* self) {
         auto& exchange = *static_cast<HttpExchange*>(self);
         if ((events & exchange.awaited_events_) != 0) return exchange.wake(true);
@@ -87,13 +100,14 @@ Task<> HttpExchange::serve() {
         for (bool goes_on = true; goes_on;) {
             idle_since_us_ = door_.net_.host.now_us();
             patience_us_ = door_.options_.patience_us;
-            if (!parser_) co_await greet();
+            if (!parser_ && input_.empty()) co_await greet();
             goes_on = co_await read_head();
             if (!goes_on) break;
             idle_since_us_ = door_.net_.host.now_us();
             patience_us_ = door_.options_.patience_us;
             co_await door_.handler_(*this);
             pacer_ = nullptr;
+            console_caller_.reset();
             goes_on = is_answered_ && unsent_ == 0 && head().keep_alive;
         }
         co_await linger();
@@ -156,13 +170,14 @@ Task<std::string> HttpExchange::read() {
 
 std::string HttpExchange::begin_head(int code, std::string_view headers) {
     is_answered_ = true;
+    if (!door_.options_.keep_alive) head().keep_alive = false;
     // A body that nobody wanted must not become the next request.
     if (std::string unwanted; head().keep_alive) {
         head().keep_alive =
             parse(&unwanted) == RequestParser::Result::kGood && parser_->is_done() && !expects_continue_;
     }
     return str_cat("HTTP/1.1 ", code, " ", http_reason(code), "\r\nDate: ", http_date(door_.net_.host.wall_us()),
-                   "\r\n", headers, head().keep_alive ? "" : "Connection: close\r\n");
+                   "\r\n", door_.options_.headers, headers, head().keep_alive ? "" : "Connection: close\r\n");
 }
 
 Task<> HttpExchange::answer(int code, std::string_view headers, uint64_t length, Payload first) {

@@ -9,6 +9,7 @@
 #include <stdexcept>
 
 #include "net/channel.h"
+#include "net/http/http_connection.h"
 #include "net/http_stream/request_parser.h"
 #include "net/listener.h"
 #include "net/sleep.h"
@@ -23,15 +24,25 @@ struct ConnectionLost : std::runtime_error {
 
 class HttpDoor;
 
+// The caller of a request that the web console's API has authenticated and passes on to another front end.
+struct ConsoleCaller {
+    std::string access_key;     // Empty: the request needs none.
+    std::string route;          // For the audit log.
+    uint64_t shared_at_us = 0;  // When its share link was created, by the wall clock. 0: it has none.
+};
+
 // A connection, and the request that it is at. Whatever waits may throw ConnectionLost.
 class HttpExchange {
  public:
-    HttpExchange(HttpDoor& door, int socket, std::string remote);
+    HttpExchange(HttpDoor& door, HttpConnection connection);
     ~HttpExchange();
 
     RequestHead& head() { return parser_->head(); }
     const std::string& remote() const { return remote_; }
     bool is_secure() const { return channel_->secure(); }
+    // Null unless set_console_caller() was called for this request.
+    const ConsoleCaller* console_caller() const { return console_caller_ ? &*console_caller_ : nullptr; }
+    void set_console_caller(ConsoleCaller caller) { console_caller_ = std::move(caller); }
 
     // Until this is said of a request, it may be ended to make room for another connection, as if that were idle.
     void welcome() { idle_since_us_ = 0; }
@@ -90,6 +101,7 @@ class HttpExchange {
     std::optional<RequestParser> parser_;
     std::string input_;
     Pacer pacer_;
+    std::optional<ConsoleCaller> console_caller_;
     uint64_t patience_us_ = 0;  // Waiting for the client uses it up; bytes that move give it back.
     size_t bytes_in_turn_ = 0;
     uint64_t idle_since_us_ = 0;  // 0: a request is being served.
@@ -108,11 +120,14 @@ class HttpDoor {
         uint64_t patience_us = 60'000'000;  // For the next request, and for a body that stands still.
         uint64_t bytes_per_s_min = 1024;    // A slower body runs out of patience, too.
         std::shared_ptr<Security> security = {};
+        std::string_view headers = {};  // Lines for every response.
+        bool keep_alive = true;         // False: each connection serves one request.
     };
 
     HttpDoor(event_base* base, PortHost& host, Options options, Handler handler);
 
     Listener& listener() { return listener_; }
+    void adopt(HttpConnection connection);  // Serves a connection that another listener has accepted.
 
  private:
     friend class HttpExchange;

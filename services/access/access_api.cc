@@ -15,6 +15,9 @@ namespace {
 constexpr uint32_t kOk = 200, kCreated = 201, kBadRequest = 400, kNotFound = 404, kMethodNotAllowed = 405,
                    kConflict = 409;
 
+constexpr std::string_view kOwnKeys = "own-keys";
+constexpr Json::ArrayIndex kOwnKeysMax = 5;
+
 struct Target {
     const RecordKind* kind = nullptr;  // Null: there is no such collection.
     std::string name;                  // Empty: all of it.
@@ -165,7 +168,8 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
 AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const ClusterKey& key, uint64_t wall_us) {
     const Target target = target_of(call.path());
     if (target.kind == nullptr)
-        return refusal(kNotFound, "unknown resource; expected whoami, users, groups, keys, policies or limits");
+        return refusal(kNotFound,
+                       "unknown resource; expected whoami, own-keys, users, groups, keys, policies or limits");
     const std::string& method = call.method();
     if (target.name.empty()) {
         if (method == "POST" && target.is_key()) return put(call, target, directory, key);
@@ -186,6 +190,47 @@ AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const Cl
     return refusal(kMethodNotAllowed, "method not allowed; use GET, POST, PUT, PATCH or DELETE");
 }
 
+bool is_own_keys(const pb::AccessCall& call) {
+    return call.path().substr(0, call.path().find('/')) == kOwnKeys;
+}
+
+// A user can neither get a first key nor lose the last one in this way.
+AccessPlan plan_own_keys(const pb::AccessCall& call, const Account& caller, const Directory& directory,
+                         const ClusterKey& key) {
+    const std::string& user = caller.caller.name();
+    const Target target{find_record_kind("keys"), target_of(call.path()).name};
+    Json::Value keys(Json::arrayValue);
+    bool is_found = false, has_other = false;
+    for (const auto& [path, record] : directory.records()) {
+        if (!path.starts_with("keys/") || record.fields["user"] != user) continue;
+        keys.append(shown(target_of(path).name, record.fields));
+        is_found |= path == target.path();
+        has_other |= path != target.path() && !record.fields["disabled"].asBool();
+    }
+    if (call.method() == "GET" && target.name.empty()) return answer(kOk, keys);
+    if (call.method() == "DELETE" && !target.name.empty()) {
+        if (!is_found) return refusal(kNotFound, "you have no such access key");
+        if (!has_other) return refusal(kConflict, "this is your last enabled access key: create another one first");
+        return remove(target, directory, 0);
+    }
+    if (call.method() != "POST" || !target.name.empty())
+        return refusal(kMethodNotAllowed, "method not allowed; use GET or POST own-keys, or DELETE own-keys/ID");
+    std::string problem;
+    if (const std::optional<Json::Value> body = body_of(call, &problem); !body || !body->empty())
+        return refusal(kBadRequest, "this request takes no fields");
+    if (caller.is_root())
+        return refusal(kConflict, "root's access keys come from the cluster key and the nodes' flags");
+    if (!has_other) return refusal(kConflict, "you have no access key to rotate: ask an administrator for one");
+    if (keys.size() >= kOwnKeysMax)
+        return refusal(kConflict,
+                       str_cat("you have ", keys.size(), " access keys (limit ", kOwnKeysMax, "): delete one first"));
+    Json::Value record;
+    record["user"] = user;
+    pb::AccessCall as_administrator = call;
+    as_administrator.set_json(json_line(record));
+    return put(as_administrator, target, directory, key);
+}
+
 }  // namespace
 
 pb::AccessReply access_error(uint32_t code, std::string_view why) {
@@ -194,10 +239,13 @@ pb::AccessReply access_error(uint32_t code, std::string_view why) {
     return answer(code, json).reply;
 }
 
-Need need_of(const pb::AccessCall& call, const Directory& directory) {
+Need need_of(const pb::AccessCall& call, const Directory& directory, const Account* caller) {
     const Target target = target_of(call.path());
-    if (target.kind == nullptr) return {};
     const bool reads = call.method() == "GET";
+    const char* verb = reads ? "Get" : call.method() == "DELETE" ? "Delete" : "Put";
+    if (is_own_keys(call) && caller != nullptr)
+        return {{}, !reads, false, "iam", {{str_cat("iam:", verb, "AccessKey"), caller->principal}}};
+    if (target.kind == nullptr) return {};
     std::string resource = target.name.empty() ? "*" : arn_of(target.kind->noun, target.name);
     if (const Directory::Record* key = directory.find("keys", target.name); target.is_key() && key != nullptr) {
         resource = arn_of("user", key->fields["user"].asString());
@@ -206,14 +254,14 @@ Need need_of(const pb::AccessCall& call, const Directory& directory) {
         const std::optional<Json::Value> body = body_of(call, &ignored);
         if (body) resource = arn_of("user", json_string(*body, "user").value_or(""));
     }
-    const char* verb = reads ? "Get" : call.method() == "DELETE" ? "Delete" : "Put";
     return {{{str_cat("iam:", verb, target.kind->in_actions), std::move(resource)}}, !reads};
 }
 
 AccessPlan plan_access_call(const pb::AccessCall& call, const Account& caller, const Directory& directory,
                             const ClusterKey& key, uint64_t wall_us) {
-    AccessPlan made =
-        call.path() == "whoami" && call.method() == "GET" ? who_is(caller) : plan(call, directory, key, wall_us);
+    AccessPlan made = is_own_keys(call)                                   ? plan_own_keys(call, caller, directory, key)
+                      : call.path() == "whoami" && call.method() == "GET" ? who_is(caller)
+                                                                          : plan(call, directory, key, wall_us);
     made.change.set_version(directory.version());
     return made;
 }

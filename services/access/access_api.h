@@ -1,6 +1,8 @@
 // The REST API under /access/, apart from how it travels: over HTTP, and over frames for the commands. Plain functions.
 //
 //   GET     whoami                    the caller as the nodes see them
+//   GET     own-keys                  the caller's access keys. POST adds one, and DELETE own-keys/ID removes one. These
+//                                     need no permission, but a Deny of the iam: action applies
 //   GET     users, users/NAME         and so for groups, keys, policies and limits (records.h)
 //   POST    users/NAME                makes it; 409 when it is there. A key: POST keys {"user": NAME}; the answer is
 //                                     the only time that its secret is told
@@ -20,7 +22,8 @@ namespace sandstore {
 inline constexpr size_t kAccessCallBytesMax = 40 << 10;
 
 // iam:GetUser, iam:PutUser, iam:DeleteUser and their like, on the record's ARN; for a key on that of its user.
-Need need_of(const pb::AccessCall& call, const Directory& directory);
+// `caller` is null if unknown.
+Need need_of(const pb::AccessCall& call, const Directory& directory, const Account* caller = nullptr);
 
 struct AccessPlan {
     pb::AccessReply reply;        // To be given when

@@ -44,7 +44,9 @@ void Gatekeeper::call(const Guest& guest, pb::AccessCall asked, std::string requ
         std::make_shared<Call>(Call{guest, std::move(asked), std::move(done), dispatcher_.now_us() + kCallUs});
     cache_.renew([this, call, request_id = std::move(request_id)](bool known) {
         Pass& pass = call->pass;
-        pass = admit(call->guest, need_of(call->call, cache_.directory()), call->call.json().size(), known);
+        std::string ignored;
+        const Need need = need_of(call->call, cache_.directory(), account_of(call->guest, &ignored));
+        pass = admit(call->guest, need, call->call.json().size(), known);
         pass.event.request = request_id;
         pass.event.operation = call->call.method().substr(0, kNamedBytesMax);
         pass.event.subject = call->call.path().substr(0, kNamedBytesMax);
@@ -78,8 +80,9 @@ void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
         std::string why;
         const Account* account = account_of(call->guest, &why);
         const pb::Status allowed =
-            account == nullptr ? make_status(pb::STATUS_EPERM, why)
-                               : check_rights(call->guest, *account, need_of(call->call, directory), &call->pass.event);
+            account == nullptr
+                ? make_status(pb::STATUS_EPERM, why)
+                : check_rights(call->guest, *account, need_of(call->call, directory, account), &call->pass.event);
         if (allowed.code() != pb::STATUS_OK)
             return end_call(*call, allowed, access_error(kForbidden, allowed.message()));
         call->plan = plan_access_call(call->call, *account, directory,

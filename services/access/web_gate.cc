@@ -38,7 +38,6 @@ bool only_reads(const WebRequest& request) {
     return request.head.first == "GET" || request.head.first == "HEAD";
 }
 
-// A session is for the page, and the page shows the cluster.
 Need need_of(const WebRequest& request) {
     Need need{{}, !only_reads(request)};
     need.door = "cluster";
@@ -69,19 +68,8 @@ pb::AccessCall call_in(const WebRequest& request) {
 
 }  // namespace
 
-WebGate::WebGate(std::shared_ptr<Gatekeeper> keeper)
-    : keeper_(std::move(keeper)),
-      cookie_name_(str_cat("sandstore-", keeper_->dispatcher().node_id())),
-      blind_(random_bytes(kKeyBytes)) {}
-
-std::string WebGate::cookie_in(std::string_view header) const {
-    const std::string all = str_cat("; ", header, ";");
-    const std::string name = str_cat("; ", cookie_name_, "=");
-    const size_t found = all.find(name);
-    if (found == std::string::npos) return "";
-    const size_t begin = found + name.size();
-    return all.substr(begin, all.find(';', begin) - begin);
-}
+WebGate::WebGate(std::shared_ptr<Gatekeeper> keeper, std::shared_ptr<WebSessions> sessions)
+    : keeper_(std::move(keeper)), sessions_(std::move(sessions)) {}
 
 void WebGate::take(WebRequest asked, WebDone done) {
     Guest guest(asked.remote, asked.secure);
@@ -106,11 +94,10 @@ void WebGate::take(WebRequest asked, WebDone done) {
     }
     // SameSite does not keep the cookie from pages on other ports of this host, such as uploaded ones.
     const bool is_foreign = is_cross_origin_fetch(request.head.fetch_site);
-    const auto session = is_foreign ? sessions_.end() : sessions_.find(blind_.sign(cookie_in(request.head.cookie)));
-    if (session != sessions_.end() && keeper_->dispatcher().now_us() < session->second.until_us) {
-        visit->session = session->first;
-        visit->guest.access_key = session->second.access_key;
-        if (!only_reads(request) && !same_secret(request.head.csrf_token, session->second.csrf_token)) {
+    if (const WebSessions::Session* session = is_foreign ? nullptr : sessions_->find(request.head.cookie)) {
+        visit->csrf_token = session->csrf_token;
+        visit->guest.access_key = session->access_key;
+        if (!only_reads(request) && !same_secret(request.head.csrf_token, session->csrf_token)) {
             const pb::Status forged =
                 make_status(pb::STATUS_EACCES, "the session's X-CSRF-Token is missing or invalid");
             keeper_->note(visit->guest, request.head.first, forged);
@@ -155,7 +142,10 @@ void WebGate::serve(const std::shared_ptr<Visit>& visit) {
     if (is_session && request.head.first == "DELETE") return visit->done(answer_session(*visit, ""));
     const Need need = need_of(request);
     const auto decide = [this, visit, need, id, is_session](bool known) {
-        Pass pass = keeper_->admit(visit->guest, need, visit->request.body.size(), known);
+        // A session needs no permission. Like the status, it is granted by the last known identities.
+        Need needed = need;
+        if (is_session) needed.rights.clear();
+        Pass pass = keeper_->admit(visit->guest, needed, visit->request.body.size(), known || is_session);
         pass.event.operation = visit->request.head.first;
         pass.event.subject = visit->guest.subject;
         pass.event.request = id;
@@ -178,33 +168,18 @@ void WebGate::serve(const std::shared_ptr<Visit>& visit) {
 
 HttpAnswerText WebGate::answer_session(Visit& visit, const std::string& user) {
     HttpAnswerText answer{200, kJsonType, ""};
-    const auto set_cookie = [&](std::string_view value, uint64_t lifetime_us) {
-        answer.headers =
-            str_cat("Set-Cookie: ", cookie_name_, "=", value, "; Path=/; Max-Age=", lifetime_us / 1'000'000,
-                    "; HttpOnly; SameSite=Strict", visit.request.secure ? "; Secure" : "", "\r\n");
-    };
-    if (visit.request.head.first == "DELETE") {
-        sessions_.erase(visit.session);
-        set_cookie("", 0);
-    } else if (visit.request.head.first == "POST") {
-        // Whoever logs in again and again pushes out their own sessions first.
-        const auto worth = [&](const auto& entry) {
-            return std::pair(entry.second.access_key != visit.guest.access_key, entry.second.until_us);
-        };
-        const uint64_t now_us = keeper_->dispatcher().now_us();
-        std::erase_if(sessions_, [now_us](const auto& entry) { return entry.second.until_us <= now_us; });
-        if (sessions_.size() >= kSessionsMax) sessions_.erase(std::ranges::min_element(sessions_, {}, worth));
-        const std::string cookie = to_hex(random_bytes(kKeyBytes));
-        visit.session = blind_.sign(cookie);
-        sessions_[visit.session] = {visit.guest.access_key, to_hex(random_bytes(kKeyBytes)), now_us + kSessionUs};
-        set_cookie(cookie, kSessionUs);
+    const WebRequest& request = visit.request;
+    if (request.head.first == "DELETE") {
+        answer.headers = sessions_->close(visit.csrf_token.empty() ? "" : request.head.cookie, request.secure);
+        visit.csrf_token.clear();
+    } else if (request.head.first == "POST") {
+        answer.headers = sessions_->open(visit.guest.access_key, request.secure, &visit.csrf_token);
     }
     Json::Value json;
     json["identities"] = keeper_->options().required ? "required" : "optional";
     json["open_to_all"] = !keeper_->options().required;
     if (!user.empty()) json["user"] = user;
-    if (const auto session = sessions_.find(visit.session); session != sessions_.end())
-        json["csrf_token"] = session->second.csrf_token;
+    if (!visit.csrf_token.empty()) json["csrf_token"] = visit.csrf_token;
     answer.body = json_line(json) + "\n";
     return answer;
 }

@@ -30,7 +30,12 @@ struct Call {
 };
 using Answer = Task<Json::Value>;
 
+// overview.cc
+Answer get_overview(Call& call);
+Answer start_repair(Call& call);
+
 // node_calls.cc
+Json::Value nodes_of(const pb::ClusterStatus& status);  // The response of GET /cluster/nodes.
 Answer get_health(Call& call);
 Answer get_status(Call& call);
 Answer get_nodes(Call& call);

@@ -16,6 +16,7 @@ namespace {
 
 constexpr Route kRoutes[] = {
     {"GET", "/cluster/health", get_health},
+    {"GET", "/cluster/overview", get_overview},
     {"GET", "/cluster/status", get_status},
     {"GET", "/cluster/nodes", get_nodes},
     {"GET", "/cluster/nodes/{}", get_node},
@@ -36,6 +37,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/cluster/metrics/nodes/{}", get_node_metrics},
     {"GET", "/cluster/metrics/replication", get_replication},
     {"GET", "/cluster/metrics/storage", get_storage},
+    {"POST", "/cluster/repair", start_repair, "cluster:Repair"},
     {"POST", "/cluster/compare", compare, "cluster:Repair"},
     {"GET", "/cluster/buckets", get_buckets, "cluster:GetGroups"},
     {"GET", "/cluster/buckets/{}", get_bucket, "cluster:GetGroups"},

@@ -3,6 +3,7 @@
 #include "runtime/text.h"
 #include "services/api/calls.h"
 #include "services/status/maintenance.h"
+#include "services/status/replicated_data.h"
 #include "services/status/status_json.h"
 
 namespace sandstore::api {
@@ -22,21 +23,14 @@ std::string what_keeps(const pb::ClusterStatus& status, const std::string& node)
     return drained.yes ? "" : drained.why;
 }
 
-Json::Value nodes_of(const pb::ClusterStatus& status) {
-    Json::Value nodes = status_json(status)["nodes"];
-    const pb::NodeStatus* informed = best_informed(status);
-    for (Json::Value& line : nodes) {
-        const std::string id = line["id"].asString();
-        if (informed == nullptr || !members_of(informed->raft().configuration()).contains(id)) {
-            line["state"] = "outside";
-        } else if (!is_leaving(*informed, id)) {
-            line["state"] = "active";
-        } else {
-            line["waits_for"] = what_keeps(status, id);
-            line["state"] = line["waits_for"] == "" ? "drained" : "draining";
-        }
+Json::Value remaining_on(const pb::ClusterStatus& status, const pb::NodeStatus& informed, const std::string& node) {
+    Json::Value json;
+    json["chunks"] = 0;
+    for (const pb::CopiesReport::Node& count : informed.copies_report().nodes()) {
+        if (count.node_id() == node) json["chunks"] = count.places();
     }
-    return nodes;
+    json["ranges"] = ranges_on(status, node).replicas();
+    return json;
 }
 
 // With a leader, who knows the node as a member.
@@ -103,6 +97,24 @@ Task<> remove_when_drained(s3::Router& router, Permit permit, std::string node) 
 }
 
 }  // namespace
+
+Json::Value nodes_of(const pb::ClusterStatus& status) {
+    Json::Value nodes = status_json(status)["nodes"];
+    const pb::NodeStatus* informed = best_informed(status);
+    for (Json::Value& line : nodes) {
+        const std::string id = line["id"].asString();
+        if (informed == nullptr || !members_of(informed->raft().configuration()).contains(id)) {
+            line["state"] = "outside";
+        } else if (!is_leaving(*informed, id)) {
+            line["state"] = "active";
+        } else {
+            line["waits_for"] = what_keeps(status, id);
+            line["state"] = line["waits_for"] == "" ? "drained" : "draining";
+            line["remaining"] = remaining_on(status, *informed, id);
+        }
+    }
+    return nodes;
+}
 
 Answer get_health(Call& call) {
     const pb::ClusterStatus status = co_await call.router.status(false);

@@ -32,10 +32,11 @@ const pb::Status& status_of(const Message& reply) {
     return reply->request_failed().status();
 }
 
-void Router::send(const Route& route, Message request, const Awaited<Message>& reply) {
+void Router::send(const Route& route, Message request, const Awaited<Message>& reply, uint64_t timeout_us) {
+    if (timeout_us == 0) timeout_us = world_.timeout_us;
     const LocalAddress address{pb::ACTOR_CLIENT, route.group};
     if (world_.is_outside && route.group == 0)
-        return world_.dispatcher.ask(address, std::move(request), world_.timeout_us, reply.callback());
+        return world_.dispatcher.ask(address, std::move(request), timeout_us, reply.callback());
     const auto [entry, is_new] = clients_.try_emplace(route.group);
     Client& client = entry->second;
     client.used_us = now_us();
@@ -56,7 +57,7 @@ void Router::send(const Route& route, Message request, const Awaited<Message>& r
         }
         world_.dispatcher.send(address, message_of(std::move(start)));
     }
-    world_.dispatcher.ask(address, std::move(request), world_.timeout_us, reply.callback());
+    world_.dispatcher.ask(address, std::move(request), timeout_us, reply.callback());
 }
 
 Task<Message> Router::ask_root(Message request, pb::StatusCode tolerated) {
@@ -65,6 +66,15 @@ Task<Message> Router::ask_root(Message request, pb::StatusCode tolerated) {
     Message reply = co_await answer;
     if (status_of(reply).code() != tolerated) demand(status_of(reply));
     co_return reply;
+}
+
+Task<Message> Router::ask_group(const pb::Group& group, Message request, uint64_t timeout_us) {
+    Route route;
+    route.group = group.id();
+    for (const pb::GroupReplica& replica : group.replicas()) route.nodes.push_back(replica.node());
+    const Awaited<Message> answer;
+    send(route, std::move(request), answer, timeout_us);
+    co_return co_await answer;
 }
 
 Task<Message> Router::ask_node(std::string node, pb::ActorKind actor, uint32_t group, Message request) {

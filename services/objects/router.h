@@ -53,6 +53,9 @@ class Router {
     Task<Message> ask_root(Message request, pb::StatusCode tolerated = pb::STATUS_OK);
     // A Mutation or Query, for whoever has the row. Throws unless it is OK; NoSuchBucket when there is no such table.
     Task<Message> ask_table(std::string table, std::string row, Message request, Reading* reading = nullptr);
+    // A request of the ClientActor for one group; an empty `group` is the root group. Throws nothing: see status_of().
+    // A `timeout_us` of 0 stands for the World's.
+    Task<Message> ask_group(const pb::Group& group, Message request, uint64_t timeout_us = 0);
     // Makes the next request to `table` look up its groups again.
     void expire_routes(const std::string& table);
     // Returns the rows at which `table` was split when its groups were last looked up, in order.
@@ -88,7 +91,7 @@ class Router {
 
     Task<> learn(std::string table, bool stale);
     Task<Message> ask_range(Route route, const Message& request);
-    void send(const Route& route, Message request, const Awaited<Message>& reply);
+    void send(const Route& route, Message request, const Awaited<Message>& reply, uint64_t timeout_us = 0);
     void forget_idle();
 
     const World world_;

@@ -120,6 +120,13 @@ Task<> Call::refuse(const Error& error) {
             is_utf8(text) && std::ranges::none_of(text, [](unsigned char c) { return c < ' ' && c != '\n'; });
         return is_plain ? text : url_encode(text, true);
     };
+    if (exchange.console_caller() != nullptr && !is_waiting_) {
+        Json::Value json;
+        json["error"] = readable(error.what());
+        json["code"] = std::string(error.code.name);
+        headers_ = error.headers;
+        co_return co_await answer_document(json_line(json) + "\n", "application/json", error.code.http);
+    }
     XmlWriter xml("Error");
     xml.add("Code", error.code.name).add("Message", readable(error.what()));
     xml.add_raw(error_fields(error, request, bucket != nullptr));

@@ -42,6 +42,7 @@ std::string console_token(const GatewayOptions& options, std::string_view origin
 }
 
 bool Call::admit_console() {
+    if (exchange.console_caller() != nullptr) return is_from_console_ = true;
     if (!request.query.contains(kFromPage)) return false;
     // Signature Version 2 does not cover the parameter.
     if (request.method != "OPTIONS" && (!claim_ || claim_->scope.empty())) deny();
@@ -97,6 +98,7 @@ Task<> Call::check_origin() {
 }
 
 void Call::isolate_content() {
+    if (exchange.console_caller() != nullptr) return;  // Its port adds stricter headers to every response.
     const bool is_embeddable = !claim_ || is_from_console_ || (bucket && !bucket->settings.cors().empty());
     common_headers_ += isolation_headers(headers_, is_embeddable);
 }

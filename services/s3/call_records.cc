@@ -30,7 +30,9 @@ void Call::pace_transfers() {
 void Call::note_route() {
     const RequestHead& head = exchange.head();
     const std::string_view path = std::string_view(head.target).substr(0, head.target.find('?'));
-    guest_.route = str_cat("s3 ", head.method, " ", path).substr(0, kAuditedNameBytesMax);
+    const ConsoleCaller* console = exchange.console_caller();
+    guest_.route =
+        console != nullptr ? console->route : str_cat("s3 ", head.method, " ", path).substr(0, kAuditedNameBytesMax);
     const std::string_view source = value_in(head.headers, "x-amz-copy-source");
     if (!source.empty()) str_append(&guest_.route, " from ", source.substr(0, kAuditedNameBytesMax));
 }

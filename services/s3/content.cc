@@ -154,7 +154,7 @@ Task<> Intake::add_body() {
     const RequestHead& head = call_.exchange.head();
     if (!head.content_length && !head.chunked)
         fail(kMissingContentLength, "You must provide the Content-Length HTTP header.");
-    call_.expect_body(kPutBytesMax, kEntityTooLarge);
+    call_.expect_body(put_bytes_max(call_), kEntityTooLarge);
     co_await expect_size(call_.announced_body_bytes());
     while (true) {
         std::string bytes = co_await call_.read();

@@ -9,6 +9,10 @@
 namespace sandstore::s3 {
 
 inline constexpr uint64_t kPutBytesMax = uint64_t{5} << 30;
+// The web console uploads and restores a whole object in one request.
+inline uint64_t put_bytes_max(const Call& call) {
+    return call.exchange.console_caller() == nullptr ? kPutBytesMax : uint64_t{5} << 40;
+}
 
 CustomerKey customer_key(const Call& call, std::string_view prefix = CustomerKey::kOwn);
 void demand_object_lock(const Call& call);

@@ -167,7 +167,7 @@ Task<std::optional<pb::ObjectChanged>> copy_by_sharing(Call& call, const CopySou
 
 Task<pb::ObjectChanged> copy_content(Call& call, const CopySource& source, CopyRange range, pb::ChecksumKind kind,
                                      pb::ChangeObject* step) {
-    if (range.length > kPutBytesMax)
+    if (range.length > put_bytes_max(call))
         fail(kInvalidRequest, "The copy source is larger than 5 GiB. Use a multipart copy (UploadPartCopy).");
     if (step->has_put()) co_await name_new_version(call, step);
     const std::optional<pb::ObjectChanged> shared = co_await copy_by_sharing(call, source, range, kind, step);

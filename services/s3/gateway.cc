@@ -19,6 +19,16 @@ Counter& body_bytes(Dispatcher& dispatcher, const char* direction) {
                                         {{"direction", direction}});
 }
 
+// To policy conditions, a console request is signed with Version 4, and a share link is a presigned URL.
+Claim console_claim(const ConsoleCaller& caller, uint64_t wall_us) {
+    Claim claim;
+    claim.place = caller.shared_at_us == 0 ? "REST-HEADER" : "REST-QUERY-STRING";
+    claim.access_key = caller.access_key;
+    claim.time = amz_time(caller.shared_at_us == 0 ? wall_us : caller.shared_at_us);
+    claim.scope = "console";
+    return claim;
+}
+
 }  // namespace
 
 Gateway::Gateway(ObjectStore& store, GatewayOptions options)
@@ -48,13 +58,17 @@ Task<> Gateway::serve(HttpExchange& exchange) {
 
 Task<> Gateway::dispatch(Call& call) {
     RequestHead& head = call.exchange.head();
-    Request& request = call.request =
-        Request::parse(head.method, head.target, std::move(head.headers), options_.domain);
+    const ConsoleCaller* console = call.exchange.console_caller();
+    const std::string_view domain = console == nullptr ? std::string_view(options_.domain) : "";
+    Request& request = call.request = Request::parse(head.method, head.target, std::move(head.headers), domain);
     if (options_.needs_tls && !call.exchange.is_secure())
         fail(kInvalidRequest, "This port accepts only HTTPS (--tls=required).");
     std::optional<Claim> claim;
-    // A browser asks ahead with the URL that was signed for the request to come.
-    if (request.method != "OPTIONS") claim = claim_of(&request, options_.region, dispatcher_.wall_us());
+    if (console != nullptr) {
+        claim = console_claim(*console, dispatcher_.wall_us());
+    } else if (request.method != "OPTIONS") {  // A preflight has the URL that was signed for the request to come.
+        claim = claim_of(&request, options_.region, dispatcher_.wall_us());
+    }
     co_await call.log_in(std::move(claim));
     if (options_.keeper) call.pace_transfers();
     if (call.admit_console() && request.method == "OPTIONS") co_return co_await call.answer(kOk);

@@ -3,6 +3,7 @@
 #include "runtime/json/base64.h"
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/byte_range.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -10,41 +11,23 @@ namespace {
 constexpr int kPartialContent = 206, kNotModified = 304;
 constexpr uint64_t kAttributePartsMax = 1000;
 
-struct Range {
-    uint64_t offset;
-    uint64_t length;
-};
-
-// Nothing: all of it is to be sent, as HTTP wants it for what is malformed.
-std::optional<Range> range_in(std::string_view header, uint64_t size) {
-    if (take_until(&header, "=") != "bytes" || header.find('-') == std::string_view::npos) return std::nullopt;
-    const std::string_view from = take_until(&header, "-");
-    const std::optional<uint64_t> first = whole_number(from);
-    const std::optional<uint64_t> last = header.empty() && first ? UINT64_MAX : whole_number(header);
-    if (!last || (!from.empty() && (!first || *first > *last))) return std::nullopt;
-    const uint64_t offset = first.value_or(size - std::min(size, *last));
-    if (offset < size) return Range{offset, (first ? std::min(*last, size - 1) + 1 : size) - offset};
-    fail({416, "InvalidRange"}, "The requested range is not satisfiable",
-         XmlWriter().add("ActualObjectSize", size).finish(), str_cat("Content-Range: bytes */", size, "\r\n"));
-}
-
-std::optional<Range> range_of(Call& call) {
+std::optional<ByteRange> range_of(Call& call) {
     const Request& request = call.request;
     const pb::ObjectVersion& object = call.object;
     if (!request.query.contains("partNumber")) {
         const std::string_view known = request.header("if-range");
         const bool is_same = !request.headers.contains("if-range") || unquoted(known) == etag_of(object) ||
                              known == http_date(object.modified_us());
-        return is_same ? range_in(request.header("range"), object.size()) : std::nullopt;
+        return is_same ? byte_range_in(request.header("range"), object.size()) : std::nullopt;
     }
     if (request.headers.contains("range"))
         fail(kInvalidRequest, "Cannot specify both Range header and partNumber query parameter");
     const auto number = static_cast<int>(number_argument("partNumber", request.parameter("partNumber"), 1, kPartsMax));
     if (number > std::max(object.parts_size(), 1))
         fail({416, "InvalidPartNumber"}, "The requested partnumber is not satisfiable");
-    if (object.parts_count() == 0) return Range{0, object.size()};
+    if (object.parts_count() == 0) return ByteRange{0, object.size()};
     call.add_header("x-amz-mp-parts-count", object.parts_count());
-    Range range{0, object.parts(number - 1).size()};
+    ByteRange range{0, object.parts(number - 1).size()};
     for (int i = 0; i + 1 < number; ++i) range.offset += object.parts(i).size();
     return range;
 }
@@ -122,8 +105,8 @@ Task<> get_object(Call& call) {
     }
     add_attributes(call);
     call.add_header("Accept-Ranges", "bytes");
-    const std::optional<Range> asked = range_of(call);
-    const Range range = asked.value_or(Range{0, object.size()});
+    const std::optional<ByteRange> asked = range_of(call);
+    const ByteRange range = asked.value_or(ByteRange{0, object.size()});
     const int code = asked && range.length != 0 ? kPartialContent : kOk;
     if (code == kPartialContent) {
         call.add_header("Content-Range",

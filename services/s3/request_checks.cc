@@ -64,7 +64,7 @@ Task<> resolve_plus_signs(Call& call) {
 
 std::optional<bool> Call::signs_plus_as_space() const {
     if (!claim_ || claim_->scope.empty()) return std::nullopt;
-    return claim_->has_plus_as_space(*key_);
+    return key_ && claim_->has_plus_as_space(*key_);  // The console's requests have no signature.
 }
 
 Task<bool> has_api_level(Call& call) {

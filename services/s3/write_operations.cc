@@ -234,7 +234,8 @@ Task<> delete_object(Call& call) {
 Task<> delete_objects(Call& call) {
     const bool is_stranger = call.user().empty();
     if (is_stranger && !call.bucket->policy && call.bucket->settings.acl() != pb::ACL_PUBLIC_READ_WRITE) call.deny();
-    if (!ContentCheck(call.request.headers, pb::CHECKSUM_NONE).claims_anything()) {
+    const bool needs_checksum = call.exchange.console_caller() == nullptr;
+    if (needs_checksum && !ContentCheck(call.request.headers, pb::CHECKSUM_NONE).claims_anything()) {
         fail(kInvalidRequest, "Missing required header for this request: Content-MD5 or x-amz-checksum-*");
     }
     const uint64_t bytes_max = is_stranger ? kDocumentBytesMax : kListBytesMax;

@@ -62,7 +62,7 @@ void Gateway::refuse_browsers(const Call& call) const {
 Task<> Gateway::dispatch(Call& call) {
     if (options_.needs_tls && !call.exchange_->is_secure())
         fail(403, "security_exception", "this port accepts only HTTPS (--tls=required)");
-    refuse_browsers(call);
+    if (call.exchange_->console_caller() == nullptr) refuse_browsers(call);
     call.parse_target();
     co_await call.authenticate();
     RouteTable::Match match = routes_.match(call.method(), call.segments_);

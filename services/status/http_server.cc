@@ -86,6 +86,9 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     void close_listener() { listener_.close(); }
     void add_handler(std::string path, HttpHandler handler) { handlers_[std::move(path)] = std::move(handler); }
     void set_api(HttpApi* api) { api_ = api; }
+    void hand_over(std::string prefix, std::function<void(HttpConnection)> receiver) {
+        receivers_.emplace_back(std::move(prefix), std::move(receiver));
+    }
     const std::vector<std::string>& hosts() const { return options_.hosts; }
 
  private:
@@ -138,6 +141,17 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     void on_closed(HttpSession& session) override {
         questions_.erase(session.number());
         sessions_.erase(session.number());  // Destroys it.
+    }
+
+    bool on_target(HttpSession& session, std::string_view target) override {
+        for (const auto& [prefix, receiver] : receivers_) {
+            if (!target.starts_with(prefix)) continue;
+            HttpConnection connection = session.release();
+            sessions_.erase(session.number());
+            receiver(std::move(connection));
+            return true;
+        }
+        return false;
     }
 
     void on_malformed(HttpSession& session, int code, std::string_view why) override {
@@ -327,6 +341,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     std::map<uint64_t, std::string> guarded_;  // Sources of the sessions that wait for the guard.
     std::map<uint64_t, Question> questions_;   // By the number of the session that waits.
     std::map<std::string, HttpHandler, std::less<>> handlers_;
+    std::vector<std::pair<std::string, std::function<void(HttpConnection)>>> receivers_;
 };
 
 HttpServer::HttpServer(event_base* base, PortHost& host, std::string node_id, AskStatus ask_status,
@@ -353,6 +368,10 @@ void HttpServer::add_handler(std::string path, HttpHandler handler) {
 
 void HttpServer::set_api(HttpApi* api) {
     server_->set_api(api);
+}
+
+void HttpServer::hand_over(std::string prefix, std::function<void(HttpConnection)> receiver) {
+    server_->hand_over(std::move(prefix), std::move(receiver));
 }
 
 void HttpServer::close_listener() {

@@ -4,52 +4,12 @@ import os
 import re
 import urllib.request
 
+from openapi import OpenApi
 from s3_kit import KEY, MIB, S3, SECRET, start_with_s3, wait_until
 
 import harness
 from access_kit import AccessTest
 from browser import Browser
-
-TYPES = {"object": [dict], "array": [list], "string": [str], "boolean": [bool], "integer": [int],
-         "number": [int, float], "null": [type(None)]}
-
-
-class OpenApi:
-    def __init__(self, text):
-        self.document = json.loads(text)
-        self.unseen = {(method, path) for path, item in self.document["paths"].items() for method in item
-                       if method != "parameters"}
-
-    def resolved(self, part):
-        if "$ref" not in part:
-            return part
-        kind, name = part["$ref"].split("/")[2:]
-        return self.document["components"][kind][name]
-
-    def problems(self, value, schema):
-        schema = self.resolved(schema)
-        if "oneOf" in schema:
-            return min((self.problems(value, one) for one in schema["oneOf"]), key=len)
-        if "enum" in schema:
-            return [] if value in schema["enum"] else [f"{value!r} is none of {schema}"]
-        if not any(type(value) in kinds for name, kinds in TYPES.items() if name in schema["type"]):
-            return [f"{value!r} is no {schema['type']}"]
-        if isinstance(value, list):
-            return [problem for item in value for problem in self.problems(item, schema["items"])]
-        found = [f"{name} is missing" for name in schema.get("required", []) if name not in value]
-        for name, member in value.items() if isinstance(value, dict) else ():
-            rule = schema.get("properties", {}).get(name, schema.get("additionalProperties"))
-            found += [f"{name} is not described"] if rule is False else self.problems(member, rule) if rule else []
-        return found
-
-    def check(self, method, path, status, value):
-        [pattern] = [each for each in self.document["paths"] if re.fullmatch(re.sub(r"{\w+}", "[^/]+", each), path)]
-        answers = self.document["paths"][pattern][method.lower()]["responses"]
-        answer = self.resolved(answers.get(str(status), answers["default"]))
-        problems = self.problems(value, answer["content"]["application/json"]["schema"])
-        assert not problems, f"{method} {path}: {status}: {problems}"
-        if status < 300:
-            self.unseen.discard((method.lower(), pattern))
 
 
 class WithApi(AccessTest):
@@ -58,7 +18,7 @@ class WithApi(AccessTest):
         for node in self.nodes.nodes if identities else ():
             node.flags.update({"cluster-key-file": self.key_file, "audit-file": f"{node.data_dir}.audit"})
         self.node = start_with_s3(self.nodes).nodes[0]
-        self.api = OpenApi(self.node.get("/openapi.json")[1])
+        self.api = OpenApi(self.node.get("/openapi.json")[1], "/cluster/", "/access/")
         self.s3 = S3(self.node.s3_port)
         self.s3.put("photos")
 
@@ -94,6 +54,9 @@ class Api(WithApi):
         wait_until("all is well", lambda: self.call("GET /cluster/health")["status"] == "healthy")
         wait_until("chunks count", lambda: self.call("GET /cluster/metrics/storage")["total"]["chunks"] >= 16)
         self.assertEqual(self.call("GET /cluster/metrics")["nodes"], len(self.call("GET /cluster/nodes")))
+        overview = self.call("GET /cluster/overview")
+        self.assertEqual((overview["nodes_up"], overview["capacity"]["free_bytes"] > 0), (4, True))
+        self.call("POST /cluster/repair", 202)
         self.assertEqual(self.call("GET /cluster/metrics/nodes/node-2")["id"], "node-2")
         self.assertEqual([group["kind"] for group in self.call("GET /cluster/groups")], ["files", "table", "table"])
         self.assertEqual(self.call("GET /cluster/buckets")[0]["name"], "photos")
@@ -108,6 +71,11 @@ class Api(WithApi):
                      "DELETE /cluster/jobs/x"):
             self.call(line, 404)
 
+    def await_remedies(self, kind):
+        return wait_until(f"the overview has a problem of kind {kind}", lambda: [
+            action["path"] for problem in self.call("GET /cluster/overview")["problems"] if problem["kind"] == kind
+            for action in problem["actions"]])
+
     def begin_and_end_jobs(self):
         self.call("POST /cluster/rebalance", 400, {"dry_run": True})
         self.call("POST /cluster/rebalance", 202)
@@ -115,6 +83,7 @@ class Api(WithApi):
         self.assertFalse(self.call("GET /cluster/rebalance/status")["active"])
         job = self.call("POST /cluster/maintenance/enable")["job"]
         self.assertEqual(self.call("GET /cluster/jobs"), [job])
+        self.assertIn("/cluster/maintenance/disable", self.await_remedies("maintenance"))
         self.call(f"DELETE /cluster/jobs/{job['id']}")
         self.assertFalse(self.call("GET /cluster/maintenance/status")["active"])
         self.call("POST /cluster/maintenance/disable")
@@ -123,6 +92,11 @@ class Api(WithApi):
         policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}
         self.call("POST /access/users/ada", 201, {"role": "reader"})
         self.call("GET /access/whoami")
+        first = self.call("POST /access/keys", 201, {"user": "ada"})
+        ada = {"SANDSTORE_ACCESS_KEY": first["name"], "SANDSTORE_SECRET_KEY": first["secret"]}
+        second = self.call("POST /access/own-keys", 201, who=ada)["name"]
+        self.assertEqual(len(self.call("GET /access/own-keys", who=ada)), 2)
+        self.call(f"DELETE /access/own-keys/{second}", who=ada)
         for path, body in (("users/bob", {"uid": 7}), ("groups/staff", {"gid": 7}), ("keys", {"user": "ada"}),
                            ("policies/all", {"document": policy}), ("limits/api:kv", {"requests": 5})):
             kind, name = path.split("/")[0], self.call(f"POST /access/{path}", 201, body)["name"]
@@ -139,6 +113,8 @@ class Api(WithApi):
         self.assertEqual(self.call(f"DELETE {path}/drain")["state"], "active")
         self.call(f"POST {path}/drain", 202)
         wait_until("it is empty", lambda: self.call(f"GET {path}")["state"] == "drained")
+        self.assertEqual(self.call(f"GET {path}")["remaining"], {"chunks": 0, "ranges": 0})
+        self.assertEqual(self.await_remedies("drained"), [path, f"{path}/drain"])
         self.call(f"DELETE {path}")
         self.call(f"POST /cluster/nodes/{leader.node_id}/decommission", 202)
         wait_until("two are left", lambda: len(self.call("GET /cluster/status")["configuration"]["voters"]) == 2)
@@ -151,7 +127,7 @@ class Api(WithApi):
         for method, pattern in sorted(self.api.unseen):
             line = f"{method.upper()} {re.sub('{.*}', 'node-1', pattern)}"
             self.call(line, 401, who={})
-            if method != "get" and "presign" not in pattern:
+            if method != "get" and "presign" not in pattern and "own-keys" not in pattern:
                 self.call(line, 403, who=reader)
         self.call("POST /cluster/nodes/node-1/decommission", 403, who=operator)
         self.call("POST /cluster/nodes/node-1/drain", 409, who=operator)

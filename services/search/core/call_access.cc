@@ -132,6 +132,11 @@ void CallAccess::set_failure(std::string_view reason) {
 Task<> CallAccess::authenticate() {
     if (!guest_) co_return;
     Gatekeeper& keeper = *shared_.keeper;
+    if (const ConsoleCaller* caller = exchange_->console_caller()) {
+        guest_->access_key = caller->access_key;
+        guest_->route = caller->route;
+        co_return;
+    }
     const std::string_view authorization = value_in(exchange_->head().headers, "authorization");
     if (authorization.empty() && !keeper.options().required) co_return;
     const std::string credentials = credentials_in(authorization);

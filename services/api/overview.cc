@@ -1,0 +1,174 @@
+// The console's first page: health, capacity and replication, and for each problem the calls that fix it.
+#include <algorithm>
+
+#include "runtime/text.h"
+#include "services/api/calls.h"
+#include "services/status/maintenance.h"
+#include "services/status/status_json.h"
+
+namespace sandstore::api {
+namespace {
+
+constexpr uint64_t kLowSpaceDivisor = 10;  // Less than a tenth is free.
+
+struct Remedy {
+    const char* label;
+    const char* method;
+    const char* path;  // Under /cluster/, or under the node's path if the problem has a node.
+    const char* permission;
+    bool needs_confirmation;
+};
+constexpr Remedy kDrainRemedy{"Drain the node", "POST", "/drain", "cluster:DrainNode", true};
+constexpr Remedy kUndrainRemedy{"Undo the drain", "DELETE", "/drain", "cluster:DrainNode", false};
+constexpr Remedy kRemoveRemedy{"Remove the node", "DELETE", "", "cluster:RemoveNode", true};
+constexpr Remedy kRepairRemedy{"Repair now", "POST", "/cluster/repair", "cluster:Repair", false};
+constexpr Remedy kRebalanceRemedy{"Rebalance", "POST", "/cluster/rebalance", "cluster:Rebalance", true};
+constexpr Remedy kEndMaintenanceRemedy{"End maintenance mode", "POST", "/cluster/maintenance/disable",
+                                       "cluster:Rebalance", false};
+
+void add_problem(Json::Value* problems, const char* kind, const char* severity, const std::string& message,
+                 const char* advice, std::initializer_list<const Remedy*> remedies = {}, const std::string& node = "") {
+    Json::Value& problem = problems->append(Json::objectValue);
+    problem["kind"] = kind;
+    problem["severity"] = severity;
+    problem["message"] = message;
+    problem["advice"] = advice;
+    if (!node.empty()) problem["node"] = node;
+    problem["actions"] = Json::arrayValue;
+    for (const Remedy* remedy : remedies) {
+        if (remedy == nullptr) continue;
+        Json::Value& action = problem["actions"].append(Json::objectValue);
+        const bool is_of_node = !std::string_view(remedy->path).starts_with("/cluster/");
+        action["label"] = remedy->label;
+        action["method"] = remedy->method;
+        action["path"] = is_of_node ? str_cat("/cluster/nodes/", node, remedy->path) : remedy->path;
+        action["permission"] = remedy->permission;
+        action["confirm"] = remedy->needs_confirmation;
+    }
+}
+
+// Without a leader no call can help.
+void add_node_problems(const Json::Value& node, bool has_leader, Json::Value* problems) {
+    const std::string id = node["id"].asString();
+    const uint64_t total = node["disk_total_bytes"].asUInt64(), free = node["disk_free_bytes"].asUInt64();
+    if (!node["up"].asBool()) {
+        add_problem(problems, "node_down", "warning", id + " is down",
+                    "Start the node. If it is permanently lost, drain it and then remove it.",
+                    {has_leader && node["state"] == "active" ? &kDrainRemedy : nullptr}, id);
+    } else if (has_leader && !node["ready"].asBool()) {
+        add_problem(problems, "node_not_ready", "warning", str_cat(id, " is not ready: ", node["not_ready"].asString()),
+                    "If this lasts, check the node's log and run `sandstore doctor`.", {}, id);
+    }
+    if (node["up"].asBool() && free < total / kLowSpaceDivisor) {
+        add_problem(problems, "low_space", "warning", str_cat(id, " has ", free * 100 / total, "% free disk space"),
+                    "Delete data, add a disk or a node, or rebalance if other nodes have more free space.",
+                    {has_leader ? &kRebalanceRemedy : nullptr}, id);
+    }
+    if (node["state"] == "draining") {
+        add_problem(problems, "draining", "info", str_cat(id, " is draining: ", node["waits_for"].asString()),
+                    "Wait until its data has moved to other nodes.", {&kUndrainRemedy}, id);
+    } else if (node["state"] == "drained") {
+        add_problem(problems, "drained", "info", id + " is drained",
+                    "Remove the node, or undo the drain to use it again.", {&kRemoveRemedy, &kUndrainRemedy}, id);
+    }
+}
+
+void add_cluster_problems(const pb::ClusterStatus& status, const pb::CopiesReport& copies, Json::Value* problems) {
+    const bool has_leader = !status.leader_id().empty();
+    if (const Verdict serves = cluster_serves(status); !serves.yes) {
+        add_problem(problems, "unavailable", "critical", serves.why,
+                    "Start the nodes that are down, or free the disk space or memory that is exhausted. If a majority "
+                    "is permanently lost, see docs/disaster-recovery.md.");
+    }
+    if (const Verdict intact = copies_are_intact(status); has_leader && !intact.yes) {
+        add_problem(problems, "under_replicated", copies.none() > 0 ? "critical" : "warning", intact.why,
+                    "Missing replicas are rebuilt automatically if enough nodes are up. Start the nodes that are down, "
+                    "or add one.",
+                    {copies.maintenance() ? &kEndMaintenanceRemedy : nullptr, &kRepairRemedy});
+    }
+    for (const std::string& warning : warnings(status)) {
+        if (!warning.starts_with("maintenance mode"))
+            add_problem(problems, "warning", "warning", warning, "Run `sandstore doctor` for details.");
+    }
+    if (copies.maintenance()) {
+        add_problem(problems, "maintenance", "warning",
+                    "maintenance mode is on: replicas on unreachable nodes are not replaced",
+                    "End maintenance mode when the work is done.", {&kEndMaintenanceRemedy});
+    }
+}
+
+Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
+    const pb::NodeStatus* informed = best_informed(status);
+    const pb::CopiesReport& copies =
+        informed == nullptr ? pb::CopiesReport::default_instance() : informed->copies_report();
+    const bool has_leader = !status.leader_id().empty();
+    Json::Value json;
+    Json::Value& problems = json["problems"] = Json::arrayValue;
+    add_cluster_problems(status, copies, &problems);
+    uint64_t nodes = 0, nodes_up = 0, total = 0, free = 0, data = 0;
+    for (const Json::Value& node : nodes_of(status)) {
+        if (node["state"] == "outside") continue;
+        add_node_problems(node, has_leader, &problems);
+        ++nodes;
+        nodes_up += node["up"].asUInt();
+        total += node["disk_total_bytes"].asUInt64();
+        free += node["disk_free_bytes"].asUInt64();
+        data += node["chunk_bytes"].asUInt64();
+    }
+    const bool is_degraded = std::any_of(problems.begin(), problems.end(),
+                                         [](const Json::Value& problem) { return problem["severity"] != "info"; });
+    json["status"] = is_read_only                  ? "read-only"
+                     : !cluster_serves(status).yes ? "unavailable"
+                     : is_degraded                 ? "degraded"
+                                                   : "healthy";
+    json["leader"] = has_leader ? Json::Value(status.leader_id()) : Json::Value();
+    json["nodes"] = nodes;
+    json["nodes_up"] = nodes_up;
+    Json::Value& capacity = json["capacity"];
+    capacity["total_bytes"] = total;
+    capacity["used_bytes"] = total - std::min(total, free);
+    capacity["free_bytes"] = free;
+    capacity["data_bytes"] = data;
+    Json::Value& replication = json["replication"];
+    replication["intact"] = copies_are_intact(status).yes;
+    replication["chunks"] = copies.chunks();
+    replication["under_replicated_chunks"] = copies.fewer();
+    replication["unreadable_chunks"] = copies.none();
+    replication["under_replicated_ranges"] = status.groups().under_replicated().count();
+    replication["unavailable_ranges"] = status.groups().unavailable().count();
+    json["maintenance"] = copies.maintenance();
+    // The leader's report, because the log cannot be read without a majority.
+    json["jobs"] = status_json(status)["copies"].get("jobs", Json::arrayValue);
+    return json;
+}
+
+}  // namespace
+
+Answer get_overview(Call& call) {
+    const pb::ClusterStatus status = co_await call.router.status(false);
+    bool is_read_only = false;
+    try {
+        const std::string lost = co_await call.router.lost_partner();
+        is_read_only = !lost.empty();
+    } catch (const s3::Error&) {
+        is_read_only = false;  // The node cannot even read, which the status shows.
+    }
+    co_return overview_of(status, is_read_only);
+}
+
+// Nobody waits for the rounds, which can take long. Their result shows in the status.
+Answer start_repair(Call& call) {
+    const pb::ClusterStatus status = co_await call.router.status(false);
+    co_await call.permit.confirm();
+    Dispatcher& dispatcher = call.router.world().dispatcher;
+    for (const pb::NodeStatus& node : status.nodes()) {
+        if (!node.up()) continue;
+        Message request;
+        request->mutable_run_repair()->set_node_id(node.id());
+        dispatcher.ask(pb::ACTOR_STATUS, std::move(request), call.router.world().timeout_us, [](const Message&) {});
+    }
+    call.code = kAccepted;
+    co_return Json::objectValue;
+}
+
+}  // namespace sandstore::api

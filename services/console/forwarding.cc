@@ -1,0 +1,72 @@
+// Requests that continue in the S3 or search front end, which authorizes, limits and audits them like its own.
+#include "services/console/handlers.h"
+#include "services/s3/protocol/request.h"
+
+namespace sandstore::console {
+namespace {
+
+void prepare_forwarding(Call& call, std::string target, uint64_t shared_at_us) {
+    RequestHead& head = call.exchange.head();
+    head.target = std::move(target);
+    head.headers.erase("authorization");
+    head.headers.erase("cookie");
+    call.exchange.set_console_caller({call.guest.access_key, call.guest.route, shared_at_us});
+}
+
+// `key` is empty for the bucket itself.
+Task<> forward_to_s3(Call& call, const std::string& key, uint64_t shared_at_us) {
+    if (!s3::is_bucket_name(call.name)) fail({400, "InvalidBucketName"}, "The specified bucket is not valid.");
+    if (call.header("x-amz-content-sha256").starts_with("STREAMING-"))
+        fail(s3::kInvalidArgument, "aws-chunked bodies are accepted only on the S3 port");
+    const bool is_inline = call.flag("inline");
+    bool is_content = !key.empty() && call.only_reads();
+    std::string query;
+    for (const auto& [name, value] : call.query) {
+        if (!key.empty() && (name == "key" || name == "inline")) continue;
+        // S3 ignores parameters that it does not know, so that a mistyped one could delete a bucket or an object.
+        if (!s3::is_subresource(name) &&
+            !s3::is_among("continuation-token delimiter encoding-type fetch-owner key-marker list-type marker max-keys "
+                          "max-parts max-uploads part-number-marker partNumber prefix start-after upload-id-marker "
+                          "version-id-marker versionId",
+                          name)) {
+            fail(s3::kInvalidArgument, "unknown parameter " + displayed(name));
+        }
+        str_append(&query, "&", name, "=", s3::url_encode(value));
+        if (s3::is_subresource(name)) is_content = false;
+    }
+    if (is_content) {
+        const Presentation shown = presentation_of(key, is_inline);
+        str_append(&query, "&response-cache-control=no-store&response-content-type=", s3::url_encode(shown.type),
+                   "&response-content-disposition=", s3::url_encode(shown.disposition));
+    }
+    if (!query.empty()) query[0] = '?';
+    if (!call.only_reads()) call.api.options.on_bucket_change();
+    prepare_forwarding(call, str_cat("/", call.name, "/", s3::url_encode(key, true), query), shared_at_us);
+    co_await call.api.gateway.serve(call.exchange);
+}
+
+}  // namespace
+
+Task<> forward_bucket(Call& call) {
+    call.parse_query();
+    const std::string no_key;
+    co_await forward_to_s3(call, no_key, 0);
+}
+
+Task<> forward_object(Call& call) {
+    call.parse_query();
+    return forward_shared_object(call, 0);
+}
+
+Task<> forward_shared_object(Call& call, uint64_t shared_at_us) {
+    const std::string key = call.required("key");
+    co_await forward_to_s3(call, key, shared_at_us);
+}
+
+Task<> forward_search(Call& call) {
+    constexpr std::string_view kPrefix = "/api/search";
+    prepare_forwarding(call, call.exchange.head().target.substr(kPrefix.size()), 0);
+    return call.api.options.search(call.exchange);
+}
+
+}  // namespace sandstore::console

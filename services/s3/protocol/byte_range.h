@@ -1,0 +1,18 @@
+// The Range header of a download.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+namespace sandstore::s3 {
+
+struct ByteRange {
+    uint64_t offset = 0;
+    uint64_t length = 0;
+};
+
+// Returns nothing if all `size` bytes are to be sent, as HTTP requires for a malformed header. Throws InvalidRange.
+std::optional<ByteRange> byte_range_in(std::string_view header, uint64_t size);
+
+}  // namespace sandstore::s3
