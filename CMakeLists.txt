@@ -121,7 +121,7 @@ sandstore_library(apps/mount COLD USES apps/common actors/mount net/fuse NEEDS f
 sandstore_library(apps/access COLD USES apps/common services/access NEEDS openssl)
 sandstore_library(apps/s3 COLD USES apps/common services/s3/protocol NEEDS openssl)
 sandstore_library(apps/gateways COLD USES apps/common services/api services/console services/etcd NEEDS openssl)
-sandstore_library(apps/search COLD USES apps/common services/search/tasks NEEDS search)
+sandstore_library(apps/search COLD USES apps/common apps/node services/search/tasks NEEDS search)
 sandstore_library(apps/search_tools COLD USES apps/common services/search/core NEEDS search)
 sandstore_library(apps/sandstore COLD USES apps/cluster apps/fs apps/smoke)
 

@@ -7,6 +7,7 @@
 #include <optional>
 #include <stdexcept>
 
+#include "apps/node/memory_limit.h"
 #include "net/http/browsers.h"
 #include "net/http_stream/http_door.h"
 #include "runtime/event_runtime.h"
@@ -21,7 +22,8 @@ DEFINE_string(search_listen, "", "listen address for the OpenSearch-compatible R
 DEFINE_string(search_advertise, "",
               "address of this node in the search API's node list, as host:port or :port; empty: --search-listen");
 DEFINE_uint32(search_threads, 0, "number of threads for searches, and again for indexing; 0: one per CPU, up to 32");
-DEFINE_string(search_cache, "128MiB", "size of the cache for blocks of search segments");
+DEFINE_string(search_cache, "128MiB",
+              "size of the cache for blocks of search segments; by default at most 1/4 of the cgroup's memory limit");
 DEFINE_string(search_buffer, "512MiB",
               "memory for the search API's requests and responses in flight; beyond it, requests get HTTP 429");
 
@@ -46,6 +48,14 @@ size_t search_threads() {
     return std::clamp(count, 1, kSearchThreadsDefaultMax);
 }
 
+// A default is lowered to a quarter of the cgroup's limit.
+uint64_t search_memory_flag_bytes(const char* name) {
+    const gflags::CommandLineFlagInfo flag = gflags::GetCommandLineFlagInfoOrDie(name);
+    const uint64_t bytes = parse_size(flag.current_value).value();
+    const uint64_t share = flag.is_default ? cgroup_memory_limit().value_or(UINT64_MAX) / 4 : UINT64_MAX;
+    return std::min(bytes, std::max<uint64_t>(share, 1 << 20));
+}
+
 search::GatewayOptions search_gateway_options(const NodeDoors& node) {
     const std::shared_ptr<Security> security = program_security();
     std::vector<std::string> hosts = node.http.hosts();
@@ -53,7 +63,7 @@ search::GatewayOptions search_gateway_options(const NodeDoors& node) {
     return {.keeper = node.keeper,
             .needs_tls = security && security->use() == Security::Use::kRequired,
             .hosts = std::move(hosts),
-            .buffered_bytes_max = parse_size(FLAGS_search_buffer).value()};
+            .buffered_bytes_max = search_memory_flag_bytes("search_buffer")};
 }
 
 HttpDoor::Options search_door_options(const DescriptorPlan& descriptors) {
@@ -124,7 +134,7 @@ std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store,
                               {.data_directory = node.options.data_directory,
                                .cipher = node.disk_cipher(),
                                .faults = node.options.faults,
-                               .cache_bytes = parse_size(FLAGS_search_cache).value()});
+                               .cache_bytes = search_memory_flag_bytes("search_cache")});
     return service;
 }
 

@@ -70,7 +70,7 @@ std::optional<uint32_t> InternedKeys::find(uint32_t set, std::string_view key) c
 }
 
 void InternedKeys::grow() {
-    std::vector<Slot> slots(slots_.size() * 2);
+    LargeVector<Slot> slots(slots_.size() * 2);
     const size_t mask = slots.size() - 1;
     for (const Slot slot : slots_) {
         if (slot.record == UINT32_MAX) continue;
@@ -87,7 +87,7 @@ std::vector<uint32_t> InternedKeys::sorted(uint32_t set) const {
         uint32_t record;
         uint32_t number;
     };
-    std::vector<Item> items;
+    LargeVector<Item> items;
     items.reserve(sets_[set].size());
     for (const uint32_t record : sets_[set]) {
         uint64_t prefix = 0;

@@ -8,6 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "search/store/large_vector.h"
+
 namespace sandstore::search {
 
 class InternedKeys {
@@ -45,9 +47,9 @@ class InternedKeys {
     void grow();
 
     uint64_t seed_;
-    std::vector<Slot> slots_ = std::vector<Slot>(256);  // A power of two, at most half full.
+    LargeVector<Slot> slots_ = LargeVector<Slot>(256);  // A power of two, at most half full.
     size_t size_ = 0;
-    std::vector<uint32_t> arena_;
+    LargeVector<uint32_t> arena_;
     std::vector<std::vector<uint32_t>> sets_;  // Each key's record.
 };
 

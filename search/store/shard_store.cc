@@ -31,7 +31,7 @@ std::optional<std::string> ShardStore::user_data() const {
 }
 
 void ShardStore::put(const StoredDocument& document, const IndexedDocument& indexed, bool is_new_id) {
-    std::string record = encode_stored_record(document);
+    const std::string record = encode_stored_record(document);
     if (record.size() > kStoredRecordBytesMax) {
         illegal_argument("document [", document.id, "] has ", record.size(), " bytes; the limit is ",
                          kStoredRecordBytesMax);
@@ -50,7 +50,7 @@ void ShardStore::put(const StoredDocument& document, const IndexedDocument& inde
     const std::lock_guard lock(state.mutex);
     if (old) state.remove(*old, document.id);
     if (buffer == nullptr) buffer = std::make_shared<WriteBuffer>(state.options.hash_seed);
-    buffer->add(document, std::move(record), indexed);
+    buffer->add(document, record, indexed);
     state.has_invisible_writes = true;
 }
 

@@ -72,7 +72,8 @@ std::optional<ShardStore::State::Found> ShardStore::State::find(std::string_view
     }
     if (buffered != nullptr) {
         if (!buffered->is_live) return std::nullopt;
-        return Found{nullptr, 0, 0, buffered->version, wants_record ? buffered->record : std::string()};
+        const std::string_view record = wants_record ? current->buffer->record_of(*buffered) : std::string_view();
+        return Found{nullptr, 0, 0, buffered->version, std::string(record)};
     }
     if (found.segment == nullptr || !current->segments[found.segment_index].is_live(found.doc)) return std::nullopt;
     return found;

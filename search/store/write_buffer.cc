@@ -9,6 +9,8 @@ namespace sandstore::search {
 
 namespace {
 
+constexpr uint32_t kPrefetchedTokens = 16;  // Inverting writes to random places, and nearly each misses the CPU cache.
+
 // Writes (document, value) pairs, whose values `convert` maps and which are not sorted within a document.
 template <typename Values, typename Convert>
 ColumnInfo write_buffered_column(const Values& values, bool is_unique, ColumnWriter column, const Convert& convert) {
@@ -31,7 +33,7 @@ ColumnInfo write_buffered_column(const Values& values, bool is_unique, ColumnWri
 WriteBuffer::WriteBuffer(uint64_t hash_seed)
     : keys_(hash_seed), name_set_(keys_.new_set()), id_set_(keys_.new_set()), hash_seed_(hash_seed) {}
 
-void WriteBuffer::add(const StoredDocument& document, std::string record, const IndexedDocument& indexed) {
+void WriteBuffer::add(const StoredDocument& document, std::string_view record, const IndexedDocument& indexed) {
     const DocId doc = doc_count();
     const uint32_t id = keys_.add(id_set_, document.id);
     if (id == last_docs_.size()) {
@@ -40,8 +42,11 @@ void WriteBuffer::add(const StoredDocument& document, std::string record, const 
         remove(document.id);
         last_docs_[id] = doc;
     }
-    bytes_ += record.capacity() + sizeof(Document) + sizeof(DocId);
-    documents_.push_back({std::move(record), {document.version, document.seq_no}, id, true});
+    bytes_ += record.size() + sizeof(Document) + sizeof(DocId);
+    const uint64_t offset = records_.size();
+    records_.resize(offset + record.size());
+    record.copy(records_.data() + offset, record.size());
+    documents_.push_back({offset, static_cast<uint32_t>(record.size()), {document.version, document.seq_no}, id, true});
     ++live_count_;
     for (const IndexedField& field : indexed.fields) add_field(doc, field);
     if (!indexed.vectors.empty()) vectors_.add(doc, indexed.vectors);
@@ -97,9 +102,7 @@ const WriteBuffer::Document* WriteBuffer::find(std::string_view id) const {
 
 SourceDictionary WriteBuffer::choose_dictionary(const StoreOptions& options,
                                                 std::span<const ShardSegment> earlier) const {
-    uint64_t bytes = 0;
-    for (const Document& document : documents_) bytes += document.record.size();
-    if (bytes < options.source_dictionary_bytes_min) return {};
+    if (records_.size() < options.source_dictionary_bytes_min) return {};
     SourceDictionary inherited;
     try {
         for (size_t at = earlier.size(); at-- > 0 && inherited.empty();) {
@@ -109,11 +112,11 @@ SourceDictionary WriteBuffer::choose_dictionary(const StoreOptions& options,
         inherited = {};  // A refresh must not fail. The next read of that segment's documents reports the damage.
     }
     return SourceDictionary::choose(std::move(inherited), doc_count(),
-                                    [this](uint32_t doc) { return documents_[doc].record; });
+                                    [this](uint32_t doc) { return std::string(record_of(documents_[doc])); });
 }
 
 void WriteBuffer::write_documents(SegmentWriter& writer) const {
-    for (const Document& document : documents_) writer.stored().add(document.record);
+    for (const Document& document : documents_) writer.stored().add(record_of(document));
     writer.finish_stored();
 
     DictionaryWriter ids = writer.new_dictionary();
@@ -144,13 +147,16 @@ void WriteBuffer::write_terms(const Field& field, SegmentWriter& writer, std::ve
     uint32_t total = 0;
     for (const uint32_t term : order) total += std::exchange(places[term], total);
 
-    std::vector<uint64_t> inverted(total);  // The document in the high half, and the position in the low one.
+    LargeVector<uint64_t> inverted(total);  // The document in the high half, and the position in the low one.
     uint32_t at = 0;
     for (const Occurrence& occurrence : field.occurrences) {
         norms[occurrence.doc] = occurrence.norm;
         if (at < occurrence.tokens_end) ++info->stats.doc_count;
         for (; at < occurrence.tokens_end; ++at) {
             const Token token = field.tokens[at];
+            if (at + kPrefetchedTokens < total) {
+                __builtin_prefetch(&inverted[places[field.tokens[at + kPrefetchedTokens].term]], 1);
+            }
             inverted[places[token.term]++] = uint64_t{occurrence.doc} << 32 | token.position;
         }
     }

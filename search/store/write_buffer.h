@@ -23,7 +23,8 @@ namespace sandstore::search {
 class WriteBuffer {
  public:
     struct Document {
-        std::string record;  // From encode_stored_record().
+        uint64_t record_offset = 0;
+        uint32_t record_bytes = 0;
         DocumentVersion version;
         uint32_t id = 0;  // In the InternedKeys.
         bool is_live = true;
@@ -39,10 +40,14 @@ class WriteBuffer {
     }
 
     // Deletes any buffered document with the same id.
-    void add(const StoredDocument& document, std::string record, const IndexedDocument& indexed);
+    void add(const StoredDocument& document, std::string_view record, const IndexedDocument& indexed);
     void remove(std::string_view id);
     // The last document with the id, live or not, or null. Valid until the next add().
     const Document* find(std::string_view id) const;
+    // From encode_stored_record(). Valid until the next add().
+    std::string_view record_of(const Document& document) const {
+        return {records_.data() + document.record_offset, document.record_bytes};
+    }
 
     // Writes a segment with all documents, and returns its deletes, or null if there are none. It may take over
     // the dictionary of the last of `earlier` that has one.
@@ -68,7 +73,7 @@ class WriteBuffer {
         uint32_t string_set = 0;
         IndexedField::Postings postings = IndexedField::Postings::kPositions;  // The least that any document asked for.
         std::vector<Occurrence> occurrences;
-        std::vector<Token> tokens;
+        LargeVector<Token> tokens;
         std::vector<Value> numbers;
         std::vector<Value> strings;
     };
@@ -82,7 +87,8 @@ class WriteBuffer {
     InternedKeys keys_;
     uint32_t name_set_;
     uint32_t id_set_;
-    std::vector<Document> documents_;
+    LargeVector<Document> documents_;
+    LargeVector<char> records_;
     std::vector<DocId> last_docs_;  // By the id's number.
     std::vector<Field> fields_;     // By the name's number.
     uint64_t hash_seed_;

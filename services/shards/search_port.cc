@@ -1,5 +1,6 @@
 #include "services/shards/search_port.h"
 
+#include <algorithm>
 #include <chrono>
 #include <deque>
 #include <map>
@@ -14,6 +15,12 @@ namespace sandstore::search {
 namespace {
 
 using Lane = WorkerPool::Lane;
+
+// An unflushed byte takes about four in memory. A node with a smaller cache than this is short of memory, so each byte
+// counts several times towards the ShardLimits, and replicas flush sooner. The port applies the weight because the
+// ShardService has to behave the same when a trace is replayed.
+constexpr uint64_t kAmpleCacheBytes = uint64_t{128} << 20;
+constexpr uint64_t kUnflushedWeightMax = 4;
 
 Lane lane_of_job(pb::ShardJob::Kind kind) {
     switch (kind) {
@@ -35,6 +42,7 @@ class SearchPort final : public Port {
     SearchPort(PortHost& host, std::shared_ptr<WorkerPool> pool, const ShardServiceOptions& options)
         : host_(host),
           pool_(std::move(pool)),
+          unflushed_weight_(std::clamp<uint64_t>(kAmpleCacheBytes / options.cache_bytes, 1, kUnflushedWeightMax)),
           disk_(options.data_directory, options.faults, options.cipher),
           runner_(std::bind_front(&DiskFiles::execute, &disk_), options.cache_bytes,
                   {.hash_seed = random_seed_of_system()}),
@@ -72,6 +80,8 @@ class SearchPort final : public Port {
             };
             const auto clock_ms = [] { return Clock::now().time_since_epoch() / std::chrono::milliseconds(1); };
             job->reply = runner_.run(job->request, is_expired, clock_ms);
+            pb::ShardJobDone& done = *(*job->reply)->mutable_shard_job_done();
+            done.set_unflushed_bytes(done.unflushed_bytes() * unflushed_weight_);
         };
         pool_->post(lane_of_job(job->request->shard_job().kind()), work, [this, job] { finish(job.get()); });
     }
@@ -91,6 +101,7 @@ class SearchPort final : public Port {
 
     PortHost& host_;
     const std::shared_ptr<WorkerPool> pool_;
+    const uint64_t unflushed_weight_;
     DiskFiles disk_;
     JobRunner runner_;
     Gauge& jobs_;
