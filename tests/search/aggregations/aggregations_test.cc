@@ -10,6 +10,7 @@
 #include <random>
 #include <set>
 
+#include "search/time/rounding.h"
 #include "tests/search/kit/recorded_cases.h"
 #include "tests/search/kit/test_shard.h"
 
@@ -309,13 +310,57 @@ TEST(Aggregations, responses_equal_a_naive_computation) {
                 matches.push_back(&documents[at]);
             }
         }
-        for (int run = 0; run < 30; ++run) {
-            const Json request = naive.request(run % 4);
+        // One shard is exact with the default shard_size, which lets it leave rare terms without buckets.
+        for (int run = 0; run < (shards.size() == 1 ? 34 : 30); ++run) {
+            const Json request = run < 30 ? naive.request(run % 4)
+                                          : Json::parse(str_cat(R"({"terms":{"field":"w","order":{"_count":"desc"},)",
+                                                                R"("size":)", 1 + naive.below(40), "}}"));
             const Json actual =
                 aggregate(shards, Json::object({{"query", query}, {"aggs", Json::object({{"r", request}})}}));
             ASSERT_EQ(difference(actual, Json::object({{"r", NaiveAggregations::respond(request, matches)}})), "")
                 << "seed " << seed << ": " << request.dump();
         }
+    }
+}
+
+TEST(Aggregations, date_histograms_and_percentiles_equal_a_naive_computation) {
+    constexpr int64_t kDayMs = 86'400'000;
+    std::mt19937_64 random(1);
+    std::vector<Json> documents;
+    std::vector<int64_t> times;
+    std::vector<double> numbers;
+    // Twenty days around the end of daylight saving time in 2024. Some numbers differ only in their lowest bits.
+    for (int at = 0; at < 1500; ++at) {
+        times.push_back(1'729'123'200'000 + static_cast<int64_t>(random() % (20 * kDayMs)));
+        const auto drawn = static_cast<double>(random() % 100'000);
+        numbers.push_back(at % 3 == 0 ? 1 + drawn * 1e-12 : drawn - 40'000);
+        documents.push_back(Json::object({{"t", times.back()}, {"d", numbers.back()}}));
+    }
+    const Shards shards =
+        make_shards(Json::parse(R"({"t":{"type":"date"},"d":{"type":"double"}})"), documents, 1, 1000);
+    const auto respond = [&](const std::string& body) {
+        return aggregate(shards, Json::parse(str_cat(R"({"aggs":{"r":)", body, "}}"))).get("r");
+    };
+    for (const char* zone : {"UTC", "Europe/Berlin", "Asia/Kathmandu"}) {
+        for (const int64_t interval_ms : {int64_t{7'000}, kDayMs / 24, kDayMs, 3 * kDayMs}) {
+            const DateRounding rounding(interval_ms, TimeZone::parse(zone), 0);
+            std::map<int64_t, int64_t> expected;
+            for (const int64_t time : times) ++expected[rounding.round(time)];
+            const Json response = respond(str_cat(R"({"date_histogram":{"field":"t","min_doc_count":1,"time_zone":")",
+                                                  zone, R"(","fixed_interval":")", interval_ms, R"(ms"}})"));
+            std::map<int64_t, int64_t> actual;
+            for (const Json& bucket : response.get("buckets").items()) {
+                actual[bucket.get("key").as_int64("")] = bucket.get("doc_count").as_int64("");
+            }
+            EXPECT_TRUE(actual == expected) << zone << " " << interval_ms;
+        }
+    }
+    std::sort(numbers.begin(), numbers.end());
+    const Json response = respond(R"({"percentiles":{"field":"d","percents":[1,20,30,40,50,60,80,99]}})");
+    ASSERT_EQ(response.get("values").members().size(), 8U);
+    for (const auto& [percent, value] : response.get("values").members()) {
+        const size_t rank = std::stoul(percent) * numbers.size() / 100;
+        EXPECT_TRUE(value.as_double("") >= numbers[rank - 1] && value.as_double("") <= numbers[rank + 1]) << percent;
     }
 }
 

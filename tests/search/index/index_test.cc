@@ -45,6 +45,18 @@ IndexDefinition with_settings(const char* settings) {
     return IndexDefinition::create("a", "id", Json::object({{"settings", Json::parse(settings)}}));
 }
 
+// The parser copies strings eight bytes at a time.
+TEST(Json, strings_have_escapes_and_ends_at_any_offset) {
+    for (size_t offset = 0; offset < 20; ++offset) {
+        for (const char* special : {"", "\"", "\\", "\n", "\x01", "\xc2\xa2\xdc\x9c", "!#[]"}) {
+            const std::string text = str_cat(std::string(offset, 'a'), special, std::string(19 - offset, ' '));
+            EXPECT_EQ(Json::parse(Json(text).dump()).text(), text);
+        }
+        EXPECT_THROW(Json::parse(str_cat('"', std::string(offset, 'a'), "\x1f         \"")), Error);
+        EXPECT_THROW(Json::parse(str_cat('"', std::string(offset, 'a'))), Error);
+    }
+}
+
 TEST(IndexSettings, are_typed_and_checked) {
     const auto describe = [](const char* given) {
         const IndexSettings settings = with_settings(given).settings();

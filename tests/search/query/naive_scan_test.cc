@@ -296,6 +296,7 @@ void check_against_scan(NaiveScan* scan, const ScannedQuery& expected) {
             ++at;
         }
         ASSERT_EQ(scored.count(segment), at - first);
+        ASSERT_LE(scored.least_count(segment), at - first);
     }
     ASSERT_EQ(at, all.size());
     ASSERT_EQ(later_at, later.size());
