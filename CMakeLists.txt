@@ -80,10 +80,11 @@ if(SANDSTORE_CLIENT_ONLY)
     return()
 endif()
 
+find_package(ZLIB REQUIRED)
 include(scripts/cmake/search-engine.cmake)
 
 sandstore_library(services/policy USES runtime/json)
-sandstore_library(services/status COLD USES net/http LINK jsoncpp_lib)
+sandstore_library(services/status COLD USES net/http LINK jsoncpp_lib ZLIB::ZLIB)
 sandstore_library(services/objects UNIT_FILES 6 USES actors/objects services/policy)
 sandstore_library(services/crypto USES net/tls actors/chunk NEEDS openssl)
 sandstore_library(services/access USES actors/root services/crypto services/policy services/status NEEDS openssl)
@@ -125,16 +126,7 @@ sandstore_library(apps/search COLD USES apps/common apps/node services/search/ta
 sandstore_library(apps/search_tools COLD USES apps/common services/search/core NEEDS search)
 sandstore_library(apps/sandstore COLD USES apps/cluster apps/fs apps/smoke)
 
-# The web console is embedded in the program.
-set(page_folder ${PROJECT_SOURCE_DIR}/services/status/page)
-set(page_source ${PROJECT_BINARY_DIR}/generated/page_files.cc)
-add_custom_command(OUTPUT ${page_source}
-                   COMMAND ${CMAKE_COMMAND} -DOUTPUT=${page_source} -DFOLDER=${page_folder}
-                           -P ${page_folder}/embed.cmake
-                   DEPENDS ${page_folder}/embed.cmake ${page_folder}/page.html ${page_folder}/page.css
-                           ${page_folder}/page.js ${page_folder}/buckets.js services/api/openapi.json
-                   COMMENT "Embedding the web console")
-target_sources(sandstore_services_status PRIVATE ${page_source})
+include(scripts/cmake/pages.cmake)
 
 # --- Programs ---------------------------------------------------------------------------------------------------------
 include(scripts/cmake/programs.cmake)

@@ -86,7 +86,7 @@ check: ## check the selection, the rules of scripts/tidy and the CMake configura
 	@echo "check: all fine"
 
 # It has its own build directory, for the generated headers, so that it can run beside other targets.
-lint: setup ## run clang-tidy, ruff, mypy and shellcheck on the files that are not exempt
+lint: setup ## run clang-tidy, ruff, mypy, shellcheck, ESLint and tsc on the files that are not exempt
 	@$(call configure,release,-B build/lint/cmake)
 	@cmake --build build/lint/cmake --parallel $(JOBS) --target sandstore_message_headers >/dev/null
 	@scripts/lint --jobs $(JOBS)

@@ -187,7 +187,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
         if (is_open) return serve(session);
         WebRequest request = request_of(session);
         if (api_ != nullptr) request.work = api_->work_of(request);
-        if (request.work || (options_.guard && find_page_file(path) == nullptr))
+        if (request.work || (options_.guard && find_page_file(path, api_ != nullptr) == nullptr))
             return ask_guard(session, std::move(request));
         if (path != "/session") return serve(session);
         send(session, {kOk, kJsonType, str_cat(R"({"identities":"off","open_to_all":)", options_.open_to_all, "}\n")});
@@ -227,7 +227,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
             return handle_by(handler->second, session);
         }
         const StatusRoute* route = find_status_route(path);
-        const PageFile* file = find_page_file(path);
+        const PackedPage* file = find_page_file(path, api_ != nullptr);
         if (route == nullptr && file == nullptr && path != "/livez" && path != "/metrics") {
             return send(session, error_answer(kNotFound,
                                               "not found; try /, /livez, /readyz, /health, /health?maintenance, "
@@ -299,14 +299,14 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
         return api_ == nullptr ? "" : api_->s3_origin(request_of(session));
     }
 
-    void send_file(HttpSession& session, const PageFile& file) {
+    void send_file(HttpSession& session, const PackedPage& file) {
         const std::string s3 = s3_origin(session);
         const std::string headers = str_cat("Content-Security-Policy: ", kPagePolicy, s3.empty() ? "" : " ", s3,
                                             "\r\nReferrer-Policy: no-referrer\r\nETag: ", file.etag, "\r\n");
         if (session.head().if_none_match.find(file.etag) != std::string::npos) {
             return send(session, {kNotModified, file.content_type, ""}, headers, "no-cache");
         }
-        send(session, {kOk, file.content_type, std::string(file.content)}, headers, "no-cache");
+        send(session, {kOk, file.content_type, std::string(content_of(file))}, headers, "no-cache");
     }
 
     void send(HttpSession& session, const HttpAnswerText& answer, std::string_view headers = "",

@@ -1,17 +1,17 @@
-// The status page: the files of services/status/page/, which the build puts into the binary (embed.cmake there).
+// The files that the HTTP server serves to browsers: the live view (page/), the console (console/) and the OpenAPI
+// document. The build embeds them in the program.
 #pragma once
 
 #include <string_view>
 
+#include "services/status/page_pack.h"
+
 namespace sandstore {
 
-struct PageFile {
-    std::string_view path;  // "/", "/page.css", "/page.js"
-    std::string_view content_type;
-    std::string_view etag;  // With its quotes.
-    std::string_view content;
-};
+// The file at `path`, or null. "/" is the console if `has_api`, and otherwise the live view.
+const PackedPage* find_page_file(std::string_view path, bool has_api);
 
-const PageFile* find_page_file(std::string_view path);  // Null: there is none.
+// The file's content, which stays valid until the process ends. The first call decompresses all files.
+std::string_view content_of(const PackedPage& page);
 
 }  // namespace sandstore

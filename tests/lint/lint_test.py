@@ -23,8 +23,9 @@ FAULTS = [
     ("scripts/untyped-script", "#!/usr/bin/python3\n" + UNTYPED, "no-untyped-def"),
     ("tests/new.sh", UNQUOTED, "SC2086"),
     ("scripts/shell-script", UNQUOTED, "SC2086"),
-    ("services/new.js", "let a;\n", "ESLint"),
-    ("services/new.ts", "let a;\n", "ESLint"),
+    ("services/new.js", "document.body.innerHTML = location.hash;\n", "no-restricted-syntax"),
+    ("services/untyped.js", "export const twice = (number) => 2 * number;\n", "implicitly has an 'any' type"),
+    ("services/new.ts", "let a;\n", "no-unused-vars"),
 ]
 
 
@@ -34,6 +35,7 @@ class LintTest(unittest.TestCase):
         (self.root / "scripts").mkdir()
         for name in (".clang-tidy", "ruff.toml", "mypy.ini", "scripts/lint", "scripts/lint-requirements.txt"):
             shutil.copy(SOURCE_DIR / name, self.root / name)
+        shutil.copytree(SOURCE_DIR / "scripts/lint-javascript", self.root / "scripts/lint-javascript")
         self.exempt()
 
     def write(self, name, content):
@@ -41,7 +43,8 @@ class LintTest(unittest.TestCase):
         (self.root / name).write_text(content)
 
     def exempt(self, *names):
-        self.write("scripts/lint-exempt.txt", "\n".join(["# A comment.", "scripts/lint", *names]) + "\n")
+        own = ["scripts/lint", "scripts/lint-javascript/eslint.config.mjs"]
+        self.write("scripts/lint-exempt.txt", "\n".join(["# A comment.", *own, *names]) + "\n")
 
     def lint(self, status, *paths):
         done = subprocess.run([self.root / "scripts/lint", "--venv", SOURCE_DIR / "build/lint/venv", *paths],

@@ -887,7 +887,6 @@ async function ask() {
     if (answer.status === 401 || answer.status === 403) session = null;
     if (!answer.ok) throw new Error(told.error || `HTTP ${answer.status}`);
     learn(told);
-    if (answer.headers.has("X-Sandstore-S3")) document.dispatchEvent(new Event("serves-s3"));
   } catch (error) {
     known.problem = error.name === "AbortError" ? "The request timed out." :
       error instanceof TypeError ? "The node is not responding." : `The node reports: ${error.message}.`;
@@ -909,6 +908,7 @@ async function run() {
 }
 
 setTheme(savedTheme());
+byId("console").hidden = location.pathname === "/";
 byId("theme").addEventListener("click", () => {
   const current = document.documentElement.dataset.theme || "system";
   setTheme(kThemes[(kThemes.indexOf(current) + 1) % kThemes.length]);

@@ -1,0 +1,281 @@
+// Users, groups, access keys, policies and rate limits. One table describes each kind of record and its fields.
+import { showNewKey } from "./account.js";
+import { ApiError, call, callJson, get, loadSession, may } from "./api.js";
+import { h } from "./dom.js";
+import { exactSize, parseSize } from "./format.js";
+import { checkbox, confirmed, dialog, field, input, parseJson, select, textarea } from "./forms.js";
+import { filterBox, pageOf } from "./paging.js";
+import { policyCheckView } from "./policy_check.js";
+import { href, redirect, refresh } from "./router.js";
+import { badge, blank, button, heading, iconButton, named, table, tabs, toast } from "./widgets.js";
+/** @import { Child, IconName } from "./dom.js" */
+
+/**
+ * @typedef {{name: string} & Record<string, any>} AccessRecord
+ * @typedef {{control: HTMLElement, read: () => unknown}} Editor `read` returns null for a field that is not set.
+ * @typedef {{name: string, label: string, edit: (value: any) => Editor, hint?: string, isColumn?: boolean}} Field
+ * @typedef {object} Kind
+ * @property {string} title
+ * @property {string} noun
+ * @property {string} permission As in iam:GetUser.
+ * @property {IconName} symbol
+ * @property {Field[]} fields
+ * @property {string} onDelete
+ * @property {string} [nameHint]
+ */
+
+const EXAMPLE_POLICY = {
+  Version: "2012-10-17",
+  Statement: [
+    {
+      Effect: "Allow",
+      Action: ["s3:ListBucket", "s3:GetObject", "s3:PutObject"],
+      Resource: ["arn:aws:s3:::BUCKET", "arn:aws:s3:::BUCKET/*"],
+    },
+  ],
+};
+
+/** @param {HTMLElement & {value: string}} control @param {(text: string) => unknown} parse @returns {Editor} */
+const editor = (control, parse) => ({
+  control,
+  read: () => (control.value.trim() ? parse(control.value.trim()) : null),
+});
+
+/** @satisfies {Record<string, Field["edit"]>} */
+const EDITORS = {
+  role: (value) => editor(select([["", "none"], "reader", "operator", "admin"], value), String),
+  number: (value) => editor(input(String(value ?? ""), { type: "number", min: 0 }), Number),
+  size: (value) => editor(input(value === undefined ? "" : exactSize(value)), parseSize),
+  names: (value) => editor(input(value?.join(", ")), (text) => text.split(/[\s,]+/).filter(Boolean)),
+  lines: (value) => editor(textarea(value?.join("\n"), { rows: 2 }), (text) => text.split(/\s*\n\s*/)),
+  policy: (value) =>
+    editor(textarea(JSON.stringify(value ?? EXAMPLE_POLICY, null, 2), { rows: 16, required: true }), (text) =>
+      parseJson(text, "The policy"),
+    ),
+  flag: (value) => {
+    const control = checkbox(Boolean(value));
+    return { control, read: () => control.checked || null };
+  },
+};
+
+/** @type {Field[]} */
+const PERMISSION_FIELDS = [
+  {
+    name: "role",
+    label: "Role",
+    edit: EDITORS.role,
+    isColumn: true,
+    hint: "A reader sees the cluster, an operator also manages nodes, and an admin can do everything.",
+  },
+  { name: "policies", label: "Policies", edit: EDITORS.names, isColumn: true, hint: "Names, separated by commas." },
+  {
+    name: "exports",
+    label: "Exported folders",
+    edit: EDITORS.lines,
+    isColumn: true,
+    hint: "One per line, such as /users/ada:rw or /pub:ro.",
+  },
+];
+/** @type {Field} */
+const GROUP_ID = { name: "gid", label: "Group ID (gid)", edit: EDITORS.number };
+
+/** @type {Record<string, Kind>} */
+const KINDS = {
+  users: {
+    title: "Users",
+    noun: "user",
+    permission: "User",
+    symbol: "user",
+    onDelete: "The user's access keys are deleted too. Their files and objects stay.",
+    fields: [
+      ...PERMISSION_FIELDS,
+      { name: "groups", label: "Groups", edit: EDITORS.names, isColumn: true, hint: "Names, separated by commas." },
+      { name: "uid", label: "User ID (uid)", edit: EDITORS.number, hint: "The owner of the user's files." },
+      GROUP_ID,
+      { name: "root_squash", label: "Treat uid 0 as nobody (root squash)", edit: EDITORS.flag },
+      { name: "trusted_host", label: "Mounts act for each local user (trusted host)", edit: EDITORS.flag },
+      { name: "disabled", label: "Disabled", edit: EDITORS.flag },
+    ],
+  },
+  groups: {
+    title: "Groups",
+    noun: "group",
+    permission: "Group",
+    symbol: "user",
+    onDelete: "A group can be deleted only when it has no members.",
+    fields: [...PERMISSION_FIELDS, GROUP_ID],
+  },
+  keys: {
+    title: "Access keys",
+    noun: "key",
+    permission: "AccessKey",
+    symbol: "key",
+    onDelete: "Programs, sessions and links that use this key stop working.",
+    fields: [
+      {
+        name: "user",
+        label: "User",
+        isColumn: true,
+        edit: (value) => editor(input(value, { required: true, readonly: Boolean(value) }), String),
+      },
+      { name: "disabled", label: "Disabled", edit: EDITORS.flag },
+    ],
+  },
+  policies: {
+    title: "Policies",
+    noun: "policy",
+    permission: "Policy",
+    symbol: "file",
+    onDelete: "A policy can be deleted only when no user or group has it.",
+    fields: [
+      {
+        name: "document",
+        label: "Policy document",
+        edit: EDITORS.policy,
+        isColumn: true,
+        hint: "An AWS IAM policy. It takes effect when you add its name to a user or group.",
+      },
+    ],
+  },
+  limits: {
+    title: "Rate limits",
+    noun: "limit",
+    permission: "Limit",
+    symbol: "pulse",
+    onDelete: "Requests are no longer limited by it.",
+    nameHint: "user (each user), user:NAME, source (each address), source:ADDRESS, or an API such as api:s3.",
+    fields: [
+      { name: "requests", label: "Requests per second", edit: EDITORS.number, isColumn: true },
+      { name: "bytes", label: "Bytes per second", edit: EDITORS.size, isColumn: true },
+      { name: "in_flight", label: "Concurrent requests", edit: EDITORS.number, isColumn: true },
+    ],
+  },
+};
+
+/** @param {string} collection @param {string} name */
+const recordUrl = (collection, name) => `/access/${collection}/${encodeURIComponent(name)}`;
+
+// A change may affect the user's own permissions.
+const reload = () => loadSession().then(refresh);
+
+/** @param {string} user @param {Record<string, unknown>} [fields] */
+const createKey = (user, fields) => callJson("POST", "/access/keys", { json: { user, ...fields } });
+
+/** @param {string} collection @param {AccessRecord} [record] Undefined for a new one. */
+async function edit(collection, record) {
+  const { noun, fields, nameHint } = KINDS[collection];
+  const isNewKey = collection === "keys" && !record;
+  const name = input("", { required: true });
+  const editors = fields.map((each) => ({ ...each, ...each.edit(record?.[each.name]) }));
+  let saved = { name: "", secret: "" };
+  const isDone = await dialog({
+    title: record ? `Edit the ${noun} "${record.name}"` : `Create ${noun}`,
+    body: [
+      !record && !isNewKey && field("Name", name, nameHint),
+      editors.map(({ label, control, hint }) => field(label, control, hint)),
+    ],
+    submit: record ? "Save" : "Create",
+    action: async () => {
+      // Only changed fields are sent, so a concurrent change to another field is kept.
+      const json = Object.fromEntries(
+        editors
+          .map((each) => [each.name, each.read()])
+          .filter(([key, value]) => JSON.stringify(value) !== JSON.stringify(record?.[String(key)] ?? null)),
+      );
+      saved = await (isNewKey
+        ? createKey(json.user, json)
+        : callJson(record ? "PATCH" : "POST", recordUrl(collection, record?.name ?? name.value), { json }));
+    },
+  });
+  if (!isDone) return;
+  if (isNewKey) await showNewKey(saved);
+  else toast(`Saved the ${noun} "${saved.name}".`);
+  await reload();
+}
+
+/** @param {string} collection @param {AccessRecord} record */
+function recordActions(collection, record) {
+  const { noun, permission, onDelete } = KINDS[collection];
+  const { name } = record;
+  const remove = async () =>
+    (await confirmed(`Delete the ${noun} "${name}"?`, onDelete, "Delete", () =>
+      call("DELETE", recordUrl(collection, name)),
+    )) && reload();
+  const check = { users: { user: name }, policies: { policy: name } }[collection];
+  return [
+    collection === "users" &&
+      may("iam:PutAccessKey") &&
+      iconButton("key", `Create a key for ${name}`, async () => showNewKey(await createKey(name))),
+    check && h("a", { class: "button plain", href: href("access/check", check), "aria-label": `Try ${name}` }, "Try"),
+    may(`iam:Put${permission}`) && iconButton("edit", `Edit ${name}`, () => edit(collection, record)),
+    may(`iam:Delete${permission}`) && iconButton("delete", `Delete ${name}`, remove),
+  ];
+}
+
+/** @param {any} value @returns {Child} */
+function summary(value) {
+  if (!value?.Statement) return h("span", "name", [value ?? []].flat().join(", "));
+  return [value.Statement]
+    .flat()
+    .map(({ Effect, Action, NotAction }) =>
+      h("div", "", `${Effect} ${NotAction ? "all but " : ""}${[Action ?? NotAction].flat().join(", ")}`),
+    );
+}
+
+/** @param {import("./router.js").Route} route @param {string} collection */
+async function recordsView(route, collection) {
+  const { title, noun, permission, symbol, fields } = KINDS[collection];
+  const filter = route.query.filter ?? "";
+  /** @type {AccessRecord[]} */
+  const records = await get(`/access/${collection}`, route.signal);
+  const { rows, pages } = pageOf(
+    route,
+    records.filter(({ name, user }) => `${name} ${user ?? ""}`.includes(filter)),
+  );
+  return h(
+    "div",
+    "card",
+    h(
+      "div",
+      "toolbar",
+      filterBox(route, "filter", "Filter by name"),
+      pages,
+      may(`iam:Put${permission}`) && button(`Create ${noun}`, () => edit(collection), { kind: "primary" }),
+    ),
+    table(
+      title,
+      rows,
+      [
+        {
+          title: "Name",
+          cell: (record) => [named(symbol, record.name), " ", record.disabled && badge("disabled", "warn")],
+        },
+        ...fields
+          .filter((each) => each.isColumn)
+          .map(({ name, label }) => ({
+            title: label,
+            cell: (/** @type {AccessRecord} */ record) => summary(record[name]),
+            style: name === "user" ? "" : "wide-only",
+          })),
+        { title: "Actions", cell: (record) => recordActions(collection, record), style: "tools" },
+      ],
+      blank(`No ${filter ? "matching " : ""}${title.toLowerCase()}`),
+    ),
+  );
+}
+
+/** @type {import("./router.js").Page} */
+export async function accessPage(route) {
+  const readable = Object.keys(KINDS).filter((collection) => may(`iam:Get${KINDS[collection].permission}`));
+  const [part] = route.parts;
+  if (!part) return redirect(href(`access/${readable[0] ?? "check"}`));
+  if (part !== "check" && !Object.hasOwn(KINDS, part))
+    throw new ApiError(404, "The console has no page at this address.");
+  /** @type {[string, string][]} */
+  const links = readable.map((collection) => [KINDS[collection].title, href(`access/${collection}`)]);
+  return [
+    heading("Access"),
+    tabs(KINDS[part]?.title ?? "Try a policy", [...links, ["Try a policy", href("access/check")]]),
+    part === "check" ? policyCheckView(route) : await recordsView(route, part),
+  ];
+}

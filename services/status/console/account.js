@@ -1,0 +1,105 @@
+// The user's own access keys, and their rotation.
+import { call, callJson, get, loadSession, session } from "./api.js";
+import { h } from "./dom.js";
+import { confirmed, copyField, dialog } from "./forms.js";
+import { policyCheckView } from "./policy_check.js";
+import { href, refresh } from "./router.js";
+import { badge, blank, button, heading, iconButton, named, table, tabs, toast } from "./widgets.js";
+
+/** @typedef {{name: string, secret: string}} NewKey */
+
+const OWN_KEYS = "/access/own-keys";
+
+/** @param {NewKey} key */
+const newKeyFields = ({ name, secret }) => [
+  copyField("Access key", name),
+  copyField("Secret key", secret),
+  h("p", "notice", "Save the secret key now. It cannot be shown again."),
+];
+
+/** @param {NewKey} key */
+export const showNewKey = (key) => dialog({ title: "New access key", body: newKeyFields(key) });
+
+/** The old key is deleted only after the user has seen the new secret and has confirmed. @param {string} old */
+async function rotate(old) {
+  /** @type {NewKey} */
+  const key = await callJson("POST", OWN_KEYS);
+  const isDone = await dialog({
+    title: "New access key",
+    body: [
+      newKeyFields(key),
+      h(
+        "p",
+        "",
+        `Switch your programs to the new key, then delete ${old}. Links that you shared with it stop working.`,
+      ),
+    ],
+    submit: "Delete the old key",
+    cancel: "Keep both",
+    isDangerous: true,
+    action: async () => {
+      // A session ends with its key.
+      if (old === session.me?.access_key) await loadSession({ access_key: key.name, secret_key: key.secret });
+      await call("DELETE", `${OWN_KEYS}/${encodeURIComponent(old)}`);
+    },
+  });
+  if (isDone) toast(`Replaced ${old} with ${key.name}.`);
+  await refresh();
+}
+
+/** @param {string} name */
+async function remove(name) {
+  const action = () => call("DELETE", `${OWN_KEYS}/${encodeURIComponent(name)}`);
+  const text = "Programs, sessions and links that use this key stop working.";
+  if (await confirmed(`Delete the key "${name}"?`, text, "Delete", action)) await refresh();
+}
+
+/** @param {AbortSignal} signal */
+async function keysView(signal) {
+  /** @type {{name: string, disabled?: boolean}[]} */
+  const keys = await get(OWN_KEYS, signal);
+  /** @param {string} name */
+  const isInUse = (name) => name === session.me?.access_key;
+  return h(
+    "div",
+    "card",
+    table(
+      "My access keys",
+      keys,
+      [
+        {
+          title: "Access key",
+          cell: ({ name, disabled }) => [
+            named("key", name),
+            " ",
+            isInUse(name) && badge("this session", "good"),
+            disabled && badge("disabled", "warn"),
+          ],
+        },
+        {
+          title: "Actions",
+          style: "tools",
+          cell: ({ name, disabled }) => [
+            !disabled && button("Rotate", () => rotate(name), { of: name }),
+            !isInUse(name) && iconButton("delete", `Delete ${name}`, () => remove(name)),
+          ],
+        },
+      ],
+      blank("No access keys"),
+    ),
+  );
+}
+
+/** @type {import("./router.js").Page} */
+export async function accountPage(route) {
+  const isCheck = route.parts[0] === "check";
+  const create = async () => showNewKey(await callJson("POST", OWN_KEYS)).then(refresh);
+  return [
+    heading("My keys", [], !isCheck && button("Create key", create, { kind: "primary" })),
+    tabs(isCheck ? "Try a policy" : "Access keys", [
+      ["Access keys", href("account")],
+      ["Try a policy", href("account/check")],
+    ]),
+    isCheck ? policyCheckView(route) : await keysView(route.signal),
+  ];
+}

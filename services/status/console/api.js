@@ -1,0 +1,134 @@
+// Calls to the node's REST API (/openapi.json), and the session under which they are made.
+
+/**
+ * @typedef {"cluster" | "buckets" | "files" | "tables" | "search" | "access" | "own_keys"} Area
+ * @typedef {object} Me The response of GET /api/me.
+ * @property {string | null} user
+ * @property {string | null} access_key
+ * @property {boolean} administrator
+ * @property {"off" | "optional" | "required"} authentication
+ * @property {boolean} can_log_in
+ * @property {string} node
+ * @property {Record<Area, "yes" | "no" | "login">} areas
+ * @property {Partial<Record<Area, string>>} notes
+ * @property {string[]} actions
+ * @property {{path: string, writable: boolean}[]} exports
+ *
+ * @typedef {object} Options
+ * @property {unknown} [json] The body, to be sent as JSON.
+ * @property {XMLHttpRequestBodyInit} [body]
+ * @property {Record<string, string>} [headers]
+ * @property {AbortSignal} [signal]
+ * @property {(sentBytes: number) => void} [onProgress]
+ */
+
+const RETRIES_MAX = 3;
+const RETRY_DELAY_MS_MAX = 5000;
+const READ_TIMEOUT_MS = 60_000;
+
+/** `me` is null until a login, if one is required. `onExpired` is called when the node stops accepting the session. */
+export const session = { me: /** @type {Me | null} */ (null), csrfToken: "none", onExpired() {} };
+
+/** Whether the user has the permission on some resource. The server decides each request. @param {string} action */
+export const may = (action) => session.me?.actions.includes(action) ?? false;
+
+export class ApiError extends Error {
+  /** @param {number} status 0 if there was no response. @param {string} message @param {any} [body] */
+  constructor(status, message, body) {
+    super(message);
+    this.status = status;
+    this.body = body;
+  }
+}
+
+/** @param {unknown} error @param {number[]} statuses @returns {error is ApiError & {status: number, body: {}}} */
+export const hasStatus = (error, ...statuses) => error instanceof ApiError && statuses.includes(error.status);
+
+/** @param {unknown} error */
+export const isAborted = (error) => error instanceof DOMException && error.name === "AbortError";
+
+/** @param {unknown} error */
+export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
+
+/** Resolves after `ms`, or as soon as the signal is aborted. @param {number} ms @param {AbortSignal} [signal] */
+export function sleep(ms, signal) {
+  return new Promise((resolve) => {
+    const wake = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", wake);
+      resolve(undefined);
+    };
+    const timer = setTimeout(wake, signal?.aborted ? 0 : ms);
+    signal?.addEventListener("abort", wake);
+  });
+}
+
+/**
+ * One request, whatever its status. Unlike fetch(), XMLHttpRequest reports the progress of uploads and parses XML.
+ * @param {string} method @param {string} url @param {Options} options
+ */
+export async function send(method, url, { json, body, headers = {}, signal, onProgress } = {}) {
+  signal?.throwIfAborted();
+  const request = new XMLHttpRequest();
+  request.open(method, url);
+  const isRead = method === "GET" || method === "HEAD";
+  if (isRead) request.timeout = READ_TIMEOUT_MS;
+  else request.setRequestHeader("X-CSRF-Token", session.csrfToken);
+  if (json !== undefined) request.setRequestHeader("Content-Type", "application/json");
+  for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
+  if (onProgress) request.upload.onprogress = (event) => onProgress(event.loaded);
+  const abort = () => request.abort();
+  signal?.addEventListener("abort", abort);
+  await new Promise((resolve) => {
+    request.onloadend = resolve;
+    request.send(json === undefined ? body : JSON.stringify(json));
+  });
+  signal?.removeEventListener("abort", abort);
+  signal?.throwIfAborted();
+  if (request.status !== 0) return request;
+  throw new ApiError(0, `The node did not respond.${isRead ? "" : " The change may or may not have been made."}`);
+}
+
+/** @param {XMLHttpRequest} response */
+function errorOf(response) {
+  let body;
+  try {
+    body = JSON.parse(response.responseText);
+  } catch {
+    body = {}; // A response to HEAD has no body, and a proxy's is not JSON.
+  }
+  const message = body.error?.root_cause?.[0]?.reason ?? body.error?.reason ?? body.error;
+  return new ApiError(response.status, message ?? `HTTP ${response.status} ${response.statusText}`, body);
+}
+
+/**
+ * Returns a successful response, or throws ApiError. Retries after 429, and reads also after 503.
+ * @param {string} method @param {string} url @param {Options} [options]
+ */
+export async function call(method, url, options = {}) {
+  for (let retries = 0; ; retries++) {
+    const response = await send(method, url, options);
+    const { status } = response;
+    if (status < 300) return response;
+    if (status === 401 && url !== "/session" && session.me) session.onExpired();
+    if (retries === RETRIES_MAX || !(status === 429 || (status === 503 && method === "GET"))) throw errorOf(response);
+    const delayMs = 1000 * (Number(response.getResponseHeader("Retry-After")) || 1);
+    await sleep(Math.min(delayMs, RETRY_DELAY_MS_MAX), options.signal);
+  }
+}
+
+/** @param {string} method @param {string} url @param {Options} [options] @returns {Promise<any>} */
+export const callJson = async (method, url, options) => JSON.parse((await call(method, url, options)).responseText);
+
+/** @param {string} url @param {AbortSignal} [signal] */
+export const get = (url, signal) => callJson("GET", url, { signal });
+
+/** Turns a 404 into null. @template T @param {Promise<T>} request */
+export const orNull = (request) => request.catch((error) => (hasStatus(error, 404) ? null : Promise.reject(error)));
+
+/** Reads the session, or logs in with `key`. @param {{access_key: string, secret_key: string}} [key] */
+export async function loadSession(key) {
+  const state = await callJson(key ? "POST" : "GET", "/session", { json: key });
+  session.csrfToken = state.csrf_token ?? "none";
+  session.me = state.identities === "required" && !state.user ? null : await get("/api/me");
+}

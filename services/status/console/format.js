@@ -1,0 +1,42 @@
+// Numbers, sizes and times as text.
+
+const SIZE_UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+const wholeNumbers = new Intl.NumberFormat("en");
+const dates = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
+
+/** @param {number} value */
+export const number = (value) => wholeNumbers.format(value);
+
+/** "1 file", "2 files". @param {number} value @param {string} noun */
+export const count = (value, noun) => `${number(value)} ${noun}${value === 1 ? "" : "s"}`;
+
+/** @param {number} bytes */
+export function size(bytes) {
+  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), SIZE_UNITS.length - 1);
+  const value = bytes / 1024 ** power;
+  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${SIZE_UNITS[power]}`;
+}
+
+/** The number of bytes in a text such as "1.5 GiB". Throws if it is not a size. @param {string} text */
+export function parseSize(text) {
+  const [, amount, unit] = /^(\d+(?:\.\d+)?) *(|b|[kmgtp](?:ib)?)$/i.exec(text.trim()) ?? [];
+  if (amount === undefined) throw new Error(`"${text}" is not a size. Use a form such as 4096, 500 MiB or 2 TiB.`);
+  return Math.round(Number(amount) * 1024 ** "bkmgtp".indexOf(unit.charAt(0).toLowerCase()));
+}
+
+/** A text from which parseSize() returns exactly `bytes`. @param {number} bytes */
+export const exactSize = (bytes) => (parseSize(size(bytes)) === bytes ? size(bytes) : String(bytes));
+
+/** @param {number | undefined} ms Unix time. */
+export const time = (ms) => (ms ? dates.format(ms) : "");
+
+/** @param {number} ms */
+export function duration(ms) {
+  if (ms < 1000) return `${Math.round(ms)} ms`;
+  if (ms < 120e3) return `${Math.round(ms / 1000)} s`;
+  if (ms < 7200e3) return `${Math.round(ms / 60e3)} min`;
+  return ms < 172800e3 ? `${Math.round(ms / 3600e3)} h` : `${Math.round(ms / 86400e3)} days`;
+}
+
+/** Adds a full stop to a message. Its first word may be a name, so the case stays. @param {string} text */
+export const sentence = (text) => (/[.!?]$/.test(text) ? text : `${text}.`);

@@ -1,0 +1,185 @@
+// The console's entry point: navigation, login, the theme, and the choice of the page for a URL.
+import { accessPage } from "./access.js";
+import { accountPage } from "./account.js";
+import { ApiError, call, hasStatus, loadSession, session } from "./api.js";
+import { bucketsPage } from "./buckets.js";
+import { byId, fill, focusHeading, h, icon } from "./dom.js";
+import { filesPage } from "./files.js";
+import { field, form, input, submitButton } from "./forms.js";
+import { nodesPage } from "./nodes.js";
+import { overviewPage } from "./overview.js";
+import { currentRoute, href, redirect, refresh, startRouter } from "./router.js";
+import { searchPage } from "./search.js";
+import { tablesPage } from "./tables.js";
+import { cancelUploads } from "./uploads.js";
+import { blank, button, failure, heading, link } from "./widgets.js";
+/** @import { Area } from "./api.js" */
+/** @import { IconName } from "./dom.js" */
+/** @import { Page, Route } from "./router.js" */
+
+/** @type {{name: string, title: string, symbol: IconName, area: Area, page: Page}[]} */
+const SECTIONS = [
+  { name: "overview", title: "Overview", symbol: "overview", area: "cluster", page: overviewPage },
+  { name: "buckets", title: "Buckets", symbol: "bucket", area: "buckets", page: bucketsPage },
+  { name: "files", title: "Files", symbol: "folder", area: "files", page: filesPage },
+  { name: "tables", title: "Tables", symbol: "table", area: "tables", page: tablesPage },
+  { name: "search", title: "Search", symbol: "search", area: "search", page: searchPage },
+  { name: "access", title: "Access", symbol: "user", area: "access", page: accessPage },
+  { name: "account", title: "My keys", symbol: "key", area: "own_keys", page: accountPage },
+  { name: "nodes", title: "Nodes", symbol: "nodes", area: "cluster", page: nodesPage },
+];
+const THEMES = ["system", "light", "dark"];
+const LOADING_DELAY_MS = 200;
+
+let isSessionKnown = false;
+let shownPage = new AbortController();
+
+const usableSections = () => SECTIONS.filter(({ area }) => session.me && session.me.areas[area] !== "no");
+
+/** Applies a theme, or else the saved one. The live view shares the setting. @param {string} [chosen] */
+function setTheme(chosen) {
+  let theme = chosen;
+  try {
+    if (theme) localStorage.setItem("theme", theme);
+    else theme = localStorage.getItem("theme") ?? undefined;
+  } catch {
+    // Without storage, the choice lasts until the page is reloaded.
+  }
+  document.documentElement.dataset.theme = theme && THEMES.includes(theme) ? theme : "system";
+}
+
+async function logOut() {
+  cancelUploads();
+  await call("DELETE", "/session").catch((error) => hasStatus(error, 401) || Promise.reject(error));
+  location.replace("/"); // A new document keeps nothing of this user's.
+}
+
+/** @param {Route} route */
+function showNavigation(route) {
+  const { me } = session;
+  fill(
+    byId("navigation"),
+    usableSections().map(({ name, title, symbol }) =>
+      h("a", { href: href(name), "aria-current": name === route.section && "page" }, icon(symbol), title),
+    ),
+    me?.areas.cluster === "yes" && link("/live", icon("pulse"), "Live view"),
+  );
+  const theme = document.documentElement.dataset.theme ?? "system";
+  const themeButton = button(`Theme: ${theme}`, () => {
+    setTheme(THEMES[(THEMES.indexOf(theme) + 1) % THEMES.length]);
+    showNavigation(route);
+  });
+  const hadFocus = document.activeElement?.id === "theme";
+  themeButton.id = "theme";
+  fill(
+    byId("account"),
+    me && h("p", "", me.user && [h("strong", "name", me.user), " on "], me.node),
+    me?.user ? button("Log out", logOut) : me?.can_log_in && h("a", { href: href("login"), class: "button" }, "Log in"),
+    themeButton,
+  );
+  if (hadFocus) themeButton.focus();
+  document.body.classList.toggle("logged-out", !me);
+}
+
+// The form takes the place of the requested page, so the URL survives the login.
+function loginPage() {
+  const key = input("", { autocomplete: "username", required: true, autofocus: true });
+  const secret = input("", { type: "password", autocomplete: "current-password", required: true });
+  const hint =
+    session.me?.authentication === "off"
+      ? "Use the S3 root key that this node was started with (--root-access-key)."
+      : "Use your access key. An administrator can create one for you.";
+  return h(
+    "div",
+    "card login stack",
+    heading("Log in"),
+    h("p", "soft", hint),
+    form([field("Access key", key), field("Secret key", secret)], submitButton("Log in"), async () => {
+      await loadSession({ access_key: key.value.trim(), secret_key: secret.value.trim() });
+      await render(false);
+    }),
+  );
+}
+
+/** @type {Page} */
+function pageFor(route) {
+  const { me } = session;
+  if (!me || (route.section === "login" && !me.user && me.can_log_in)) return loginPage();
+  if (route.section === "" || route.section === "login") {
+    const first = usableSections()[0];
+    return first
+      ? redirect(href(first.name))
+      : [
+          heading("Welcome"),
+          h("div", "card", blank("You have no permissions yet", "Ask an administrator for access.")),
+        ];
+  }
+  const section = SECTIONS.find(({ name }) => name === route.section);
+  if (!section) throw new ApiError(404, "The console has no page at this address.");
+  if (me.areas[section.area] === "login") return loginPage();
+  if (me.areas[section.area] === "yes") return section.page(route);
+  const note = me.notes[section.area];
+  if (!note) throw new ApiError(403, `You do not have permission to use the page "${section.title}".`);
+  return [heading(section.title), h("div", "card", blank("Not available on this node", note))];
+}
+
+/** @param {boolean} isSamePage Whether to keep the focus, the scroll position and open dialogs. */
+async function render(isSamePage) {
+  shownPage.abort();
+  const { signal } = (shownPage = new AbortController());
+  const route = currentRoute(signal);
+  const main = byId("main");
+  if (!isSamePage) {
+    for (const open of document.querySelectorAll("dialog")) open.close();
+    byId("menu").ariaExpanded = "false";
+  }
+  main.ariaBusy = "true";
+  const timer = setTimeout(() => {
+    if (!isSamePage && !signal.aborted) fill(main, h("p", { class: "blank", role: "status" }, "Loading…"));
+  }, LOADING_DELAY_MS);
+  let content;
+  try {
+    if (!isSessionKnown) await loadSession();
+    isSessionKnown = true;
+    showNavigation(route);
+    content = await pageFor(route);
+  } catch (error) {
+    content = failure(error);
+  }
+  clearTimeout(timer);
+  if (signal.aborted) return;
+  fill(main, content);
+  main.ariaBusy = "false";
+  document.title = `${main.querySelector("h1")?.textContent} · Sandstore`;
+  if (isSamePage) return;
+  scrollTo(0, 0);
+  const first = main.querySelector("[autofocus]");
+  if (first instanceof HTMLElement) first.focus();
+  else focusHeading();
+}
+
+session.onExpired = () => {
+  session.me = null;
+  isSessionKnown = false;
+  cancelUploads();
+  render(false);
+};
+byId("skip").addEventListener("click", focusHeading);
+byId("menu").addEventListener("click", () => {
+  byId("menu").ariaExpanded = String(byId("menu").ariaExpanded !== "true");
+});
+// A file that is dropped outside a folder must not make the browser leave the console.
+for (const type of ["dragover", "drop"]) {
+  addEventListener(type, (event) => {
+    if (event instanceof DragEvent && event.dataTransfer?.types.includes("Files")) event.preventDefault();
+  });
+}
+// The back button can restore this document from memory after a logout.
+addEventListener("pageshow", (event) => {
+  if (!event.persisted) return;
+  isSessionKnown = false;
+  refresh();
+});
+setTheme();
+startRouter(render);
+render(false);

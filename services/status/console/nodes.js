@@ -1,0 +1,212 @@
+// Nodes: draining and removal, maintenance mode and rebalancing.
+import { call, get, may } from "./api.js";
+import { h } from "./dom.js";
+import { count, duration, sentence, size } from "./format.js";
+import { confirmed, dialog } from "./forms.js";
+import { encode } from "./names.js";
+import { pageOf } from "./paging.js";
+import { refresh } from "./router.js";
+import { actions, badge, button, card, heading, named, polled, progress, table, toast } from "./widgets.js";
+
+/**
+ * @typedef {object} ClusterNode
+ * @property {string} id
+ * @property {string} address
+ * @property {string} zone
+ * @property {string} role
+ * @property {boolean} up
+ * @property {boolean} ready
+ * @property {string} not_ready
+ * @property {"active" | "draining" | "drained" | "outside"} state
+ * @property {string} [waits_for]
+ * @property {{chunks: number, ranges: number}} [remaining]
+ * @property {number} disk_total_bytes
+ * @property {number} disk_free_bytes
+ * @property {{requests_per_second: number} | null} figures
+ * @property {{yes: boolean, why: string}} may_be_stopped
+ *
+ * @typedef {{kind: string, moved_bytes?: number, left_bytes?: number, seconds_left?: number | null}} Job
+ */
+
+const DISK_NEARLY_FULL = 0.9;
+
+/** For each draining node, the most work that was seen to remain. @type {Map<string, number>} */
+const drainTotals = new Map();
+
+/** @param {ClusterNode} node */
+export function stateBadge(node) {
+  if (node.state === "outside") return badge("not a member");
+  return h(
+    "span",
+    "badges",
+    !node.up && badge("down", "bad"),
+    node.up && !node.ready && badge("not ready", "warn"),
+    node.state === "active" ? node.up && node.ready && badge("up", "good") : badge(node.state, "warn"),
+  );
+}
+
+/** @param {ClusterNode} node */
+export function diskUsage({ id, disk_total_bytes: total, disk_free_bytes: free }) {
+  const tone = total - free > DISK_NEARLY_FULL * total ? "bad" : "";
+  return (
+    total > 0 &&
+    h(
+      "div",
+      "usage",
+      progress(`Disk space in use on ${id}`, total - free, total, tone),
+      h("small", "", `${size(free)} free`),
+    )
+  );
+}
+
+/** @param {ClusterNode} node */
+function details(node) {
+  if (node.state !== "draining") {
+    drainTotals.delete(node.id);
+    if (node.state === "drained") return h("small", "", "Holds no data that is needed. It can be removed.");
+    return (
+      node.up &&
+      h(
+        "small",
+        "",
+        node.not_ready || (node.may_be_stopped.yes ? "Safe to stop" : `Not safe to stop: ${node.may_be_stopped.why}`),
+      )
+    );
+  }
+  const { chunks = 0, ranges = 0 } = node.remaining ?? {};
+  const total = Math.max(drainTotals.get(node.id) ?? 0, chunks + ranges);
+  drainTotals.set(node.id, total);
+  return h(
+    "div",
+    "",
+    progress(`Drain of ${node.id}`, total ? total - chunks - ranges : undefined, total),
+    h("small", "", `${count(chunks, "chunk")} and ${count(ranges, "range")} left. `, sentence(node.waits_for ?? "")),
+  );
+}
+
+/** @param {string} message @param {Promise<unknown>} change Resolves to false if the user cancelled it. */
+async function report(message, change) {
+  if (!(await change)) return;
+  toast(message);
+  await refresh();
+}
+
+/** @param {ClusterNode} node */
+function nodeActions({ id, state }) {
+  const url = `/cluster/nodes/${encode(id)}`;
+  const drain = () =>
+    report(
+      `Draining ${id}.`,
+      dialog({
+        title: `Drain ${id}?`,
+        body: h(
+          "p",
+          "",
+          "Its data moves to the other nodes, and it receives no new data. You can undo this at any time.",
+        ),
+        submit: "Drain",
+        action: () => call("POST", `${url}/drain`),
+      }),
+    );
+  const undo = () => report(`${id} accepts data again.`, call("DELETE", `${url}/drain`));
+  const remove = () =>
+    report(
+      `Removed ${id}.`,
+      confirmed(
+        `Remove ${id}?`,
+        "The node leaves the cluster. To use it again, you must empty it and add it as a new node.",
+        "Remove",
+        () => call("DELETE", url),
+      ),
+    );
+  return actions(
+    state !== "outside" &&
+      may("cluster:DrainNode") &&
+      (state === "active" ? button("Drain", drain, { of: id }) : button("Undo drain", undo, { of: `of ${id}` })),
+    state === "drained" && may("cluster:RemoveNode") && button("Remove", remove, { of: id }),
+  );
+}
+
+/** @param {boolean} isOn */
+function maintenanceCard(isOn) {
+  const toggle = () =>
+    report(
+      `Maintenance mode is ${isOn ? "off" : "on"}.`,
+      call("POST", `/cluster/maintenance/${isOn ? "disable" : "enable"}`),
+    );
+  return card(
+    "Maintenance mode",
+    [
+      badge(isOn ? "on" : "off", isOn ? "warn" : ""),
+      may("cluster:Rebalance") && button(isOn ? "Turn off" : "Turn on", toggle, { of: "maintenance mode" }),
+    ],
+    h(
+      "p",
+      "soft",
+      "While it is on, the data of nodes that are down is not re-replicated. Use it for planned restarts.",
+    ),
+  );
+}
+
+/** @param {Job | undefined} job */
+function rebalanceCard(job) {
+  const start = () => report("Rebalancing has started.", call("POST", "/cluster/rebalance"));
+  const cancel = () => report("Rebalancing was cancelled.", call("POST", "/cluster/rebalance/cancel"));
+  const { moved_bytes: moved = 0, left_bytes: left, seconds_left: seconds } = job ?? {};
+  return card(
+    "Rebalancing",
+    [
+      badge(job ? "running" : "idle", job ? "good" : ""),
+      may("cluster:Rebalance") && button(job ? "Cancel" : "Start", job ? cancel : start, { of: "rebalancing" }),
+    ],
+    job
+      ? [
+          progress("Rebalancing", left === undefined ? undefined : moved, moved + (left ?? 0)),
+          h(
+            "p",
+            "soft",
+            left === undefined
+              ? "Planning which chunks to move."
+              : `${size(moved)} moved, ${size(left)} left${seconds ? `, about ${duration(1000 * seconds)}` : ""}.`,
+          ),
+        ]
+      : h("p", "soft", "Moves chunks until every node holds its share. Use it after adding a node or a disk."),
+  );
+}
+
+/** @type {import("./router.js").Page} */
+export async function nodesPage(route) {
+  /** @returns {Promise<[ClusterNode[], {jobs: Job[], maintenance: boolean}]>} */
+  const load = () => Promise.all([get("/cluster/nodes", route.signal), get("/cluster/overview", route.signal)]);
+  return [
+    heading("Nodes"),
+    await polled(route.signal, load, ([nodes, { jobs, maintenance }]) => {
+      const { rows, pages } = pageOf(route, nodes);
+      return [
+        h(
+          "div",
+          "card",
+          table(
+            "Nodes",
+            rows,
+            [
+              {
+                title: "Node",
+                cell: (node) => [
+                  named("nodes", node.id),
+                  h("small", "", [node.up && node.role, node.zone, node.address].filter(Boolean).join(" · ")),
+                ],
+              },
+              { title: "State", cell: (node) => [stateBadge(node), details(node)] },
+              { title: "Disk", cell: diskUsage, style: "wide-only" },
+              { title: "Actions", cell: nodeActions, style: "tools" },
+            ],
+            null,
+          ),
+          pages,
+        ),
+        h("div", "tiles", maintenanceCard(maintenance), rebalanceCard(jobs.find((job) => job.kind === "rebalance"))),
+      ];
+    }),
+  ];
+}

@@ -1,0 +1,146 @@
+// The overview: health, capacity and replication, and for each problem the action that fixes it.
+import { call, get, may, session } from "./api.js";
+import { h } from "./dom.js";
+import { count, number, sentence, size } from "./format.js";
+import { confirmed } from "./forms.js";
+import { diskUsage, stateBadge } from "./nodes.js";
+import { href, refresh } from "./router.js";
+import { actions, badge, button, card, heading, link, named, polled, progress, table, toast } from "./widgets.js";
+/** @import { Child } from "./dom.js" */
+/** @import { ClusterNode } from "./nodes.js" */
+/** @import { Tone } from "./widgets.js" */
+
+/**
+ * @typedef {{label: string, method: string, path: string, permission: string, confirm: boolean}} Fix
+ * @typedef {{severity: "critical" | "warning" | "info", message: string, advice: string, actions: Fix[]}} Problem
+ * @typedef {object} Overview
+ * @property {"healthy" | "degraded" | "read-only" | "unavailable"} status
+ * @property {string | null} leader
+ * @property {number} nodes
+ * @property {number} nodes_up
+ * @property {{total_bytes: number, used_bytes: number, free_bytes: number, data_bytes: number}} capacity
+ * @property {{intact: boolean, chunks: number, under_replicated_chunks: number, unreadable_chunks: number,
+ *   under_replicated_ranges: number, unavailable_ranges: number}} replication
+ * @property {Problem[]} problems
+ */
+
+const NODE_ROWS_MAX = 10;
+
+/** @type {Record<Overview["status"] | Problem["severity"], Tone>} */
+const TONES = {
+  healthy: "good",
+  degraded: "warn",
+  "read-only": "bad",
+  unavailable: "bad",
+  critical: "bad",
+  warning: "warn",
+  info: "",
+};
+
+/** @param {Problem} problem @param {Fix} fix */
+async function apply(problem, fix) {
+  const send = () => call(fix.method, fix.path);
+  if (!(await (fix.confirm ? confirmed(`${fix.label}?`, sentence(problem.advice), fix.label, send) : send()))) return;
+  toast(`${fix.label}: accepted.`);
+  await refresh();
+}
+
+/** @param {Problem} problem */
+const problemItem = (problem) =>
+  h(
+    "li",
+    "",
+    badge(problem.severity, TONES[problem.severity]),
+    h("div", "", h("p", "name", sentence(problem.message)), h("p", "soft", sentence(problem.advice))),
+    actions(
+      problem.actions.filter((fix) => may(fix.permission)).map((fix) => button(fix.label, () => apply(problem, fix))),
+    ),
+  );
+
+/** @param {string} title @param {string} figure @param {Child[]} details */
+const tile = (title, figure, ...details) =>
+  h("section", "card tile", h("h2", "", title), h("p", "figure", figure), details);
+
+/** @param {Overview["replication"]} state */
+function replicationTile(state) {
+  const findings = [
+    state.unreadable_chunks && `${count(state.unreadable_chunks, "chunk")} unreadable`,
+    state.unavailable_ranges && `${count(state.unavailable_ranges, "range")} unavailable`,
+    state.under_replicated_chunks && `${count(state.under_replicated_chunks, "chunk")} under-replicated`,
+    state.under_replicated_ranges && `${count(state.under_replicated_ranges, "range")} under-replicated`,
+  ].filter(Boolean);
+  if (findings.length > 0) return tile("Replication", "Incomplete", h("p", "soft", findings.join(", ")));
+  return tile(
+    "Replication",
+    state.intact ? "Complete" : "Not confirmed",
+    h("p", "soft", state.intact ? "Nothing is under-replicated" : "Not all replicas could be checked"),
+    h("p", "soft", `${count(state.chunks, "chunk")} stored`),
+  );
+}
+
+/** @param {[Overview, ClusterNode[]]} data */
+function render([overview, nodes]) {
+  const { capacity, problems } = overview;
+  const rate = nodes.reduce((sum, node) => sum + (node.figures?.requests_per_second ?? 0), 0);
+  return [
+    h(
+      "section",
+      `card health ${TONES[overview.status]}`,
+      h(
+        "div",
+        "",
+        h("h2", "", `The cluster is ${overview.status}`),
+        h(
+          "p",
+          "soft",
+          `${overview.nodes_up} of ${count(overview.nodes, "node")} up. `,
+          overview.leader ? `${overview.leader} is the leader.` : "There is no leader.",
+        ),
+      ),
+    ),
+    problems.length > 0 && card("Needs attention", null, h("ul", "problems", problems.map(problemItem))),
+    h(
+      "div",
+      "tiles",
+      tile(
+        "Capacity",
+        `${size(capacity.free_bytes)} free`,
+        progress("Disk space in use", capacity.used_bytes, capacity.total_bytes),
+        h("p", "soft", `${size(capacity.used_bytes)} of ${size(capacity.total_bytes)} used`),
+      ),
+      replicationTile(overview.replication),
+      tile(
+        "Data",
+        size(capacity.data_bytes),
+        h("p", "soft", "On disk, with replicas"),
+        h("p", "soft", `${number(rate)} requests/s`),
+      ),
+    ),
+    card(
+      "Nodes",
+      link(href("nodes"), "Manage nodes"),
+      table(
+        "Nodes",
+        nodes.slice(0, NODE_ROWS_MAX),
+        [
+          { title: "Node", cell: (node) => named("nodes", node.id) },
+          { title: "State", cell: stateBadge },
+          { title: "Raft role", cell: (node) => node.up && node.role, style: "wide-only" },
+          { title: "Disk", cell: diskUsage },
+        ],
+        null,
+      ),
+    ),
+  ];
+}
+
+/** @type {import("./router.js").Page} */
+export async function overviewPage({ signal }) {
+  const load = () => Promise.all([get("/cluster/overview", signal), get("/cluster/nodes", signal)]);
+  return [
+    heading("Overview"),
+    session.me?.authentication !== "required" &&
+      h("p", "notice", "Authentication is not required: anyone who can connect to this node has full access."),
+    await polled(signal, load, render),
+  ];
+}

@@ -1,0 +1,69 @@
+// The S3 API as the console reaches it, under /api/buckets, and the XML that it uses.
+import { ApiError, call, get } from "./api.js";
+import { decode, encode, justBefore, withQuery } from "./names.js";
+import { href } from "./router.js";
+import { tabs } from "./widgets.js";
+/** @import { Bytes, Query } from "./names.js" */
+
+/**
+ * @typedef {object} Bucket
+ * @property {string} name
+ * @property {number} created_at_ms
+ * @property {"off" | "enabled" | "suspended"} versioning
+ * @property {boolean} object_lock
+ * @property {string[]} prefixes Where the user may list objects.
+ * @property {string[]} actions What the user may do somewhere in the bucket.
+ */
+
+/** @param {string} bucket @param {Query} [query] */
+export const bucketUrl = (bucket, query = {}) => withQuery(`/api/buckets/${encode(bucket)}`, query);
+
+/** @param {string} bucket @param {Bytes} key @param {string} [versionId] */
+export const objectUrl = (bucket, key, versionId) => withQuery(`${bucketUrl(bucket)}/object`, { key, versionId });
+
+/** @param {string} name @param {AbortSignal} signal @returns {Promise<Bucket>} */
+export async function findBucket(name, signal) {
+  const {
+    buckets: [bucket],
+  } = await get(withQuery("/api/buckets", { after: justBefore(name), limit: 1 }), signal);
+  if (bucket?.name === name) return bucket;
+  throw new ApiError(404, `The bucket "${name}" does not exist, or you have no access to it.`);
+}
+
+/** Returns the root element of the response. @param {Parameters<typeof call>} request */
+export async function callXml(...request) {
+  const root = (await call(...request)).responseXML?.documentElement;
+  if (!root) throw new Error("The node's response is not valid XML.");
+  // A slow operation sends its status before it knows the result.
+  if (root.localName === "Error") throw new ApiError(500, textIn(root, "Message"));
+  return root;
+}
+
+/** The text of the first match, or "". @param {Element | null | undefined} element @param {string} selector */
+export const textIn = (element, selector) => element?.querySelector(selector)?.textContent ?? "";
+
+/** A key from a listing with encoding-type=url. @param {Element} element @param {string} selector */
+export const keyIn = (element, selector) => decode(textIn(element, selector));
+
+/** @param {string} name @param {string[]} content XML. */
+export const tag = (name, ...content) => `<${name}>${content.join("")}</${name}>`;
+
+/** @param {string} name @param {string} text */
+export const textTag = (name, text) =>
+  tag(
+    name,
+    text.replace(/[<>&]|[^!-\uffff]/g, (c) => `&#${c.charCodeAt(0)};`),
+  );
+
+/** @param {Bucket} bucket */
+export const hasVersions = (bucket) => bucket.versioning !== "off" && bucket.actions.includes("s3:ListBucketVersions");
+
+/** @param {Bucket} bucket @param {Bytes} prefix @param {string} current */
+export function bucketTabs(bucket, prefix, current) {
+  const folder = `buckets/${bucket.name}/${prefix}`;
+  return tabs(current, [
+    ["Objects", href(folder)],
+    hasVersions(bucket) && ["Versions", href(folder, { view: "versions" })],
+    ["Settings", href(`buckets/${bucket.name}/`, { view: "settings" })],
+  ]);
+}

@@ -1,0 +1,148 @@
+// Full-text search over indexed files and objects.
+import { callJson, get, may } from "./api.js";
+import { h } from "./dom.js";
+import { count, size, time } from "./format.js";
+import { indicesView } from "./indices.js";
+import { bytesOf, decode, nameOf, shown, textOf } from "./names.js";
+import { filterBox, pager } from "./paging.js";
+import { queryView } from "./query.js";
+import { href } from "./router.js";
+import { blank, heading, link, named, tabs } from "./widgets.js";
+/** @import { Source } from "./indices.js" */
+/** @import { Route } from "./router.js" */
+
+/**
+ * @typedef {object} Hit
+ * @property {{type?: string, path?: string, path_encoded?: string, bucket?: string, size?: number,
+ *   modified?: string}} _source
+ * @property {{content?: string[]}} [highlight]
+ *
+ * @typedef {object} Results
+ * @property {number} took
+ * @property {{total: {value: number, relation: string}, hits: Hit[]}} hits
+ * @property {{failed: number}} _shards
+ */
+
+const HITS_PER_PAGE = 20;
+const RESULT_WINDOW_HITS = 10_000;
+// Matches are delimited by characters for private use instead of tags, so a snippet is never parsed as HTML.
+const MATCH_START = "\ue000";
+const MATCH_END = "\ue001";
+
+/** @param {string} snippet */
+const highlighted = (snippet) =>
+  h(
+    "p",
+    "snippet",
+    snippet.split(MATCH_START).map((piece, i) => {
+      const end = i > 0 ? piece.indexOf(MATCH_END) : -1;
+      return end < 0 ? piece : [h("mark", "", piece.slice(0, end)), piece.slice(end + 1)];
+    }),
+  );
+
+/** @param {Hit} hit */
+function hitItem({ _source: found, highlight }) {
+  const path = found.path_encoded ? decode(found.path_encoded) : bytesOf(found.path ?? "");
+  const isObject = found.type === "object";
+  const facts = [
+    shown(isObject ? `s3://${found.bucket}/${path}` : path),
+    size(found.size ?? 0),
+    time(Date.parse(found.modified ?? "")),
+  ];
+  return h(
+    "li",
+    "",
+    named("file", shown(nameOf(path)), href(isObject ? `buckets/${found.bucket}/${path}` : `files${path}`)),
+    h("small", "name", facts.filter(Boolean).join(" · ")),
+    highlight?.content?.map(highlighted),
+  );
+}
+
+/** @param {Route} route @param {Source[]} sources @param {string} words */
+async function results(route, sources, words) {
+  const from = Number(route.query.page) || 0;
+  const indices = sources.map(({ index }) => encodeURIComponent(index)).join(",");
+  const fields = ["content", "name^2", "path.text", "tags.text"];
+  /** @type {Results} */
+  const response = await callJson("POST", `/api/search/${indices}/_search`, {
+    signal: route.signal,
+    json: {
+      from,
+      size: HITS_PER_PAGE,
+      _source: { excludes: ["content"] },
+      query: { simple_query_string: { query: words, fields, default_operator: "and" } },
+      highlight: { pre_tags: [MATCH_START], post_tags: [MATCH_END], fields: { content: { number_of_fragments: 2 } } },
+    },
+  });
+  const { total, hits } = response.hits;
+  const { took, _shards: shards } = response;
+  const next = from + HITS_PER_PAGE;
+  return [
+    shards.failed > 0 && h("p", "notice", `${count(shards.failed, "shard")} did not respond. Results may be missing.`),
+    hits.length === 0
+      ? blank("No results", "Try fewer words, or end a word with * to match its beginning.")
+      : [
+          h(
+            "p",
+            { class: "soft", role: "status" },
+            `${total.relation === "eq" ? "" : "More than "}${count(total.value, "result")} in ${took} ms`,
+          ),
+          h("ol", "hits", hits.map(hitItem)),
+        ],
+    pager(route, next < Math.min(total.value, RESULT_WINDOW_HITS) ? String(next) : null),
+  ];
+}
+
+/** @param {Route} route */
+async function searchView(route) {
+  /** @type {{sources: Source[]}} */
+  const { sources } = await get("/api/search/_sources", route.signal);
+  if (sources.length === 0) {
+    return h(
+      "div",
+      "card",
+      blank(
+        "No files or objects are indexed",
+        may("search:ManageIndex")
+          ? link(href("search/indices"), "Index a folder or bucket")
+          : "Ask an administrator to index a folder or bucket.",
+      ),
+    );
+  }
+  const box = filterBox(route, "q", "Search files and objects");
+  box.classList.add("large");
+  const words = textOf(route.query.q ?? "");
+  box.querySelector("input")?.toggleAttribute("autofocus", !words);
+  return h(
+    "div",
+    "card stack",
+    box,
+    words
+      ? await results(route, sources, words)
+      : h(
+          "p",
+          "soft name",
+          `Searches names and content in ${sources.map(({ source }) => source).join(", ")}. `,
+          'Use "quotes" for a phrase, -word to exclude a word, and word* for a prefix.',
+        ),
+  );
+}
+
+/** @type {import("./router.js").Page} */
+export async function searchPage(route) {
+  const [tab, view] =
+    route.parts[0] === "indices"
+      ? ["Indices", indicesView]
+      : route.parts[0] === "query"
+        ? ["Query console", queryView]
+        : ["Files and objects", searchView];
+  return [
+    heading("Search"),
+    tabs(tab, [
+      ["Files and objects", href("search")],
+      ["Indices", href("search/indices")],
+      ["Query console", href("search/query")],
+    ]),
+    await view(route),
+  ];
+}
