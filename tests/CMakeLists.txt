@@ -348,6 +348,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
                 sandstore_process_test(search_${name} search/${name}_test.py)
             endforeach()
         endif()
+        sandstore_process_test(console console/console_test.py)
         sandstore_process_test(s3_origins s3/origins_test.py)
         sandstore_process_test(s3_console_api s3/console_api_test.py)
         sandstore_process_test(s3_records s3/records_test.py)

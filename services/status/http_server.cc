@@ -29,6 +29,8 @@ constexpr std::string_view kPrometheus = "text/plain; version=0.0.4; charset=utf
 constexpr char kPagePolicy[] =
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; connect-src 'self'";
+// Makes the browser refuse to parse any string as HTML or as a script.
+constexpr char kConsolePolicy[] = "; require-trusted-types-for 'script'; trusted-types 'none'";
 
 QueryParameters query_of(std::string_view rest) {
     QueryParameters parameters;
@@ -300,8 +302,8 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     }
 
     void send_file(HttpSession& session, const PackedPage& file) {
-        const std::string s3 = s3_origin(session);
-        const std::string headers = str_cat("Content-Security-Policy: ", kPagePolicy, s3.empty() ? "" : " ", s3,
+        const char* more = file.path.starts_with("/console/") ? kConsolePolicy : "";
+        const std::string headers = str_cat("Content-Security-Policy: ", kPagePolicy, more,
                                             "\r\nReferrer-Policy: no-referrer\r\nETag: ", file.etag, "\r\n");
         if (session.head().if_none_match.find(file.etag) != std::string::npos) {
             return send(session, {kNotModified, file.content_type, ""}, headers, "no-cache");

@@ -266,7 +266,7 @@ class Access(AccessTest):
         ada = self.user("ada", "--role=reader")
         browser = Browser()
         self.addCleanup(browser.close)
-        browser.open(f"http://127.0.0.1:{self.nodes.nodes[0].http_port}/")
+        browser.open(f"http://127.0.0.1:{self.nodes.nodes[0].http_port}/live")
 
         def log_in(secret):
             wait_until("the form is shown", lambda: browser.run("return !byId('login').hidden"))

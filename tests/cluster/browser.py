@@ -49,6 +49,9 @@ class Browser:
     def open(self, url):
         self._ask("POST", "/url", {"url": url})
 
+    def reload(self):
+        self._ask("POST", "/refresh")
+
     def run(self, script, *arguments):
         """What the script returns; it runs in the page, as a function body."""
         return self._ask("POST", "/execute/sync", {"script": script, "args": list(arguments)})
@@ -76,6 +79,12 @@ class Browser:
     def press(self, key, type="keyDown"):
         self.devtools("Input.dispatchKeyEvent", type=type, key=key, code=key,
                       windowsVirtualKeyCode={"Tab": 9, "Escape": 27, "ArrowLeft": 37, "Enter": 13}[key])
+
+    def type(self, text):
+        """Presses a key for each character, including Tab and Enter."""
+        keys = text.translate({ord("\t"): "\ue004", ord("\n"): "\ue007"})
+        presses = [{"type": step, "value": key} for key in keys for step in ("keyDown", "keyUp")]
+        self._ask("POST", "/actions", {"actions": [{"type": "key", "id": "keyboard", "actions": presses}]})
 
     def move_mouse(self, x, y):
         self.devtools("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=y)

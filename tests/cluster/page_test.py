@@ -25,7 +25,7 @@ class Page(ClusterTest):
         return f"http://127.0.0.1:{node.http_port}"
 
     def open(self, node):
-        self.browser.open(f"{self.origin(node)}/")
+        self.browser.open(f"{self.origin(node)}/live")
         wait_until("the page shows the nodes", lambda: self.rows())
 
     def rows(self):

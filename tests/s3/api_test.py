@@ -1,15 +1,13 @@
-"""The cluster API, each answer of which is held against /openapi.json, and the page's object browser."""
+"""The cluster API, each answer of which is held against /openapi.json."""
 import json
-import os
 import re
 import urllib.request
 
 from openapi import OpenApi
-from s3_kit import KEY, MIB, S3, SECRET, start_with_s3, wait_until
+from s3_kit import MIB, S3, start_with_s3, wait_until
 
 import harness
 from access_kit import AccessTest
-from browser import Browser
 
 
 class WithApi(AccessTest):
@@ -65,6 +63,8 @@ class Api(WithApi):
         self.assertEqual(self.call("GET /cluster/metrics/replication")["ranges"]["differences"], [])
         url = self.call("POST /cluster/presign", body={"bucket": "photos", "key": "0"})["url"]
         self.assertTrue(urllib.request.urlopen(url).read() == bytes(MIB))
+        self.s3.put("photos/open", x_amz_acl="public-read")
+        self.assertEqual(S3(self.s3.port, key=None).ask("GET", "photos/open", {"x-sandstore-page": 1}).status, 403)
         for body in ([], {}, {"bucket": 1}, *({"bucket": "photos", name: -1} for name in ("expires_s", "query", "x"))):
             self.call("POST /cluster/presign", 400, body)
         for line in ("GET /cluster/nodes/x", "POST /cluster/nodes/x/drain", "GET /cluster/buckets/x",
@@ -162,62 +162,6 @@ class Api(WithApi):
         self.assertIn("maintenance mode is on", str(self.call("GET /cluster/health")))
         self.call("POST /cluster/maintenance/disable")
         wait_until("it has successors", lambda: away not in replicas() and places() == 0)
-
-
-class Page(WithApi):
-    def click(self, text):
-        wait_until(f"there is a button {text}", lambda: self.browser.run("""
-            const found = [...document.querySelectorAll("button")].find(
-                (one) => one.innerText === arguments[0] && one.offsetParent);
-            found?.click();
-            return Boolean(found);""", text))
-
-    def await_text(self, text):
-        wait_until(f"the page says {text}", lambda: text in self.browser.text("#buckets"))
-
-    def fill(self, **values):
-        for name, value in values.items():
-            self.browser.run("byId(arguments[0]).value = arguments[1]", name.replace("_", "-"), value)
-
-    def open(self, identities):
-        self.begin(identities, size=1)
-        self.s3.put("photos/2026/<b>ü +.txt", b"hello")
-        self.browser = Browser()
-        self.addCleanup(self.browser.close)
-        self.browser.open(f"http://127.0.0.1:{self.node.http_port}/")
-
-    def test_after_login_it_browses_uploads_downloads_and_shares(self):
-        self.open(identities=True)
-        self.fill(access_key=KEY, secret_key=SECRET)
-        self.click("Log in")
-        self.await_text("1 object, 5 B")
-        wait_until("groups are shown", lambda: "s3.photos." in self.browser.text("#groups"))
-        self.click("photos")
-        self.click("2026/")
-        self.await_text("<b>ü +.txt")
-        self.browser.run("""const chosen = new DataTransfer(), input = document.getElementById("files");
-                            chosen.items.add(new File(["x".repeat(3 << 20)], "1 ü.txt", { type: "text/plain" }));
-                            input.files = chosen.files;
-                            input.dispatchEvent(new Event("change"));""")
-        wait_until("it is listed", lambda: len(self.browser.texts("#entries li")) == 2)
-        self.browser.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=self.nodes.folder)
-        self.click("Download")
-        wait_until("it is saved", lambda: os.path.getsize(f"{self.nodes.folder}/1 ü.txt") == 3 * MIB)
-        self.click("Link")
-        self.await_text("for one hour")
-        self.assertTrue(harness.http_get(self.browser.run("return byId('shared').value"), 30) == (200, b"x" * 3 * MIB))
-        if folder := os.environ.get("SANDSTORE_SCREENSHOTS"):
-            self.browser.screenshot(f"{folder}/buckets.png")
-
-    def test_without_identities_it_asks_for_the_key_of_s3(self):
-        self.open(identities=False)
-        self.click("photos")
-        for secret, shown in (("wrong", "Invalid access key"), (SECRET, "2026/")):
-            self.fill(s3_key=KEY, s3_secret=secret)
-            self.click("Open")
-            self.await_text(shown)
-        self.s3.put("photos/open", x_amz_acl="public-read")
-        self.assertEqual(S3(self.s3.port, key=None).ask("GET", "photos/open", {"x-sandstore-page": 1}).status, 403)
 
 
 if __name__ == "__main__":

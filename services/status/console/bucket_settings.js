@@ -105,9 +105,9 @@ async function policyCard({ name, actions }, signal) {
     )) && refresh();
   return card(
     "Policy",
-    actions.includes("s3:PutBucketPolicy") && [
-      text && button("Remove", remove, { of: "policy" }),
-      button(text ? "Edit" : "Add", edit, { of: "policy" }),
+    [
+      text && actions.includes("s3:DeleteBucketPolicy") && button("Remove", remove, { of: "policy" }),
+      actions.includes("s3:PutBucketPolicy") && button(text ? "Edit" : "Add", edit, { of: "policy" }),
     ],
     text
       ? h("pre", { tabindex: 0, "aria-label": "Policy document" }, text)

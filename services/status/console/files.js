@@ -24,8 +24,6 @@ import { badge, blank, button, heading, iconButton, named, table, tabs, toast } 
  */
 
 const TRASH_SECONDS = 7 * 86400;
-// It holds the content of all buckets, which are managed on their own page.
-const OBJECT_STORE_PATH = "/.objects";
 const IN_SNAPSHOT = /\/\.snapshots\/[^/]+\/./s;
 
 /** @param {Bytes} path */
@@ -118,9 +116,7 @@ async function entriesView(route, folder, canWrite) {
     route.signal,
   );
   return listing({
-    entries: entries
-      .map((file) => entryOf(folder + decode(file.encoded_name), file))
-      .filter((entry) => entry.path !== OBJECT_STORE_PATH),
+    entries: entries.map((file) => entryOf(folder + decode(file.encoded_name), file)),
     filter: filterBox(route, "from", "Jump to name"),
     pages: pager(route, next && decode(next)),
     ifEmpty: emptyFolder(Boolean(from || page), canWrite),

@@ -64,7 +64,7 @@ async function results(route, sources, words) {
   const indices = sources.map(({ index }) => encodeURIComponent(index)).join(",");
   const fields = ["content", "name^2", "path.text", "tags.text"];
   /** @type {Results} */
-  const response = await callJson("POST", `/api/search/${indices}/_search`, {
+  const response = await callJson("POST", `/api/search/${indices}/_search?ignore_unavailable=true`, {
     signal: route.signal,
     json: {
       from,

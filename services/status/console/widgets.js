@@ -22,16 +22,15 @@ export function toast(text, tone = "good") {
 
 /** Runs `action` on a click, one at a time, and reports its failure. @param {HTMLElement} element */
 function onClick(element, /** @type {() => unknown} */ action) {
-  let isRunning = false;
   element.addEventListener("click", async () => {
-    if (isRunning) return;
-    isRunning = true;
+    if (element.ariaBusy) return;
+    element.ariaBusy = "true";
     try {
       await action();
     } catch (error) {
       if (!isAborted(error)) toast(sentence(messageOf(error)), "bad");
     }
-    isRunning = false;
+    element.ariaBusy = null;
   });
 }
 

@@ -1,0 +1,60 @@
+"""The overview and the nodes."""
+import json
+
+from browser_kit import ConsoleTest, wait_until
+
+
+class Nodes(ConsoleTest):
+    def state(self, path):
+        return json.loads(self.store.ok("GET", f"/cluster/{path}"))
+
+    def await_page(self, text, selector="main"):
+        """Reloads the page's data sooner than the page itself would."""
+        def shown():
+            self.page.go(self.page.browser.run("return location.hash.slice(2)"))
+            return any(text in each for each in self.page.texts(selector))
+        wait_until(f"the page shows {text!r}", shown)
+
+    def test_administrator_drains_maintains_and_rebalances(self):
+        page = self.page
+        self.visit("grace", "nodes")
+        page.click("Drain node-3", "Drain")
+        page.sees("drain", "td .badge")
+        page.click("Undo drain of node-3")
+        page.sees("node-3 accepts data again")
+        self.assertEqual({node["state"] for node in self.state("nodes")}, {"active"})
+
+        page.click("Turn on maintenance mode", "Overview")
+        self.await_page("maintenance mode is on")
+        page.click("End maintenance mode")
+        wait_until("maintenance mode is off", lambda: not self.state("overview")["maintenance"])
+
+        page.click("Nodes", "Start rebalancing")
+        page.sees("Rebalancing has started")
+        self.store.await_audit(user="grace", action="cluster:Rebalance")
+
+    def test_overview_shows_a_failure_and_only_administrators_get_the_fixes(self):
+        page, failed = self.page, self.store.nodes.nodes[2]
+        self.visit("ray", "overview")
+        page.sees("3 of 3 nodes up")
+        page.sees(" free", ".figure")
+        failed.kill()
+        self.addCleanup(lambda: wait_until("node-3 is ready", failed.start().ready))
+        page.sees("node-3 is down")
+        page.sees("The cluster is degraded")
+        page.sees("under-replicated", ".tile")
+        self.assert_lacks("Drain the node", "Repair now")
+        page.click("Manage nodes")
+        page.lists("node-1", "node-2", "node-3")
+        self.assertEqual(page.controls(), [])
+        page.click("Live view")
+        wait_until("the live view shows the nodes", lambda: len(page.browser.texts(".node")) == 3)
+        wait_until("it shows the Raft groups", lambda: "s3.team." in page.browser.text("#groups"))
+
+        self.visit("grace", "overview")
+        page.click("Repair now")
+        page.sees("Repair now: accepted")
+        page.click("Drain the node", "Drain the node")
+        wait_until("node-3 is drained", lambda: self.state("nodes")[2]["state"] != "active")
+        page.click("Undo the drain")
+        wait_until("node-3 is active", lambda: self.state("nodes")[2]["state"] == "active")

@@ -1,0 +1,18 @@
+"""The web console in Chromium, as an administrator and as restricted users. The cases are in the files beside this one.
+With SANDSTORE_SCREENSHOTS=FOLDER it saves a screenshot of every page."""
+import unittest
+
+from access_cases import Access
+from cluster_cases import Nodes
+from content_cases import Content
+from data_cases import Search, Tables
+from layout_cases import Layout
+
+
+def load_tests(loader, _tests, _pattern):
+    """Layout follows the tests that fill the pages. Nodes is last because it stops a node."""
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Access, Content, Tables, Search, Layout, Nodes)))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

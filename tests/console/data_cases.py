@@ -1,0 +1,128 @@
+"""Key-value tables and search."""
+import base64
+import json
+
+from browser_kit import MARKUP, ConsoleTest, quote, wait_until
+
+
+class Tables(ConsoleTest):
+    def row_tasks(self, table):
+        page, store = self.page, self.store
+
+        def row_url(key):
+            return f"/api/tables/{table}/row?key={quote(key)}"
+
+        def value_of(key):
+            return base64.b64decode(json.loads(store.ok("GET", row_url(key)))["value"])
+        store.ok("PUT", row_url(b"binary\xff"), b"\0\xfe")
+        page.click("Add row")
+        page.fill({"Key": "app/colour", "Value": MARKUP})
+        page.click("Save")
+        page.lists("app/colour", "binary\\xFF")
+        page.click("Edit binary\\xFF", "Save")
+        page.enter("Filter by prefix", "app/")
+        page.lists("app/colour")
+        self.assertEqual(value_of(b"binary\xff"), b"\0\xfe")
+
+        page.click("Edit app/colour")
+        self.assertEqual(page.value("Value"), MARKUP)
+        store.ok("PUT", row_url("app/colour"), "theirs")
+        page.fill({"Value": "mine"})
+        page.click("Save")
+        page.sees("someone else has changed this row")
+        self.assertEqual(value_of("app/colour"), b"theirs")
+        page.click("Save")
+        page.sees("mine", "td")
+
+        page.click("Watch")
+        page.sees("Waiting for changes")
+        store.ok("PUT", row_url("other"), "not watched")
+        store.ok("PUT", row_url("app/size"), "large")
+        page.sees("app/size", ".changes")
+        page.lists("app/colour", "app/size")
+        self.assertEqual(len(page.texts(".changes li")), 1)
+        page.click("Delete app/colour", "Delete")
+        page.lists("app/size")
+
+    def test_administrator_creates_edits_watches_and_deletes_a_table(self):
+        page = self.page
+        self.visit("grace", "tables")
+        page.click("Create table")
+        page.enter("Name", "scratch")
+        page.sees("This table is empty")
+        self.row_tasks("scratch")
+        page.click("Delete table")
+        page.enter("Type its name to confirm", "scratch")
+        page.sees("settings", "td")
+        self.assertNotIn("scratch", page.texts("td .named"))
+
+    def test_restricted_user_edits_one_table_and_reads_another(self):
+        page = self.page
+        self.store.ok("PUT", "/api/tables/releases/row?key=latest", "1.0")
+        self.visit("ada", "tables")
+        page.lists("releases", "settings")
+        self.assert_lacks("Create table")
+        page.click("releases")
+        self.assert_lacks("Add row", "Edit latest", "Delete latest", "Delete table")
+        page.click("View latest")
+        self.assertEqual((page.value("Value"), page.controls()), ("1.0", ["Close"]))
+        page.go("tables/secrets")
+        page.sees("you have no access")
+        page.go("tables/settings")
+        self.row_tasks("settings")
+
+
+class Search(ConsoleTest):
+    def setUp(self):
+        if not self.store.has_search:
+            self.skipTest("this build has no search")
+        super().setUp()
+
+    def finds(self, words, *names):
+        def found():
+            self.page.enter("Search files and objects", words)
+            return sorted(self.page.texts(".hits .named")) == sorted(names)
+        wait_until(f"{words} finds {names}", found)
+
+    def query(self, path, status):
+        self.page.click("Query console")
+        self.page.fill({"Path": path, "Body": {"query": {"match": {"content": "quartz"}}}})
+        self.page.click("Send")
+        self.page.sees(status, ".badge")
+        return json.loads(self.page.texts("pre")[0])
+
+    def test_each_user_finds_and_opens_what_they_may_read(self):
+        page, store = self.page, self.store
+        store.put_file("/users/ada/notes/rocks.txt", f"Sand is mostly quartz. {MARKUP}", key=store.keys["ada"])
+        store.put_object("private", "reports/mine.txt", "The quartz mine is a secret.")
+        self.visit("grace", "search/indices")
+        for source, index in (("/users/ada/notes", "ada-notes"), ("s3://private/reports/", "reports")):
+            page.click("Index a folder or bucket")
+            page.fill({"Folder or bucket": source, "Index name": index})
+            page.click("Create")
+            page.sees(source, "td")
+        page.click("Files and objects")
+        self.finds("quartz", "mine.txt", "rocks.txt")
+        self.assertEqual(page.texts("mark"), ["quartz", "quartz"])
+        page.click("mine.txt")
+        page.sees("The quartz mine is a secret.", "pre")
+        page.click("Search")
+        self.assertEqual(self.query("/reports/_search", "200")["hits"]["total"]["value"], 1)
+        page.click("Indices")
+        page.sees("behind", "td")
+        page.click("reports")
+        page.sees("0, primary", "td")
+
+        self.visit("ada", "search")
+        self.finds("quartz", "rocks.txt")
+        page.sees("<img src=x onerror=alert(1)>", ".snippet")
+        page.click("rocks.txt")
+        page.sees("Sand is mostly quartz.", "pre")
+        page.click("Search", "Indices")
+        page.lists("ada-notes")
+        self.assert_lacks("Index a folder or bucket")
+        page.click("ada-notes")
+        page.sees("0, primary", "td")
+        self.assert_lacks("Delete index")
+        self.assertEqual(self.query("/ada-notes/_search", "200")["hits"]["total"]["value"], 1)
+        self.assertEqual(self.query("/reports/_search", "403")["error"]["type"], "security_exception")
