@@ -95,9 +95,11 @@ sandstore_library(services/etcd UNIT_FILES 7 USES actors/keyspace net/http_strea
                   NEEDS openssl)
 sandstore_library(services/shards USES actors/shard runtime/disk search/shard NEEDS search)
 sandstore_library(services/search/catalog COLD USES search/index services/objects NEEDS search)
-sandstore_library(services/search/core UNIT_FILES 7 USES net/http_stream services/access services/search/catalog
+sandstore_library(services/search/sources COLD USES search/index services/access services/objects NEEDS search)
+sandstore_library(services/search/core UNIT_FILES 7 USES net/http_stream services/search/catalog services/search/sources
                   services/shards LINK ZLIB::ZLIB NEEDS search)
 sandstore_library(services/search/admin COLD USES services/search/core NEEDS search)
+sandstore_library(services/search/indexer COLD USES services/search/admin NEEDS search)
 sandstore_library(services/search COLD USES services/search/admin NEEDS search)
 sandstore_library(services/search/tasks COLD USES services/search NEEDS search)
 sandstore_library(services/api COLD USES services/s3 NEEDS openssl)
@@ -122,8 +124,10 @@ sandstore_library(apps/mount COLD USES apps/common actors/mount net/fuse NEEDS f
 sandstore_library(apps/access COLD USES apps/common services/access NEEDS openssl)
 sandstore_library(apps/s3 COLD USES apps/common services/s3/protocol NEEDS openssl)
 sandstore_library(apps/gateways COLD USES apps/common services/api services/console services/etcd NEEDS openssl)
-sandstore_library(apps/search COLD USES apps/common apps/node services/search/tasks NEEDS search)
+sandstore_library(apps/search COLD USES apps/common apps/node services/search/indexer services/search/tasks
+                  NEEDS search)
 sandstore_library(apps/search_tools COLD USES apps/common services/search/core NEEDS search)
+sandstore_library(apps/search_command COLD USES apps/common services/search/indexer NEEDS search)
 sandstore_library(apps/sandstore COLD USES apps/cluster apps/fs apps/smoke)
 
 include(scripts/cmake/pages.cmake)

@@ -21,5 +21,7 @@ void use_cluster_key(const std::string& path);
 // Of the values of three flags that begin with `prefix` ("--root-"). Nothing when none is given.
 std::optional<AccessKey> access_key_of(const std::string& id, const std::string& secret, const std::string& secret_file,
                                        std::string_view prefix);
+// The key that this program authenticates with: its own, or root's from the cluster key.
+std::optional<AccessKey> access_key_from_flags();
 
 }  // namespace sandstore

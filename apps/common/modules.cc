@@ -97,6 +97,8 @@ constexpr Belonging kCommands[] = {
     {"limit", "TLS", "on"},
     {"whoami", "TLS", "on"},
     {"audit", "TLS", "on"},
+    {"search", "SEARCH", "on"},
+    {"index", "SEARCH", "on"},
     {"policy add", "TLS", "on"},
     {"policy set", "TLS", "on"},
     {"policy list", "TLS", "on"},

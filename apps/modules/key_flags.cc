@@ -91,14 +91,18 @@ std::optional<AccessKey> access_key_of(const std::string& id, const std::string&
     return key;
 }
 
+std::optional<AccessKey> access_key_from_flags() {
+    if (auto own = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--")) return own;
+    const std::optional<ClusterKey> cluster = cluster_key_from_flags();
+    return cluster ? std::optional(cluster->root()) : std::nullopt;
+}
+
 // Asked for when the first connection is near, after the flags are parsed.
 std::shared_ptr<const Credentials> program_credentials() {
     static const auto kCredentials = []() -> std::shared_ptr<const Credentials> {
         try {
-            const auto own = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--");
-            if (own) return credentials_of(*own);
-            const std::optional<ClusterKey> cluster = cluster_key_from_flags();
-            return cluster ? credentials_of(cluster->root()) : nullptr;
+            const std::optional<AccessKey> key = access_key_from_flags();
+            return key ? credentials_of(*key) : nullptr;
         } catch (const std::runtime_error& problem) {
             std::fprintf(stderr, "sandstore: %s\n", problem.what());
             std::exit(2);

@@ -2,6 +2,7 @@
 #include "actors/shard/shard_service.h"
 #include "apps/common/modules.h"
 #include "apps/search/node_search.h"
+#include "apps/search_command/commands.h"
 
 namespace sandstore {
 
@@ -13,6 +14,8 @@ const Module& search_module() {
         .read_flags = read_search_flags,
         .check = problem_with_search_flags,
         .open_search = open_search,
+        .commands = {{"search", search_command, "find files and objects by their content, names and tags"},
+                     {"index", index_command, "make a directory or bucket searchable: attach, status, detach"}},
         .replayable = {{"ShardService", pb::ACTOR_SHARDS, [] { return std::make_unique<ShardService>(); }}},
     };
     return kModule;

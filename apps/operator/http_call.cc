@@ -7,6 +7,7 @@
 
 #include <memory>
 
+#include "apps/operator/http_request.h"
 #include "net/channel.h"
 #include "runtime/text.h"
 
@@ -94,7 +95,8 @@ void on_done(evhttp_request* request, void* self) {
 }
 
 // Asks one address; event_base_dispatch returns when that is over.
-HttpAnswer ask(const addrinfo& address, const Place& place, std::string_view json_body, const timeval& timeout) {
+HttpAnswer ask(const addrinfo& address, const Place& place, const HttpRequestParts& parts, const timeval& timeout) {
+    const std::string_view json_body = parts.json_body;
     char host[NI_MAXHOST];
     char port[NI_MAXSERV];
     if (getnameinfo(address.ai_addr, address.ai_addrlen, host, sizeof(host), port, sizeof(port),
@@ -114,12 +116,16 @@ HttpAnswer ask(const addrinfo& address, const Place& place, std::string_view jso
     evkeyvalq* headers = evhttp_request_get_output_headers(request);
     evhttp_add_header(headers, "Host", place.host_and_port.c_str());
     evhttp_add_header(headers, "Connection", "close");
+    if (!parts.authorization.empty()) evhttp_add_header(headers, "Authorization", parts.authorization.c_str());
     if (!json_body.empty()) {
         evhttp_add_header(headers, "Content-Type", "application/json");
         evbuffer_add(evhttp_request_get_output_buffer(request), json_body.data(), json_body.size());
     }
     // From here on the connection owns the request, also when this fails.
-    const evhttp_cmd_type method = json_body.empty() ? EVHTTP_REQ_GET : EVHTTP_REQ_POST;
+    const evhttp_cmd_type method = parts.method == "GET"    ? EVHTTP_REQ_GET
+                                   : parts.method == "POST" ? EVHTTP_REQ_POST
+                                   : parts.method == "PUT"  ? EVHTTP_REQ_PUT
+                                                            : EVHTTP_REQ_DELETE;
     if (evhttp_make_request(connection.get(), request, method, place.path.c_str()) != 0) {
         return {0, "cannot connect", ""};
     }
@@ -133,9 +139,14 @@ HttpAnswer ask(const addrinfo& address, const Place& place, std::string_view jso
 }  // namespace
 
 HttpAnswer http_call(const std::string& url, std::string_view json_body, uint64_t timeout_ms) {
+    return http_request({json_body.empty() ? "GET" : "POST", url, "", json_body}, timeout_ms);
+}
+
+HttpAnswer http_request(const HttpRequestParts& parts, uint64_t timeout_ms) {
     Place place;
     // The error is logged, so it leaves out the URL, which may contain a password or a token.
-    if (std::string problem = parse_url(url, &place); !problem.empty()) return {0, str_cat("bad URL: ", problem), ""};
+    if (std::string problem = parse_url(parts.url, &place); !problem.empty())
+        return {0, str_cat("bad URL: ", problem), ""};
     addrinfo hints{};
     hints.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
@@ -147,7 +158,7 @@ HttpAnswer http_call(const std::string& url, std::string_view json_body, uint64_
                              static_cast<suseconds_t>(timeout_ms % 1000 * 1000)};
     HttpAnswer answer;
     for (const addrinfo* address = found; address != nullptr && answer.code == 0; address = address->ai_next) {
-        answer = ask(*address, place, json_body, timeout);
+        answer = ask(*address, place, parts, timeout);
     }
     return answer;
 }

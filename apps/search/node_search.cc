@@ -13,6 +13,7 @@
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
 #include "services/search/gateway.h"
+#include "services/search/indexer/indexer.h"
 #include "services/search/tasks/routes.h"
 #include "services/search/tasks/task_manager.h"
 #include "services/shards/search_port.h"
@@ -75,13 +76,16 @@ HttpDoor::Options search_door_options(const DescriptorPlan& descriptors) {
 struct SearchApiService {
     SearchApiService(const NodeDoors& node, s3::ObjectStore& store, std::shared_ptr<search::WorkerPool> pool)
         : gateway(store, std::move(pool), search_gateway_options(node)),
+          indexer(gateway.shared()),
           tasks(gateway.shared()),
           door(node.runtime.base(), node.runtime.dispatcher(), search_door_options(node.descriptors),
                std::bind_front(&search::Gateway::serve, &gateway)) {
+        gateway.add_routes(search::source_routes());
         for (const auto routes : {search::task_routes(), search::by_query_routes()}) gateway.add_routes(routes);
     }
 
     search::Gateway gateway;
+    search::Indexer indexer;
     search::TaskManager tasks;
     HttpDoor door;
 };

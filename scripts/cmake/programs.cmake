@@ -28,7 +28,7 @@ set(tools_all_uses apps/backup apps/bench apps/cluster apps/demo apps/doctor app
 set(mount_fuse_uses apps/mount)
 set(tls_on_uses apps/access apps/gateways apps/s3)
 set(tls_on_files encryption_flags)
-set(search_on_uses apps/search apps/search_tools)
+set(search_on_uses apps/search apps/search_command apps/search_tools)
 set(search_on_files index_tools)
 
 foreach(choice ${SANDSTORE_VALUES})

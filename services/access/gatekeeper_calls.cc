@@ -2,6 +2,7 @@
 // still is the newest: so any node can make one, and sending it again does no harm.
 #include <algorithm>
 
+#include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "services/access/gatekeeper.h"
@@ -22,6 +23,20 @@ bool has_happened(const pb::ChangeIdentities& change, const Directory& directory
         const auto found = records.find(record.path());
         return found == records.end() ? record.json().empty() : found->second.text == record.json();
     });
+}
+
+// Where this node serves its APIs. Every user may know that, unlike the rest of its status.
+pb::AccessReply endpoints_in(const Message& local_status) {
+    constexpr uint32_t kFound = 200;
+    if (local_status->cluster_status().nodes().empty()) return access_error(kUnavailable, "the node is starting");
+    const pb::NodeStatus& node = local_status->cluster_status().nodes(0);
+    Json::Value json(Json::objectValue);
+    if (!node.node_profile().no_coordination()) json["http_address"] = node.http_address();
+    if (!node.search_url().empty()) json["search_url"] = node.search_url();
+    pb::AccessReply reply;
+    reply.set_code(kFound);
+    reply.set_json(json_line(json) + "\n");
+    return reply;
 }
 
 }  // namespace
@@ -67,6 +82,12 @@ void Gatekeeper::call(const Guest& guest, pb::AccessCall asked, std::string requ
 
 void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
     if (!known) return try_again(call, make_status(pb::STATUS_UNAVAILABLE, "this node cannot reach a majority"));
+    if (call->call.path() == "endpoints" && call->call.method() == "GET") {
+        pb::ClusterStatusRequest request;
+        request.set_local(true);
+        return dispatcher_.ask({"", pb::ACTOR_STATUS}, message_of(std::move(request)), kAttemptUs,
+                               [this, call](const Message& reply) { end_call(*call, {}, endpoints_in(reply)); });
+    }
     const Directory& directory = cache_.directory();
     const auto succeed = [this, call] {
         finish(std::exchange(call->pass, {}), {});  // The audit log need not wait.

@@ -60,6 +60,7 @@ Task<> read_shard(Call& call, ShardReads* batch, bool refreshes, bool realtime, 
         };
         batch->documents =
             co_await call.shared.shards.get(batch->index, batch->shard, std::move(batch->ids), realtime, count);
+        co_await call.authorize_source(*batch->index);
     } catch (const Error& error) {
         batch->error = std::make_shared<const Error>(error);
     }
@@ -128,6 +129,7 @@ Task<size_t> read_documents(Call& call, std::vector<DocumentRead>* reads) {
         try {
             const std::string name = resolve_date_math(given, static_cast<int64_t>(router.wall_us() / 1000));
             target.resolved = authorized_target(call, *metadata, Permission::kRead, name);
+            co_await call.authorize_source(*target.resolved.index);
             co_await load_mapping(call, *target.resolved.index);
         } catch (const Error& error) {
             target.error = std::make_shared<const Error>(error);

@@ -4,6 +4,7 @@
 
 #include "search/base/json_size.h"
 #include "search/base/values.h"
+#include "search/index/attached_source.h"
 #include "search/mapping/mapping.h"
 #include "services/objects/router.h"
 #include "services/search/core/permitted_indices.h"
@@ -53,6 +54,7 @@ Task<std::vector<Json>> look_up_sources(Call& call, const Metadata& metadata, co
         const uint32_t shard = target.index->shard_of(routing.empty() ? lookup.id : routing);
         const std::vector<std::string> ids(1, lookup.id);
         auto documents = co_await call.shared.shards.get(target.index, shard, ids);
+        co_await call.authorize_source(*target.index);
         bytes += documents[0] ? documents[0]->source.size() : 0;
         if (bytes > kLookupBytesMax) {
             illegal_argument("the documents of the terms lookups have more than [", kLookupBytesMax, "] bytes");
@@ -93,6 +95,36 @@ class HeldReplies {
     Call& call_;
     size_t bytes_ = 0;
 };
+
+Task<ShardAnswer> send_to_search_shard(Call& call, const ChosenShard& shard, std::string request,
+                                       ShardCallOptions options) {
+    const ShardAddress& address = shard.target.address;
+    ShardAnswer answer;
+    if (shard.index == nullptr) {
+        answer.error.emplace(404, std::string(kContextMissing),
+                             str_cat("No search context found: the index [", address.index, "] was deleted"));
+        co_return answer;
+    }
+    ShardClient& client = call.shared.shards;
+    if (options.node.empty() && !shard.preferred_node.empty()) {
+        ShardCallOptions preferred = options;
+        preferred.node = shard.preferred_node;
+        preferred.retry_us = 0;
+        answer = co_await client.call(shard.index, address.shard, ShardRequest::Kind::kSearch, request, preferred);
+        if (!answer.error || answer.error->status < 429) co_return answer;
+    }
+    co_return co_await client.call(shard.index, address.shard, ShardRequest::Kind::kSearch, std::move(request),
+                                   std::move(options));
+}
+
+// The second check covers the files that were indexed while the shard worked.
+Task<ShardAnswer> send_if_source_is_readable(Call& call, const ChosenShard& shard, std::string request,
+                                             ShardCallOptions options) {
+    co_await call.authorize_source(*shard.index);
+    ShardAnswer answer = co_await send_to_search_shard(call, shard, std::move(request), std::move(options));
+    co_await call.authorize_source(*shard.index);
+    co_return answer;
+}
 
 Task<> call_for_coordinator(Call& call, Coordinator* coordinator, size_t number, const ChosenShard& shard,
                             ShardCallOptions options, HeldReplies* held) {
@@ -185,23 +217,9 @@ Task<CheckedSearch> check_search(Call& call, const Metadata& metadata, Json body
 
 Task<ShardAnswer> call_search_shard(Call& call, const ChosenShard& shard, std::string request,
                                     ShardCallOptions options) {
-    const ShardAddress& address = shard.target.address;
-    ShardAnswer answer;
-    if (shard.index == nullptr) {
-        answer.error.emplace(404, std::string(kContextMissing),
-                             str_cat("No search context found: the index [", address.index, "] was deleted"));
-        co_return answer;
-    }
-    ShardClient& client = call.shared.shards;
-    if (options.node.empty() && !shard.preferred_node.empty()) {
-        ShardCallOptions preferred = options;
-        preferred.node = shard.preferred_node;
-        preferred.retry_us = 0;
-        answer = co_await client.call(shard.index, address.shard, ShardRequest::Kind::kSearch, request, preferred);
-        if (!answer.error || answer.error->status < 429) co_return answer;
-    }
-    co_return co_await client.call(shard.index, address.shard, ShardRequest::Kind::kSearch, std::move(request),
-                                   std::move(options));
+    const bool has_source = call.shared.keeper != nullptr && shard.index && source_of(*shard.index);
+    return (has_source ? send_if_source_is_readable : send_to_search_shard)(call, shard, std::move(request),
+                                                                            std::move(options));
 }
 
 Task<ShardAnswer> ask_search_shard(Call& call, const ChosenShard& shard, PhaseRequest request) {
@@ -209,9 +227,12 @@ Task<ShardAnswer> ask_search_shard(Call& call, const ChosenShard& shard, PhaseRe
     options.node = shard.target.address.node;
     request.alias_filter = shard.target.alias_filter;
     request.shard = shard.target.address.shard;
+    // These two reveal no documents, and a user who has lost a permission may still free the readers.
+    const bool reads = request.kind != PhaseRequest::Kind::kRelease && request.kind != PhaseRequest::Kind::kList;
+    const auto send = reads ? call_search_shard : send_to_search_shard;
     std::string whole;
     while (true) {
-        ShardAnswer answer = co_await call_search_shard(call, shard, request.encode(), options);
+        ShardAnswer answer = co_await send(call, shard, request.encode(), options);
         if (answer.error) co_return answer;
         const bool continues = take_continuation_flag(&answer.body);
         call.hold(answer.body.size());

@@ -122,6 +122,7 @@ Task<std::vector<ChosenShard>> choose_shards(Call& call, const Metadata& metadat
                                              const SearchParameters& parameters) {
     const std::vector<std::string> routing = split_list(parameters.text("routing"));
     std::vector<ChosenShard> shards;
+    co_await call.inspect_sources(metadata, expression);
     for (const ResolvedIndex& resolved :
          resolve_permitted(call, Permission::kRead, metadata, expression, search_resolve_options(parameters))) {
         const IndexDefinition& index = *resolved.index;

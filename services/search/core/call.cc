@@ -6,6 +6,7 @@
 
 #include "search/base/values.h"
 #include "services/objects/router.h"
+#include "services/search/catalog/catalog.h"
 #include "services/search/core/call_access.h"
 #include "services/search/core/filter_path.h"
 #include "services/search/core/request_body.h"
@@ -185,7 +186,9 @@ void Call::authorize(Permission permission, std::string_view index) {
 // A client that has given up may already have sent a newer write to another node, which a late retry would overwrite.
 // The first attempts are exempt, because some clients close their sending side right after the request.
 Task<> Call::reauthorize(Permission permission, std::string index) {
+    const IndexPointer read = permission == Permission::kRead ? shared.catalog.last_known()->find(index) : nullptr;
     co_await access_->reauthorize(permission, std::move(index));
+    if (read) co_await authorize_source(*read);
     if (shared.router.now_us() > since_us_ + kClientCheckAfterUs) demand_client();
 }
 

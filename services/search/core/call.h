@@ -31,9 +31,12 @@ namespace sandstore::search {
 
 class CallAccess;
 class Catalog;
+class Metadata;
 class RequestBody;
+class SourcePermissions;
 class TaskManager;
 class WorkerPool;
+struct AttachedSource;
 
 // What the calls of one gateway share.
 struct Shared {
@@ -46,6 +49,7 @@ struct Shared {
     uint64_t buffered_bytes_max;
     uint64_t buffered_bytes = 0;  // Of request bodies and of responses that are being built or sent.
     TaskManager* tasks = nullptr;
+    SourcePermissions* sources = nullptr;
 };
 
 // Who made a request, for work that continues without its connection. It has no secret, and may be stored.
@@ -99,6 +103,13 @@ class Call {
     // The same against current permissions, for use before a change or after a long wait. Also throws 401 and 503, and
     // ConnectionLost if the request is over a second old and its client has gone.
     Task<> reauthorize(Permission permission, std::string index = "");
+    // An attached index may be read only by a user who may read all of its source. The result is valid only briefly,
+    // so call this before reading documents and again afterwards. reauthorize(kRead) includes it. Throws 401, 403, 503.
+    Task<> authorize_source(const IndexDefinition& index);
+    Task<> authorize_source(const AttachedSource& source);  // For an index that is yet to be attached.
+    // Decides the same for the indices in `expression`, so that may(kRead) and authorize(kRead) know the result and
+    // wildcards can leave them out.
+    Task<> inspect_sources(const Metadata& metadata, std::string_view expression);
     // Requests whose route has kWrite, kManageIndex or kManageCluster are audited. This adds a name to the record's
     // subject, such as that of a template.
     void audit(std::string_view subject);

@@ -7,6 +7,7 @@
 #include "net/tls/signer.h"
 #include "services/objects/router.h"
 #include "services/policy/decision.h"
+#include "services/search/sources/source_permissions.h"
 
 namespace sandstore::search {
 namespace {
@@ -201,14 +202,49 @@ bool CallAccess::may_use_some_index(Permission permission) const {
     });
 }
 
+// A source that could not be checked is left to demand_source(), so that a wildcard does not silently skip its index.
+pb::Status CallAccess::decide(Permission permission, std::string_view index) const {
+    pb::Status status = shared_.keeper->recheck(*guest_, search_need(permission, index));
+    if (status.code() != pb::STATUS_OK || permission != Permission::kRead) return status;
+    const auto verdict = verdicts_.find(index);
+    if (verdict != verdicts_.end() && verdict->second.status.code() == pb::STATUS_EACCES) return verdict->second.status;
+    return status;
+}
+
+Task<> CallAccess::inspect_source(AttachedSource source, std::string index, std::string uuid) {
+    const uint64_t now_us = shared_.router.now_us();
+    const auto known = verdicts_.find(index);
+    if (known != verdicts_.end() && known->second.uuid == uuid) {
+        const bool is_allowed = known->second.status.code() == pb::STATUS_OK;
+        if (!is_allowed || now_us < known->second.since_us + kSourceCheckValidUs) co_return;
+    }
+    co_await wait_for_identities();
+    pb::Status status = co_await shared_.sources->check(*guest_, source, uuid);
+    if (status.code() == pb::STATUS_EACCES) {
+        status.set_message(str_cat("user ", user(), " may not read all of [", source.text(), "]",
+                                   index.empty() ? "" : str_cat(", the source of index [", index, "]"), ": ",
+                                   status.message()));
+    } else if (status.code() == pb::STATUS_UNAVAILABLE) {
+        status.set_message(str_cat("cannot check the permissions on [", source.text(), "]: ", status.message()));
+    }
+    verdicts_[index] = {std::move(uuid), now_us, std::move(status)};
+}
+
+void CallAccess::demand_source(std::string_view index) {
+    const pb::Status& status = verdicts_.find(index)->second.status;
+    if (status.code() != pb::STATUS_OK) enforce(Permission::kRead, index, status);
+}
+
 bool CallAccess::may(Permission permission, std::string_view index) const {
-    return !guest_ || shared_.keeper->recheck(*guest_, search_need(permission, index)).code() == pb::STATUS_OK;
+    return !guest_ || decide(permission, index).code() == pb::STATUS_OK;
 }
 
 void CallAccess::authorize(Permission permission, std::string_view index) {
-    if (!pass_) return;
+    if (pass_) enforce(permission, index, decide(permission, index));
+}
+
+void CallAccess::enforce(Permission permission, std::string_view index, const pb::Status& status) {
     const Need need = search_need(permission, index);
-    const pb::Status status = shared_.keeper->recheck(*guest_, need);
     audit(index);
     const auto name_in = [&need](AuditEvent* event) {
         if (need.rights.empty()) return;

@@ -3,11 +3,13 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "net/http_stream/http_door.h"
+#include "search/index/attached_source.h"
 #include "services/access/gatekeeper.h"
 #include "services/search/core/call.h"
 
@@ -32,10 +34,23 @@ class CallAccess {
     std::string user() const { return pass_ ? pass_->event.user : ""; }
     Caller caller() const;
 
+    // Whether sources need checking at all, and the check of one. `index` and `uuid` are empty before it is attached.
+    bool checks_sources() const { return pass_ && shared_.sources != nullptr; }
+    Task<> inspect_source(AttachedSource source, std::string index, std::string uuid);
+    void demand_source(std::string_view index);  // Throws unless inspect_source() has allowed it.
+
     void set_failure(std::string_view reason);
     uint32_t retry_after_ms() const { return pass_ ? pass_->status.retry_after_ms() : 0; }
 
  private:
+    struct SourceVerdict {
+        std::string uuid;
+        uint64_t since_us = 0;  // When the check began.
+        pb::Status status;
+    };
+
+    pb::Status decide(Permission permission, std::string_view index) const;
+    void enforce(Permission permission, std::string_view index, const pb::Status& status);
     Task<> wait_for_identities();
     bool may_use_some_index(Permission permission) const;
 
@@ -49,6 +64,7 @@ class CallAccess {
     bool names_resource_ = false;
     // The first refusal of an index. It has an audit record of its own if the request as a whole is not refused.
     std::optional<AuditEvent> denial_;
+    std::map<std::string, SourceVerdict, std::less<>> verdicts_;  // By index.
 };
 
 }  // namespace sandstore::search

@@ -186,7 +186,8 @@ Task<> AttachedIndex::write_some(std::vector<DocumentChange>* changes, bool with
     for (auto& [shard, batch] : batches) writes.push_back(send(shard, std::move(batch.items)));
     size_t next = 0;
     for (auto& entry : batches) {
-        const ShardWriteOutcome outcome = co_await writes[next++];
+        const ShardWriteOutcome outcome = co_await writes[next];
+        ++next;
         if (outcome.error) throw Error(*outcome.error);
         for (size_t at = 0; at < outcome.results.size(); ++at) {
             const std::optional<Error>& error = outcome.results[at].error;

@@ -11,7 +11,7 @@ namespace {
 
 constexpr uint64_t kSupervisorTickUs = 200'000;
 constexpr uint64_t kLeaseCheckMinUs = 1'000'000;
-constexpr uint64_t kLeaseCheckPerNodeUs = 50'000;  // It bounds the load that a large cluster puts on the masters.
+constexpr uint64_t kLeaseCheckPerNodeUs = 50'000;    // It bounds the load that a large cluster puts on the masters.
 constexpr uint64_t kTakeoverDelayPerJobUs = 20'000;  // So nodes with fewer jobs come first.
 
 }  // namespace

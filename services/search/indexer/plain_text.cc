@@ -27,7 +27,8 @@ struct WideEncoding {
 };
 constexpr WideEncoding kUtf16Little = {"\xFF\xFE"sv, false};
 constexpr WideEncoding kUtf16Big = {"\xFE\xFF"sv, true};
-constexpr WideEncoding kWideEncodings[] = {{"\xFF\xFE\0\0"sv, false}, {"\0\0\xFE\xFF"sv, true}, kUtf16Little, kUtf16Big};
+constexpr WideEncoding kWideEncodings[] = {
+    {"\xFF\xFE\0\0"sv, false}, {"\0\0\xFE\xFF"sv, true}, kUtf16Little, kUtf16Big};
 
 bool is_surrogate(char32_t unit, char32_t first) {
     return unit >= first && unit < first + 0x400;

@@ -108,7 +108,8 @@ IndexDefinition define_attached_index(std::string name, std::string uuid, const 
 
 std::string source_document_id(const AttachedSource& source, const std::string& key) {
     std::string path = path_of_key(source, key);
-    if (path.size() <= kPlainIdBytesMax && valid_utf8_prefix(path) == path.size() && !path.starts_with('~')) return path;
+    if (path.size() <= kPlainIdBytesMax && valid_utf8_prefix(path) == path.size() && !path.starts_with('~'))
+        return path;
     return "~" + to_hex(Signer("path").sign(path));
 }
 

@@ -82,9 +82,9 @@ Task<> SourceJob::keep_running() {
             record.error.clear();
         } catch (const std::exception& error) {
             if (record.error.empty()) {
-                router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "search",
-                                                         "cannot update an attached index; retrying",
-                                                         {{"index", index_.definition()->name}, {"error", error.what()}});
+                router.world().dispatcher.logger().write(
+                    LogLevel::kWarning, router.wall_us(), "search", "cannot update an attached index; retrying",
+                    {{"index", index_.definition()->name}, {"error", error.what()}});
             }
             record.state = "failing";
             record.error = std::string(error.what()).substr(0, kJobErrorBytesMax);

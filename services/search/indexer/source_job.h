@@ -29,7 +29,7 @@ class SourceJob {
 
     struct Scan {
         std::string after;
-        int64_t since_ms = kNoLag;        // Until the scan ends, the index is known to be complete only up to this time.
+        int64_t since_ms = kNoLag;  // Until the scan ends, the index is known to be complete only up to this time.
         std::optional<int64_t> again_ms;  // A second pass follows, with this as its `since_ms`.
     };
     using Changes = std::vector<DocumentChange>;

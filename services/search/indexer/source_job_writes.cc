@@ -14,8 +14,7 @@ constexpr uint64_t kContentTimeoutUs = 2'000'000;
 constexpr uint64_t kShortContentTimeoutUs = 200'000;  // After one has timed out.
 constexpr uint64_t kUnreadableRetryMinUs = 2'000'000;
 constexpr uint64_t kUnreadableRetryMaxUs = 60'000'000;
-// A request that was authorized just before a new requirement has this long to read the index.
-constexpr uint64_t kNewRequirementPauseUs = 500'000;
+constexpr uint64_t kNewRequirementPauseUs = kSourceCheckValidUs + 100'000;
 
 bool has_item_in_state(const DocumentChange& change, SourceItem::State state) {
     return change.item && change.item->state == state;
@@ -98,7 +97,6 @@ Task<> SourceJob::record_requirements() {
     needed_.insert(current.begin(), current.end());
     if (std::ranges::includes(stored_, current)) co_return;
     Requirements& recorded = lease_.record.requirements;
-    const bool has_readers = !stored_.empty() && !stored_.contains(kUnknownRequirement);
     recorded.insert(current.begin(), current.end());
     size_t bytes = 0;
     for (const std::string& requirement : recorded) bytes += requirement.size();
@@ -108,7 +106,7 @@ Task<> SourceJob::record_requirements() {
     }
     const Requirements saved = recorded;
     co_await lease_.save();
-    if (has_readers) co_await shared_.router.world().sleep(kNewRequirementPauseUs);
+    if (shared_.keeper != nullptr) co_await shared_.router.world().sleep(kNewRequirementPauseUs);
     stored_ = saved;
 }
 

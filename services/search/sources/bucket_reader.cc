@@ -76,7 +76,8 @@ Task<SourceChanges> BucketReader::poll() {
 Task<> BucketReader::poll_range(std::string table, pb::Group group, Versions* versions, SourceChanges* changes) {
     pb::KeyRange rows;
     if (!rows_of_prefix(group, prefix_, &rows)) co_return;
-    const std::string history = str_cat(table, " ", group.id(), " ", group.recovered_at(), " ", rows.SerializeAsString());
+    const std::string history =
+        str_cat(table, " ", group.id(), " ", group.recovered_at(), " ", rows.SerializeAsString());
     Message request;
     pb::ReadRows& probe = *request->mutable_query()->mutable_read_rows();
     *probe.mutable_range() = rows;

@@ -230,7 +230,8 @@ Task<SourcePage> DirectoryReader::list(std::string below, std::string after, siz
         level.after = found.name();
         std::string key = child_key(level.key, found.name());
         if (!is_source_entry(found.attributes()) || is_left_out(key)) continue;
-        const SourceEntry& entry = page.entries.emplace_back(file_entry(level.inode, std::move(key), found.attributes()));
+        const SourceEntry& entry =
+            page.entries.emplace_back(file_entry(level.inode, std::move(key), found.attributes()));
         if (page.entries.size() == limit) {
             page.last = entry.key;
             break;

@@ -27,7 +27,7 @@ struct SourceEntry {
 };
 
 struct SourceChanges {
-    bool is_lost = false;          // Anything may have changed.
+    bool is_lost = false;           // Anything may have changed.
     std::vector<std::string> keys;  // These names were created, replaced or removed, each with all below it.
     std::vector<uint64_t> inodes;   // These have other content or attributes.
 };
@@ -43,7 +43,7 @@ struct SourceItem {
 
     SourceEntry entry;
     State state = State::kUnreadable;
-    std::string content = {};  // The first kIndexedBytesMax.
+    std::string content = {};                // The first kIndexedBytesMax.
     std::vector<std::string> tags = {};      // "name=value"
     std::vector<std::string> metadata = {};  // Likewise. This and the rest are of objects.
     std::string owner = {};

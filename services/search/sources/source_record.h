@@ -17,6 +17,10 @@ namespace sandstore::search {
 // identity_requirement(), or kUnknownRequirement.
 using Requirements = std::set<std::string>;
 
+// A check of a user against the requirements holds for this long. The job waits longer between recording a new
+// requirement and writing the documents that need it.
+inline constexpr uint64_t kSourceCheckValidUs = 400'000;
+
 // The documents have not been compared with the source yet, so only administrators may read them.
 inline constexpr const char* kUnknownRequirement = "?";
 // The documents are from the source with this SourceReader::identity(), and not from a later one of its name.

@@ -1,0 +1,163 @@
+// sandstore search: finds files and objects in the attached indices.
+#include <gflags/gflags.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <stdexcept>
+
+#include "apps/common/client_flags.h"
+#include "apps/search_command/commands.h"
+#include "apps/search_command/search_endpoint.h"
+#include "apps/terminal/terminal.h"
+#include "apps/terminal/units.h"
+#include "runtime/one_line.h"
+#include "runtime/text.h"
+#include "services/search/core/url.h"
+#include "services/search/indexer/plain_text.h"
+
+DEFINE_string(search_index, "",
+              "indices to search, separated by commas; empty: all attached indices that you may read");
+DEFINE_uint32(search_limit, 10, "maximum number of hits to print");
+DEFINE_bool(search_paths_only, false, "print only the path of each hit");
+
+namespace sandstore {
+namespace {
+
+const FlagRule kSearchLimitRule("search_limit", number_between(1, 1000));
+
+// Unicode reserves these two for a program's own use, so that no text has them.
+constexpr std::string_view kMatchStart = "\uFDD0";
+constexpr std::string_view kMatchEnd = "\uFDD1";
+
+search::Json hits_request(const std::string& words, bool is_attached) {
+    search::Json body = search::Json::parse(R"({"track_total_hits": true,
+        "_source": ["type", "bucket", "path", "path_encoded", "size", "modified"],
+        "query": {"simple_query_string": {"default_operator": "and", "lenient": true}},
+        "highlight": {"fragment_size": 120, "number_of_fragments": 3, "order": "score"}})");
+    body.add("size", FLAGS_search_limit);
+    search::Json& query = body["query"]["simple_query_string"];
+    query.add("query", words);
+    if (is_attached)
+        query.add("fields", search::Json::array({"content", "name^2", "path.text", "tags.text", "metadata.text"}));
+    search::Json& highlight = body["highlight"];
+    highlight["fields"].add(is_attached ? "content" : "*", search::Json::object());
+    if (is_attached) highlight["fields"].add("tags.text", search::Json::object());
+    highlight.add("pre_tags", search::Json::array({FLAGS_json ? "<em>" : kMatchStart}));
+    highlight.add("post_tags", search::Json::array({FLAGS_json ? "</em>" : kMatchEnd}));
+    if (FLAGS_json) highlight.add("encoder", "html");
+    if (FLAGS_search_paths_only) body.erase("highlight");
+    return body;
+}
+
+std::string location_of_hit(const search::Json& hit, bool is_attached) {
+    const search::Json& source = hit.get("_source");
+    if (!is_attached) return str_cat(hit.get("_index").text(), "/", hit.get("_id").text());
+    if (source.get("type") == "file") return source.get("path").text();
+    return str_cat("s3://", source.get("bucket").text(), "/", source.get("path").text());
+}
+
+// One line, in which no file's content can control the terminal.
+std::string snippet_line(std::string_view fragment, bool has_colors) {
+    std::string line;
+    std::string plain;
+    const auto flush = [&](std::string_view mark) { str_append(&line, one_line(std::exchange(plain, "")), mark); };
+    for (bool is_after_space = true; !fragment.empty();) {
+        const bool starts = fragment.starts_with(kMatchStart);
+        if (starts || fragment.starts_with(kMatchEnd)) {
+            flush(!has_colors ? "**" : starts ? "\033[1;31m" : "\033[0m");
+            fragment.remove_prefix(kMatchStart.size());
+            continue;
+        }
+        const bool is_space = fragment[0] == ' ' || (fragment[0] >= '\t' && fragment[0] <= '\r');
+        if (!std::exchange(is_after_space, is_space) || !is_space) plain += is_space ? ' ' : fragment[0];
+        fragment.remove_prefix(1);
+    }
+    if (plain.ends_with(' ')) plain.pop_back();
+    flush("");
+    return line;
+}
+
+void print_hit(const search::Json& hit, bool is_attached) {
+    const bool has_colors = isatty(STDOUT_FILENO) == 1 && terminal_has_colors() && !FLAGS_search_paths_only;
+    std::string text = one_line(location_of_hit(hit, is_attached));
+    if (has_colors) text = str_cat("\033[1m", text, "\033[0m");
+    if (is_attached && !FLAGS_search_paths_only) {
+        const search::Json& source = hit.get("_source");
+        str_append(&text, "  (", format_bytes(source.get("size").as_int64("size")), ", ",
+                   source.get("modified").text().substr(0, 10), ")");
+    }
+    for (const auto& [field, fragments] : hit.get("highlight").members()) {
+        const std::string label = !is_attached ? one_line(field) + ": " : field == "content" ? "" : "tag: ";
+        for (const search::Json& fragment : fragments.items())
+            str_append(&text, "\n    ", label, snippet_line(fragment.text(), has_colors));
+    }
+    std::puts(text.c_str());
+}
+
+// Returns the attached indices among those of --index, and warns of each that is not up to date.
+std::string attached_indices(SearchEndpoint& endpoint) {
+    const search::Json listed = endpoint.call("GET", "/_sources/" + search::percent_encode(FLAGS_search_index));
+    std::string names;
+    for (const search::Json& source : listed.get("sources").items()) {
+        const std::string& name = source.get("index").text();
+        const std::string& state = source.get("state").text();
+        if (state != "following") {
+            std::fprintf(stderr, "sandstore search: index %s is in the state \"%s\", so hits may be missing\n",
+                         name.c_str(), state.c_str());
+        }
+        str_append(&names, names.empty() ? "" : ",", name);
+    }
+    return names;
+}
+
+}  // namespace
+
+int search_command(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "search",
+        .summary = "Find files and objects by their content, names and tags.",
+        .usage = "sandstore search WORDS... [flags]",
+        .groups = {{"Search", {"index=search_index", "limit=search_limit", "paths_only=search_paths_only", "json"}},
+                   search_endpoint_flags()},
+        .positionals_min = 1,
+        .positionals_max = SIZE_MAX,
+        .positionals_name = "WORDS",
+        .letters = {{'l', "paths_only"}, {'n', "limit"}},
+        .notes =
+            "A hit has all the words. Also: '\"a phrase\"', 'this | that', 'this -that', 'prefix*', 'fuzzy~1'.\n"
+            "`sandstore index attach` makes a directory or bucket searchable.\n"
+            "Exit status: 0 there are hits, 1 there are none or the search failed, 2 usage error.",
+        .command_line_only = {"index", "limit", "paths_only"},
+    };
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    std::string words;
+    for (const std::string& word : parsed.positionals) str_append(&words, words.empty() ? "" : " ", word);
+    words = search::extract_text(words, false).value_or("");  // In the form in which files are indexed.
+    if (words.find_first_not_of(" \t\r\n") == words.npos) return usage_error(spec, "WORDS is empty");
+    SearchEndpoint endpoint;
+    const std::string attached = attached_indices(endpoint);
+    const bool is_attached = !attached.empty();
+    if (!is_attached && FLAGS_search_index.empty())
+        throw std::runtime_error("there is no attached index that you may read; see `sandstore index attach --help`");
+    const std::string indices = search::percent_encode(is_attached ? attached : FLAGS_search_index);
+    const search::Json response = endpoint.call(
+        "POST",
+        str_cat("/", indices,
+                "/_search?allow_partial_search_results=false&ignore_unavailable=", is_attached ? "true" : "false"),
+        hits_request(words, is_attached));
+    const auto& hits = response.get("hits").get("hits").items();
+    const int64_t total = response.get("hits").get("total").get("value").as_int64("total");
+    if (FLAGS_json) {
+        std::fputs(response.get("hits").dump(true).c_str(), stdout);
+    } else {
+        for (const search::Json& hit : hits) print_hit(hit, is_attached);
+        std::fflush(stdout);
+        if (hits.empty()) std::fputs("sandstore search: no hits\n", stderr);
+        if (total > std::ssize(hits))
+            std::fputs(str_cat(hits.size(), " of ", total, " hits; --limit prints more\n").c_str(), stderr);
+    }
+    return hits.empty() ? 1 : 0;
+}
+
+}  // namespace sandstore

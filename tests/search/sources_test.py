@@ -1,0 +1,209 @@
+"""Indices that follow a directory or a bucket prefix: their documents, their permissions and their commands."""
+import json
+import os
+import unicodedata
+import unittest
+
+from search_kit import Search, basic, free_port, ndjson, serve_search, wait_until
+from sources_kit import S3, await_contents, documents, xml
+
+# isort: split
+from access_kit import AccessTest, settings_in
+from harness import Cluster
+
+DENIED = "security_exception"
+TEXT = "Café in Zürich,\r\nà côté\n"
+ENCODED = {
+    "utf-8": TEXT.encode(), "bom": TEXT.encode("utf-8-sig"), "latin-1": TEXT.encode("latin-1"),
+    "utf-16": TEXT.encode("utf-16"), "utf-16-be-bom": b"\xfe\xff" + TEXT.encode("utf-16-be"),
+    "utf-16-le": TEXT.encode("utf-16-le"), "utf-16-be": TEXT.encode("utf-16-be"), "utf-32": TEXT.encode("utf-32"),
+    "decomposed": unicodedata.normalize("NFD", TEXT).encode(),
+    "json": json.dumps({"title": TEXT}).encode(), "json-utf-16": json.dumps([TEXT]).encode("utf-16"),
+}
+BINARY = {"elf": b"\x7fELF\2\1\1" + bytes(9) + TEXT.encode(), "png": b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR" + bytes(range(256)),
+          "pdf": b"%PDF-1.7\n" + TEXT.encode(), "zeros": bytes(4096)}
+
+
+def allow(actions, *resources, effect="Allow"):
+    return {"Effect": effect, "Action": actions, "Resource": list(resources) or "*"}
+
+
+class Sources(AccessTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.nodes = serve_search(Cluster(size=1))
+        cls.addClassCleanup(cls.nodes.close)
+        cls.node, cls.s3_port, key_file = cls.nodes.nodes[0], free_port(), f"{cls.nodes.folder}/cluster.key"
+        cls.root = settings_in(cls.nodes.sandstore("key", "cluster", key_file).stdout.decode())
+        cls.node.flags.update({"cluster-key-file": key_file, "s3-listen": f"127.0.0.1:{cls.s3_port}"})
+        cls.nodes.start()
+        wait_until("the node is ready", lambda: cls.nodes.sandstore("whoami", f"--cluster-key-file={key_file}").stdout)
+
+    def setUp(self):
+        self.admin = self.client(self.root).await_ready()
+        self.s3 = S3(self.s3_port, self.root["SANDSTORE_ACCESS_KEY"], self.root["SANDSTORE_SECRET_KEY"])
+
+    def client(self, who):
+        client = Search(self.node.search_port,
+                        Authorization=basic(who["SANDSTORE_ACCESS_KEY"], who["SANDSTORE_SECRET_KEY"]))
+        self.addCleanup(client.close)
+        return client
+
+    def run_ok(self, *words, **options):
+        return self.ok(self.root, *words, **options).decode()
+
+    def upload(self, directory, files):
+        """Creates `directory` with `files`, a dict of bytes by relative path."""
+        local = os.fsencode(self.nodes.folder + "/upload" + directory)
+        for name, content in files.items():
+            path = os.path.join(local, os.fsencode(name))
+            os.makedirs(os.path.dirname(path), exist_ok=True)
+            with open(path, "wb") as file:
+                file.write(content)
+        self.run_ok("fs", "sync", local, f":{directory}")
+
+    def user_with(self, name, statements, *flags):
+        policy = json.dumps({"Version": "2012-10-17", "Statement": statements})
+        self.run_ok("policy", "add", name, "-", input=policy.encode())
+        return self.user(name, f"--policies={name}", *flags)
+
+    def test_an_index_follows_its_directory(self):
+        self.upload("/docs", {"a.txt": b"alpha", "old/b.txt": b"beta", "old/deep/c.txt": b"gamma", "gone": b"delta"})
+        self.upload("/docs2", {"outside": b"epsilon", "sibling": b"zeta"})
+        self.assertIn("index docs is now attached to /docs", self.run_ok("index", "attach", "/docs/", "--shards=2"))
+        self.assertIn("already attached", self.run_ok("index", "attach", "/docs"))
+        await_contents(self.admin, "docs", {"/docs/a.txt": "alpha", "/docs/old/b.txt": "beta", "/docs/gone": "delta",
+                                            "/docs/old/deep/c.txt": "gamma"})
+        self.run_ok("fs", "put", "-", "/docs/a.txt", input=b"omega")
+        for change in ["mv /docs/old /docs/new", "rm /docs/gone", "mv /docs2/outside /docs/inside",
+                       "ln /docs/a.txt /docs/link", "ln -s /docs2/sibling /docs/symbolic", "mv /docs/new/b.txt /docs2",
+                       "chown 7:8 /docs/a.txt", "setfattr -n user.project -v apollo /docs/a.txt"]:
+            self.run_ok("fs", *change.split())
+        (status,) = json.loads(self.run_ok("index", "status", "docs", "--wait", "--json"))["sources"]
+        self.assertEqual([status[key] for key in ("source", "state", "documents")], ["/docs", "following", 4])
+        found = documents(self.admin, "docs")
+        self.assertEqual({key: source["content"] for key, source in found.items()},
+                         {"/docs/a.txt": "omega", "/docs/link": "omega", "/docs/inside": "epsilon",
+                          "/docs/new/deep/c.txt": "gamma"})
+        self.assertEqual([found["/docs/link"][key] for key in ("type", "name", "size", "owner", "group", "tags")],
+                         ["file", "link", 5, "7", "8", ["project=apollo"]])
+        for method, path in [("PUT", "/docs/_doc/1"), ("POST", "/docs/_update/%2Fdocs%2Flink")]:
+            self.admin.refused(403, "cluster_block_exception", method, path, {"doc": {}})
+        self.run_ok("fs", "rm", "-r", "/docs")
+        await_contents(self.admin, "docs", {})
+        self.run_ok("index", "detach", "docs")
+        self.admin.refused(404, "index_not_found_exception", "GET", "/docs/_search")
+
+    def test_an_index_follows_its_prefix(self):
+        self.s3.put("photos")
+        self.s3.versioning("photos")
+        self.s3.put("photos/in/a", "alpha", x_amz_meta_camera="leica", content_type="text/plain")
+        self.s3.put("photos/in/gone", "beta")
+        self.s3.put("photos/out", "gamma")
+        self.run_ok("index", "attach", "s3://photos/in/")
+        await_contents(self.admin, "photos-in", {"in/a": "alpha", "in/gone": "beta"})
+        large = "word " * 4000
+        self.s3.put("photos/in/large", large)
+        self.s3.ok("DELETE", "photos/in/gone")
+        self.s3.ok("PUT", "photos/in/a", "tagging", xml(Tagging={"TagSet": {"Tag": {"Key": "place", "Value": "oslo"}}}))
+        self.run_ok("index", "status", "photos-in", "--wait")
+        found = documents(self.admin, "photos-in")
+        self.assertEqual({key: source["content"] for key, source in found.items()}, {"in/a": "alpha", "in/large": large})
+        self.assertEqual([found["in/a"][key] for key in ("type", "bucket", "owner", "tags", "metadata")],
+                         ["object", "photos", "root", ["place=oslo"], ["camera=leica"]])
+        self.assertRegex(self.run_ok("search", "oslo"), r"^s3://photos/in/a  \(5 B, .*\)\n    tag: place=\*\*oslo\*\*\n$")
+
+        reads = [allow("search:Read"), allow("s3:ListBucket", "arn:aws:s3:::photos")]
+        get = ["s3:GetObject", "s3:GetObjectTagging"]
+        whole = self.user_with("whole", [*reads, allow(get, "arn:aws:s3:::photos/in/*")])
+        self.assertEqual(self.ok(whole, "search", "-l", "alpha"), b"s3://photos/in/a\n")
+        part = self.user_with("part", [*reads, allow(get, "arn:aws:s3:::photos/in/a*")])
+        self.refused("s3:GetObject is not allowed for every object", part, "search", "--index=photos-in", "alpha")
+        denial = {**allow("s3:GetObject", "arn:aws:s3:::photos/in/large", effect="Deny"), "Principal": "*"}
+        self.s3.ok("PUT", "photos", "policy", json.dumps({"Version": "2012-10-17", "Statement": [denial]}))
+        self.client(whole).refused(403, DENIED, "GET", "/photos-in/_search")
+
+    def test_text_is_found_in_any_encoding_and_binary_content_is_skipped(self):
+        self.upload("/texts", {**ENCODED, **BINARY, "empty": b"", os.fsdecode(b"r\xe9sum\xe9_2026.txt"): b"name",
+                               "escape": b"before \x1b[2J\n  needle after"})
+        self.run_ok("index", "attach", "/texts", "--wait")
+        for words in ["café zürich", '"à côté"', unicodedata.normalize("NFD", "CAFÉ"), "züri*"]:
+            found = self.run_ok("search", "--index=texts", "--limit=100", "-l", words)
+            self.assertEqual(sorted(found.split()), sorted(f"/texts/{name}" for name in ENCODED), words)
+        found = documents(self.admin, "texts")
+        self.assertEqual({source["name"] for source in found.values() if source["content_status"] == "binary"}, set(BINARY))
+        (hit,) = json.loads(self.run_ok("search", "résumé", "--json"))["hits"]
+        self.assertEqual(hit["_source"]["path_encoded"], "/texts/r%E9sum%E9_2026.txt")
+        printed = self.run_ok("search", "needle")
+        self.assertRegex(printed, r"^/texts/escape  \(26 B, [-\d]{10}\)\n    before .*\[2J \*\*needle\*\* after\n$")
+        self.assertNotIn("\x1b", printed)
+        self.refused("no hits", self.root, "search", "needle", "café")
+
+    def test_bad_sources_are_refused(self):
+        self.upload("/plain", {"file": b""})
+        self.run_ok("fs", "ln", "-s", "/plain", "/symbolic")
+        self.admin.ok("PUT", "/taken")
+        for why, words in [("no such directory", "attach /absent"), ("no such bucket", "attach s3://absent"),
+                           ("not a directory", "attach /plain/file"), ("symbolic link", "attach /symbolic"),
+                           ("absolute path", "attach plain"), ("invalid component", "attach /plain/.."),
+                           ("attach the bucket", "attach /.objects"), ("already exists", "attach /plain taken"),
+                           ("lowercase", "attach /plain Upper"), ("not attached", "detach taken"),
+                           ("not attached", "status taken"), ("no such index", "status absent")]:
+            self.refused(why, self.root, "index", *words.split())
+        self.admin.refused(400, "illegal_argument_exception", "PUT", "/forged",
+                           {"settings": {"index.source.directory": "/plain"}})
+
+    def test_only_a_reader_of_the_whole_source_sees_any_of_it(self):
+        self.upload("/team", {"notes": b"pelican", "inner/plan": b"albatross"})
+        self.run_ok("index", "attach", "/team", "--wait")
+        self.admin.ok("PUT", "/team/_alias/nickname")
+        self.admin.load("team-open", {1: {"content": "public"}})
+        ada = self.client(self.user_with("ada", [allow("search:*")], "--uid=1000", "--exports=/team:ro"))
+        stranger = self.client(self.user_with("bob", [allow("search:*")], "--uid=1001", "--exports=/team/inner:ro"))
+        stranger.refused(403, DENIED, "PUT", "/_sources/mine", {"directory": "/team"})
+        note = "%2Fteam%2Fnotes"
+        lookup = {"terms": {"content": {"index": "team", "id": "/team/notes", "path": "content"}}}
+        requests = [
+            ("GET", "/team/_search", None), ("GET", "/nickname/_search", None), ("GET", "/team/_count", None),
+            ("GET", "/_cat/count/team", None), ("GET", f"/team/_doc/{note}", None),
+            ("GET", f"/nickname/_source/{note}", None), ("GET", f"/team/_explain/{note}?q=pelican", None),
+            ("GET", "/team/_validate/query?q=pel*&rewrite", None), ("GET", "/_sources/team", None),
+            ("POST", "/_mget", {"docs": [{"_index": "nickname", "_id": "/team/notes"}]}),
+            ("POST", "/_msearch", ndjson({"index": "team"}, {})), ("POST", "/team-open/_search", {"query": lookup}),
+            ("POST", "/team/_search", {"size": 0, "aggs": {"paths": {"terms": {"field": "path"}}}}),
+            ("POST", "/team/_search", {"suggest": {"s": {"text": "pelikan", "term": {"field": "content"}}}}),
+            ("POST", "/team/_search/point_in_time?keep_alive=5m", None),
+            ("POST", "/_reindex", {"source": {"index": "nickname"}, "dest": {"index": "copy"}})]
+        for request in requests:
+            self.assertNotIn(DENIED, json.dumps(ada.ok(*request)), request)
+        scroll = ada.ok("GET", "/team/_search?scroll=5m&size=1")["_scroll_id"]
+        point = ada.ok("POST", "/team/_search/point_in_time?keep_alive=5m")["pit_id"]
+        requests += [("POST", "/_search/scroll", {"scroll_id": scroll}), ("POST", "/_search", {"pit": {"id": point}})]
+        for request in requests[-2:]:
+            stranger.refused(403, DENIED, *request)
+            ada.ok(*request)
+
+        self.run_ok("fs", "chmod", "600", "/team/inner/plan")
+        for user in (ada, stranger):
+            for request in requests:
+                response = user.request(*request)
+                self.assertIn(DENIED, response.raw.decode(), request)
+                self.assertNotRegex(response.raw.decode(), "pelican|albatross|inner/plan", request)
+            for pattern in ("team*", "team*,nick*"):
+                self.assertEqual([hit["_index"] for hit in user.ok("GET", f"/{pattern}/_search")["hits"]["hits"]],
+                                 ["team-open"])
+            self.assertEqual(user.ok("GET", "/_sources"), {"sources": []})
+        self.assertTrue(ada.ok("DELETE", "/_search/point_in_time", {"pit_id": [point]})["pits"][0]["successful"])
+
+        # While the index still has the private file, deleting the file does not open the index.
+        self.run_ok("index", "status", "team", "--wait")
+        self.admin.ok("PUT", "/team/_settings", {"index.blocks.write": True})
+        wait_until("it is paused", lambda: self.admin.ok("GET", "/_sources/team")["sources"][0]["state"] == "paused")
+        self.run_ok("fs", "rm", "/team/inner/plan")
+        ada.refused(403, DENIED, "GET", "/team/_search")
+        self.admin.ok("PUT", "/team/_settings", {"index.blocks.write": False})
+        self.assertEqual(list(wait_until("ada may search again", lambda: documents(ada, "team"))), ["/team/notes"])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
