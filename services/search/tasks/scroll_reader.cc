@@ -128,7 +128,8 @@ Task<std::vector<ScrolledHit>> ScrollReader::next(int64_t keep_alive_ms) {
     if (!failure_) fail(500, "illegal_state_exception", "the scroll ended after ", hits_read_, " of ", total_, " hits");
     if (failures_in_a_row_ == kScrollRetriesMax) throw Error(*failure_);
     ++retries_;
-    co_await task_.pause(retry_delay_us(failures_in_a_row_++));
+    const uint64_t delay_us = retry_delay_us(failures_in_a_row_++);
+    co_await task_.pause(delay_us);
     co_return hits;
 }
 
