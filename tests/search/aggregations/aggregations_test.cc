@@ -22,6 +22,9 @@ using Shards = std::vector<std::unique_ptr<TestShard>>;
 // Stands in for the search phases: the "hits" of a bucket are the sum of its documents' scores.
 class ScoreSums : public TopHitsSource, public TopHitsMerger, public TopHitsCollector {
     std::unique_ptr<TopHitsCollector> make_collector(const Json&) override { return std::make_unique<ScoreSums>(); }
+    std::unique_ptr<TopHitsSource> of_objects(const Field*, const ShardReader&) override {
+        return std::make_unique<ScoreSums>();
+    }
     bool needs_scores() const override { return true; }
     void collect(size_t, std::span<const uint32_t>, std::span<const uint32_t> buckets,
                  std::span<const float> scores) override {
