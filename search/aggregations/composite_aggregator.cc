@@ -3,6 +3,7 @@
 #include <map>
 
 #include "search/aggregations/aggregator.h"
+#include "search/aggregations/geo.h"
 #include "search/aggregations/result.h"
 #include "search/base/error.h"
 #include "search/query/query.h"
@@ -65,6 +66,7 @@ class CompositeAggregator final : public BucketAggregator {
     Key parse_after(const Source& source, const Json& value) const {
         const Binding& binding = source.values->binding();
         if (value.is_null()) return {};
+        if (source.spec->is_grid()) return {ValueKind::kLong, parse_tile(*source.spec, value.text()), {}};
         // Another index may map the field. Here only its place relative to the missing bucket matters.
         if (binding.origin == Binding::Origin::kUnmapped) return {source.kind, 0, {}};
         if (source.kind == ValueKind::kString && !value.is_string()) {
@@ -132,6 +134,7 @@ class CompositeAggregator final : public BucketAggregator {
             if (source.spec->is_histogram()) {
                 round_to_buckets(*source.spec, *source.values, source.rounding.get(), source.read.values);
             }
+            if (source.spec->is_grid()) round_to_cells(*source.spec, source.read);
             for (int64_t& value : source.read.values) {
                 if (source.kind == ValueKind::kString) value = 2 * value + 1;
                 if (source.spec->type == Type::kHistogram) {

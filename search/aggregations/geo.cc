@@ -4,6 +4,7 @@
 #include <cmath>
 #include <numbers>
 
+#include "search/aggregations/value_source.h"
 #include "search/base/bytes.h"
 #include "search/base/error.h"
 #include "search/base/values.h"
@@ -117,6 +118,24 @@ std::string cell_name(const Spec& grid, int64_t cell) {
     for (int32_t left = precision; left-- > 0;)
         name += kGeohashDigits[static_cast<uint64_t>(cell) >> (4 + 5 * left) & 31];
     return name;
+}
+
+int64_t parse_tile(const Spec& grid, const std::string& name) {
+    const std::vector<std::string> parts = split_list(name, '/');
+    const auto number = [&](size_t at) { return parts.size() == 3 ? parse_int64(parts[at]).value_or(-1) : -1; };
+    const int32_t zoom = grid.geo.precision;
+    if (number(0) != zoom || (number(1) | number(2)) >> zoom != 0) {
+        illegal_argument("Invalid geotile_grid key [", name, "]: expected [zoom/x/y] of a tile at zoom ", zoom);
+    }
+    return number(1) << kTileZoomMax | number(2);
+}
+
+void round_to_cells(const Spec& grid, const ValueBatch& points) {
+    for (int64_t& value : points.values) value = cell_of(grid, decode_point(value));
+    for (size_t begin = 0, end = 0; begin < points.size(); begin = end) {
+        while (end < points.size() && points.rows[end] == points.rows[begin]) ++end;
+        std::ranges::sort(points.values.subspan(begin, end - begin));
+    }
 }
 
 std::string reduce_points(const Spec& spec, const std::vector<std::string_view>& parts) {

@@ -10,6 +10,8 @@
 
 namespace sandstore::search::aggs {
 
+struct ValueBatch;
+
 // Sets `spec` from a parameter, and returns false if it is not one that only geo aggregations have. These throw 400.
 bool read_geo_option(const std::string& key, const Json& value, Spec* spec);
 void complete_geo_options(Spec* spec);
@@ -17,6 +19,9 @@ void complete_geo_options(Spec* spec);
 // The cell of a grid that has the point. Numbers sort as OpenSearch's do, which decides ties.
 int64_t cell_of(const Spec& grid, const GeoPoint& point);
 std::string cell_name(const Spec& grid, int64_t cell);
+int64_t parse_tile(const Spec& grid, const std::string& name);  // The reverse, for a geotile_grid. Throws 400.
+// Replaces the points with their cells, sorted within each document.
+void round_to_cells(const Spec& grid, const ValueBatch& points);
 
 // What geo_bounds and geo_centroid collect.
 struct PointStats {

@@ -1,4 +1,5 @@
 // Writes results as JSON text, because a tree of Json values for thousands of buckets would be large and slow.
+#include "search/aggregations/geo.h"
 #include "search/aggregations/result.h"
 #include "search/aggregations/tables.h"
 #include "search/base/error.h"
@@ -54,6 +55,8 @@ class Renderer {
             const ValueFormat& format = reduction_.format_of(source);
             if (key.kind == ValueKind::kNull) {
                 raw(source.name, "null");
+            } else if (source.is_grid()) {
+                text(source.name, cell_name(source, key.number));
             } else if (key.kind == ValueKind::kString || (!source.format.empty() && !format.is_raw())) {
                 text(source.name, format.format(key));
             } else if (format.kind() == ValueFormat::Kind::kBoolean) {

@@ -219,8 +219,7 @@ class RequestParser {
 
     void parse_source(const Json::Member& definition, Spec* source) {
         source->type = type_named(definition.key);
-        if (source->type == Type::kGeotileGrid) unsupported("[geotile_grid] as a source of [composite]");
-        if (source->type != Type::kTerms && !source->is_histogram()) {
+        if (source->type != Type::kTerms && source->type != Type::kGeotileGrid && !source->is_histogram()) {
             parsing_error("invalid source type: ", definition.key);
         }
         Json body = definition.value;
@@ -229,6 +228,8 @@ class RequestParser {
             body.erase("order");
         }
         std::string_view options = source->type == Type::kTerms ? "" : " interval ";
+        if (source->is_grid()) options = " precision ";
+        if (source->is_grid() && body.find("bounds")) unsupported("[bounds] in a source of [composite]");
         if (source->type == Type::kDateHistogram) {
             options = " interval calendar_interval fixed_interval time_zone offset ";
         }
