@@ -3,6 +3,37 @@
 #include "search/phases/top_hits_aggregation.h"
 
 namespace sandstore::search {
+namespace {
+
+void make_inner_totals_plain(Json* hit) {
+    Json* inner_hits = hit->find("inner_hits");
+    if (inner_hits == nullptr) return;
+    for (Json::Member& named : inner_hits->members()) {
+        Json& hits = named.value["hits"];
+        if (hits.get("total").is_object()) hits["total"] = Json(hits.get("total").get("value"));
+        for (Json& inner : hits["hits"].items()) make_inner_totals_plain(&inner);
+    }
+}
+
+// Completes the hit that `out` ends with, from `start` on. It may have the inner hits of nested queries, which a shard
+// has rendered. `of_group` has those of `collapse`, or is empty.
+void finish_inner_hits(size_t start, std::string_view of_group, bool has_plain_total, std::string* out) {
+    if (of_group.empty() && !has_plain_total) return;
+    if (out->find("\"inner_hits\":", start) == std::string::npos) {
+        if (of_group.empty()) return;
+        out->back() = ',';
+        return str_append(out, "\"inner_hits\":", of_group, "}");
+    }
+    Json hit = Json::parse(std::string_view(*out).substr(start));
+    if (of_group.empty() && hit.find("inner_hits") == nullptr) return;  // The name is only in the source.
+    Json group = of_group.empty() ? Json() : Json::parse(of_group);
+    for (auto& [name, hits] : group.members()) hit["inner_hits"][name] = std::move(hits);
+    if (has_plain_total) make_inner_totals_plain(&hit);
+    out->resize(start);
+    hit.append_to(out);
+}
+
+}  // namespace
 
 std::string Coordinator::next_scroll_id() const {
     SearchId id;
@@ -31,6 +62,7 @@ void Coordinator::render_hits() {
             fail(500, "illegal_state_exception", "a hit was not fetched");
         std::string_view text = shard.fetched[hit.rank - shard.first];
         if (tail_.back() != '[') tail_ += ',';
+        const size_t start = tail_.size();
         if (shard.reply.has_explanations) {
             const ShardAddress& address = shard.target.address;
             const std::string name = str_cat("[", address.index, "][", address.shard, "]");
@@ -39,9 +71,8 @@ void Coordinator::render_hits() {
             text.remove_prefix(1);
         }
         tail_ += text;
-        if (inner_hits_.empty()) continue;
-        tail_.back() = ',';
-        str_append(&tail_, "\"inner_hits\":", inner_hits_[&hit - page_.data()], "}");
+        const std::string_view of_group = inner_hits_.empty() ? std::string_view() : inner_hits_[&hit - page_.data()];
+        finish_inner_hits(start, of_group, options_.has_plain_total, &tail_);
     }
     tail_ += "]}";
 }

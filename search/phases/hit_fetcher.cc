@@ -219,7 +219,7 @@ Json HitFetcher::render(const Hit& hit, Json matched) {
     Json json = Json::object();
     json.members().reserve(6);
     json.add("_index", search_.definition->name);
-    if (options_.shows_id) json.add("_id", std::move(document.id));
+    if (options_.shows_id || objects_) json.add("_id", std::move(document.id));
     if (objects_) json.add("_nested", std::move(object.identity));
     if (options_.shows_version) json.add("_version", document.version);
     if (options_.shows_seq_no) {

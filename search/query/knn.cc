@@ -1,11 +1,11 @@
 // The knn query. It is exact: while the query is planned, every live vector that passes the filter is scored, and the
 // shard's nearest ones are kept.
 #include <algorithm>
-#include <cfloat>
 #include <tuple>
 
 #include "search/mapping/mapping.h"
 #include "search/query/extension.h"
+#include "search/query/neighbors.h"
 #include "search/query/nested.h"
 #include "search/query/parser.h"
 #include "search/query/vector_scorer.h"
@@ -136,37 +136,6 @@ class NeighborSearch {
     std::array<DocId, Batch::kCapacity> documents_;  // The top-level document of each pending one.
 };
 
-class NeighborMatcher final : public Matcher {
- public:
-    NeighborMatcher(std::span<const Neighbor> neighbors, float boost) : rest_(neighbors), boost_(boost) {
-        cost = neighbors.size();
-        for (const Neighbor& neighbor : neighbors) max_score_ = std::max(max_score_, score_of(neighbor));
-    }
-
-    DocId first(DocId from) override {
-        while (!rest_.empty() && rest_[0].doc < from) rest_ = rest_.subspan(1);
-        return rest_.empty() ? kNoMoreDocs : rest_[0].doc;
-    }
-    void collect(DocId from, DocId to, float /*min_score*/, WindowHits* out) override {
-        out->size = 0;
-        for (DocId doc = first(from); doc < to; doc = first(doc + 1)) out->add(doc, score_of(rest_[0]));
-    }
-    void select(std::span<const DocId> docs, WindowHits* out) override {
-        out->size = 0;
-        for (const DocId doc : docs) {
-            if (first(doc) == doc) out->add(doc, score_of(rest_[0]));
-        }
-    }
-    float max_score(DocId /*from*/, DocId /*to*/) override { return max_score_; }
-
- private:
-    float score_of(const Neighbor& neighbor) const { return std::min(neighbor.score * boost_, FLT_MAX / 4096); }
-
-    std::span<const Neighbor> rest_;
-    float boost_;
-    float max_score_ = 0;
-};
-
 class KnnQuery final : public Extension {
  public:
     bool prepare(Planner* planner, Plan* plan) const override {
@@ -177,10 +146,7 @@ class KnnQuery final : public Extension {
     }
 
     MatcherPtr match(const Plan& plan, bool /*is_scored*/, uint32_t /*depth*/, Workspace* workspace) const override {
-        const auto own = std::ranges::equal_range(plan.neighbors, workspace->index, {}, &Neighbor::segment);
-        if (own.empty()) return nullptr;
-        workspace->budget->work(own.size());
-        return std::make_unique<NeighborMatcher>(std::span(own.begin(), own.end()), plan.boost);
+        return match_neighbors(plan, workspace);
     }
 
     std::string describe(const Query& /*query*/) const override {
@@ -201,19 +167,6 @@ bool reads_objects_of(const Query& query, const Field& scope, const QueryBuilder
     if (query.extension != nullptr && !nested_clauses(query).empty()) return false;
     return std::ranges::any_of(query.clauses,
                                [&](const Clause& clause) { return reads_objects_of(*clause.query, scope, builder); });
-}
-
-// The filter of a nested vector may be about the object or about its top-level document.
-void set_knn_filter(const QueryPtr& filter, const Field& field, const QueryBuilder& builder, KnnOptions* options) {
-    const Field* scope = field.nested_scope;
-    const std::vector<const NestedClause*> nested = nested_clauses(*filter);
-    if (scope != nullptr && filter->extension != nullptr && nested.size() == 1 && nested[0]->path == scope->path) {
-        options->object_filter = nested[0]->query;
-    } else if (scope != nullptr && reads_objects_of(*filter, *scope, builder)) {
-        options->object_filter = filter;
-    } else {
-        options->filter = filter;
-    }
 }
 
 void check_knn_parameters(const Json& body) {
@@ -285,7 +238,12 @@ QueryPtr parse_knn(QueryParser* parser, const Json& body) {
     options.target.space = field->vector.space;
     options.level = field->nested_level;
     if (parameters.find("max_distance") != nullptr) options.min_score = score_at_max_distance(*field, max_distance);
-    if (filter != nullptr) set_knn_filter(filter, *field, builder, &options);
+    if (filter != nullptr) {
+        // The filter of a nested vector is about either the object or its top-level document.
+        const Field* scope = field->nested_scope;
+        (scope != nullptr && reads_objects_of(*filter, *scope, builder) ? options.object_filter : options.filter) =
+            filter;
+    }
     return parser->finish(builder.extended(knn, {}, field), parameters);
 }
 

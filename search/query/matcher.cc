@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "search/query/extension.h"
+#include "search/query/neighbors.h"
 
 namespace sandstore::search::queries {
 namespace {
@@ -76,7 +77,7 @@ MatcherPtr match_without_scores(const Plan& plan, uint32_t depth, Workspace* wor
         case Query::Kind::kExists:
             return match_exists(query, depth, workspace);
         case Query::Kind::kIds:
-            return match_ids(query, workspace);
+            return plan.level > 0 ? match_neighbors(plan, workspace) : match_ids(query, workspace);
         case Query::Kind::kConstant:
             return make_matcher(plan.children[0], false, depth, workspace);
         default:

@@ -210,7 +210,9 @@ void add_nested_clauses(const Query& query, std::vector<const NestedClause*>* fo
     if (const auto* nested = dynamic_cast<const NestedQuery*>(query.extension.get())) {
         return found->push_back(&nested->clause);
     }
-    for (const Clause& clause : query.clauses) add_nested_clauses(*clause.query, found);
+    for (const Clause& clause : query.clauses) {
+        if (clause.occur != Occur::kMustNot) add_nested_clauses(*clause.query, found);
+    }
 }
 
 }  // namespace

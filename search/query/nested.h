@@ -24,7 +24,7 @@ struct NestedClause {
     QueryPtr query;
     Json inner_hits;  // Null: none.
 };
-// The outermost nested queries in `query`. They live as long as it does.
+// The outermost nested queries in `query`, except negated ones. They live as long as it does.
 std::vector<const NestedClause*> nested_clauses(const Query& query);
 
 }  // namespace sandstore::search

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "search/query/extension.h"
+#include "search/query/neighbors.h"
 
 namespace sandstore::search {
 
@@ -143,6 +144,7 @@ Plan Planner::plan(QueryPtr query, float boost, bool is_scored) {
     result.level = reader_.level();
     const Query& node = *result.query;
     if (node.extension != nullptr && node.extension->prepare(this, &result)) return result;
+    if (node.kind == Query::Kind::kIds && result.level > 0) result.neighbors = objects_with_ids(node, this);
     if (node.kind == Query::Kind::kTerm || node.kind == Query::Kind::kPhrase) plan_terms(&result);
     if (node.kind == Query::Kind::kNumbers && !node.terms.empty() && is_scored) plan_boolean_term(&result);
     if (node.extension != nullptr && node.extension->needs_scores) is_scored = true;
