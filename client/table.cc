@@ -27,13 +27,45 @@ ClientStatus Table::remove() {
     return client_.mutate_fully(std::move(mutation)).status();
 }
 
+namespace {
+
+Table::NodeAddresses node_addresses_in(const pb::QueryResult& listing) {
+    Table::NodeAddresses addresses;
+    for (const pb::ChunkPlace& place : listing.chunks()) {
+        for (int i = 0; i < std::min(place.replicas_size(), place.addresses_size()); ++i) {
+            if (!place.addresses(i).empty()) addresses[place.replicas(i)] = place.addresses(i);
+        }
+    }
+    return addresses;
+}
+
+}  // namespace
+
 Result<std::vector<pb::Group>> Table::list(Client& client) {
+    NodeAddresses unused;
+    return list(client, &unused);
+}
+
+Result<std::vector<pb::Group>> Table::list(Client& client, NodeAddresses* addresses) {
     pb::Query query;
     query.mutable_list_groups();
     const Result<pb::QueryResult> found = client.query(std::move(query));
     if (found.status().message == kNotAtLevel0) return std::vector<pb::Group>();  // Such a cluster has no tables.
     if (!found.ok()) return found.status();
+    *addresses = node_addresses_in(*found);
     return std::vector<pb::Group>(found->groups().begin(), found->groups().end());
+}
+
+ClientOptions Table::options_for(const Client& client, const pb::Group& group, const NodeAddresses& addresses) {
+    ClientOptions options = client.options();
+    options.group = group.id();
+    // In front, because a client keeps only the first kServersMax.
+    for (const pb::GroupReplica& replica : group.replicas()) {
+        const auto address = addresses.find(replica.node());
+        if (address == addresses.end() || std::ranges::count(options.servers, address->second) > 0) continue;
+        options.servers.insert(options.servers.begin(), address->second);
+    }
+    return options;
 }
 
 // --- Where the rows are ----------------------------------------------------------------------------------------------
@@ -78,10 +110,13 @@ ClientStatus Table::learn(uint64_t timeout_us) {
     }
     if (!found.ok()) return found.status();
     groups_.assign(found->groups().begin(), found->groups().end());
+    addresses_ = node_addresses_in(*found);
     std::erase_if(groups_, [](const pb::Group& group) { return group.gone_at_us() != 0; });
     std::ranges::sort(groups_, {}, [](const pb::Group& group) { return group.range().from(); });
     std::erase_if(clients_, [this](const auto& client) {
-        return std::ranges::find(groups_, client.first, &pb::Group::id) == groups_.end();
+        const auto group = std::ranges::find(groups_, client.first, &pb::Group::id);
+        return group == groups_.end() ||
+               options_for(client_, *group, addresses_).servers != client.second->options().servers;
     });
     return {};
 }
@@ -96,9 +131,9 @@ const pb::Group* Table::group_of(std::string_view key, ClientStatus* why) {
 Client& Table::client_of(const pb::Group& group) {
     std::unique_ptr<Client>& client = clients_[group.id()];
     if (client == nullptr) {
-        ClientOptions options = client_.options();
-        options.group = group.id();
-        client = std::make_unique<Client>(std::move(options));
+        // A watch passes the record that it saw last, whose replicas may have moved since.
+        const auto newest = std::ranges::find(groups_, group.id(), &pb::Group::id);
+        client = std::make_unique<Client>(options_for(client_, newest == groups_.end() ? group : *newest, addresses_));
     }
     return *client;
 }

@@ -33,6 +33,12 @@ class Table {
     ClientStatus remove();
     static Result<std::vector<pb::Group>> list(Client& client);
 
+    using NodeAddresses = std::map<std::string, std::string>;  // host:port by node ID.
+    // Also sets `*addresses` to those of the groups' nodes. Nodes of earlier releases report none.
+    static Result<std::vector<pb::Group>> list(Client& client, NodeAddresses* addresses);
+    // Returns the options for a Client of `group`: those of `client`, with the group's nodes as further servers.
+    static ClientOptions options_for(const Client& client, const pb::Group& group, const NodeAddresses& addresses);
+
     Result<std::optional<pb::TableRow>> get(std::string_view key);
     // Of the keys from `from` up to, but without, `to`, or to the end when that is empty. Over several ranges it is not
     // the state of one moment, and the version is that of the last one.
@@ -63,6 +69,7 @@ class Table {
     Client& client_;
     const std::string name_;
     std::vector<pb::Group> groups_;  // In the order of their keys. Empty: not known.
+    NodeAddresses addresses_;
     std::map<uint32_t, std::unique_ptr<Client>> clients_;
 };
 

@@ -1,5 +1,6 @@
 // FileService: reads that may be stale, and what is added to the answers of all reads.
 #include <algorithm>
+#include <set>
 
 #include "actors/frontend/file_operations.h"
 #include "actors/frontend/file_service.h"
@@ -9,6 +10,22 @@
 #include "runtime/planted.h"
 
 namespace sandstore {
+
+namespace {
+
+// A list of groups carries the addresses of their nodes in `chunks`, as one place without a chunk. A client needs them
+// when none of its configured servers has a replica.
+pb::ChunkPlace nodes_of_groups(const pb::QueryResult& listing) {
+    std::set<std::string_view> nodes;
+    for (const pb::Group& group : listing.groups()) {
+        for (const pb::GroupReplica& replica : group.replicas()) nodes.insert(replica.node());
+    }
+    pb::ChunkPlace place;
+    for (const std::string_view node : nodes) place.add_replicas(std::string(node));
+    return place;
+}
+
+}  // namespace
 
 void FileService::on_stale_query(Pending pending, Context& context) {
     if (confirmed_ && context.now_us() < confirmed_->at_us + kStaleUs) return read_stale(std::move(pending), context);
@@ -77,6 +94,7 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, const P
         if (extent.data().empty()) continue;
         extent.mutable_chunk()->add_addresses(std::string(nodes_.address_of(settings_.node_id())));
     }
+    if (!result->groups().empty()) *result->add_chunks() = nodes_of_groups(*result);
     for (pb::ChunkPlace& place : *result->mutable_chunks()) fill_addresses(&place);
     if (pending.as_of && result->status().code() == pb::STATUS_OK) {
         result->set_staleness_us(context.now_us() - pending.as_of->at_us);

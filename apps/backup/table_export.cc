@@ -38,7 +38,8 @@ std::vector<std::string> table_names(const std::vector<pb::Group>& groups) {
 ClientStatus TableExport::run(const Sink& sink, const Rewind& rewind, const std::function<ClientStatus()>& between) {
     int attempts = 0;
     do {
-        const Result<std::vector<pb::Group>> groups = Table::list(client_);
+        Table::NodeAddresses addresses;
+        const Result<std::vector<pb::Group>> groups = Table::list(client_, &addresses);
         if (!groups.ok()) return groups.status();
         const auto group = std::ranges::find_if(*groups, [this](const pb::Group& each) {
             const pb::KeyRange& range = each.range();
@@ -49,7 +50,7 @@ ClientStatus TableExport::run(const Sink& sink, const Rewind& rewind, const std:
         has_header_ = has_all_ = false;
         given_ = 0;
         const uint64_t leased_before = leased_rows_;
-        const ClientStatus status = read_range(*group, sink, between);
+        const ClientStatus status = read_range(Table::options_for(client_, *group, addresses), sink, between);
         if (status.ok()) {
             attempts = 0;
             continue;
@@ -66,10 +67,8 @@ ClientStatus TableExport::run(const Sink& sink, const Rewind& rewind, const std:
     return {};
 }
 
-ClientStatus TableExport::read_range(const pb::Group& group, const Sink& sink,
+ClientStatus TableExport::read_range(ClientOptions options, const Sink& sink,
                                      const std::function<ClientStatus()>& between) {
-    ClientOptions options = client_.options();
-    options.group = group.id();
     Client rows(std::move(options));
     pb::Query query;
     query.mutable_export_state();

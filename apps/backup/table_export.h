@@ -44,7 +44,7 @@ class TableExport {
 
  private:
     // All rows from `from_` on that the group has; then `from_` is the first key behind them. Empty: that was the end.
-    ClientStatus read_range(const pb::Group& group, const Sink& sink, const std::function<ClientStatus()>& between);
+    ClientStatus read_range(ClientOptions options, const Sink& sink, const std::function<ClientStatus()>& between);
     ClientStatus read_piece(std::string_view piece, const Sink& sink);
     ClientStatus read_header(StateDecoder& in);
     ClientStatus add_row(std::string_view key, std::string_view value, const Sink& sink);

@@ -26,13 +26,12 @@ class GroupsWorkload final : public BenchWorkload {
             // It has a leader then.
             if (const Result<pb::RowsChanged> put = table.put("row", value_); !put.ok()) return put.status();
         }
-        const Result<std::vector<pb::Group>> groups = Table::list(client);
+        Table::NodeAddresses addresses;
+        const Result<std::vector<pb::Group>> groups = Table::list(client, &addresses);
         if (!groups.ok()) return groups.status();
         for (const pb::Group& group : *groups) {
             if (std::ranges::count(tables_, group.name()) == 0) continue;
-            ClientOptions options = client.options();
-            options.group = group.id();
-            clients_.push_back(std::make_unique<Client>(std::move(options)));
+            clients_.push_back(std::make_unique<Client>(Table::options_for(client, group, addresses)));
         }
         return {};
     }

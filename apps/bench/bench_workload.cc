@@ -131,11 +131,12 @@ class RowsWorkload final : public BenchWorkload {
         table_ = str_cat("bench.", directory.substr(directory.rfind('-') + 1));
         Table table(client, table_);
         if (ClientStatus made = table.make(); !made.ok()) return made;
-        const Result<std::vector<pb::Group>> groups = Table::list(client);
+        Table::NodeAddresses addresses;
+        const Result<std::vector<pb::Group>> groups = Table::list(client, &addresses);
         if (!groups.ok()) return groups.status();
         ClientOptions options = client.options();
         for (const pb::Group& group : *groups) {
-            if (group.name() == table_) options.group = group.id();
+            if (group.name() == table_) options = Table::options_for(client, group, addresses);
         }
         rows_ = std::make_unique<Client>(std::move(options));
         for (size_t i = 0; i < (writes_ ? 1 : clients); ++i) {

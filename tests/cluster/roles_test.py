@@ -59,6 +59,12 @@ class Roles(ClusterTest):
         self.refused(cluster, "only through the search API", "kv", "put", "--table=search:catalog", "key", "value")
         self.assertEqual(self.nodes_of_tables(cluster), {"data-1", "data-2"})
 
+        # Clients find tables and buckets although their only server has no replica.
+        only_door = f"--servers={door.address}"
+        self.assertEqual(self.ok(cluster, "kv", "get", "--table=jobs", "key", only_door).strip(), b"value")
+        self.assertEqual(self.ok(cluster, "fs", "cat", "/.buckets/photos/key", only_door), content)
+        self.ok(cluster, "backup", "create", f"{cluster.folder}/backup", only_door)
+
         def chunks():
             return {node["id"]: node["chunks"] for node in cluster.status()["nodes"] if node["chunks"]}
         wait_until("only the data nodes hold chunks", lambda: chunks() == {"data-1": 2, "data-2": 2})
