@@ -197,6 +197,14 @@ bool Bootstrap::consider_running(const pb::ClusterStatus& answer, Context& conte
         return true;
     }
     if (other.raft().configuration().voters().empty()) return false;
+    if (node_.rejoins_after_removal()) {
+        // The node was removed and has lost its directory, or the list has grown since the cluster began.
+        context.info("Joins", {{"cluster", answer.cluster_id()}, {"said_by", founder_answering_}});
+        identity_->set_founding(other.raft().configuration().founding());
+        identity_->set_joined(true);
+        claim_directory(answer.cluster_id(), context);
+        return true;
+    }
     refuse(str_cat(other.id(), " is running cluster ", answer.cluster_id(), ", and ", node_.node_id(),
                    " is not a member: start it with --join, and run `sandstore cluster add ", node_.node_id(), " ",
                    own_address(), "`. A cluster can be bootstrapped only once"),

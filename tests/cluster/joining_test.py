@@ -87,6 +87,11 @@ class Joining(ClusterTest):
         for node in (third, later["node-4"], later["node-5"], later["data-1"]):
             node.start()
         self.await_members(cluster, five, hosts=["data-1"])
+        self.ok(cluster, "cluster", "remove", "node-3")
+        third.kill()
+        shutil.rmtree(third.data_dir)
+        third.start()
+        self.await_members(cluster, five, hosts=["data-1"])
         shutil.rmtree(later["node-6"].data_dir)
         later["node-6"].start()
         self.await_members(cluster, five, hosts=["data-1", "node-6"])
