@@ -10,7 +10,8 @@ PREFIX ?= /usr/local
 .PHONY: help run setup build test test-containers asan tsan image up logs smoke down clean format tidy profiles check \
         bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients s3-up s3-health s3-down \
         programs install package lint reference sim-up sim-down sim-status sim-test test-clouds \
-        search-up search-down health shell-master shell-coordination shell-data scan test-search-clients
+        search-up search-down health shell-master shell-coordination shell-data scan test-search-clients \
+        kubernetes-up kubernetes-down test-kubernetes
 
 # --- The selection: checked before anything runs, whatever the target -------------------------------------------------
 # Variables that are no build options. A name that stands neither here nor in scripts/profiles.txt is refused.
@@ -23,6 +24,9 @@ endif
 ifneq ($(filter search-%,$(MAKECMDGOALS)),)
     SETTINGS += PATIENCE $(filter-out $(shell scripts/build-profile --names), \
         $(shell grep -ohE '[{][A-Z0-9_]+:-' scripts/deploy/search.yaml | tr -d '{:-'))
+endif
+ifneq ($(filter kubernetes-% test-kubernetes,$(MAKECMDGOALS)),)
+    SETTINGS += SANDSTORE_IMAGE HELM_RELEASE HELM_NAMESPACE
 endif
 OPTIONS := $(shell scripts/build-profile --names)
 GIVEN := $(sort $(foreach name,$(OPTIONS),$(if $($(name)),$(name))) \
@@ -122,10 +126,15 @@ test-long: build ## run the long tests (hours): other builds, upgrades, SEEDS=20
 	@scripts/chaos --duration 600s --load=s3
 	@scripts/chaos --duration 600s --load=search
 	@$(MAKE) --no-print-directory test-clouds
+	@$(MAKE) --no-print-directory test-kubernetes
 
 test-clouds: build ## lose workers and whole clouds under MapReduce jobs and under scripts/chaos; needs Docker
 	@$(SETUP) --static
 	@SANDSTORE_TEST_LINK_IMAGE=1 tests/containers/run cloud-faults
+
+test-kubernetes: $(if $(SANDSTORE_IMAGE),,programs) ## test the Helm chart's operations under load; needs Docker
+	@$(if $(SANDSTORE_IMAGE),,$(SETUP) --static)
+	@scripts/kubernetes test $(ARGS)
 
 test-clients: build test-search-clients ## test S3 and search with real clients; needs npm, maven and go
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0 \
@@ -227,6 +236,12 @@ shell-coordination: ## open a shell beside coordination-1 of the search cluster
 
 shell-data: ## open a shell beside data-1 of the search cluster
 	@scripts/search-cluster shell data-1 $(ARGS)
+
+kubernetes-up: ## build the image and install the Helm chart in kubectl's current cluster; ARGS go to Helm
+	@scripts/kubernetes up $(ARGS)
+
+kubernetes-down: ## uninstall the Helm chart and keep its data
+	@scripts/kubernetes down
 
 sim-up: ## start three simulated clouds with a control plane, MapReduce workers and an object store
 	@scripts/clouds up

@@ -361,7 +361,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     endif()
     foreach(name backup btrfs chaos coding commands config copies demo differential discovery disks doctor durability
             events files full_disk fuzz joining kv limits lock metrics mount page readme recover recover_tables
-            rolling scaling scrub smoke mount_guarantees preserve top transfer volumes ${tls_tests})
+            rolling scaling scale_down scrub smoke mount_guarantees preserve top transfer volumes ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()
     # It runs `make run`, which may relink the programs, and the simulator, which `programs` lacks.
@@ -383,6 +383,10 @@ set_tests_properties(image_files PROPERTIES LABELS tidy TIMEOUT 60)
 # The simulated clouds' settings and link model; the containers are tested in tests/containers/.
 add_test(NAME clouds_settings COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/clouds/settings_test.py)
 set_tests_properties(clouds_settings PROPERTIES LABELS unit TIMEOUT 120)
+
+# The Helm chart as text; `make test-kubernetes` runs it.
+add_test(NAME helm_chart COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/kubernetes/chart_test.py)
+set_tests_properties(helm_chart PROPERTIES LABELS tidy TIMEOUT 300 SKIP_REGULAR_EXPRESSION "skipped: helm is not")
 
 set_tests_properties(sim sim_test tidy PROPERTIES COST 50)  # The longest of the tests that start no cluster.
 if(SANDSTORE_SANITIZE)  # Instrumented tests are slower, so each takes a whole core (scripts/run-tests).

@@ -1,0 +1,43 @@
+{{- range $set := (include "sandstore.sets" . | fromJson).sets }}
+{{- $template := include "sandstore.nodePod" (dict "root" $ "set" $set) }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "sandstore.metadata" (list $ $set.suffix) | nindent 2 }}
+  # The next upgrade reads these, in checks.yaml and hooks.yaml.
+  annotations:
+    sandstore/tls: {{ include "sandstore.tls" $ | quote }}
+    sandstore/encryption: {{ $.Values.encryption.enabled | quote }}
+    sandstore/pod-checksum: {{ sha256sum $template | quote }}
+spec:
+  replicas: {{ int $set.replicas }}
+  serviceName: {{ include "sandstore.name" $ }}-headless
+  # No founder is ready until all have started.
+  podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate: {partition: 0}
+  persistentVolumeClaimRetentionPolicy:
+    whenScaled: {{ $set.persistence.whenScaled }}
+    whenDeleted: {{ $set.persistence.whenDeleted }}
+  selector:
+    matchLabels:
+      {{- include "sandstore.selector" $ | nindent 6 }}
+      app.kubernetes.io/component: {{ $set.component }}
+  template:
+    {{- $template | nindent 4 }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $set.persistence.storageClass }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ $set.persistence.size }}
+{{- end }}
