@@ -11,8 +11,10 @@
 #include <utility>
 
 #include "runtime/crc32c.h"
+#include "search/store/bit_packing.h"
 #include "search/store/paged_file.h"
 #include "search/store/shard_store.h"
+#include "search/store/source_dictionary.h"
 #include "tests/search/kit/memory_file_system.h"
 #include "tests/search/store/segment_walker.h"
 
@@ -418,14 +420,113 @@ TEST(store, refuses_every_truncated_segment) {
     }
 }
 
-// Every release must read these files. Never regenerate them; a new format version gets a folder of its own.
-TEST(store, opens_format_version_1) {
-    const char* source = std::getenv("SANDSTORE_SOURCE_DIR");
+TEST(store, vector_and_portable_unpacking_agree_with_the_packed_values) {
+    std::mt19937_64 random(1);
+    for (uint32_t bits = 0; bits <= 32; ++bits) {
+        for (const uint32_t count : {1, 7, 8, 9, 63, 127, 128}) {
+            std::vector<uint32_t> values(count);
+            std::vector<uint32_t> sums(count);
+            for (uint32_t i = 0, sum = UINT32_MAX - 5; i < count; ++i) {
+                values[i] = static_cast<uint32_t>((i % 5 == 0 ? UINT64_MAX : random()) % (uint64_t{1} << bits));
+                sums[i] = sum += values[i] + 1;
+            }
+            std::string packed;
+            pack_bits<uint32_t>(values, bits, &packed);
+            packed.append(kReadPaddingBytes, '\xff');
+            uint32_t out[4][128];
+            unpack_bits(packed.data(), count, bits, out[0]);
+            unpack_bits_portably(packed.data(), count, bits, out[1]);
+            unpack_sums(packed.data(), count, bits, UINT32_MAX - 5, 1, out[2]);
+            unpack_sums_portably(packed.data(), count, bits, UINT32_MAX - 5, 1, out[3]);
+            for (int way = 0; way < 4; ++way) {
+                const std::vector<uint32_t>& expected = way < 2 ? values : sums;
+                ASSERT_TRUE(std::equal(expected.begin(), expected.end(), out[way]))
+                    << bits << " " << count << " " << way;
+            }
+        }
+    }
+}
+
+TEST(store, the_cache_keeps_its_bound_and_the_blocks_in_use) {
+    BlockCache cache(40'000);
+    const auto block_of = [](uint64_t key) { return std::make_shared<std::string>(str_cat(key)); };
+    for (uint64_t key = 0; key < 3000; ++key) {
+        cache.insert(1, key, block_of(key));
+        for (const uint64_t wanted : {uint64_t{0}, key}) {
+            const BlockCache::Block found = cache.find(1, wanted);
+            ASSERT_TRUE(found != nullptr && *found == str_cat(wanted)) << key;
+        }
+        ASSERT_EQ(cache.find(2, key), nullptr);
+        ASSERT_LE(cache.stats().bytes, 40'000U);
+    }
+    uint64_t kept = 0;
+    for (uint64_t key = 0; key < 3000; ++key) kept += cache.find(1, key) != nullptr ? 1 : 0;
+    EXPECT_EQ(kept + cache.stats().evictions, 3000U);
+}
+
+// Sources that are large enough for a dictionary. A fixture holds some, so the function must not change.
+void put_prose(Model& model, int count, const char* language, bool has_objects = false) {
+    for (std::mt19937_64 random(model.seq_no); count > 0; --count) {
+        Sample made{{str_cat("id", model.seq_no), "", 1, model.seq_no, ""}, {}};
+        ++model.seq_no;
+        for (int word = 0; word < 60; ++word) str_append(&made.stored.source, " ", language, random() % 40 * 7919);
+        if (has_objects) made.indexed.nested.resize(70);
+        model.store->put(made.stored, made.indexed, true);
+        model.current.push_back(describe(made));
+    }
+    model.commit();
+    model.refresh();
+}
+
+std::string dictionary_of(const Model& model, size_t segment) {
+    return SourceDictionary::of_segment(model.store->reader()->segments()[segment].reader->file()).content;
+}
+
+TEST(store, sources_survive_inherited_replaced_and_missing_dictionaries) {
     Model model;
-    fill(model, 400);
+    put_prose(model, 100, "first", true);
+    put_prose(model, 50, "first");
+    put_prose(model, 80, "\xd0\xb4\xd1\x80\xd1\x83\xd0\xb3");
+    put_prose(model, 3, "first", true);
+    EXPECT_NE(dictionary_of(model, 0), "");
+    EXPECT_EQ(dictionary_of(model, 1), dictionary_of(model, 0));
+    EXPECT_NE(dictionary_of(model, 2), dictionary_of(model, 0));
+    EXPECT_EQ(dictionary_of(model, 3), "");
+    model.crash();
+    model.remove("id7");
+    model.commit();
+    ASSERT_TRUE(model.store->force_merge(1));
+    model.crash();
+    EXPECT_NE(dictionary_of(model, 0), "");
+    const SegmentReader& objects = *model.store->reader()->segments()[0].reader->nested();
+    ASSERT_EQ(objects.doc_count(), 102U * 70);
+    EXPECT_EQ(objects.document(objects.doc_count() / 2).id, "-");
+}
+
+TEST(store, survives_a_damaged_dictionary) {
+    std::mt19937_64 random(1);
+    Model model;
+    put_prose(model, 40, "first");
+    ASSERT_NE(dictionary_of(model, 0), "");
+    const auto intact = model.disk.files;
+    for (uint64_t run = 0; run < runs(60); ++run) {
+        model.disk.files = intact;
+        damage_behind_checksums("index/1.seg", model.disk.files.at("index/1.seg").bytes, random);
+        const std::string error = error_of([&] {
+            const ShardStore store(model.disk, model.cache, "index", model.options);
+            SegmentWalker{*store.reader()->segments()[0].reader};
+        });
+        ASSERT_TRUE(error.empty() || error == kCorruptIndex || error == "index_format_too_new_exception") << error;
+    }
+}
+
+// Every release must read these files. Never regenerate them; a new format version gets a folder of its own.
+void expect_fixture(Model& model, std::string_view folder, const std::vector<const char*>& names) {
+    const char* source = std::getenv("SANDSTORE_SOURCE_DIR");
     model.disk.files.clear();
-    for (const char* name : {"commit", "1.seg", "2.del", "3.seg"}) {
-        std::ifstream file(str_cat(source == nullptr ? "." : source, "/tests/search/store/fixtures/v1/", name));
+    for (const char* name : names) {
+        std::ifstream file(
+            str_cat(source == nullptr ? "." : source, "/tests/search/store/fixtures/", folder, "/", name));
         ASSERT_TRUE(file.is_open()) << name;
         model.disk.replace(str_cat("index/", name), std::string(std::istreambuf_iterator<char>(file), {}));
     }
@@ -433,6 +534,17 @@ TEST(store, opens_format_version_1) {
     model.store->verify();
     model.store->force_merge(1);
     model.crash();
+}
+
+TEST(store, opens_format_version_1) {
+    Model model;
+    fill(model, 400);
+    expect_fixture(model, "v1", {"commit", "1.seg", "2.del", "3.seg"});
+
+    Model with_dictionary;
+    put_prose(with_dictionary, 40, "first");
+    expect_fixture(with_dictionary, "v1-dictionary", {"commit", "1.seg"});
+    EXPECT_NE(dictionary_of(with_dictionary, 0), "");
 }
 
 }  // namespace
