@@ -1,0 +1,104 @@
+"""For bench/search: the results of a run, and their Markdown tables with the project's targets."""
+import statistics
+from dataclasses import dataclass, field
+
+INDEXING = "bulk indexing"
+PEAK_MEMORY = "resident memory, peak, MB"
+ANONYMOUS_MEMORY = "of which anonymous at the end, MB"
+INDEX_SIZE = "index on disk, MB"
+DIRECTORY_SIZE = "data directory with logs, MB"
+RESTART = "restart until the first answer, s"
+
+# The load generator's kinds of queries: what each does, and how many times less CPU than OpenSearch it should take.
+# A target of 4 also asks for a lower p99.
+TEXT_TARGET = 4
+KINDS = {
+    "match1": ("one term", TEXT_TARGET),
+    "match2": ("two terms, OR", TEXT_TARGET),
+    "and2": ("two terms, AND", TEXT_TARGET),
+    "phrase": ("phrase", TEXT_TARGET),
+    "multi": ("two terms in two fields", TEXT_TARGET),
+    "filtered": ("term with two filters", 2),
+    "prefix": ("prefix", 2),
+    "sorted": ("filter, sorted by date", 2),
+    "count": ("count with two filters", 2),
+    "terms": ("terms aggregation", 2),
+    "datehist": ("date histogram", 2),
+    "stats": ("stats, percentiles, cardinality", 2),
+    "faceted": ("two terms with facets", 2),
+    "get": ("get by id", 0),
+}
+WORKLOADS = {INDEXING: (INDEXING, 2), **{kind: (f"{text} (`{kind}`)", least) for kind, (text, least) in KINDS.items()}}
+RESOURCE_TARGETS = {PEAK_MEMORY: 0.25, INDEX_SIZE: 0.8, RESTART: 0.1}
+
+
+@dataclass
+class Results:
+    """By workload, an operation's CPU time and p99, and the throughput. An operation of indexing is one document."""
+    cpu_us: dict[str, float] = field(default_factory=dict)
+    p99_us: dict[str, float] = field(default_factory=dict)
+    per_second: dict[str, float] = field(default_factory=dict)
+    resources: dict[str, float] = field(default_factory=dict)
+
+
+def median_of(rounds: list[Results]) -> Results:
+    return Results(**{name: {key: statistics.median(vars(results)[name][key] for results in rounds) for key in values}
+                      for name, values in vars(rounds[0]).items()})
+
+
+def number(value: float) -> str:
+    return f"{value:,.0f}" if value >= 100 else f"{value:.1f}" if value >= 10 else f"{value:.2f}"
+
+
+def ratio(dividend: float, divisor: float) -> float:
+    return dividend / divisor if divisor else float("nan")  # A very short run may see no tick of the CPU clock.
+
+
+def print_table(heading: list[str], rows: list[list[str]]) -> None:
+    print(f"\n| {' | '.join(heading)} |\n|---|{'---:|' * (len(heading) - 1)}")
+    for row in rows:
+        print(f"| {' | '.join(row)} |")
+
+
+def verdict(target: str, is_met: bool) -> str:
+    return f"{target}: {'met' if is_met else '**missed**'}"
+
+
+def print_comparison(ours: Results, theirs: Results) -> None:
+    rows = []
+    for workload, cpu_us in ours.cpu_us.items():
+        title, least = WORKLOADS[workload]
+        gain = ratio(theirs.cpu_us[workload], cpu_us)
+        is_met = gain >= least and (least != TEXT_TARGET or ours.p99_us[workload] < theirs.p99_us[workload])
+        rows.append([title, *(number(ratio(1e6, each.cpu_us[workload])) for each in (ours, theirs)), f"{gain:.1f}",
+                     verdict(str(least), is_met) if least else "none",
+                     *(number(each.p99_us[workload] / 1000) for each in (ours, theirs))])
+    print_table(["work", "Sandstore, per CPU second", "OpenSearch, per CPU second", "ratio", "target, at least",
+                 "Sandstore, p99 ms", "OpenSearch, p99 ms"], rows)
+    rows = []
+    for name, value in ours.resources.items():
+        if name not in theirs.resources:
+            continue
+        share, most = ratio(value, theirs.resources[name]), RESOURCE_TARGETS.get(name)
+        rows.append([name, number(value), number(theirs.resources[name]), f"{share:.2f}",
+                     verdict(str(most), share <= most) if most else "none"])
+    print_table(["resource", "Sandstore", "OpenSearch", "ratio", "target, at most"], rows)
+
+
+def print_growth(small: Results, large: Results, sizes: tuple[int, int]) -> None:
+    figures = [(f"{INDEXING}, CPU s", small.cpu_us[INDEXING] * sizes[0] / 1e6, large.cpu_us[INDEXING] * sizes[1] / 1e6)]
+    figures += [(f"`{kind}`, CPU µs", small.cpu_us[kind], cpu_us) for kind, cpu_us in large.cpu_us.items()
+                if kind != INDEXING]
+    figures += [(name, small.resources[name], value) for name, value in large.resources.items()]
+    print_table(["Sandstore", *(f"{size:,} documents" for size in sizes), "factor"],
+                [[name, number(first), number(last), f"{ratio(last, first):.1f}"] for name, first, last in figures])
+
+
+def print_limited(free: Results, limited: Results, limit_mib: int) -> None:
+    print_table(["Sandstore", "ops/s", f"ops/s in {limit_mib} MiB", "p99 ms", f"p99 ms in {limit_mib} MiB"],
+                [[WORKLOADS[workload][0], *(number(each.per_second[workload]) for each in (free, limited)),
+                  *(number(each.p99_us[workload] / 1000) for each in (free, limited))] for workload in free.cpu_us])
+    limit_mb = (limit_mib << 20) / 1e6
+    peak_mb = limited.resources[PEAK_MEMORY]
+    print(f"\nThe index has {limited.resources[INDEX_SIZE] / limit_mb:.1f} times the limit of {number(limit_mb)} MB. "
+          f"Resident memory peaked at {number(peak_mb)} MB ({verdict('within the limit', peak_mb <= limit_mb)}).")
