@@ -344,7 +344,10 @@ Task<> watch_rows(Call& call) {
             const bool is_first = position.empty();
             is_lost = !is_first && !cursor.read(position);
             const uint64_t left_us = until_us - std::min(until_us, call.router.now_us());
-            if (!is_first && !is_lost) is_lost = !co_await poll_ranges(call, groups, newest, &cursor, left_us);
+            if (!is_first && !is_lost) {
+                const bool is_complete = co_await poll_ranges(call, groups, newest, &cursor, left_us);
+                is_lost = !is_complete;
+            }
             if (is_first || is_lost) cursor.versions = newest;
             position = cursor.text();
             if (is_first || is_lost || !call.result["changes"].empty() ||

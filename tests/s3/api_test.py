@@ -6,6 +6,7 @@ import urllib.request
 from openapi import OpenApi
 from s3_kit import MIB, S3, start_with_s3, wait_until
 
+# isort: split
 import harness
 from access_kit import AccessTest
 

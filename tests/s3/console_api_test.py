@@ -198,7 +198,7 @@ class ConsoleApi(AccessTest):
         call(f"GET {row}", 404, key="b")
         call("GET /api/tables/wages/rows", 403)
         call("DELETE /api/tables/notes", 403)
-        internal = next(group["table"] for group in self.admin.call("GET /cluster/groups") if "photos" in group["table"])
+        internal = next(each["table"] for each in self.admin.call("GET /cluster/groups") if "photos" in each["table"])
         self.admin.call(f"DELETE /api/tables/{internal}", 403)
         self.await_audit(user="ada", route=f"http PUT {row}", resource="arn:aws:kv:::notes", result="OK")
 
@@ -207,7 +207,8 @@ class ConsoleApi(AccessTest):
         cursor = self.ada.call(watch, prefix="w")["cursor"]
         self.assertEqual(self.ada.call(watch, prefix="w", cursor=cursor, wait_s=0)["changes"], [])
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            waiting = pool.submit(wait_until, "a change", lambda: self.ada.call(watch, prefix="w", cursor=cursor)["changes"])
+            waiting = pool.submit(wait_until, "a change",
+                                  lambda: self.ada.call(watch, prefix="w", cursor=cursor)["changes"])
             for key in ("other", "w1"):
                 self.admin.call("PUT /api/tables/notes/row", body=b"v", key=key)
             self.assertEqual(keys(waiting.result()), [b"w1"])
@@ -290,6 +291,7 @@ class ConsoleApi(AccessTest):
 
     def every_route_is_guarded(self):
         open_to_users = ("/api/me", "/api/buckets", "/api/tables", "/api/policy-check", "/api/shares")
+        s3_operations = {"POST /api/buckets/photos": {"delete": ""}, "POST /api/buckets/photos/object": {"uploads": ""}}
         values = {"path": "/users/ada/.trash/x", "key": "k", "name": "n", "to": "/t"}
         for method, pattern in OpenApi(json.dumps(self.api.document), "/api/").unseen - {("get", "/api/shared/{id}")}:
             item = self.api.document["paths"][pattern]
@@ -301,9 +303,7 @@ class ConsoleApi(AccessTest):
             if method != "get":
                 self.admin.call(line, 403, None, {"X-CSRF-Token": "forged"}, **query)
             if pattern not in open_to_users:
-                status, _ = self.eve.send(line, **query, **({"uploads": ""} if line.endswith("object") and method == "post"
-                                                           else {"delete": ""} if line == "POST /api/buckets/photos" else {}))
-                self.assertEqual(status, 403, line)
+                self.eve.call(line, 403, **query, **s3_operations.get(line, {}))
 
     def rate_limits(self):
         self.admin.call("POST /access/limits/user:ada", 201, {"requests": 1})
@@ -353,7 +353,7 @@ class ConsoleApi(AccessTest):
         root.call("PUT /api/buckets/photos/object", body=b"kept", key="k")
         self.assertEqual(call(f"GET {root.call('POST /api/shares', body={'bucket': 'photos', 'key': 'k'})['url']}"),
                          b"kept")
-        self.node.stop()
+        self.node.terminate()
         self.node.flags["http-data-api"] = "false"
         self.node.start()
         self.await_ready()
