@@ -26,22 +26,42 @@ std::optional<std::string> signature_of_share(const Call& call, std::string_view
     return url_base64(Signer(options.console_key() + *secret).sign(str_cat("share link ", text)));
 }
 
-// Conditions can be evaluated only when the link is used.
-Task<> check_shared_object(Call& call, const std::string& bucket, const std::string& key, bool has_version) {
+// The permission that a download through the link would need now.
+s3::Authorization::Permission link_permission(std::string resource, const std::string& version,
+                                              const pb::ObjectVersion& object) {
+    s3::Authorization::Permission permission{
+        version.empty() ? "s3:GetObject" : "s3:GetObjectVersion", std::move(resource), {}, object.acl()};
+    permission.facts.add("s3:authType", "REST-QUERY-STRING");
+    permission.facts.add("s3:signatureversion", std::string(s3::kAlgorithm));
+    permission.facts.add("s3:signatureAge", "0");
+    if (!version.empty()) permission.facts.add("s3:VersionId", version);
+    for (const pb::NamedValue& tag : object.tags())
+        permission.facts.add("s3:ExistingObjectTag/" + tag.name(), tag.value());
+    return permission;
+}
+
+// Refuses a link that would not work. As for a presigned URL, the object need not exist yet.
+Task<> check_shared_object(Call& call, const std::string& bucket, const std::string& key, const std::string& version) {
     call.demand_area(Area::kBuckets);
-    if (!s3::is_bucket_name(bucket)) fail(s3::kInvalidArgument, "expected either a valid bucket and a key, or a path");
+    if (!s3::is_bucket_name(bucket) || key.empty())
+        fail(s3::kInvalidArgument, "expected either a valid bucket and a key, or a path");
     s3::check_key(key);
+    const uint64_t number = version.empty() ? kCurrentVersion : s3::version_argument(version);
     Need need;
     need.door = "s3";
     co_await call.authorize(need);
-    const s3::BucketPointer found = co_await call.api.gateway.store().buckets().find(bucket);
+    s3::ObjectStore& store = call.api.gateway.store();
+    const s3::BucketPointer found = co_await store.buckets().find(bucket);
+    const pb::ObjectsRead read = co_await store.get(*found, key, number, false);
+    co_await call.authorize(need);
     s3::Authorization authorization(call.api.gateway, call.guest);
     const Account* account = call.account();
     authorization.set_user(account == nullptr ? std::string(kRootUser) : account->caller.name());
-    const char* action = has_version ? "s3:GetObjectVersion" : "s3:GetObject";
-    const std::string resource = str_cat("arn:aws:s3:::", bucket, "/", key);
-    if (!authorization.may_allow(action, resource, *found)) {
-        fail(s3::kAccessDenied, str_cat("you are not authorized to perform ", action, " on ", resource));
+    const s3::Authorization::Permission permission =
+        link_permission(str_cat("arn:aws:s3:::", bucket, "/", key), version, read.object());
+    if (!authorization.allows(permission, found.get())) {
+        fail(s3::kAccessDenied,
+             str_cat("you are not authorized to perform ", permission.action, " on ", permission.resource));
     }
 }
 
@@ -61,9 +81,7 @@ Task<> create_share(Call& call) {
         name = checked_path(call, text_field(body, "path") + s3::url_decode(text_field(body, "encoded_path")));
         co_await open_file(call, name);
     } else {
-        const bool has_version = !version.empty();
-        if (has_version) s3::version_argument(version);
-        co_await check_shared_object(call, bucket, name, has_version);
+        co_await check_shared_object(call, bucket, name, version);
     }
     const uint64_t now_us = call.router.wall_us();
     const uint64_t until_us = now_us + lifetime_s.asUInt() * s3::kSecondUs;

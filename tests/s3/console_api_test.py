@@ -7,7 +7,7 @@ import re
 
 from console_kit import Console
 from openapi import OpenApi
-from s3_kit import KEY, MIB, SECRET, quote, xml
+from s3_kit import KEY, MIB, SECRET, quote, start_with_s3, xml
 
 # isort: split
 import harness
@@ -60,7 +60,7 @@ class ConsoleApi(AccessTest):
         for step in (self.routes_match_the_document, self.files, self.trash_and_snapshots, self.buckets, self.tables,
                      self.watches, self.search, self.identities, self.policy_checks, self.content_cannot_run,
                      self.other_origins, self.share_links, self.every_route_is_guarded, self.rate_limits,
-                     self.key_rotation_ends_what_the_old_key_began):
+                     self.key_rotation_ends_what_the_old_key_began, self.own_keys_are_bounded_and_can_be_denied):
             with self.subTest(step.__name__):
                 step()
         self.assertEqual(self.api.unseen, set())
@@ -282,6 +282,8 @@ class ConsoleApi(AccessTest):
         for status, body in ((403, {"path": "/secret"}), (403, {"bucket": "photos", "key": "bob/x"}), (400, {}),
                              (400, {"path": "/users/ada/a.html", "expires_s": 604801})):
             self.ada.call("POST /api/shares", status, body)
+        self.admin.call("PUT /api/buckets/photos/object", 200, b"open", {"x-amz-acl": "public-read"}, key="bob/x")
+        self.ada.call("POST /api/shares", body={"bucket": "photos", "key": "bob/x"})
         brief = self.ada.call("POST /api/shares", body={"path": "/users/ada/a.html", "expires_s": 1})["url"]
         wait_until("the link expires", lambda: b"expired" in self.nobody.send(f"GET {brief}")[1])
         self.await_audit(user="ada", operation="share", result="OK")
@@ -291,8 +293,7 @@ class ConsoleApi(AccessTest):
 
     def every_route_is_guarded(self):
         open_to_users = ("/api/me", "/api/buckets", "/api/tables", "/api/policy-check", "/api/shares")
-        s3_operations = {"POST /api/buckets/photos": {"delete": ""}, "POST /api/buckets/photos/object": {"uploads": ""}}
-        values = {"path": "/users/ada/.trash/x", "key": "k", "name": "n", "to": "/t"}
+        values = {"path": "/users/ada/.trash/x~1-1", "key": "k", "name": "n", "to": "/t"}
         for method, pattern in OpenApi(json.dumps(self.api.document), "/api/").unseen - {("get", "/api/shared/{id}")}:
             item = self.api.document["paths"][pattern]
             query = {each["name"]: values[each["name"]] for each in map(
@@ -302,8 +303,13 @@ class ConsoleApi(AccessTest):
             self.nobody.call(line, 401, **query)
             if method != "get":
                 self.admin.call(line, 403, None, {"X-CSRF-Token": "forged"}, **query)
-            if pattern not in open_to_users:
-                self.eve.call(line, 403, **query, **s3_operations.get(line, {}))
+            if line == "POST /api/buckets/photos":  # Each key has a result of its own.
+                keys_to_delete = xml(Delete={"Object": {"Key": "ada/a.html"}})
+                self.assertIn(b"AccessDenied", self.eve.call(line, body=keys_to_delete, delete=""))
+            elif line == "POST /api/buckets/photos/object":
+                self.eve.call(line, 403, uploads="", **query)
+            elif pattern not in open_to_users:
+                self.eve.call(line, 403, **query)
 
     def rate_limits(self):
         self.admin.call("POST /access/limits/user:ada", 201, {"requests": 1})
@@ -334,10 +340,17 @@ class ConsoleApi(AccessTest):
         rotated.call("DELETE /session")
         rotated.call("GET /api/me", 401)
 
+    def own_keys_are_bounded_and_can_be_denied(self):
+        for status in (201, 201, 201, 201, 409):
+            self.eve.call("POST /access/own-keys", status)
+        denial = {"Version": "2012-10-17", "Statement": {"Effect": "Deny", "Action": "iam:*", "Resource": "*"}}
+        self.admin.call("POST /access/policies/no-keys", 201, {"document": denial})
+        self.admin.call("PATCH /access/users/eve", body={"policies": ["no-keys"]})
+        self.eve.call(f"DELETE /access/own-keys/{self.eve.key}", 403)
+
     def test_without_authentication_only_buckets_need_the_root_key(self):
-        self.prepare(size=1, **{"root-access-key": KEY, "root-secret-key": SECRET})
-        self.nodes.start()
-        self.await_ready()
+        self.prepare(size=1)
+        start_with_s3(self.nodes)
         self.open()
         call = self.nobody.call
         self.assertEqual(call("GET /session")["identities"], "off")
