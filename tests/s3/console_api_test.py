@@ -4,6 +4,7 @@ import concurrent.futures
 import json
 import os
 import re
+import ssl
 
 from console_kit import Console
 from openapi import OpenApi
@@ -349,7 +350,7 @@ class ConsoleApi(AccessTest):
         self.eve.call(f"DELETE /access/own-keys/{self.eve.key}", 403)
 
     def test_without_authentication_only_buckets_need_the_root_key(self):
-        self.prepare(size=1)
+        self.prepare(size=1, **{"range-rows": 8})
         start_with_s3(self.nodes)
         self.open()
         call = self.nobody.call
@@ -366,11 +367,52 @@ class ConsoleApi(AccessTest):
         root.call("PUT /api/buckets/photos/object", body=b"kept", key="k")
         self.assertEqual(call(f"GET {root.call('POST /api/shares', body={'bucket': 'photos', 'key': 'k'})['url']}"),
                          b"kept")
-        self.node.terminate()
-        self.node.flags["http-data-api"] = "false"
+        self.scans_and_watches_cross_ranges()
+        self.required_tls_closes_data_to_strangers()
+        self.restart({"http-data-api": "false"})
+        self.assertIn("--no-http-data-api", self.nobody.call("GET /api/files/content", 403, path="/file")["error"])
+
+    def restart(self, flags):
+        self.assertEqual(self.node.terminate(harness.PATIENCE_S)[0], 0)
+        self.node.flags.update(flags)
         self.node.start()
-        self.await_ready()
-        self.assertIn("--no-http-data-api", call("GET /api/files/content", 403, path="/file")["error"])
+        wait_until("it serves", lambda: self.nobody.send("GET /readyz")[0] == 200)
+
+    def scans_and_watches_cross_ranges(self):
+        call, written = self.nobody.call, [b"%02d" % number for number in range(12)]
+        call("PUT /api/tables/wide")
+        cursor = call("GET /api/tables/wide/watch")["cursor"]
+        for key in written:
+            call("PUT /api/tables/wide/row", body=b"v", key=key)
+        wait_until("the table splits", lambda: call("GET /api/tables/wide/watch", cursor=cursor, wait_s=0)["lost"])
+        page = call("GET /api/tables/wide/rows", limit=5)
+        rows = page["rows"]
+        while page["next"]:
+            page = call("GET /api/tables/wide/rows", limit=5, cursor=page["next"])
+            rows += page["rows"]
+        self.assertEqual(keys(rows), written)
+
+        def watched():
+            start = call("GET /api/tables/wide/watch")["cursor"]
+            for key in (written[0], written[-1]):
+                call("PUT /api/tables/wide/row", body=b"w", key=key)
+            return call("GET /api/tables/wide/watch", cursor=start)["changes"]
+        self.assertEqual(keys(wait_until("the ranges settle", watched)), [written[0], written[-1]])
+
+    def required_tls_closes_data_to_strangers(self):
+        folder = f"{self.nodes.folder}/certificates"
+        self.ok({}, "cert", "cluster", f"--dir={folder}", "--nodes=node-1", "--client=unused")
+        tls = ssl.create_default_context(cafile=f"{folder}/ca.crt")
+        plain, self.nobody = self.nobody, Console(self.node, self.api, tls)
+        upload = plain.begin_upload("/api/files/content?path=/unfinished", 4)  # It must not hold up the shutdown.
+        self.addCleanup(upload.close)
+        self.restart({"tls": "required", "tls-ca": f"{folder}/ca.crt", "tls-cert": f"{folder}/node-1.crt",
+                      "tls-key": f"{folder}/node-1.key"})
+        plain.call("GET /api/me", 400)
+        self.nobody.call("GET /api/files/content", 403, path="/file")
+        root, content = Console(self.node, self.api, tls).log_in(KEY, SECRET), os.urandom(MIB)
+        root.call("PUT /api/buckets/photos/object", body=content, key="k")
+        self.assertTrue(root.call("GET /api/buckets/photos/object", key="k") == content)
 
 
 if __name__ == "__main__":

@@ -14,8 +14,8 @@ ISOLATION = {"X-Content-Type-Options": "nosniff", "Cross-Origin-Resource-Policy"
 
 
 class Console:
-    def __init__(self, node, api):
-        self.node, self.api, self.session = node, api, {"X-CSRF-Token": "none"}
+    def __init__(self, node, api, tls=None):
+        self.node, self.api, self.tls, self.session = node, api, tls, {"X-CSRF-Token": "none"}
 
     def log_in(self, key, secret):
         self.key, self.secret = key, secret
@@ -24,6 +24,8 @@ class Console:
         return self
 
     def connect(self):
+        if self.tls:
+            return http.client.HTTPSConnection("127.0.0.1", self.node.http_port, timeout=PATIENCE_S, context=self.tls)
         return http.client.HTTPConnection("127.0.0.1", self.node.http_port, timeout=PATIENCE_S)
 
     def send(self, line, body=None, headers=None, **query):
