@@ -152,8 +152,8 @@ test-clients: build test-search-clients ## test S3 and search with real clients;
 	@build/clients/bin/python3 -B tests/s3/api_model.py >build/clients/api_model.txt
 	@SANDSTORE_S3_MODEL=$(CURDIR)/build/clients/api_model.txt python3 -B tests/s3/model_test.py
 
-test-search-clients: build ## test search with opensearch-py, opensearch-js, rsyslog and syslog-ng; needs npm
-	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade 'opensearch-py[async]'
+test-search-clients: build ## test search with opensearch-py, opensearch-js, LangChain and log shippers; needs npm
+	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade 'opensearch-py[async]' langchain-community
 	@npm install --silent --prefix build/clients @opensearch-project/opensearch
 	@tests/search/fetch-shippers build/clients/debian
 	@build/clients/bin/python3 -B tests/search/clients_test.py

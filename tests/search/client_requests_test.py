@@ -146,6 +146,9 @@ class Requests(SearchTest):
             "seq_no_primary_term": True, "query": {"bool": {"minimum_should_match": 1, "should": [{"bool": {
                 "must": [{"term": {"type": "config"}}], "must_not": [{"exists": {"field": "namespace"}}]}}]}}})["hits"]
         self.assertEqual((found["total"], found["hits"][0]["_source"]["config"]), (1, {"buildNum": 1, "theme": "dark"}))
+        for target, expected in [("a", ["config:2.19.6"]), ("b", [])]:
+            referring = {"nested": {"path": "references", "query": {"term": {"references.id": target}}}}
+            self.assertEqual(ids(self.find(".kibana", referring)), expected)
 
     def test_dashboards_discovers_events(self):
         found = self.search.ok("POST", "/eve*/_search?ignore_unavailable=true&track_total_hits=true&timeout=30000ms&"
@@ -210,20 +213,29 @@ class Requests(SearchTest):
         self.assertEqual((ids(found), found["hits"]["hits"][0]["matched_queries"]), (["0", "1", "w"], ["named"]))
         self.assertEqual(found["aggregations"]["all"], {"doc_count": 5, "ranks": {"values": {"50.0": 0, "500.0": 100}}})
 
-    def test_nested_geo_and_vector_searches_are_refused_by_name(self):
-        point = {"lat": 1, "lon": 2}
-        for name, method, path, body in [
-                *((name, "POST", "/events/_search", {"query": {name: query}}) for name, query in [
-                    ("nested", {"path": "a", "query": {"match_all": {}}, "inner_hits": {}}),
-                    ("geo_distance", {"distance": "1km", "place": point}), ("geo_bounding_box", {"place": {}}),
-                    ("knn", {"vector": {"vector": [1, 2], "k": 1}}), ("script_score", {"query": {"match_all": {}}})]),
-                ("_geo_distance", "POST", "/events/_search", {"sort": {"_geo_distance": {"place": point}}}),
-                ("phrase", "POST", "/events/_search", {"suggest": {"a": {"text": "a", "phrase": {"field": "level"}}}}),
-                ("nested", "POST", "/events/_search", {"aggs": {"a": {"nested": {"path": "a"}}}}),
-                ("knn", "PUT", "/vectors", {"settings": {"index": {"knn": True, "knn.algo_param.ef_search": 512}}}),
-                ("knn_vector", "PUT", "/vectors", {"mappings": {"properties": {"v": {"type": "knn_vector"}}}})]:
+    def test_langchain_searches_vectors(self):
+        self.search.ok("PUT", "/vectors", {
+            "settings": {"index": {"knn": True, "knn.algo_param.ef_search": 512, "number_of_shards": 2}},
+            "mappings": {"properties": {"v": {"type": "knn_vector", "dimension": 2, "method": {
+                "name": "hnsw", "space_type": "l2", "engine": "nmslib", "parameters": {"m": 16}}}}}})
+        self.search.load("vectors", {n: {"v": [n, 0.5], "metadata": {"odd": n % 2}} for n in range(20)})
+        self.search.refused(400, "mapper_parsing_exception", "PUT", "/vectors/_doc/7", {"v": [1]})
+        self.search.ok("POST", "/vectors/_update/9?refresh", {"doc": {"metadata": {"edited": True}}})
+        near, odd = {"vector": [7.4, 0], "k": 2}, {"term": {"metadata.odd": 1}}
+        script = {"source": "knn_score", "lang": "knn",
+                  "params": {"field": "v", "query_value": near["vector"], "space_type": "l1"}}
+        for expected, query in [(["7", "8"], {"knn": {"v": near}}),
+                                (["7", "9"], {"knn": {"v": near | {"filter": odd}}}),
+                                (["7", "9"], {"script_score": {"query": odd, "script": script}})]:
+            self.assertEqual(ids(self.find("vectors", query, size=2, min_score=0.0)), expected, query)
+
+    def test_unsupported_searches_are_refused_by_name(self):
+        for name, body in [
+                ("scripts", {"query": {"script_score": {"query": {"match_all": {}}, "script": {"source": "1"}}}}),
+                ("geo_shape", {"query": {"geo_shape": {"place": {}}}}), ("hybrid", {"query": {"hybrid": {}}}),
+                ("phrase", {"suggest": {"a": {"text": "a", "phrase": {"field": "level"}}}})]:
             with self.subTest(body=body):
-                response = self.search.request(method, path, body)
+                response = self.search.request("POST", "/events/_search", body)
                 self.assertEqual((response.status, response.body.get("status")), (400, 400), response.raw)
                 self.assertRegex(response.body["error"]["root_cause"][0]["reason"], f"does not support .*{name}")
 

@@ -1,7 +1,8 @@
-"""opensearch-py, opensearch-js, rsyslog and syslog-ng, unchanged. `make test-clients` fetches and runs them."""
+"""opensearch-py, opensearch-js, LangChain, rsyslog and syslog-ng, unchanged. `make test-search-clients` runs them."""
 import asyncio
 import concurrent.futures
 import datetime
+import math
 import os
 import pathlib
 import ssl
@@ -10,6 +11,8 @@ import unittest.mock
 
 import javascript_client
 import opensearchpy as dsl
+from langchain_community.vectorstores import OpenSearchVectorSearch
+from langchain_core.embeddings import Embeddings
 from opensearchpy import AsyncOpenSearch, OpenSearch, RequestsHttpConnection, helpers
 from search_kit import SearchTest, wait_until
 
@@ -53,6 +56,8 @@ class Article(dsl.Document):
     published = dsl.Date()
     words = dsl.Integer()
     comment = dsl.Object(Comment)
+    replies = dsl.Nested(Comment)
+    place = dsl.GeoPoint()
 
     class Index:
         name = "articles"
@@ -66,6 +71,20 @@ class ArticleSearch(dsl.FacetedSearch):
     facets = {"tags": dsl.TermsFacet(field="tags"), "words": dsl.HistogramFacet(field="words", interval=100),
               "month": dsl.DateHistogramFacet(field="published", calendar_interval="month"),
               "length": dsl.RangeFacet(field="words", ranges=[("short", (None, 150)), ("long", (150, None))])}
+
+
+class Angles(Embeddings):
+    """The text "N" becomes a unit vector at N degrees, padded to the size of a common model's."""
+
+    def embed_query(self, text):
+        return [math.cos(math.radians(float(text))), math.sin(math.radians(float(text)))] + [0.0] * 1534
+
+    def embed_documents(self, texts):
+        return [self.embed_query(text) for text in texts]
+
+
+def contents(documents):
+    return [document.page_content for document in documents]
 
 
 def actions(index, numbers):
@@ -140,7 +159,8 @@ class Libraries(ClientTest):
         for number, (title, tags, month) in enumerate([("Running foxes", ["wild", "fast"], 1),
                                                        ("A fox runs", ["wild"], 3), ("Sleeping cats", ["tame"], 3)]):
             Article(meta={"id": number}, title=title, body=f"<p>About {title}</p>", tags=tags, words=100 * number,
-                    published=datetime.datetime(2024, month, 6), comment=Comment(author="ada")).save()
+                    published=datetime.datetime(2024, month, 6), comment=Comment(author="ada"),
+                    replies=[Comment(author=tag) for tag in tags], place={"lat": number, "lon": 0}).save()
         article, stale = Article.get(1), Article.get(1)
         article.update(words=120, refresh=True)
         self.assertRaises(dsl.ConflictError, stale.save)
@@ -158,6 +178,10 @@ class Libraries(ClientTest):
         self.assertEqual((search.count(), len(list(Article.search().scan()))), (2, 3))
         both = dsl.MultiSearch(index="articles").add(search).add(dsl.Search().query("match", body="slee")).execute()
         self.assertEqual([len(each) for each in both], [2, 1])
+
+        replied = Article.search().query("nested", path="replies", query=dsl.Q("term", replies__author="wild"),
+                                         inner_hits={}).filter("geo_distance", distance="50km", place="1,0")
+        self.assertEqual([(hit.meta.id, hit.meta.inner_hits.replies[0].author) for hit in replied], [("1", "wild")])
 
         faceted = ArticleSearch("about", {"tags": "wild"}).execute()
         self.assertEqual(faceted.hits.total.value, 2)
@@ -177,6 +201,44 @@ class Libraries(ClientTest):
                 await helpers.async_reindex(client, "async", "async-copy", bulk_kwargs={"refresh": True})
                 return sorted([hit["_source"]["n"] async for hit in helpers.async_scan(client, index="async-copy")])
         self.assertEqual(asyncio.run(copy()), list(range(900)))
+
+    def test_langchain(self):
+        texts, odd = [str(number) for number in range(90)], {"term": {"metadata.kind.keyword": "odd"}}
+        metadata = [{"kind": "odd" if number % 2 else "even"} for number in range(90)]
+        for number, (options, score) in enumerate([
+                ({}, 1), ({"engine": "faiss", "space_type": "innerproduct"}, 2), ({"is_appx_search": False}, 1),
+                ({"engine": "lucene", "space_type": "cosinesimil"}, 1)]):
+            with self.subTest(options=options):
+                store = OpenSearchVectorSearch.from_texts(
+                    texts, Angles(), metadata, ids=texts, opensearch_url=url_of(self.nodes.nodes[0]),
+                    index_name=f"langchain-{number}", timeout=harness.PATIENCE_S, **options)
+                self.addCleanup(store.client.close)
+                [(found, found_score)] = store.similarity_search_with_score("40", k=1)
+                self.assertEqual((found.id, found.metadata), ("40", {"kind": "even"}))
+                self.assertAlmostEqual(found_score, score, places=5)
+                self.assertEqual(contents(store.as_retriever().invoke("40.3")), ["40", "41", "39", "42"])
+                for expected, search in [(["41"], {"boolean_filter": odd}), (["41", "39"], {"efficient_filter": odd}),
+                                         (["41", "39"], {"search_type": "script_scoring", "pre_filter": odd}),
+                                         ([], {"score_threshold": 2.5})]:
+                    self.assertEqual(contents(store.similarity_search("40.3", k=2, **search)), expected, search)
+                self.assertEqual(contents(store.max_marginal_relevance_search("40.3", k=2, fetch_k=4, lambda_mult=0)),
+                                 ["40", "42"])
+                store.delete(["40", "absent"])
+                store.add_texts(["40.5"], ids=["41"])
+                self.assertEqual(contents(store.similarity_search("40.3", k=3)), ["40.5", "39", "42"])
+                self.assertTrue(store.delete_index())
+                self.assertFalse(store.index_exists())
+
+    def test_langchain_async(self):
+        async def search():
+            store = await OpenSearchVectorSearch.afrom_texts(
+                ["1", "2", "3"], Angles(), ids=["a", "b", "c"], opensearch_url=url_of(self.nodes.nodes[1]),
+                index_name="langchain-async", timeout=harness.PATIENCE_S)
+            with store.client:
+                async with store.async_client:
+                    await store.aadd_texts(["4"])
+                    return await store.asimilarity_search("9", k=2)
+        self.assertEqual(contents(asyncio.run(search())), ["4", "3"])
 
     def test_javascript(self):
         self.run_javascript(OPENSEARCH_URL=url_of(self.nodes.nodes[0]))
