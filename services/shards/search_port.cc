@@ -42,7 +42,7 @@ class SearchPort final : public Port {
     SearchPort(PortHost& host, std::shared_ptr<WorkerPool> pool, const ShardServiceOptions& options)
         : host_(host),
           pool_(std::move(pool)),
-          unflushed_weight_(std::clamp<uint64_t>(kAmpleCacheBytes / options.cache_bytes, 1, kUnflushedWeightMax)),
+          unflushed_weight_(std::min((kAmpleCacheBytes - 1) / options.cache_bytes + 1, kUnflushedWeightMax)),
           disk_(options.data_directory, options.faults, options.cipher),
           runner_(std::bind_front(&DiskFiles::execute, &disk_), options.cache_bytes,
                   {.hash_seed = random_seed_of_system()}),
