@@ -217,6 +217,11 @@ void ClientActor::on_timer_fired(const pb::TimerFired& timer, Context& context) 
 }
 
 void ClientActor::on_reply(Message message, Context& context) {
+    if (const pb::Status status = status_of_reply(message);
+        status.code() == pb::STATUS_RESOURCE_EXHAUSTED && status.retry_after_ms() != 0) {
+        limit_error_ = status.message();
+        first_after_limit_ = next_operation_;
+    }
     std::vector<CallEnd> ended;
     std::optional<CallEnd> end = calls_.on_reply(std::move(message), context);
     if (end) ended.push_back(std::move(*end));
@@ -238,11 +243,20 @@ void ClientActor::settle(std::vector<CallEnd> ended, Context& context) {
         }
         const auto found = operations_.find(end.owner.id);
         if (found == operations_.end()) continue;  // It was over before all of its calls were.
+        name_rate_limit(end);
         Work tools = work(context);
         found->second->on_call_ended(std::move(end), tools);
         end_if_finished(found->first, context);
     }
     continue_streams(context);
+}
+
+// A rate limit can use up most of an operation's time and leave too little for its last request. The timeout names the
+// limit in that case too, because transfers then continue in smaller steps (paced_transfer.h).
+void ClientActor::name_rate_limit(CallEnd& end) const {
+    if (end.status.code() != pb::STATUS_DEADLINE_EXCEEDED || end.owner.id >= first_after_limit_) return;
+    if (end.status.message().find(limit_error_) != std::string::npos) return;
+    end.status.set_message(str_cat(end.status.message(), "; before that: ", limit_error_));
 }
 
 // Operations under way go on; what they change is safe, since a session that ends only makes late copies harmless. What

@@ -58,6 +58,7 @@ class ClientActor final : public Actor {
     void close_session(Context& context);
 
     void settle(std::vector<CallEnd> ended, Context& context);
+    void name_rate_limit(CallEnd& end) const;
     void end_if_finished(uint64_t id, Context& context);
     void continue_streams(Context& context);
     bool waits_for_merge(const Message& message) const;
@@ -80,6 +81,9 @@ class ClientActor final : public Actor {
     WriteStreams streams_;
     std::unordered_map<uint64_t, std::unique_ptr<Operation>> operations_;  // Looked up only, never walked.
     uint64_t next_operation_ = 1;
+    // The latest refusal by a rate limit, and the first operation that began after it.
+    std::string limit_error_;
+    uint64_t first_after_limit_ = 0;
     // Where pieces of files are being put together, by operation; and writes to there: it would be done in vain.
     std::map<uint64_t, FilePlace> merging_;
     std::deque<Message> held_;

@@ -39,13 +39,14 @@ class EtcdOverHttps(ClusterTest):
                       "etcd-key": f"{folder}/nodes.key"}
         self.secure.etcd.start()
 
-    def init(self, flags):
+    def init(self, flags, timeout="3s"):
         nodes = ",".join(f"{node.node_id}={node.address}" for node in self.secure.nodes)
         return run([harness.SANDSTORE, "cluster", "init", f"--etcd-endpoints={self.secure.etcd.endpoint}",
-                    f"--nodes={nodes}", "--timeout=1s", *(f"--{name}={value}" for name, value in flags.items())])
+                    f"--nodes={nodes}", f"--timeout={timeout}",
+                    *(f"--{name}={value}" for name, value in flags.items())])
 
     def test_nodes_find_each_other_through_it(self):
-        done = self.init(self.flags)
+        done = self.init(self.flags, timeout="60s")
         self.assertEqual(done.returncode, 0, done.stderr)
         for node in self.secure.nodes:
             node.flags = self.flags

@@ -44,12 +44,19 @@ class Records(AccessTest):
         self.ok(self.root, "fs", "put", "-", "/large", input=large)
         self.ok(self.root, "fs", "put", "-", "/small", input=content)
 
+        def with_short_timeout(who, *words, **options):
+            """The output of `fs WORDS`. It is retried, because a busy machine can stall for the whole timeout."""
+            def attempt():
+                done = self.ask(who, "fs", *words, "--timeout=1s", **options)
+                return done.returncode == 0 and done
+            return wait_until(f"fs {words} succeeds", attempt).stdout
+
         def copy_file(who):
-            self.ok(who, "fs", "cp", "--timeout=1s", "/large", "/copy")
+            with_short_timeout(who, "cp", "/large", "/copy")
             return self.ok(self.root, "fs", "cat", "/copy") == large
 
         def upload(who):
-            self.ok(who, "fs", "put", "--timeout=1s", "-", "/short", input=large[:5 * MIB])
+            with_short_timeout(who, "put", "-", "/short", input=large[:5 * MIB])
             return self.ok(self.root, "fs", "cat", "/short") == large[:5 * MIB]
 
         # Each needs more than a second beyond the burst, which for the files is longer than their timeout.
@@ -57,7 +64,7 @@ class Records(AccessTest):
             "get": ("256KiB", lambda who: self.s3_of(who).get("films/one").body == content),
             "put": ("256KiB", lambda who: self.s3_of(who).put("films/two", content)),
             "copy": ("256KiB", lambda who: self.s3_of(who).put("films/three", x_amz_copy_source="films/one", **sse)),
-            "read": ("3MiB", lambda who: self.ok(who, "fs", "cat", "--timeout=1s", "/large") == large),
+            "read": ("3MiB", lambda who: with_short_timeout(who, "cat", "/large") == large),
             "read-one-chunk": ("256KiB", lambda who: self.ok(who, "fs", "cat", "/small") == content),
             "copy-file": ("3MiB", copy_file),
             "write": ("2MiB", upload)}

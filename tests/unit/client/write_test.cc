@@ -284,6 +284,37 @@ TEST(ClientWrite, what_a_node_refused_is_told_rather_than_that_another_one_was_s
     EXPECT_NE(status.message().find("the disk of node-c is full"), std::string::npos) << status.message();
 }
 
+TEST(ClientWrite, a_timeout_names_a_rate_limit_that_delayed_an_earlier_step) {
+    pb::ChunkPutReply limited;
+    *limited.mutable_status() = make_status(pb::STATUS_RESOURCE_EXHAUSTED, "rate limit exceeded for user:ada");
+    limited.mutable_status()->set_retry_after_ms(900);
+    for (const bool is_stored : {false, true}) {
+        auto kit = client_kit();
+        const auto time_out = [&kit](uint64_t request) {
+            for (uint64_t number = 2; answers(*kit, request) == 0;) {
+                if (auto put = kit->try_take(pb::Envelope::kChunkPut)) {
+                    kit->fail(*put, pb::STATUS_DEADLINE_EXCEEDED);
+                } else if (auto mutation = kit->try_take(pb::Envelope::kMutation)) {
+                    kit->fail(*mutation, pb::STATUS_DEADLINE_EXCEEDED);
+                } else if (kit->has(pb::Envelope::kAllocateChunks)) {
+                    give_places(*kit, number++);
+                } else if (!kit->fire_next_timer()) {
+                    break;
+                }
+            }
+            return kit->take_answer(request)->client_write_reply().status().message();
+        };
+        const uint64_t request = kit->request(write_message(pattern(100)), kProgram, kSecond);
+        give_places(*kit, 1);
+        kit->answer(kit->take(pb::Envelope::kChunkPut), message_of(limited));
+        ASSERT_TRUE(kit->fire_next_timer());
+        if (is_stored) store_all(*kit);
+        EXPECT_NE(time_out(request).find("rate limit exceeded for user:ada"), std::string::npos) << is_stored;
+        const uint64_t later = kit->request(write_message(pattern(100)), kProgram, kSecond);
+        EXPECT_EQ(time_out(later).find("rate limit"), std::string::npos);
+    }
+}
+
 // The places say that a chunk of so many bytes goes in parts of 1500.
 void give_place_for_parts(StepKit& kit, uint64_t number) {
     const Message asked = kit.take(pb::Envelope::kAllocateChunks);
