@@ -14,6 +14,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # -Wrestrict: g++ 12 reports overlaps that cannot happen in inlined std::string code (GCC bug 105329).
     # -Wsubobject-linkage: it takes the files of a unity build for headers.
     list(APPEND SANDSTORE_WARNINGS -Wno-restrict -Wno-subobject-linkage)
+    # For the image's size: only loops are aligned, and a function has no cold part with an unwind table of its own.
+    add_compile_options(-fno-align-functions -fno-align-jumps -fno-reorder-blocks-and-partition)
 elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # Else a compiler cache takes each precompiled header for another one.
     add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
     # In a unity build, one file's DECLARE of a gflag can follow another file's DEFINE.
