@@ -8,13 +8,6 @@ class Nodes(ConsoleTest):
     def state(self, path):
         return json.loads(self.store.ok("GET", f"/cluster/{path}"))
 
-    def await_page(self, text, selector="main"):
-        """Reloads the page's data sooner than the page itself would."""
-        def shown():
-            self.page.go(self.page.browser.run("return location.hash.slice(2)"))
-            return any(text in each for each in self.page.texts(selector))
-        wait_until(f"the page shows {text!r}", shown)
-
     def test_administrator_drains_maintains_and_rebalances(self):
         page = self.page
         self.visit("grace", "nodes")
@@ -25,7 +18,7 @@ class Nodes(ConsoleTest):
         self.assertEqual({node["state"] for node in self.state("nodes")}, {"active"})
 
         page.click("Turn on maintenance mode", "Overview")
-        self.await_page("maintenance mode is on")
+        page.sees("maintenance mode is on")
         page.click("End maintenance mode")
         wait_until("maintenance mode is off", lambda: not self.state("overview")["maintenance"])
 

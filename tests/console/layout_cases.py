@@ -47,6 +47,8 @@ class Layout(ConsoleTest):
         self.addCleanup(browser.devtools, "Emulation.clearDeviceMetricsOverride")
         flaws = {}
         for name, (path, *controls) in PAGES.items():
+            if path.startswith("search") and not store.has_search:
+                continue
             self.visit("grace", path)
             page.click(*controls)
             self.assertEqual(page.texts(".blank[role=alert]"), [], name)

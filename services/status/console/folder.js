@@ -98,7 +98,11 @@ export function acceptUploads(/** @type {Target} */ target, /** @type {AbortSign
     { signal },
   );
   signal.addEventListener("abort", () => highlight(false));
-  return [button("New folder", () => newFolder(target)), pickerButton(target, true), pickerButton(target, false)];
+  return [
+    button("New folder", () => newFolder(target)),
+    h("span", "wide-only", pickerButton(target, true)),
+    pickerButton(target, false),
+  ];
 }
 
 /** @param {boolean} isNarrowed @param {boolean} canUpload */

@@ -90,7 +90,6 @@ export function dialog({ title, body, submit, cancel = submit ? "Cancel" : "Clos
   const closed = new AbortController();
   const element = h("dialog", { "aria-label": title }, h("h2", "name", title));
   const cancelButton = button(cancel, () => element.close());
-  cancelButton.autofocus = Boolean(isDangerous);
   let running = Promise.resolve(false);
   element.append(
     form(body, [cancelButton, submit && submitButton(submit, isDangerous ? "danger" : "primary")], () => {
@@ -104,6 +103,7 @@ export function dialog({ title, body, submit, cancel = submit ? "Cancel" : "Clos
   );
   document.body.append(element);
   element.showModal();
+  if (isDangerous) cancelButton.focus();
   return /** @type {Promise<boolean>} */ (
     new Promise((resolve) => {
       element.addEventListener("close", () => {

@@ -83,7 +83,7 @@ function showNavigation(route) {
 
 // The form takes the place of the requested page, so the URL survives the login.
 function loginPage() {
-  const key = input("", { autocomplete: "username", required: true, autofocus: true });
+  const key = input("", { autocomplete: "username", required: true, "data-focus": true });
   const secret = input("", { type: "password", autocomplete: "current-password", required: true });
   const hint =
     session.me?.authentication === "off"
@@ -153,7 +153,7 @@ async function render(isSamePage) {
   document.title = `${main.querySelector("h1")?.textContent} · Sandstore`;
   if (isSamePage) return;
   scrollTo(0, 0);
-  const first = main.querySelector("[autofocus]");
+  const first = main.querySelector("[data-focus]");
   if (first instanceof HTMLElement) first.focus();
   else focusHeading();
 }

@@ -75,6 +75,7 @@ export function policyCheckView({ query, section, signal }) {
           h("p", "soft", "You may not read the bucket's policy, so this result does not include it."),
       ),
     );
+    result.scrollIntoView({ block: "nearest" });
   };
   return form(
     h(

@@ -112,7 +112,7 @@ async function searchView(route) {
   const box = filterBox(route, "q", "Search files and objects");
   box.classList.add("large");
   const words = textOf(route.query.q ?? "");
-  box.querySelector("input")?.toggleAttribute("autofocus", !words);
+  box.querySelector("input")?.toggleAttribute("data-focus", !words);
   return h(
     "div",
     "card stack",
