@@ -45,6 +45,8 @@ class Access(ConsoleTest):
         store.ok("PATCH", f"/access/keys/{key[0]}", {"disabled": True})
         page.click("private")
         page.sees("Log in", "h1")
+        page.browser.reload()
+        page.sees("Log in", "h1")
 
         self.visit("grace", "access/keys")
         page.click(f"Edit {key[0]}", "Disabled", "Save", "Users")

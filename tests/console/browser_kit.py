@@ -58,7 +58,7 @@ class Store:
     """Three nodes with authentication, and their REST API as root. `keys` has an access key for each of USERS."""
 
     def __init__(self):
-        self.nodes = Cluster(**{"repair-interval": "1s", "copies": 2, "root-access-key": ROOT_KEY[0],
+        self.nodes = Cluster(**{"repair-interval": "1s", "repair-delay": "1s", "root-access-key": ROOT_KEY[0],
                                 "root-secret-key": ROOT_KEY[1]})
         self.node = self.nodes.nodes[0]
         self.origin = f"http://127.0.0.1:{self.node.http_port}"

@@ -128,7 +128,12 @@ export const orNull = (request) => request.catch((error) => (hasStatus(error, 40
 
 /** Reads the session, or logs in with `key`. @param {{access_key: string, secret_key: string}} [key] */
 export async function loadSession(key) {
-  const state = await callJson(key ? "POST" : "GET", "/session", { json: key });
-  session.csrfToken = state.csrf_token ?? "none";
-  session.me = state.identities === "required" && !state.user ? null : await get("/api/me");
+  try {
+    const state = await callJson(key ? "POST" : "GET", "/session", { json: key });
+    session.csrfToken = state.csrf_token ?? "none";
+    session.me = state.identities === "required" && !state.user ? null : await get("/api/me");
+  } catch (error) {
+    if (key || !hasStatus(error, 401)) throw error;
+    session.me = null; // The browser still has the cookie of a key that was deleted or disabled.
+  }
 }

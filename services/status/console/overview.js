@@ -61,8 +61,8 @@ const problemItem = (problem) =>
 const tile = (title, figure, ...details) =>
   h("section", "card tile", h("h2", "", title), h("p", "figure", figure), details);
 
-/** @param {Overview["replication"]} state */
-function replicationTile(state) {
+/** @param {Overview} overview */
+function replicationTile({ replication: state, nodes, nodes_up: nodesUp }) {
   const findings = [
     state.unreadable_chunks && `${count(state.unreadable_chunks, "chunk")} unreadable`,
     state.unavailable_ranges && `${count(state.unavailable_ranges, "range")} unavailable`,
@@ -70,6 +70,11 @@ function replicationTile(state) {
     state.under_replicated_ranges && `${count(state.under_replicated_ranges, "range")} under-replicated`,
   ].filter(Boolean);
   if (findings.length > 0) return tile("Replication", "Incomplete", h("p", "soft", findings.join(", ")));
+  // Until the repair delay has passed, the cluster still counts the replicas of a node that is down.
+  if (nodesUp < nodes) {
+    const text = `Any replicas on the ${count(nodes - nodesUp, "unreachable node")} are unavailable`;
+    return tile("Replication", "Reduced", h("p", "soft", text));
+  }
   return tile(
     "Replication",
     state.intact ? "Complete" : "Not confirmed",
@@ -108,7 +113,7 @@ function render([overview, nodes]) {
         progress("Disk space in use", capacity.used_bytes, capacity.total_bytes),
         h("p", "soft", `${size(capacity.used_bytes)} of ${size(capacity.total_bytes)} used`),
       ),
-      replicationTile(overview.replication),
+      replicationTile(overview),
       tile(
         "Data",
         size(capacity.data_bytes),
