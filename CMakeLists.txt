@@ -102,6 +102,8 @@ sandstore_library(services/search/admin COLD USES services/search/core NEEDS sea
 sandstore_library(services/search/indexer COLD USES services/search/admin NEEDS search)
 sandstore_library(services/search COLD USES services/search/admin NEEDS search)
 sandstore_library(services/search/tasks COLD USES services/search NEEDS search)
+sandstore_library(services/search/lifecycle COLD USES services/search/tasks NEEDS search)
+sandstore_library(services/search/snapshots COLD USES services/s3/protocol services/search/tasks NEEDS search)
 sandstore_library(services/api COLD USES services/s3 NEEDS openssl)
 sandstore_library(services/console COLD UNIT_FILES 6 USES actors/keyspace services/s3 NEEDS openssl)
 
@@ -124,8 +126,8 @@ sandstore_library(apps/mount COLD USES apps/common actors/mount net/fuse NEEDS f
 sandstore_library(apps/access COLD USES apps/common services/access NEEDS openssl)
 sandstore_library(apps/s3 COLD USES apps/common services/s3/protocol NEEDS openssl)
 sandstore_library(apps/gateways COLD USES apps/common services/api services/console services/etcd NEEDS openssl)
-sandstore_library(apps/search COLD USES apps/common apps/node services/search/indexer services/search/tasks
-                  NEEDS search)
+sandstore_library(apps/search COLD USES apps/common apps/node services/search/indexer services/search/lifecycle
+                  services/search/snapshots NEEDS search)
 sandstore_library(apps/search_tools COLD USES apps/common services/search/core NEEDS search)
 sandstore_library(apps/search_command COLD USES apps/common services/search/indexer NEEDS search)
 sandstore_library(apps/sandstore COLD USES apps/cluster apps/fs apps/smoke)

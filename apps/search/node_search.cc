@@ -14,6 +14,8 @@
 #include "runtime/text.h"
 #include "services/search/gateway.h"
 #include "services/search/indexer/indexer.h"
+#include "services/search/lifecycle/policy_runner.h"
+#include "services/search/snapshots/snapshot.h"
 #include "services/search/tasks/routes.h"
 #include "services/search/tasks/task_manager.h"
 #include "services/shards/search_port.h"
@@ -78,15 +80,19 @@ struct SearchApiService {
         : gateway(store, std::move(pool), search_gateway_options(node)),
           indexer(gateway.shared()),
           tasks(gateway.shared()),
+          policies(gateway.shared(), node.options.repair_interval_us),
           door(node.runtime.base(), node.runtime.dispatcher(), search_door_options(node.descriptors),
                std::bind_front(&search::Gateway::serve, &gateway)) {
         gateway.add_routes(search::source_routes());
-        for (const auto routes : {search::task_routes(), search::by_query_routes()}) gateway.add_routes(routes);
+        for (const auto routes :
+             {search::task_routes(), search::by_query_routes(), search::lifecycle_routes(), search::snapshot_routes()})
+            gateway.add_routes(routes);
     }
 
     search::Gateway gateway;
     search::Indexer indexer;
     search::TaskManager tasks;
+    search::PolicyRunner policies;
     HttpDoor door;
 };
 

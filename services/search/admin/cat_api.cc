@@ -143,9 +143,9 @@ Json percentage(uint64_t part, uint64_t whole) {
 
 Task<> cat_help(Call& call) {
     std::string text = "=^.^=\n";
-    for (const char* table :
-         {"aliases", "aliases/{alias}", "allocation", "cluster_manager", "count", "count/{index}", "health", "indices",
-          "indices/{index}", "nodes", "plugins", "repositories", "shards", "shards/{index}", "snapshots/{repository}", "tasks", "templates"}) {
+    for (const char* table : {"aliases", "aliases/{alias}", "allocation", "cluster_manager", "count", "count/{index}",
+                              "health", "indices", "indices/{index}", "nodes", "plugins", "repositories", "shards",
+                              "shards/{index}", "snapshots/{repository}", "tasks", "templates"}) {
         str_append(&text, "/_cat/", table, "\n");
     }
     return call.respond_text(std::move(text));

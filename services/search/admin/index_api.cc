@@ -4,7 +4,7 @@
 #include "search/base/values.h"
 #include "search/index/index_changes.h"
 #include "search/index/records.h"
-#include "services/objects/errors.h"
+#include "services/search/admin/active_shards.h"
 #include "services/search/admin/cluster_view.h"
 #include "services/search/admin/handlers.h"
 #include "services/shards/worker_pool.h"
@@ -13,46 +13,6 @@ namespace sandstore::search::admin {
 namespace {
 
 using Access = IndexDefinition::Access;
-
-constexpr int64_t kActiveShardsTimeoutMs = 30'000;
-
-struct ActiveShardsWait {
-    ActiveShardsWait(const Call& call, std::string_view otherwise)
-        : timeout_ms(call.duration_parameter_ms("timeout", kActiveShardsTimeoutMs)) {
-        const std::string text = call.text_parameter("wait_for_active_shards", otherwise);
-        const std::optional<int64_t> count = text == "all" ? INT64_MAX : parse_int64(text);
-        if (!count || *count < 0) illegal_argument("cannot parse ActiveShardCount[", text, "]");
-        copies = static_cast<uint64_t>(*count);
-    }
-
-    int64_t timeout_ms;
-    uint64_t copies = 0;  // Of each shard; at most all of them.
-};
-
-// Returns false if the time runs out. The change has been made by then, so no failure here fails the request.
-Task<bool> await_active_shards(Call& call, Indices indices, ActiveShardsWait wait) {
-    if (wait.copies == 0) co_return true;
-    const auto is_active = [&](const ShardView& shard) {
-        return shard.counts.active >= std::min<uint64_t>(wait.copies, shard.copies.size());
-    };
-    const auto is_ready = [&](const IndexView& index) { return std::ranges::all_of(index.shards, is_active); };
-    Poller poller(call, wait.timeout_ms);
-    for (bool has_time = true; has_time;) {
-        try {
-            const ClusterView view = co_await load_cluster_view(call, indices);
-            if (std::ranges::all_of(view.indices, is_ready)) co_return true;
-        } catch (const s3::Error&) {
-            // The next attempt may succeed.
-        }
-        const MetadataPointer metadata = co_await call.shared.catalog.read();
-        std::erase_if(indices, [&](const IndexPointer& index) {
-            const IndexPointer now = metadata->find(index->name);
-            return !now || now->uuid != index->uuid;
-        });
-        has_time = co_await poller.pause();
-    }
-    co_return false;
-}
 
 struct SettingsFormat {
     SettingsFormat(const Call& call, size_t data_node_count)
@@ -143,6 +103,16 @@ Task<> create_index(Call& call) {
     co_await call.reauthorize(Permission::kManageIndex, name);
     Indices created(1);
     created[0] = co_await call.shared.catalog.create_index(name, std::move(body));
+    if (const std::string& provided = call.path_value("index"); provided != name) {  // A rollover reuses date math.
+        const IndexEdit edit = [provided](const IndexDefinition& index, Metadata* draft) {
+            FlatSettings values = index.settings().values;
+            values["index.provided_name"] = provided;
+            IndexDefinition changed = index;
+            changed.set_settings(std::move(values));
+            draft->put_next_version(std::move(changed));
+        };
+        co_await change_indices(call, created, edit);
+    }
     const bool is_active = co_await await_active_shards(call, created, wait);
     Json response = Json::object({{"acknowledged", true}, {"shards_acknowledged", is_active}, {"index", name}});
     co_await call.respond(std::move(response));

@@ -45,8 +45,8 @@ class Catalog {
     // `body` has "settings", "mappings" and "aliases", or is null; matching templates are applied. When it returns, the
     // index's shard tables exist, though they may not have elected leaders yet. Throws 400 if the name is taken.
     Task<IndexPointer> create_index(std::string name, Json body);
-    // For a restore or a rollover: creates `index`, whose UUID is from new_uuid(), as it is, without templates, blocks or the limit
-    // of shards. If an index of that name exists or is being created, it returns that one instead.
+    // For a restore or a rollover: creates `index`, whose UUID is from new_uuid(), as it is, without templates,
+    // blocks or the limit of shards. If an index of that name exists or is being created, it returns that one instead.
     Task<IndexPointer> add_index(IndexPointer index);
     std::string new_uuid() const;
     // For a write to an unknown name: creates the index if action.auto_create_index allows it, and otherwise throws

@@ -67,7 +67,9 @@ class ByQueryJob {
     }
 
  private:
-    bool is_finished() const { return task_.is_cancelled || !failures_.items().empty() || written_ >= request_.max_docs; }
+    bool is_finished() const {
+        return task_.is_cancelled || !failures_.items().empty() || written_ >= request_.max_docs;
+    }
 
     // How long a batch of so many documents should take at the current rate.
     uint64_t throttle_delay_us(size_t documents) const {
@@ -153,7 +155,8 @@ class ByQueryJob {
             for (const ScrolledHit& hit : hits) bytes += hit.document.source.size() + sizeof(DocumentWrite);
             const std::function<void()> add = [&] {
                 const bool copies = request_.kind == ByQueryKind::kReindex;
-                for (const ScrolledHit& hit : hits) writer.add(copies ? request_.destination : hit.index, write_for(hit));
+                for (const ScrolledHit& hit : hits)
+                    writer.add(copies ? request_.destination : hit.index, write_for(hit));
             };
             call_.hold(bytes);
             co_await call_.compute(bytes, add);
@@ -261,7 +264,8 @@ std::vector<std::string> check_by_query_targets(Call& call, const Metadata& meta
         metadata.settings.check_auto_create(request.destination);
     }
     const std::string& name = target.index ? target.index->name : request.destination;
-    if (!names.insert(name).second) fail_validation(str_cat("reindex cannot write into an index its reading from [", name, "]"));
+    if (!names.insert(name).second)
+        fail_validation(str_cat("reindex cannot write into an index its reading from [", name, "]"));
     return {names.begin(), names.end()};
 }
 
@@ -270,7 +274,8 @@ struct ByQueryNames {
     const char* action;
     const char* description;
 };
-constexpr ByQueryNames kByQueryNames[] = {  // By kind.
+constexpr ByQueryNames kByQueryNames[] = {
+    // By kind.
     {background_route("ReindexTask", Permission::kWrite), "indices:data/write/reindex", "reindex from"},
     {background_route("UpdateByQueryTask", Permission::kWrite), "indices:data/write/update/byquery", "update-by-query"},
     {background_route("DeleteByQueryTask", Permission::kWrite), "indices:data/write/delete/byquery", "delete-by-query"},
@@ -339,9 +344,9 @@ Task<> handle_delete_by_query(Call& call) {
 
 #define SEARCH_BATCH_PARAMETERS \
     "refresh timeout wait_for_active_shards wait_for_completion requests_per_second scroll slices max_docs pipeline "
-#define SEARCH_BY_QUERY_PARAMETERS                                                                                    \
-    SEARCH_BATCH_PARAMETERS                                                                                           \
-    "q df analyzer analyze_wildcard default_operator lenient sort terminate_after from size conflicts scroll_size "   \
+#define SEARCH_BY_QUERY_PARAMETERS                                                                                     \
+    SEARCH_BATCH_PARAMETERS                                                                                            \
+    "q df analyzer analyze_wildcard default_operator lenient sort terminate_after from size conflicts scroll_size "    \
     "routing preference ignore_unavailable allow_no_indices expand_wildcards request_cache stats version search_type " \
     "search_timeout"
 

@@ -6,7 +6,8 @@
 namespace sandstore::search {
 namespace {
 
-constexpr std::string_view kShardChoiceParameters = "routing preference ignore_unavailable allow_no_indices expand_wildcards";
+constexpr std::string_view kShardChoiceParameters =
+    "routing preference ignore_unavailable allow_no_indices expand_wildcards";
 constexpr std::string_view kScrollBodyParameters =
     "q df analyzer analyze_wildcard default_operator lenient sort terminate_after from";
 constexpr std::string_view kScrollBodyKeys =
@@ -64,7 +65,8 @@ void read_reindex_source(Json source, ByQueryRequest* request) {
         } else if (key == "remote") {
             unsupported("reindexing from a remote cluster");
         } else if (key == "_source") {
-            if (!SourceFilter::parse(value).enabled) validation_failed("_source:false is not supported in this context");
+            if (!SourceFilter::parse(value).enabled)
+                validation_failed("_source:false is not supported in this context");
             request->search[key] = std::move(value);
         } else {
             add_search_member(key, std::move(value), request);
@@ -125,7 +127,8 @@ void read_change_by_query(const Call& call, Json body, ByQueryRequest* request) 
     if (call.parameter("q") != nullptr && request->search.find("query") != nullptr)
         illegal_argument("a request cannot have both the parameter [q] and a query in its body");
     apply_search_parameters(for_body, &request->search);
-    if (const std::string* size = call.parameter("scroll_size")) request->batch_size = Json(*size).as_int32("scroll_size");
+    if (const std::string* size = call.parameter("scroll_size"))
+        request->batch_size = Json(*size).as_int32("scroll_size");
     if (const std::string* size = call.parameter("size")) set_max_docs(*size, request);
     if (request->kind != ByQueryRequest::Kind::kDelete) return;
     if (request->search.find("query") == nullptr) validation_failed("query is missing");

@@ -1,6 +1,7 @@
 // _tasks, _cat/tasks and _rethrottle. Users see and control their own tasks. Those of others need search:MonitorCluster
 // to see, and search:ManageCluster to control.
 #include <algorithm>
+#include <array>
 
 #include "search/base/values.h"
 #include "services/objects/router.h"
@@ -37,7 +38,8 @@ Task<std::vector<Json>> select_tasks(Call& call, Permission permission) {
     std::erase_if(records, [&](const Json& record) {
         const Json& task = record.get("task");
         return wants_children || !(sees_all || is_own_task(call, record)) ||
-               !admin::is_selected(actions, task.get("action").text()) || !is_selected_node(call, task.get("node").text());
+               !admin::is_selected(actions, task.get("action").text()) ||
+               !is_selected_node(call, task.get("node").text());
     });
     co_return records;
 }
@@ -50,7 +52,8 @@ Task<> wait_for_tasks(Call& call, const std::vector<Json>& records) {
             const bool is_running = co_await call.shared.tasks->is_running(task_id_of(record));
             if (!is_running) break;
             const bool has_time = co_await poller.pause();
-            if (!has_time) fail(500, "timeout_exception", "Timed out waiting for completion of [", task_id_of(record), "]");
+            if (!has_time)
+                fail(500, "timeout_exception", "Timed out waiting for completion of [", task_id_of(record), "]");
         }
     }
 }
@@ -67,7 +70,8 @@ Json task_node_json(const admin::ClusterView& view, const std::string& name) {
     return json;
 }
 
-Json grouped_tasks(const admin::ClusterView& view, std::vector<Json> records, std::string_view group, bool is_detailed) {
+Json grouped_tasks(const admin::ClusterView& view, std::vector<Json> records, std::string_view group,
+                   bool is_detailed) {
     Json all = group == "none" ? Json::array() : Json::object();
     for (Json& record : records) {
         const std::string id = task_id_of(record);
@@ -112,7 +116,8 @@ Task<> list_tasks(Call& call) {
 // Errors can quote documents, so they are for the owner and for those who may read the task's indices.
 Json visible_result(const Call& call, Json record) {
     const auto is_readable = [&](const Json& index) { return call.may(Permission::kRead, index.text()); };
-    const bool sees_errors = is_own_task(call, record) || std::ranges::all_of(record.get("indices").items(), is_readable);
+    const bool sees_errors =
+        is_own_task(call, record) || std::ranges::all_of(record.get("indices").items(), is_readable);
     const auto hide = [](Json* error) {
         *error = Error(403, error->get("type").text(), "the details need search:Read on the task's indices").to_json();
     };
@@ -182,7 +187,8 @@ Task<> cancel_tasks(Call& call) {
 }
 
 Task<> rethrottle_task(Call& call) {
-    if (call.parameter("requests_per_second") == nullptr) illegal_argument("requests_per_second is a required parameter");
+    if (call.parameter("requests_per_second") == nullptr)
+        illegal_argument("requests_per_second is a required parameter");
     return control_tasks(call, {false, requests_per_second_of(call)});
 }
 
@@ -205,8 +211,9 @@ constexpr admin::CatColumn kTaskColumns[] = {
 };
 
 Task<> cat_tasks(Call& call) {
-    const bool is_detailed = call.bool_parameter("detailed", false) || call.parameter("h") != nullptr;
-    admin::CatTable table(call, std::span(kTaskColumns).first(std::size(kTaskColumns) - (is_detailed ? 0 : 1)));
+    auto columns = std::to_array(kTaskColumns);
+    columns.back().is_default = call.bool_parameter("detailed", false);
+    admin::CatTable table(call, columns);
     const std::vector<Json> records = co_await select_tasks(call, Permission::kMonitor);
     const admin::ClusterView view = co_await admin::load_cluster_view(call);
     for (const Json& record : records) {
@@ -216,8 +223,8 @@ Task<> cat_tasks(Call& call) {
         const Json& running = task.get("running_time_in_nanos");
         table.add_row({task.get("id"), task.get("action"), task_id_of(record), "-", task.get("type"), start,
                        admin::cat_time_of_day(start.as_int64("start")), running, running.as_int64("time") / 1'000'000,
-                       node, task_node_json(view, node.text()).get("host"), node, task.get("headers").get("X-Opaque-Id"),
-                       task.get("description")});
+                       node, task_node_json(view, node.text()).get("host"), node,
+                       task.get("headers").get("X-Opaque-Id"), task.get("description")});
     }
     co_await table.respond();
 }
@@ -225,7 +232,8 @@ Task<> cat_tasks(Call& call) {
 constexpr Route kTaskRoutes[] = {
     {"GET", "/_tasks", "ListTasks", "actions nodes parent_task_id detailed group_by wait_for_completion timeout",
      Permission::kAuthenticated, Body::kNone, list_tasks},
-    {"GET", "/_tasks/{id}", "GetTask", "wait_for_completion timeout", Permission::kAuthenticated, Body::kNone, get_task},
+    {"GET", "/_tasks/{id}", "GetTask", "wait_for_completion timeout", Permission::kAuthenticated, Body::kNone,
+     get_task},
     {"POST", "/_tasks/_cancel /_tasks/{id}/_cancel", "CancelTasks",
      "actions nodes parent_task_id group_by wait_for_completion timeout", Permission::kChangeOwn, Body::kNone,
      cancel_tasks},
