@@ -157,6 +157,7 @@ test-search-clients: build ## test search with opensearch-py, opensearch-js, Lan
 	@npm install --silent --prefix build/clients @opensearch-project/opensearch
 	@tests/search/fetch-shippers build/clients/debian
 	@build/clients/bin/python3 -B tests/search/clients_test.py
+	@build/clients/bin/python3 -B tests/search/task_clients_test.py
 
 test-containers: package ## run the tests that need Docker: the image, docker-compose.yaml and the Debian package
 	@$(SETUP) --static
