@@ -215,11 +215,19 @@ function recordActions(collection, record) {
 /** @param {any} value @returns {Child} */
 function summary(value) {
   if (!value?.Statement) return h("span", "name", [value ?? []].flat().join(", "));
+  /** @param {unknown} included @param {unknown} excluded */
+  const list = (included, excluded) => `${excluded ? "all but " : ""}${[included ?? excluded].flat().join(", ")}`;
   return [value.Statement]
     .flat()
-    .map(({ Effect, Action, NotAction }) =>
-      h("div", "", `${Effect} ${NotAction ? "all but " : ""}${[Action ?? NotAction].flat().join(", ")}`),
-    );
+    .map((statement) => [
+      h("div", "name", `${statement.Effect} ${list(statement.Action, statement.NotAction)}`),
+      h(
+        "small",
+        "name",
+        `on ${list(statement.Resource, statement.NotResource)}`,
+        statement.Condition && ", with conditions",
+      ),
+    ]);
 }
 
 /** @param {import("./router.js").Route} route @param {string} collection */
