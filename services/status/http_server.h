@@ -60,8 +60,8 @@ class HttpServer {
     // Before the first request. `handler` runs on the loop and must not wait.
     void add_handler(std::string path, HttpHandler handler);
     void set_api(HttpApi* api);  // Likewise. It must be there while the loop runs.
-    // Likewise. Passes on each connection whose request target starts with `prefix` (at most 8 bytes), before any check.
-    // It then no longer counts towards this server's limits.
+    // Likewise. Passes on each connection whose request target starts with `prefix` (at most 8 bytes), before any
+    // check. It then no longer counts towards this server's limits.
     void hand_over(std::string prefix, std::function<void(HttpConnection)> receiver);
 
  private:
