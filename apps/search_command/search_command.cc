@@ -25,6 +25,7 @@ namespace {
 
 const FlagRule kSearchLimitRule("search_limit", number_between(1, 1000));
 
+constexpr int64_t kNotableLagMs = 10'000;
 // Unicode reserves these two for a program's own use, so that no text has them.
 constexpr std::string_view kMatchStart = "\uFDD0";
 constexpr std::string_view kMatchEnd = "\uFDD1";
@@ -101,9 +102,13 @@ std::string attached_indices(SearchEndpoint& endpoint) {
     for (const search::Json& source : listed.get("sources").items()) {
         const std::string& name = source.get("index").text();
         const std::string& state = source.get("state").text();
+        const search::Json& lag = source.get("lag_ms");
         if (state != "following") {
             std::fprintf(stderr, "sandstore search: index %s is in the state \"%s\", so hits may be missing\n",
                          name.c_str(), state.c_str());
+        } else if (lag.is_number() && lag.as_int64("lag_ms") > kNotableLagMs) {
+            std::fprintf(stderr, "sandstore search: index %s lags by %s, so hits may be missing\n", name.c_str(),
+                         format_duration(lag.as_int64("lag_ms") * 1000).c_str());
         }
         str_append(&names, names.empty() ? "" : ",", name);
     }
