@@ -20,7 +20,8 @@ class SourceRecovery(ClusterTest):
         self.files = {path.replace(f"/files/{step - 1}/", f"/files/{step}/"): text for path, text in self.files.items()}
         for name in (f"new-{step}", "overwritten"):
             self.nodes.put(f"/files/{name}", f"step {step}".encode())
-            wait_until("the bucket is writable", lambda n=name: s3.ask("PUT", f"bucket/{n}", None, f"step {step}").status == 200)
+            wait_until("the bucket is writable",
+                       lambda key=name: s3.ask("PUT", f"bucket/{key}", None, f"step {step}").status == 200)
             self.files[f"/files/{name}"] = self.objects[name] = f"step {step}"
         if self.objects.pop(f"new-{step - 1}", None):
             self.nodes.fs("rm", f"/files/new-{step - 1}")
@@ -50,8 +51,9 @@ class SourceRecovery(ClusterTest):
         self.await_both(search)
 
         def node_of(index):
-            return self.nodes.node(wait_until("the job runs", lambda: search.ok("GET", f"/_sources/{index}")["sources"][0]["node"]))
-        for step, choose in enumerate([lambda: node_of("files"), lambda: node_of("bucket"), self.nodes.await_leader], 2):
+            return self.nodes.node(search.ok("GET", f"/_sources/{index}")["sources"][0]["node"])
+        victims = [lambda: node_of("files"), lambda: node_of("bucket"), self.nodes.await_leader]
+        for step, choose in enumerate(victims, 2):
             victim = choose()
             victim.kill()
             self.nodes.await_leader(besides=victim.node_id)

@@ -17,10 +17,12 @@ ENCODED = {
     "utf-8": TEXT.encode(), "bom": TEXT.encode("utf-8-sig"), "latin-1": TEXT.encode("latin-1"),
     "utf-16": TEXT.encode("utf-16"), "utf-16-be-bom": b"\xfe\xff" + TEXT.encode("utf-16-be"),
     "utf-16-le": TEXT.encode("utf-16-le"), "utf-16-be": TEXT.encode("utf-16-be"), "utf-32": TEXT.encode("utf-32"),
+    "colored": TEXT.replace("Zürich", "\x1b[1;31mZürich\x1b[0m").encode(),
     "decomposed": unicodedata.normalize("NFD", TEXT).encode(),
     "json": json.dumps({"title": TEXT}).encode(), "json-utf-16": json.dumps([TEXT]).encode("utf-16"),
 }
-BINARY = {"elf": b"\x7fELF\2\1\1" + bytes(9) + TEXT.encode(), "png": b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR" + bytes(range(256)),
+BINARY = {"elf": b"\x7fELF\2\1\1" + bytes(9) + TEXT.encode(),
+          "png": b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR" + bytes(range(256)),
           "pdf": b"%PDF-1.7\n" + TEXT.encode(), "zeros": bytes(4096)}
 
 
@@ -108,10 +110,12 @@ class Sources(AccessTest):
         self.s3.ok("PUT", "photos/in/a", "tagging", xml(Tagging={"TagSet": {"Tag": {"Key": "place", "Value": "oslo"}}}))
         self.run_ok("index", "status", "photos-in", "--wait")
         found = documents(self.admin, "photos-in")
-        self.assertEqual({key: source["content"] for key, source in found.items()}, {"in/a": "alpha", "in/large": large})
+        self.assertEqual({key: source["content"] for key, source in found.items()},
+                         {"in/a": "alpha", "in/large": large})
         self.assertEqual([found["in/a"][key] for key in ("type", "bucket", "owner", "tags", "metadata")],
                          ["object", "photos", "root", ["place=oslo"], ["camera=leica"]])
-        self.assertRegex(self.run_ok("search", "oslo"), r"^s3://photos/in/a  \(5 B, .*\)\n    tag: place=\*\*oslo\*\*\n$")
+        self.assertRegex(self.run_ok("search", "oslo"),
+                         r"^s3://photos/in/a  \(5 B, .*\)\n    tag: place=\*\*oslo\*\*\n$")
 
         reads = [allow("search:Read"), allow("s3:ListBucket", "arn:aws:s3:::photos")]
         get = ["s3:GetObject", "s3:GetObjectTagging"]
@@ -125,17 +129,18 @@ class Sources(AccessTest):
 
     def test_text_is_found_in_any_encoding_and_binary_content_is_skipped(self):
         self.upload("/texts", {**ENCODED, **BINARY, "empty": b"", os.fsdecode(b"r\xe9sum\xe9_2026.txt"): b"name",
-                               "escape": b"before \x1b[2J\n  needle after"})
+                               "escape": b"before \x1b(0-\n  needle after"})
         self.run_ok("index", "attach", "/texts", "--wait")
         for words in ["café zürich", '"à côté"', unicodedata.normalize("NFD", "CAFÉ"), "züri*"]:
             found = self.run_ok("search", "--index=texts", "--limit=100", "-l", words)
             self.assertEqual(sorted(found.split()), sorted(f"/texts/{name}" for name in ENCODED), words)
         found = documents(self.admin, "texts")
-        self.assertEqual({source["name"] for source in found.values() if source["content_status"] == "binary"}, set(BINARY))
+        self.assertEqual({source["name"] for source in found.values() if source["content_status"] == "binary"},
+                         set(BINARY))
         (hit,) = json.loads(self.run_ok("search", "résumé", "--json"))["hits"]
         self.assertEqual(hit["_source"]["path_encoded"], "/texts/r%E9sum%E9_2026.txt")
         printed = self.run_ok("search", "needle")
-        self.assertRegex(printed, r"^/texts/escape  \(26 B, [-\d]{10}\)\n    before .*\[2J \*\*needle\*\* after\n$")
+        self.assertRegex(printed, r"^/texts/escape  \(26 B, [-\d]{10}\)\n    before .*\(0- \*\*needle\*\* after\n$")
         self.assertNotIn("\x1b", printed)
         self.refused("no hits", self.root, "search", "needle", "café")
 

@@ -166,6 +166,19 @@ std::optional<std::string> unescape_json(std::string_view text) {
     return out;
 }
 
+// In a colored log, "ESC [ 31 m" would become a part of the next word.
+std::string without_terminal_colors(std::string_view text) {
+    std::string out;
+    while (true) {
+        const size_t start = text.find("\x1B[");
+        const size_t last = start == text.npos ? start : text.find_first_not_of("0123456789;:?", start + 2);
+        if (last == text.npos) return out.append(text);
+        const bool is_sequence = text[last] >= '@' && text[last] <= '~';
+        out += text.substr(0, is_sequence ? start : last);
+        text.remove_prefix(is_sequence ? last + 1 : last);
+    }
+}
+
 // macOS writes "é" as "e" and an accent, and people type it as one character.
 std::string composed(std::string text) {
     if (std::ranges::all_of(text, [](char byte) { return static_cast<uint8_t>(byte) < 0xCC; })) return text;
@@ -206,7 +219,7 @@ std::optional<std::string> extract_text(std::string_view bytes, bool is_cut) {
     std::optional<std::string> text = decode_text(bytes, is_cut);
     if (!text) return std::nullopt;
     std::optional<std::string> unescaped = unescape_json(*text);
-    return composed(std::move(unescaped ? *unescaped : *text));
+    return composed(without_terminal_colors(unescaped ? *unescaped : *text));
 }
 
 }  // namespace sandstore::search

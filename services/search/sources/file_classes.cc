@@ -1,7 +1,7 @@
 #include "services/search/sources/file_classes.h"
 
 #include <algorithm>
-#include <cstdio>
+#include <charconv>
 
 #include "actors/fs/acting_user.h"
 #include "actors/fs/attribute_table.h"
@@ -20,15 +20,23 @@ constexpr uint64_t kDropPauseFactor = 10;  // Times the duration of the last sea
 
 // A class is the text "RIGHTS UID GID MODE ACL", with the mode in octal and the ACL in hexadecimal.
 struct ParsedClass {
-    explicit ParsedClass(const std::string& text)
-        : is_valid(std::sscanf(text.c_str(), "%u %u %u %o", &rights, &uid, &gid, &mode) == 4),
-          acl(from_hex(text.substr(text.rfind(' ') + 1)).value_or("")) {}
+    explicit ParsedClass(std::string_view text) {
+        for (unsigned* number : {&rights, &uid, &gid, &mode}) {
+            const size_t end = text.find(' ');
+            if (end == text.npos) return;
+            const char* first = &text.front();
+            if (std::from_chars(first, first + end, *number, number == &mode ? 8 : 10).ptr != first + end) return;
+            text.remove_prefix(end + 1);
+        }
+        acl = from_hex(text).value_or("");
+        is_valid = true;
+    }
 
     unsigned rights = 0;
     unsigned uid = 0;
     unsigned gid = 0;
     unsigned mode = 0;
-    bool is_valid;
+    bool is_valid = false;
     std::string acl;
 };
 
@@ -106,6 +114,7 @@ Task<> FileClasses::drop_unused() {
     const uint64_t start_us = router_.now_us();
     if (!may_have_unused_ || needs_walk_ || examples_.empty() || start_us < next_drop_us_) co_return;
     std::vector<std::string> keys;
+    keys.reserve(examples_.size());
     for (const auto& example : examples_) keys.push_back(example.second);
     Examples confirmed;
     std::vector<SourceEntry> entries = co_await reader_.look_up(std::move(keys));
