@@ -4,9 +4,11 @@
 #include <array>
 
 #include "search/base/values.h"
+#include "search/index/attached_source.h"
 #include "services/objects/router.h"
 #include "services/search/admin/cat_table.h"
 #include "services/search/admin/cluster_view.h"
+#include "services/search/catalog/catalog.h"
 #include "services/search/tasks/by_query_request.h"
 #include "services/search/tasks/routes.h"
 #include "services/search/tasks/task_manager.h"
@@ -115,7 +117,11 @@ Task<> list_tasks(Call& call) {
 
 // Errors can quote documents, so they are for the owner and for those who may read the task's indices.
 Json visible_result(const Call& call, Json record) {
-    const auto is_readable = [&](const Json& index) { return call.may(Permission::kRead, index.text()); };
+    const auto is_readable = [&](const Json& index) {
+        const IndexPointer known = call.shared.catalog.last_known()->find(index.text());
+        const bool needs_source = call.shared.keeper != nullptr && known && source_of(*known);
+        return !needs_source && call.may(Permission::kRead, index.text());
+    };
     const bool sees_errors =
         is_own_task(call, record) || std::ranges::all_of(record.get("indices").items(), is_readable);
     const auto hide = [](Json* error) {
