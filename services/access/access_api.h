@@ -1,8 +1,8 @@
 // The REST API under /access/, apart from how it travels: over HTTP, and over frames for the commands. Plain functions.
 //
 //   GET     whoami                    the caller as the nodes see them
-//   GET     own-keys                  the caller's access keys. POST adds one, and DELETE own-keys/ID removes one. These
-//                                     need no permission, but a Deny of the iam: action applies
+//   GET     own-keys                  the caller's access keys. POST adds one, and DELETE own-keys/ID removes one.
+//                                     These need no permission, but a Deny of the iam: action applies
 //   GET     users, users/NAME         and so for groups, keys, policies and limits (records.h)
 //   POST    users/NAME                makes it; 409 when it is there. A key: POST keys {"user": NAME}; the answer is
 //                                     the only time that its secret is told
