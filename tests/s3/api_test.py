@@ -93,6 +93,7 @@ class Api(WithApi):
         policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}
         self.call("POST /access/users/ada", 201, {"role": "reader"})
         self.call("GET /access/whoami")
+        self.assertEqual(self.call("GET /access/endpoints"), {"http_address": f"127.0.0.1:{self.node.http_port}"})
         first = self.call("POST /access/keys", 201, {"user": "ada"})
         ada = {"SANDSTORE_ACCESS_KEY": first["name"], "SANDSTORE_SECRET_KEY": first["secret"]}
         second = self.call("POST /access/own-keys", 201, who=ada)["name"]
