@@ -10,6 +10,7 @@
 #include "search/phases/collapse.h"
 #include "search/phases/top_documents.h"
 #include "search/phases/top_hits_aggregation.h"
+#include "search/query/score_function.h"
 
 namespace sandstore::search {
 namespace {
@@ -199,7 +200,7 @@ QueryResult QueryPhase::run() {
     if (top_) result_.hits = std::move(top_->hits());
     if (groups_) result_.hits = groups_->finish();
     for (const Hit& hit : result_.hits) {
-        if (hit.score < kSuspectScoreMin) continue;
+        if (hit.score < queries::kSuspectScoreMin) continue;
         const DocAddress address = reader_.address_of(hit.document);
         bool is_match = false;
         weight_->explain(address.segment, address.doc, &is_match);

@@ -124,9 +124,6 @@ class Scorer {
     virtual float score() = 0;
 };
 
-// A hit with at least this score may have no valid one. Weight::explain() then throws the reason.
-inline constexpr float kSuspectScoreMin = 1e30F;
-
 // A query prepared for one shard. For one thread. `reader`, `budget` and `statistics` must outlive it.
 class Weight {
  public:

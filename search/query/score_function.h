@@ -13,6 +13,9 @@
 
 namespace sandstore::search::queries {
 
+// A hit with at least this score may have no valid one. Weight::explain() then throws the reason.
+inline constexpr float kSuspectScoreMin = 1e30F;
+
 struct ScoreFunction {
     enum class Kind : uint8_t { kGauss, kExp, kLinear, kFieldValue, kRandom, kOne };
     enum class Modifier : uint8_t { kNone, kLog, kLog1p, kLog2p, kLn, kLn1p, kLn2p, kSquare, kSqrt, kReciprocal };
