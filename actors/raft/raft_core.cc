@@ -217,6 +217,7 @@ void RaftCore::on_tick(RaftInput input) {
     if (is_leader()) {
         if (input.now_us >= upkeep_due_us_) look_after_the_cluster();
         if (is_leader() && input.now_us >= heartbeat_due_us_) send_heartbeats();
+        if (peers_.empty()) fall_asleep_when_all_do();  // No follower's response will do it.
     } else if (input.now_us >= election_deadline_us_) {
         if (may_stand()) {
             start_pre_vote();

@@ -45,6 +45,18 @@ TEST_F(RaftSleep, a_group_without_work_says_nothing_and_keeps_its_leader) {
     EXPECT_EQ(cluster_.core(leader_)->term(), term_);
 }
 
+TEST(RaftSleepAlone, the_only_member_sleeps_and_wakes_for_work) {
+    CoreCluster cluster(1, 11, {}, [](RaftOptions* options) { options->may_sleep = true; });
+    const auto is_asleep = [&] { return cluster.core("n1")->next_deadline_us() == RaftCore::kNever; };
+    for (int i = 0; i < 2; i++) {
+        ASSERT_TRUE(cluster.run_until([&] { return cluster.leader() == "n1" && is_asleep(); }, 30 * kSecond));
+        ASSERT_TRUE(cluster.propose("n1", "x"));
+        EXPECT_FALSE(is_asleep());
+        const uint64_t last = cluster.core("n1")->last_index();
+        ASSERT_TRUE(cluster.run_until([&] { return cluster.core("n1")->commit_index() == last; }, kSecond));
+    }
+}
+
 TEST_F(RaftSleep, work_wakes_it_and_it_sleeps_again) {
     for (int i = 0; i < 3; i++) {
         fall_asleep();
