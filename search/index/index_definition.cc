@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <map>
 #include <mutex>
 
 #include "search/base/bytes.h"
@@ -40,11 +41,45 @@ MappingSettings mapping_settings_of(const IndexSettings& settings) {
 FlatSettings mapping_inputs(const IndexSettings& settings) {
     FlatSettings inputs;
     for (const auto& [name, value] : settings.values) {
-        if (name.starts_with("index.analy") || name.starts_with("index.mapping.") || name.ends_with("_diff")) {
+        if (name.starts_with("index.analy") || name.starts_with("index.mapping.") || name.ends_with("_diff") ||
+            name == "index.knn.space_type") {
             inputs.emplace(name, value);
         }
     }
     return inputs;
+}
+
+// Returns the one parsed mapping that all indices with this text and these settings share. Daily indices and those of
+// one template usually have equal mappings, which would otherwise be the largest part of an idle index. If no index
+// has it yet, that is `parsed`, which may be null.
+std::shared_ptr<const Mapping> shared_mapping(const std::shared_ptr<const std::string>& text,
+                                              const IndexSettings& settings, std::shared_ptr<const Mapping> parsed) {
+    struct Entry {
+        std::shared_ptr<const std::string> text;
+        FlatSettings inputs;
+        std::shared_ptr<const Mapping> mapping;
+    };
+    struct Pool {
+        std::mutex mutex;
+        std::multimap<size_t, std::weak_ptr<Entry>> entries;  // By the hash of the text.
+        size_t sweep_size = 0;
+    };
+    static Pool* const pool = new Pool;  // Worker threads may outlive static objects.
+    FlatSettings inputs = mapping_inputs(settings);
+    const size_t hash = std::hash<std::string>()(*text);
+    const std::lock_guard lock(pool->mutex);
+    for (auto [at, end] = pool->entries.equal_range(hash); at != end; ++at) {
+        const std::shared_ptr<Entry> entry = at->second.lock();
+        if (entry && entry->inputs == inputs && *entry->text == *text) return {entry, entry->mapping.get()};
+    }
+    if (!parsed) return nullptr;
+    if (pool->entries.size() >= pool->sweep_size) {
+        std::erase_if(pool->entries, [](const auto& known) { return known.second.expired(); });
+        pool->sweep_size = 2 * pool->entries.size() + 1;
+    }
+    const auto entry = std::make_shared<Entry>(Entry{text, std::move(inputs), std::move(parsed)});
+    pool->entries.emplace(hash, entry);
+    return {entry, entry->mapping.get()};
 }
 
 std::shared_ptr<const Mapping> make_new_mapping(const Json& mappings, const IndexSettings& settings) {
@@ -152,11 +187,13 @@ const std::shared_ptr<const Mapping>& IndexDefinition::mapping() const {
     if (!lazy.was_used.load(std::memory_order_relaxed)) lazy.was_used = true;
     if (lazy.is_parsed) return lazy.parsed;
     const std::lock_guard lock(lazy.mutex);
-    if (!lazy.is_parsed) {
-        lazy.parsed =
-            Mapping::restore(Json::parse(*lazy.text), analyzers_of(settings_), mapping_settings_of(settings_));
-        lazy.is_parsed = true;
+    if (!lazy.parsed) lazy.parsed = shared_mapping(lazy.text, settings_, nullptr);
+    if (!lazy.parsed) {
+        lazy.parsed = shared_mapping(
+            lazy.text, settings_,
+            Mapping::restore(Json::parse(*lazy.text), analyzers_of(settings_), mapping_settings_of(settings_)));
     }
+    lazy.is_parsed = true;
     return lazy.parsed;
 }
 
@@ -185,7 +222,7 @@ bool IndexDefinition::set_mapping(std::shared_ptr<const Mapping> parsed) {
     auto text = std::make_shared<std::string>(parsed->to_json().dump());
     if (*text == mapping_text() && is_mapping_parsed()) return false;
     mapping_ = std::make_shared<LazyMapping>(std::move(text));
-    mapping_->parsed = std::move(parsed);
+    mapping_->parsed = shared_mapping(mapping_->text, settings_, std::move(parsed));
     mapping_->is_parsed = true;
     return true;
 }

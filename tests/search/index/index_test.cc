@@ -126,6 +126,18 @@ TEST(IndexDefinition, decodes_without_parsing_the_mapping) {
         EXPECT_THROW(IndexDefinition::decode(bytes.substr(0, size)), Error);
 }
 
+TEST(IndexDefinition, shares_a_mapping_only_with_equal_settings) {
+    const auto create = [](const char* name, std::string_view coerce) {
+        return IndexDefinition::create(name, name,
+                                       Json::parse(str_cat(R"({"mappings": {"properties": {"n": {"type": "long"}}},)",
+                                                           R"("settings": {"mapping.coerce": )", coerce, "}}")));
+    };
+    const IndexDefinition first = create("first", "true");
+    EXPECT_EQ(create("second", "true").mapping(), first.mapping());
+    EXPECT_EQ(IndexDefinition::decode(first.encode()).mapping(), first.mapping());
+    EXPECT_NE(create("strict", "false").mapping(), first.mapping());
+}
+
 TEST(IndexDefinition, routes_as_opensearch_does) {
     EXPECT_EQ(static_cast<uint32_t>(routing_hash("hell")), 0x5A0CB7C3U);
     EXPECT_EQ(static_cast<uint32_t>(routing_hash("hello")), 0xD7C31989U);
