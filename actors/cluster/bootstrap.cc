@@ -388,6 +388,20 @@ void Bootstrap::on_cluster_status(Message message, Context& context) {
     if (!is_cluster_name(answer.cluster_id()) || answer.leader_id().empty()) {
         return first_member_failed("no leader is known yet", context);
     }
+    if (node_.cluster_id().empty() && !node_.new_cluster_id().empty() &&
+        node_.new_cluster_id() != answer.cluster_id()) {
+        // CLUSTER_NAME may be meant for other software if the cluster has no name, or if etcd's record gives it one.
+        if (!is_derived_cluster_id(answer.cluster_id()) && view_->cluster_id() != answer.cluster_id()) {
+            return first_member_failed(
+                str_cat("belongs to cluster ", answer.cluster_id(), ", but CLUSTER_NAME is ", node_.new_cluster_id(),
+                        ": correct the address or CLUSTER_NAME, or pass --cluster-id=", answer.cluster_id()),
+                context);
+        }
+        if (told_cluster_id_ != answer.cluster_id()) {
+            context.warn("Ignoring CLUSTER_NAME, because the cluster already has another id",
+                         {{"cluster", answer.cluster_id()}});
+        }
+    }
     told_cluster_id_ = answer.cluster_id();
     told_founding_ = answer.nodes_size() == 1 ? answer.nodes(0).founding().founding() : "";
     if (!node_.profile().no_master() || has_joined(answer, context)) join_cluster(context);

@@ -73,13 +73,19 @@ class ConfigFile(ClusterTest):
         cluster = self.cluster(size=2)
         master, data = cluster.nodes
         variables = [{"RAFT_PEERS": master.address, "BOOTSTRAP": "true", "CLUSTER_NAME": "by-variables"},
-                     {"MASTER_ADDR": master.address, "MAX_MEMORY": "1GB", "LOG_LEVEL": "warn"}]
+                     {"MASTER_ADDR": master.address, "MAX_MEMORY": "1GB", "CLUSTER_NAME": "another"}]
         for node, role, extra in zip(cluster.nodes, ("master", "data"), variables, strict=False):
             path = self.write(f"roles: [{role}]\nlisten: {node.address}\nhttp_listen: 127.0.0.1:{node.http_port}\n"
                               f"data-dir: {node.data_dir}\nstate-memory: 1MiB\ninsecure: on\n", f"{role}.yaml")
             node.env = clean_environment(SANDSTORE_CONFIG=path, NODE_ID=node.node_id, **extra)
             node.command = [SANDSTORE, "node"]
             Process.start(node)
+        wait_until("a node with another name waits",
+                   lambda: "belongs to cluster by-variables, but CLUSTER_NAME is another" in data.log())
+        self.assertEqual(len(cluster.status()["nodes"]), 1)
+        data.kill()
+        data.env.update(CLUSTER_NAME="by-variables", LOG_LEVEL="warn")
+        Process.start(data)
         for node in cluster.nodes:
             wait_until("the node is ready", lambda node=node: run([SANDSTORE, "health"], env=node.env).returncode == 0)
         status = cluster.status()
