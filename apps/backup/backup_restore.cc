@@ -37,6 +37,7 @@ DEFINE_string(restore_table, "", "restore only these tables, separated by commas
 DEFINE_string(restore_bucket, "", "restore only these buckets, separated by commas, next to the existing data");
 DEFINE_string(restore_index, "", "restore only these search indices, separated by commas, next to the existing data");
 DEFINE_string(restore_as, "", "new name of the one restored table, bucket or index; empty: its name in the backup");
+DEFINE_bool(restore_strict, false, "exit with status 1 if the backup lacks a file or object that could not be read");
 
 namespace sandstore {
 
@@ -161,19 +162,30 @@ int failed_or_interrupted(std::string_view what) {
     return interrupted() ? kInterruptedStatus : 1;
 }
 
+// A missing file is noticed, but an index without one of its shards looks complete and gives wrong results.
+int restore_exit_status(const RestoreJob& job) {
+    const auto is_of_index = [](const std::string& path) { return path.starts_with(kIndexEntryPrefix); };
+    if (std::ranges::any_of(job.omitted(), is_of_index)) {
+        return backup_failed(
+            "everything else is restored, but those indices lack documents; to use an earlier backup, delete them and "
+            "restore them with --index and --backup");
+    }
+    return FLAGS_restore_strict && !job.omitted().empty() ? 1 : 0;
+}
+
 int finish_restore(RestoreJob& job, const RestoreSelection& selection, const pb::BackupHeader& header,
                    const pb::BackupEntry& root, uint64_t began_us) {
     if (const ClientStatus status = job.finish(header, root); !status.ok()) {
         return failed_or_interrupted(status.message.empty() ? status.text() : status.message);
     }
-    if (!selection.files) return 0;
+    if (!selection.files) return restore_exit_status(job);
     const uint64_t kept_files = job.target()->kept_files();
     const std::string kept = kept_files == 0 ? "" : str_cat(" (", kept_files, " already restored)");
     std::fprintf(stderr, "%s: %llu files%s, %s restored and verified, %s\n", FLAGS_into.c_str(),
                  static_cast<unsigned long long>(header.files()), kept.c_str(),
                  format_bytes(header.file_bytes()).c_str(),
                  format_duration(SystemClock().monotonic_us() - began_us).c_str());
-    return 0;
+    return restore_exit_status(job);
 }
 
 int refused_restore(const ClientStatus& status) {
@@ -486,7 +498,7 @@ int backup_restore(int argc, char** argv) {
         "[--only=KIND]";
     spec.groups = {{"Restore",
                     {"backup", "table=restore_table", "bucket=restore_bucket", "index=restore_index", "as=restore_as",
-                     "into", "only=restore_only"}},
+                     "into", "only=restore_only", "strict=restore_strict"}},
                    cluster_flags()};
     spec.command_line_only = {"table", "bucket", "index", "as"};
     add_encryption_flags(&spec);
@@ -497,7 +509,7 @@ int backup_restore(int argc, char** argv) {
         "existing data. Nothing is overwritten. Files and buckets appear, and indices open, only when they are\n"
         "complete. Lifecycle rules are disabled. Run an interrupted restore again to resume it. With -, a tar stream\n"
         "is read from standard input.\n"
-        "Exit status: 0 success, 1 failure, 2 usage error.\n";
+        "Exit status: 0 success, 1 failure or an index that lacks a shard, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const RestoreSelection selection = selection_from_flags();

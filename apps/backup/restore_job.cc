@@ -452,7 +452,12 @@ void RestoreJob::report_settings(const pb::BackupHeader& header) {
             path.starts_with(kIndexEntryPrefix)
                 ? selection_.all_indices || search_entries_.contains(path.substr(0, path.find('/')))
                 : selection_.files || (selection_.all_tables && path.starts_with(kBlobsDirectory));
-        if (is_relevant) *relevant.add_omitted() = omission;
+        const auto is_of_bucket = [&path](const auto& item) {
+            return !item.second.bucket.empty() && path.starts_with(blob_directory(item.first) + "/");
+        };
+        if (!is_relevant && std::ranges::none_of(items_, is_of_bucket)) continue;
+        *relevant.add_omitted() = omission;
+        omitted_.push_back(path);
     }
     if (!selection_.files) relevant.clear_snapshots();
     if (!selection_.files) relevant.clear_trash_entries();

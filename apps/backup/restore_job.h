@@ -56,6 +56,7 @@ class RestoreJob {
 
     // `root` is the backup's first entry. Prints what was restored, and what the operator should know about it.
     ClientStatus finish(const pb::BackupHeader& header, const pb::BackupEntry& root);
+    const std::vector<std::string>& omitted() const { return omitted_; }  // After finish(): what the selection lacks.
     // Removes what this run has created, because the backup has turned out to be damaged.
     void abandon();
 
@@ -103,6 +104,7 @@ class RestoreJob {
     std::optional<BlobSelector> selector_;
     std::optional<TableRestore> current_;  // Empty while the table of buckets is read.
     uint64_t rows_ = 0;
+    std::vector<std::string> omitted_;
     std::unique_ptr<IndexRestore> indices_;  // Null if nothing of search is selected.
     std::set<std::string> search_entries_;   // Those to restore.
     std::string current_search_entry_;       // Empty while a table is read.

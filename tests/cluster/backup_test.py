@@ -461,6 +461,8 @@ class Backup(ClusterTest):
             self.assertIn("lacks 3 files or objects", said)
             self.assertEqual(cluster.fs("ls", into).split(), [b"kept", b"next"])
             self.assertEqual(cluster.cat(f"{into}/next"), b"n" * 50_000)
+        strict = cluster.sandstore("backup", "restore", self.directory, "--into=/strict", "--strict")
+        self.assertEqual((strict.returncode, cluster.fs("ls", "/strict").split()), (1, [b"kept", b"next"]))
         self.assertIn(f"keeping {complete}".encode(), self.backup(cluster, "prune", self.directory, "--keep=1").stderr)
         self.assertEqual(len(json.loads(self.backup(cluster, "list", "--json", self.directory).stdout)), 2)
 
