@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/table/search_tables.h"
+#include "search/index/index_changes.h"
 #include "search/index/records.h"
 #include "services/search/catalog/catalog_errors.h"
 #include "services/search/catalog/shard_tables.h"
@@ -19,6 +20,21 @@ constexpr uint64_t kRepairsPerUnload = 10;
 bool is_being_created(const CatalogState& state, const IndexDefinition& index) {
     const auto found = state.creating.find(index.name);
     return found != state.creating.end() && found->second->uuid == index.uuid;
+}
+
+// The root group reports all of these causes as ENOSPC, so only its words tell them apart.
+Error shard_creation_error(const IndexDefinition& index, const s3::Error& error) {
+    const std::string_view why = error.what();
+    const auto says = [why](std::string_view words) { return why.find(words) != std::string_view::npos; };
+    const std::string reason = str_cat("cannot create the shards of index [", index.name, "]: ", why);
+    if (error.code != s3::kInsufficientStorage || says("has no data node")) {
+        return {503, "unavailable_shards_exception", reason};
+    }
+    const bool is_at_limit = says("too many Raft groups") || (says("--max-shards") && !says("out of memory"));
+    if (!is_at_limit) return {429, "cluster_block_exception", reason};
+    return {400, "validation_exception",
+            str_cat("Validation Failed: 1: this action would add [", shards_counted(index),
+                    "] total shards, but this cluster has reached its maximum shards open (", why, ");")};
 }
 
 ShardTask task_for(ShardTask::Kind kind, const IndexDefinition& index) {
@@ -48,8 +64,7 @@ Task<CatalogPointer> IndexLifecycle::finish_creation(IndexPointer index) {
             co_await make_shard_tables(router_, index, first);
         } catch (const s3::Error& error) {
             if (error.code == s3::kUnavailable || error.code == s3::kSlowDown) throw catalog_error(error);
-            refusal->emplace(503, "unavailable_shards_exception",
-                             str_cat("cannot create the shards of index [", index->name, "]: ", error.what()));
+            refusal->emplace(shard_creation_error(*index, error));
         }
     }
     const auto conflict = std::make_shared<std::optional<Error>>();
