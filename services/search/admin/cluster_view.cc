@@ -20,6 +20,7 @@ constexpr std::string_view kHealthNames[] = {"green", "yellow", "red"};
 // What a node that is up reports about its replicas.
 struct NodeReplicas {
     uint64_t known_index = 0;
+    bool is_full = false;  // Its disk is full, or its replicated state is at the memory limit.
     std::set<uint32_t> not_started;
     std::set<uint32_t> led;
 };
@@ -32,6 +33,7 @@ ReplicasByNode replicas_by_node(const pb::ClusterStatus& status) {
         const pb::ReplicasHere& reported = node.groups().replicas();
         NodeReplicas& replicas = nodes[node.id()];
         replicas.known_index = reported.known_index();
+        replicas.is_full = node.raft().disk_full() || !reported.disk_full().empty() || node.memory().full();
         replicas.led.insert(node.groups().led().begin(), node.groups().led().end());
         replicas.not_started.insert(reported.incomplete().begin(), reported.incomplete().end());
         for (const auto& unsound : reported.unsound()) {
@@ -95,6 +97,14 @@ ShardCounts counts_of(const std::vector<ShardCopy>& copies, bool is_new) {
     if (counts.active < copies.size())
         counts.health = counts.active > 0 || is_starting ? Health::kYellow : Health::kRed;
     return counts;
+}
+
+// Such a shard refuses writes, or has a replica that no longer receives them.
+bool has_full_replica(const pb::Group& group, const ReplicasByNode& nodes) {
+    return std::ranges::any_of(group.replicas(), [&](const pb::GroupReplica& replica) {
+        const auto node = nodes.find(replica.node());
+        return node != nodes.end() && node->second.is_full;
+    });
 }
 
 Task<std::map<std::string, pb::Group>> list_shard_groups(s3::Router& router, const Indices& indices, bool stale) {
@@ -217,6 +227,9 @@ Task<> add_indices(Call& call, Indices indices, ClusterView* view) {
             const auto is_up = [&](const pb::GroupReplica& replica) { return nodes.contains(replica.node()); };
             shard.counts = counts_of(
                 shard.copies, is_new && group != groups.end() && std::ranges::all_of(group->second.replicas(), is_up));
+            if (group != groups.end() && has_full_replica(group->second, nodes)) {
+                shard.counts.health = std::max(shard.counts.health, Health::kYellow);
+            }
             index.counts.add(shard.counts);
         }
         view->counts.add(index.counts);
