@@ -1,43 +1,15 @@
 // scrub's check of one replica's files against their checksums. It changes nothing.
 #include <unistd.h>
 
-#include <algorithm>
 #include <stdexcept>
 
 #include "apps/search_tools/tools.h"
 #include "runtime/disk/disk_files.h"
 #include "search/base/error.h"
-#include "search/store/commit.h"
-#include "search/store/paged_file.h"
+#include "services/shards/commit_check.h"
 #include "services/shards/disk_file_system.h"
 
 namespace sandstore::search {
-namespace {
-
-std::vector<FileRecord> committed_files(StoreDirectory& directory) {
-    const std::optional<std::string> bytes = read_commit_file(directory, directory.list());
-    return bytes ? CommitRecord::decode(*bytes).files : std::vector<FileRecord>();
-}
-
-void check_committed_files(StoreDirectory& directory, SegmentReport* report) {
-    for (const FileRecord& file : committed_files(directory)) {
-        try {
-            verify_paged_file(directory, file);
-        } catch (const Error& error) {
-            if (error.type != kCorruptIndex) throw;
-            // A running node removes the files that it has merged, and replaces those of a replica that it rebuilds.
-            const auto is_same = [&file](const FileRecord& other) {
-                return other.number == file.number && other.digest == file.digest;
-            };
-            if (std::ranges::none_of(committed_files(directory), is_same)) continue;
-            report->damaged.push_back(error.reason);
-        }
-        ++report->files;
-        report->bytes += file.bytes;
-    }
-}
-
-}  // namespace
 
 SegmentReport check_segments(const std::string& data_directory, const std::string& replica) {
     SegmentReport report;
@@ -50,14 +22,10 @@ SegmentReport check_segments(const std::string& data_directory, const std::strin
         }
         DiskFiles disk(data_directory, nullptr, cipher);
         DiskFileSystem files(std::bind_front(&DiskFiles::execute, &disk));
-        StoreDirectory directory(files, replica);
-        check_committed_files(directory, &report);
+        const CommitCheck check = check_commit(files, replica);
+        report = {check.files, check.bytes, check.damaged, ""};
     } catch (const Error& error) {
-        if (error.type == kCorruptIndex) {
-            report.damaged.push_back(str_cat(replica, ": ", error.reason));
-        } else {
-            report.problem = error.reason;
-        }
+        report.problem = error.reason;
     } catch (const std::runtime_error& error) {
         report.problem = error.what();
     }

@@ -10,6 +10,7 @@
 #include "runtime/event_runtime.h"
 #include "runtime/metrics.h"
 #include "services/shards/job_runner.h"
+#include "services/shards/segment_scrubber.h"
 
 namespace sandstore::search {
 namespace {
@@ -39,16 +40,19 @@ Lane lane_of_job(pb::ShardJob::Kind kind) {
 
 class SearchPort final : public Port {
  public:
-    SearchPort(PortHost& host, std::shared_ptr<WorkerPool> pool, const ShardServiceOptions& options)
-        : host_(host),
+    SearchPort(EventRuntime& runtime, std::shared_ptr<WorkerPool> pool, const ShardServiceOptions& options)
+        : host_(runtime.dispatcher()),
           pool_(std::move(pool)),
           unflushed_weight_(std::min((kAmpleCacheBytes - 1) / options.cache_bytes + 1, kUnflushedWeightMax)),
           disk_(options.data_directory, options.faults, options.cipher),
           runner_(std::bind_front(&DiskFiles::execute, &disk_), options.cache_bytes,
                   {.hash_seed = random_seed_of_system()}),
-          jobs_(host.metrics().gauge("sandstore_search_jobs", "Jobs that wait for or run on search's worker threads.")),
-          cache_bytes_(host.metrics().gauge("sandstore_search_cache_bytes", "Memory in use by search's block cache.")) {
-        host.metrics().before_render([this] { cache_bytes_.set(static_cast<double>(runner_.cache_stats().bytes)); });
+          scrubber_(runtime.base(), runtime.dispatcher(), disk_, options.scrub_bytes_per_s),
+          jobs_(
+              host_.metrics().gauge("sandstore_search_jobs", "Jobs that wait for or run on search's worker threads.")),
+          cache_bytes_(
+              host_.metrics().gauge("sandstore_search_cache_bytes", "Memory in use by search's block cache.")) {
+        host_.metrics().before_render([this] { cache_bytes_.set(static_cast<double>(runner_.cache_stats().bytes)); });
     }
     ~SearchPort() override {
         is_stopping_ = true;
@@ -90,7 +94,10 @@ class SearchPort final : public Port {
         jobs_.set(static_cast<double>(--job_count_));
         host_.reply(reply_to(job->request), {pb::PORT_SEARCH}, std::move(*job->reply));
         if (!JobRunner::is_ordered(job->request)) return;
-        const auto queue = ordered_.find(job->request->shard_job().group());
+        const pb::ShardJob& done = job->request->shard_job();
+        if (done.kind() == pb::ShardJob::OPEN || done.kind() == pb::ShardJob::END_COPY) scrubber_.add(done.group());
+        if (done.kind() == pb::ShardJob::CLOSE) scrubber_.remove(done.group());
+        const auto queue = ordered_.find(done.group());
         queue->second.pop_front();
         if (queue->second.empty()) {
             ordered_.erase(queue);
@@ -104,6 +111,7 @@ class SearchPort final : public Port {
     const uint64_t unflushed_weight_;
     DiskFiles disk_;
     JobRunner runner_;
+    SegmentScrubber scrubber_;
     Gauge& jobs_;
     Gauge& cache_bytes_;
     size_t job_count_ = 0;
@@ -114,7 +122,7 @@ class SearchPort final : public Port {
 }  // namespace
 
 void add_shard_service(EventRuntime& runtime, std::shared_ptr<WorkerPool> pool, const ShardServiceOptions& options) {
-    runtime.own_port({pb::PORT_SEARCH}, std::make_unique<SearchPort>(runtime.dispatcher(), std::move(pool), options));
+    runtime.own_port({pb::PORT_SEARCH}, std::make_unique<SearchPort>(runtime, std::move(pool), options));
     runtime.dispatcher().add_actor({{pb::ACTOR_SHARDS}, [] { return std::make_unique<ShardService>(); }});
 }
 

@@ -1,0 +1,54 @@
+// Reads the segment files of a node's data replicas in the background, one replica after another, so that damage is
+// found while another replica is intact. It changes nothing: it asks a suspect replica to verify itself, as fsck does,
+// and the replica then starts its rebuild.
+//
+// It keeps no position on disk. It starts at a random replica and file, so a node that restarts often still covers all.
+#pragma once
+
+#include <condition_variable>
+#include <cstdint>
+#include <mutex>
+#include <set>
+
+#include "services/shards/disk_file_system.h"
+#include "services/shards/worker_pool.h"
+
+namespace sandstore {
+class Dispatcher;
+}
+
+namespace sandstore::search {
+
+// For the loop's thread. The loop, the dispatcher and the disk must outlive it.
+class SegmentScrubber {
+ public:
+    // With a rate of 0 it does nothing.
+    SegmentScrubber(event_base* base, Dispatcher& dispatcher, DiskFiles& disk, uint64_t bytes_per_s);
+    ~SegmentScrubber();
+
+    void add(uint32_t group);
+    void remove(uint32_t group) { groups_.erase(group); }
+
+ private:
+    void scrub_next();
+    void ask_to_verify(uint32_t group);
+    // These run on the worker.
+    bool is_damaged(uint32_t group, uint64_t first_file);
+    pb::DiskReply read_slowly(const pb::DiskRequest& request, const Payload& in, Payload* out);
+    void pause(uint64_t bytes);
+
+    Dispatcher& dispatcher_;
+    DiskFiles& disk_;
+    const uint64_t bytes_per_s_;
+    std::set<uint32_t> groups_;
+    uint32_t group_ = 0;  // The latest; 0 before the first.
+    bool is_running_ = false;
+    bool has_found_damage_ = false;  // The worker's result.
+
+    std::mutex mutex_;
+    std::condition_variable stopped_;
+    bool is_stopping_ = false;
+    WorkerPool pool_;  // Its own, because the worker sleeps most of the time.
+};
+
+}  // namespace sandstore::search
