@@ -8,6 +8,7 @@
 
 #include "actors/groups/table_label.h"
 #include "apps/cluster/cluster_tools.h"
+#include "apps/cluster/index_labels.h"
 #include "apps/common/client_flags.h"
 #include "apps/operator/cluster_operator.h"
 #include "apps/terminal/table.h"
@@ -48,7 +49,8 @@ void print_groups(const Json::Value& groups) {
                        replica["witness"].asBool() ? "(witness)" : "");
         }
         const std::string leader = group["leader"].asString();
-        rows.push_back({group["id"].asString(), content_of(group), leader.empty() ? "-" : leader, std::move(nodes)});
+        rows.push_back({group["id"].asString(), with_index_names(content_of(group)), leader.empty() ? "-" : leader,
+                        std::move(nodes)});
     }
     print_table(rows, {"GROUP"});
 }

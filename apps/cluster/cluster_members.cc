@@ -8,6 +8,7 @@
 
 #include "actors/cluster/member_record.h"
 #include "apps/cluster/cluster_tools.h"
+#include "apps/cluster/index_labels.h"
 #include "apps/common/client_flags.h"
 #include "apps/operator/cluster_operator.h"
 #include "apps/terminal/repair_view.h"
@@ -178,12 +179,12 @@ int run(int argc, char** argv, const CommandSpec& spec, size_t names, const Oper
     const std::string prefix = str_cat("sandstore ", spec.name);
     ClusterOperator cluster(servers_from_flags(), parse_duration_us(FLAGS_change_timeout).value(),
                             [&](const std::string& text) {
-                                std::fprintf(stderr, "%s: %s\n", prefix.c_str(), text.c_str());
+                                std::fprintf(stderr, "%s: %s\n", prefix.c_str(), with_index_names(text).c_str());
                                 std::fflush(stderr);
                             });
     const std::string problem = operation(cluster, parsed.positionals);
     if (problem.empty()) return 0;
-    std::fprintf(stderr, "%s: %s\n", prefix.c_str(), problem.c_str());
+    std::fprintf(stderr, "%s: %s\n", prefix.c_str(), with_index_names(problem).c_str());
     return 1;
 }
 

@@ -21,6 +21,7 @@
 #include "actors/table/search_maintenance.h"
 #include "apps/backup/namespace_export.h"
 #include "apps/cluster/cluster_tools.h"
+#include "apps/cluster/index_labels.h"
 #include "apps/cluster/range_adoption.h"
 #include "apps/common/client_flags.h"
 #include "apps/operator/cluster_operator.h"
@@ -518,7 +519,7 @@ int cluster_recover_tables(int argc, char** argv) {
     if (FLAGS_json) {
         print_json(outcomes);
     } else {
-        for (const auto& [group, outcome] : outcomes) std::puts(sentence_for(group, outcome).c_str());
+        for (const auto& [group, outcome] : outcomes) std::puts(with_index_names(sentence_for(group, outcome)).c_str());
         if (outcomes.empty()) std::puts("all tables have a majority of their nodes");
         if (!outcomes.empty() && !FLAGS_force_tables) std::puts(std::string(kTableRecoveryWarning).c_str());
         const auto is_bucket = [](const auto& entry) { return is_object_table(entry.second.table); };

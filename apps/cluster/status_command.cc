@@ -7,6 +7,7 @@
 #include <thread>
 #include <vector>
 
+#include "apps/cluster/index_labels.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/variable_aliases.h"
@@ -219,13 +220,14 @@ int status_command(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, status_spec());
     if (parsed.exit_code) return finish(parsed);
     std::string error;
-    const std::optional<pb::ClusterStatus> status =
+    std::optional<pb::ClusterStatus> status =
         NodeCalls(servers_from_flags())
             .cluster_status(FLAGS_state_hash, client_options_from_flags().timeout_us, &error);
     if (!status) {
         std::fprintf(stderr, "sandstore status: %s\n", why_no_status(error).c_str());
         return 1;
     }
+    add_index_names(&*status);
     if (FLAGS_json) {
         std::fputs(status_json_text(*status).c_str(), stdout);
     } else {

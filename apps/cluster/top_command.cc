@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <optional>
 
+#include "apps/cluster/index_labels.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/operator/node_calls.h"
@@ -51,6 +52,7 @@ class Top {
         if (!answer) return false;
         view_.problem.clear();
         status_ = std::move(*answer);
+        add_index_names(&status_);
         calls_.learn(status_);
         return true;
     }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -85,6 +86,8 @@ struct SearchTools {
     IndexReport (*check_indices)(const ClientOptions& options, bool drops_orphans);
     // Verifies the files of the replica in `replica`, such as "group-7/index". The node may be running.
     SegmentReport (*check_segments)(const std::string& data_directory, const std::string& replica);
+    // The names of the indices by UUID, possibly stale. Empty if the catalog cannot be read.
+    std::map<std::string, std::string> (*read_index_names)(const ClientOptions& options);
 };
 
 // Null in a build without search (no_search_tools.cc).

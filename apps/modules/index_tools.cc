@@ -7,7 +7,7 @@ namespace sandstore {
 
 const SearchTools* search_tools() {
     static constexpr SearchTools kTools = {search::make_index_export, search::make_index_restore, search::check_indices,
-                                           search::check_segments};
+                                           search::check_segments, search::read_index_names};
     return &kTools;
 }
 

@@ -7,7 +7,7 @@
 #include <optional>
 #include <stdexcept>
 
-#include "apps/node/memory_limit.h"
+#include "apps/search/index_namer.h"
 #include "net/http/browsers.h"
 #include "net/http_stream/http_door.h"
 #include "runtime/event_runtime.h"
@@ -140,12 +140,14 @@ std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store,
         if (!problem.empty())
             throw std::runtime_error(str_cat(problem, " (use --search-listen to choose another address)"));
     }
-    search::add_shard_service(node.runtime, std::move(pool),
+    search::add_shard_service(node.runtime, pool,
                               {.data_directory = node.options.data_directory,
                                .cipher = node.disk_cipher(),
                                .faults = node.options.faults,
-                               .cache_bytes = search_memory_flag_bytes("search_cache")});
-    return service;
+                               .cache_bytes = search_memory_flag_bytes("search_cache"),
+                               .scrub_bytes_per_s = node.options.scrub_bytes_per_s});
+    using Parts = std::pair<std::shared_ptr<void>, std::shared_ptr<void>>;
+    return std::make_shared<Parts>(std::move(service), search::IndexNamer::attach(node.http, store.router(), pool));
 }
 
 }  // namespace sandstore

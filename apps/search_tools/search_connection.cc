@@ -4,11 +4,13 @@
 #include <random>
 
 #include "actors/table/search_maintenance.h"
+#include "apps/search_tools/tools.h"
 #include "client/client_actor.h"
 #include "client/security.h"
 #include "net/sleep.h"
 #include "net/transport.h"
 #include "runtime/message_of.h"
+#include "services/search/catalog/names_by_uuid.h"
 #include "services/status/status_json.h"
 
 namespace sandstore::search {
@@ -121,6 +123,15 @@ Task<ReplicaAnswer> SearchConnection::ask_replica(uint32_t group, std::string no
         answer.text = error.reason;
     }
     co_return answer;
+}
+
+std::map<std::string, std::string> read_index_names(const ClientOptions& options) {
+    std::map<std::string, std::string> names;
+    (void)catch_search_errors([&] {
+        names = names_by_uuid(*SearchConnection(options).read_catalog(true));
+        return ClientStatus();
+    });
+    return names;
 }
 
 std::vector<std::string> data_nodes_of(const pb::Group& shard) {

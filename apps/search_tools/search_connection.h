@@ -45,7 +45,7 @@ class SearchConnection {
     uint32_t feature_level() const { return feature_level_; }
 
     void learn_nodes();  // Reads the nodes' addresses again.
-    CatalogPointer read_catalog() { return wait(mirror_->read(false)); }
+    CatalogPointer read_catalog(bool may_be_stale = false) { return wait(mirror_->read(may_be_stale)); }
     // Sends kExport or kVerify to one data replica, once. Throws only if the permission is denied.
     Task<ReplicaAnswer> ask_replica(uint32_t group, std::string node, ShardRequest::Kind kind, std::string body);
 

@@ -91,6 +91,7 @@ class HttpServer::Server : public std::enable_shared_from_this<Server>, private 
     void hand_over(std::string prefix, std::function<void(HttpConnection)> receiver) {
         receivers_.emplace_back(std::move(prefix), std::move(receiver));
     }
+    AskStatus& ask_status() { return ask_status_; }
     const std::vector<std::string>& hosts() const { return options_.hosts; }
 
  private:
@@ -366,6 +367,10 @@ const std::vector<std::string>& HttpServer::hosts() const {
 
 void HttpServer::add_handler(std::string path, HttpHandler handler) {
     server_->add_handler(std::move(path), std::move(handler));
+}
+
+AskStatus& HttpServer::ask_status() {
+    return server_->ask_status();
 }
 
 void HttpServer::set_api(HttpApi* api) {

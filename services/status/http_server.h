@@ -63,6 +63,7 @@ class HttpServer {
     // Likewise. Passes on each connection whose request target starts with `prefix` (at most 8 bytes), before any
     // check. It then no longer counts towards this server's limits.
     void hand_over(std::string prefix, std::function<void(HttpConnection)> receiver);
+    AskStatus& ask_status();  // To wrap it, before the first request.
 
  private:
     class Server;
