@@ -1,9 +1,12 @@
 """Measures what idle indices cost each node, and fails if a thousand take 100 MB. It is a part of `make test-long`.
 
-Usage: python3 tests/search/idle_indices.py [NODES [INDICES]]
+Usage: python3 tests/search/idle_indices.py [NODES [INDICES [MAPPINGS]]]
+
+MAPPINGS is the number of different mappings among the indices. Indices with equal mappings share them.
 """
 import collections
 import concurrent.futures
+import functools
 import os
 import pathlib
 import sys
@@ -32,22 +35,24 @@ def for_each_index(cluster, count, step):
     def work(client):
         search = Search(cluster.nodes[client % len(cluster.nodes)].search_port)
         for number in range(client, count, CLIENTS):
-            step(search, f"logs-{number}")
+            step(search, number)
         search.close()
     with concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
         list(pool.map(work, range(CLIENTS)))
 
 
-def fill(search, index):
-    search.load(index, {number: {"@timestamp": 1_700_000_000_000 + number, "level": "info", "host": f"web-{number}",
-                                 "status": 200, "message": f"request {number} of {index} was served"}
-                        for number in range(DOCUMENTS)})
+def fill(mappings, search, index):
+    search.load(f"logs-{index}", {number: {"@timestamp": 1_700_000_000_000 + number, "level": "info",
+                                           "host": f"web-{number}",
+                                           f"status-{index % mappings}": 200,
+                                           "message": f"request {number} of {index} was served"}
+                                  for number in range(DOCUMENTS)})
     query(search, index)
 
 
 def query(search, index):
-    found = search.ok("POST", f"/{index}/_search", {"query": {"match": {"message": "served"}},
-                                                    "aggs": {"hosts": {"terms": {"field": "host.keyword"}}}})
+    found = search.ok("POST", f"/logs-{index}/_search", {"query": {"match": {"message": "served"}},
+                                                         "aggs": {"hosts": {"terms": {"field": "host.keyword"}}}})
     assert found["hits"]["total"]["value"] == DOCUMENTS, found
 
 
@@ -73,15 +78,16 @@ def measure(stage, cluster, empty):
     return added
 
 
-def main(nodes=3, count=1000):
+def main(nodes=3, count=1000, mappings=1000):
     cluster = serve_search(Cluster(size=nodes))
     try:
         cluster.start().await_leader()
         search = Search(cluster.nodes[0].search_port).await_ready()
-        search.ok("PUT", "/_cluster/settings", {"persistent": {"cluster.default_number_of_replicas": min(nodes - 1, 1)}})
+        if nodes == 1:
+            search.ok("PUT", "/_cluster/settings", {"persistent": {"cluster.default_number_of_replicas": 0}})
         empty = [usage_of(node) for node in cluster.nodes]
-        print(f"{count} indices of {DOCUMENTS} documents on {nodes} nodes, for each node:", flush=True)
-        for_each_index(cluster, count, fill)
+        print(f"{count} indices of {DOCUMENTS} documents with {mappings} mappings on {nodes} nodes:", flush=True)
+        for_each_index(cluster, count, functools.partial(fill, mappings))
         added = [measure("written, searched and idle", cluster, empty)]
         for node in cluster.nodes:
             node.kill()

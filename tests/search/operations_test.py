@@ -18,7 +18,8 @@ class Client(threading.Thread):
     def __init__(self, name, nodes):
         super().__init__(daemon=True)
         self.name = name
-        self.connections = itertools.cycle([Search(node.search_port) for node in nodes])
+        self.searches = [Search(node.search_port) for node in nodes]
+        self.connections = itertools.cycle(self.searches)
         self.is_over = threading.Event()
         self.kept, self.rounds, self.slowest, self.failure = set(), 0, (0, ""), None
 
@@ -57,10 +58,13 @@ class Client(threading.Thread):
                 self.rounds += 1
         except Exception as failure:
             self.failure = failure
+        for search in self.searches:
+            search.close()
 
 
 class Operations(SearchTest):
     SIZE = 3
+    FLAGS = {"repair-interval": "200ms"}
 
     def command(self, *words):
         done = self.nodes.sandstore(*words)

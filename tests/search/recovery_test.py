@@ -11,7 +11,7 @@ from search_kit import Search, serve_search  # isort: skip
 from access_kit import AccessTest
 from harness import ClusterTest, main, wait_until
 
-FLAGS = {"election-timeout": "400", "repair-interval": "1s", "repair-delay": "10m"}
+FLAGS = {"election-timeout": "400", "repair-interval": "1s", "repair-delay": "10m", "scrub-rate": "0"}
 
 
 def lines(first, count=20):
@@ -78,17 +78,31 @@ class Recovery(ClusterTest):
         wait_until("the replica is rebuilt", lambda: not self.findings())
         self.command("scrub", victim.data_dir)
 
+        victim.terminate()
+        victim.flags["scrub-rate"] = "64MiB"
+        search = self.client(victim.start())
+        search.ok("GET", "/_cluster/health/pair?wait_for_status=green")
+        self.damage(victim, directory)
+        wait_until("the scrubber finds the damage", lambda: victim.log().count("the replica will be rebuilt") == 2)
+        wait_until("the replica is rebuilt", lambda: self.nodes.sandstore("scrub", victim.data_dir).returncode == 0)
+
         _, (lost,), _ = self.shard_of(search, "single")
         lost.kill()
         self.nodes.await_leader()
         search = self.client(self.nodes.running()[0])
         self.command("backup", "create", folder, status=1, says="shard 0 of index single cannot be read")
         self.assertIn(("unavailable", "single", [lost.node_id]), self.findings())
-        self.command("cluster", "recover-tables", "--force", status=1, says="no data replica survives")
+        said = self.command("cluster", "recover-tables", "--force", status=1, says="no data replica survives")
+        self.assertIn(b"shard 0 of index single", said)
+        for node in self.nodes.running():
+            wait_until("/health names the index", lambda node=node: b"of index single" in node.get("/health")[1])
+        self.command("status", "--json", says="shard 0 of index single")
+        self.command("cluster", "groups", says="shard 0 of index pair")
         self.assertEqual(search.request("GET", "/_cluster/health/single").body["status"], "red")
         search.ok("DELETE", "/single")
         complete, partial = (backup["id"] for backup in json.loads(self.command("backup", "list", folder, "--json")))
-        self.command("backup", "restore", folder, "--index=single", "--as=part", says=f"{partial} lacks 1")
+        self.command("backup", "restore", folder, "--index=single", "--as=part", status=1, says=f"{partial} lacks 1")
+        self.command("backup", "restore", folder, "--index=pair", "--as=whole")
         self.command("backup", "restore", folder, "--index=single", f"--backup={complete}")
         self.await_count(search, "single", 20)
 
@@ -170,10 +184,16 @@ class Recovery(ClusterTest):
         self.assertEqual(search.ok("GET", "/logs/_count?q=plainsecret")["count"], 1)
 
     def test_a_full_disk_and_the_memory_limit_give_429_until_they_clear(self):
-        search = self.start(1, **{"debug-faults": "true", "state-memory": "1MiB"})
+        search = self.start(1, **{"debug-faults": "true", "state-memory": "1MiB", "max-shards": "4"})
         node = self.nodes.nodes[0]
         for index in ("logs", "spare", "other"):
             search.load(index, lines(0))
+        reason = search.refused(400, "validation_exception", "PUT", "/many", {"settings": {"number_of_shards": 2}})
+        self.assertRegex(reason, "maximum shards open.*--max-shards=4")
+        search.ok("PUT", "/*/_settings", {"number_of_replicas": 0})
+
+        def await_health(status):
+            wait_until(f"the cluster is {status}", lambda: search.ok("GET", "/_cluster/health")["status"] == status)
 
         def write():
             status = search.request("PUT", "/logs/_doc/x", {"text": "small"}).status
@@ -184,17 +204,21 @@ class Recovery(ClusterTest):
             body = json.dumps({"disk_full": is_full}).encode()
             urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}/debug/faults", body, timeout=10).close()
 
+        await_health("green")
         set_disk_full(True)
         wait_until("the full disk refuses writes", lambda: write() == 429)
+        await_health("yellow")
         self.assertEqual(search.ok("GET", "/spare/_count")["count"], 20)
         search.ok("DELETE", "/spare")
         set_disk_full(False)
         wait_until("writes resume", lambda: write() != 429)
+        await_health("green")
 
         keys = iter(range(1000))
         wait_until("a table fills the memory",
                    lambda: self.nodes.sandstore("kv", "put", str(next(keys)), "x" * 120_000).returncode != 0)
         wait_until("the memory limit refuses writes", lambda: write() == 429)
+        await_health("yellow")
         search.ok("DELETE", "/other")
         self.command("kv", "drop", "default")
         wait_until("writes resume", lambda: write() != 429)
