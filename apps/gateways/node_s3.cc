@@ -126,6 +126,7 @@ struct Doors {
             address = FLAGS_s3_advertise.empty() ? str_cat(":", listener.port()) : FLAGS_s3_advertise;
         }
         node.http.set_api(&api.emplace(store, gateway.options(), address));
+        api->ask_status = &node.http.ask_status();
         etcd_api = open_etcd_api(node, store.router());
         ExchangeHandler search;
         if (search_module().open_search != nullptr) search_api = search_module().open_search(node, store, &search);

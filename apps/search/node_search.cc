@@ -7,11 +7,13 @@
 #include <optional>
 #include <stdexcept>
 
+#include "apps/node/memory_limit.h"
 #include "apps/search/index_namer.h"
 #include "net/http/browsers.h"
 #include "net/http_stream/http_door.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
+#include "services/objects/object_store.h"
 #include "services/search/gateway.h"
 #include "services/search/indexer/indexer.h"
 #include "services/search/lifecycle/policy_runner.h"

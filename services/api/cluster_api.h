@@ -5,6 +5,7 @@
 #include "services/objects/anti_entropy.h"
 #include "services/s3/gateway.h"
 #include "services/status/http_guard.h"
+#include "services/status/http_server.h"
 
 namespace sandstore::api {
 
@@ -21,6 +22,8 @@ class ClusterApi final : public HttpApi {
     std::string s3_origin(const WebRequest& request) const override;
 
     // --- For the calls
+    Task<pb::ClusterStatus> named_status();  // The cluster's status, with the names of search indices.
+    const AskStatus* ask_status = nullptr;   // The HTTP server's, which adds those names. Null: they are UUIDs.
     s3::ObjectStore& store;
     const s3::GatewayOptions options;
     s3::AntiEntropy anti_entropy;

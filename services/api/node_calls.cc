@@ -116,8 +116,21 @@ Json::Value nodes_of(const pb::ClusterStatus& status) {
     return nodes;
 }
 
+Task<pb::ClusterStatus> ClusterApi::named_status() {
+    std::optional<pb::ClusterStatus> status;
+    if (ask_status != nullptr) {
+        const Awaited<std::optional<pb::ClusterStatus>> answer;
+        (*ask_status)({}, [done = answer.callback()](const pb::ClusterStatus* given, const std::string& /*error*/) {
+            done(given == nullptr ? std::nullopt : std::optional(*given));
+        });
+        status = co_await answer;
+    }
+    if (status) co_return std::move(*status);
+    co_return co_await store.router().status(false);  // It reports a failure in the API's terms.
+}
+
 Answer get_health(Call& call) {
-    const pb::ClusterStatus status = co_await call.router.status(false);
+    const pb::ClusterStatus status = co_await call.api.named_status();
     const std::string lost = co_await call.router.lost_partner();
     const Verdict serves = cluster_serves(status);
     const Verdict intact = copies_are_intact(status);
@@ -137,7 +150,7 @@ Answer get_health(Call& call) {
 }
 
 Answer get_status(Call& call) {
-    const pb::ClusterStatus status = co_await call.router.status(false);
+    const pb::ClusterStatus status = co_await call.api.named_status();
     co_return status_json(status);
 }
 

@@ -145,7 +145,7 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
 }  // namespace
 
 Answer get_overview(Call& call) {
-    const pb::ClusterStatus status = co_await call.router.status(false);
+    const pb::ClusterStatus status = co_await call.api.named_status();
     bool is_read_only = false;
     try {
         const std::string lost = co_await call.router.lost_partner();
