@@ -25,7 +25,7 @@ struct Result {
     Stats stats;  // Also of sibling pipelines.
     // One for each percentile, or a cardinality, or a parent pipeline's value followed by its normalized value.
     std::vector<double> values;
-    // JSON: the hits of top_hits, the keys of min_bucket and max_bucket, the after_key of composite, or the members of a geo metric.
+    // JSON: the hits of top_hits, the keys of min_bucket and max_bucket, the after_key of composite, or a geo metric.
     std::string json;
 };
 
