@@ -35,7 +35,7 @@ def request(method, path, body=None, **parameters):
 def main():
     index, *cases = map(json.loads, CASES.read_text().splitlines())
     request("DELETE", "")
-    request("PUT", "", {"mappings": index["mappings"]})
+    request("PUT", "", {"settings": index.get("settings", {}), "mappings": index["mappings"]})
     for document in index["documents"]:
         routing = {"routing": document["routing"]} if "routing" in document else {}
         request("PUT", f"/_doc/{document['id']}", document["source"], **routing)

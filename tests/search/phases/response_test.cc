@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cmath>
 
 #include "tests/search/kit/recorded_cases.h"
 #include "tests/search/phases/test_index.h"
@@ -15,6 +16,18 @@ void sort_unordered_members(Json* json, bool is_unordered) {
     for (auto& [key, value] : json->members()) {
         sort_unordered_members(&value, is_unordered || key == "_source" || key == "fields");
     }
+}
+
+// Replaces the numbers in `actual` that are within a relative `tolerance` of those in `expected` with the latter.
+void adopt_close_numbers(const Json& expected, double tolerance, Json* actual) {
+    if (expected.is_number() && actual->is_number()) {
+        const double wanted = expected.as_double("");
+        if (std::abs(actual->as_double("") - wanted) <= tolerance * std::abs(wanted)) *actual = expected;
+    }
+    for (size_t i = 0; i < std::min(expected.items().size(), actual->items().size()); ++i) {
+        adopt_close_numbers(expected.items()[i], tolerance, &actual->items()[i]);
+    }
+    for (auto& [key, value] : actual->members()) adopt_close_numbers(expected.get(key), tolerance, &value);
 }
 
 // The first line has the index. A case that does not depend on the shard also runs on three, with tiny replies.
@@ -57,6 +70,9 @@ void expect_recorded_responses(std::string_view file) {
                     EXPECT_EQ(response.get("_shards").get("failed").text(), "0");
                     for (const char* key : {"took", "timed_out", "_shards"}) response.erase(key);
                     sort_unordered_members(&response, false);
+                    if (const Json* tolerance = recorded.find("tolerance")) {
+                        adopt_close_numbers(recorded.get("expected"), tolerance->as_double(""), &response);
+                    }
                     return response;
                 } catch (const Error& error) {
                     return str_cat(error.status, " ", error.type);
@@ -73,6 +89,18 @@ TEST(SearchPhases, responses_equal_those_of_opensearch) {
 
 TEST(SearchPhases, function_scores_collapsing_and_suggestions_equal_those_of_opensearch) {
     expect_recorded_responses("phases/ranking_cases.jsonl");
+}
+
+TEST(SearchPhases, nested_objects_are_searched_as_in_opensearch) {
+    expect_recorded_responses("phases/nested_cases.jsonl");
+}
+
+TEST(SearchPhases, geo_points_are_searched_as_in_opensearch) {
+    expect_recorded_responses("phases/geo_cases.jsonl");
+}
+
+TEST(SearchPhases, vectors_are_searched_as_in_opensearch) {
+    expect_recorded_responses("phases/vector_cases.jsonl");
 }
 
 TEST(SearchPhases, an_unfiltered_source_keeps_its_bytes) {
