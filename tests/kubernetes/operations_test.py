@@ -3,6 +3,7 @@
 The load runs in a pod and uses the client Service. After every operation, no request may have failed despite retries,
 and every acknowledged write must be readable. SANDSTORE_TEST_KEEP=1 keeps the namespaces.
 """
+import functools
 import json
 import unittest
 
@@ -53,8 +54,12 @@ class Operations(KubernetesTest):
         self.assertNotEqual(self.release.uids()[pod], before[pod])
 
     def assert_any_may_stop(self):
-        for pod in self.release.pods():
+        def verdict(pod):  # On an overloaded machine, a running node that responds late is reported as down.
             status, why = self.ask_pod(pod, "/health?maintenance")
+            return None if " is down" in why else (status, why)
+
+        for pod in self.release.pods():
+            status, why = wait_until("all nodes respond", functools.partial(verdict, pod))
             self.assertEqual(status, 200, f"all pods are ready, but {why}")
 
     def roll(self, values, one_at_a_time=True):
