@@ -68,6 +68,7 @@ class HttpStore:
 class S3(HttpStore):
     """Objects alternate between inline rows and chunks."""
     port = 9000
+    verified = 0  # A retry of verify() resumes here.
 
     def signed(self, method, path, body=b""):
         now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
@@ -97,8 +98,9 @@ class S3(HttpStore):
         assert self.signed("GET", f"/load/{number}") == self.object_of(number), f"object {number} is wrong"
 
     def verify(self, count):
-        for number in range(count):
-            self.read(number)
+        while self.verified < count:
+            self.read(self.verified)
+            self.verified += 1
 
 
 class Etcd(HttpStore):
