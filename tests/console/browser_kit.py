@@ -190,7 +190,11 @@ class Console:
 
     def lists(self, *names):
         """Waits until the first named column has exactly these entries."""
-        self._wait(f"the list is {names}", lambda: self._ask("texts", "td .named, td:first-child > .name") == [*names])
+        selector = "td .named, td:first-child > span.name"
+        self._wait(f"the list is {names}", lambda: self._ask("texts", selector) == [*names])
+
+    def announces(self, text):
+        self._wait(f"it announces {text!r}", lambda: text in self._ask("announcements"))
 
     def log_in(self, key):
         self.fill({"Access key": key[0], "Secret key": key[1]})

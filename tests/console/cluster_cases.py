@@ -14,7 +14,7 @@ class Nodes(ConsoleTest):
         page.click("Drain node-3", "Drain")
         page.sees("drain", "td .badge")
         page.click("Undo drain of node-3")
-        page.sees("node-3 accepts data again")
+        page.announces("node-3 accepts data again.")
         self.assertEqual({node["state"] for node in self.state("nodes")}, {"active"})
 
         page.click("Turn on maintenance mode", "Overview")
@@ -23,7 +23,7 @@ class Nodes(ConsoleTest):
         wait_until("maintenance mode is off", lambda: not self.state("overview")["maintenance"])
 
         page.click("Nodes", "Start rebalancing")
-        page.sees("Rebalancing has started")
+        page.announces("Rebalancing has started.")
         self.store.await_audit(user="grace", action="cluster:Rebalance")
 
     def test_overview_shows_a_failure_and_only_administrators_get_the_fixes(self):
@@ -47,7 +47,7 @@ class Nodes(ConsoleTest):
 
         self.visit("grace", "overview")
         page.click("Repair now")
-        page.sees("Repair now: accepted")
+        page.announces("Repair now: accepted.")
         page.click("Drain the node", "Drain the node")
         wait_until("node-3 is drained", lambda: self.state("nodes")[2]["state"] != "active")
         page.click("Undo the drain")

@@ -4,6 +4,13 @@
 /** The content that a link was clicked in, until the next page replaces it. @type {Element | null} */
 let leaving = null;
 
+// A message disappears after a few seconds, which a test on a busy machine can miss.
+const announced = new Set();
+addEventListener("DOMContentLoaded", () => {
+  const toast = document.getElementById("toast");
+  if (toast) new MutationObserver(() => announced.add(toast.textContent)).observe(toast, { childList: true });
+});
+
 /** @param {Element} element */
 const isShown = (element) => element.checkVisibility();
 
@@ -87,6 +94,8 @@ Object.assign(window, {
     texts: (selector) => scope() && shownIn(scope(), selector).map((each) => each.innerText.trim()),
 
     controls: () => scope() && shownIn(scope(), "dialog :is(a, button), main :is(a, button)").map(nameOf),
+
+    announcements: () => [...announced],
 
     focused: () => scope() && document.activeElement && nameOf(document.activeElement),
 

@@ -1,7 +1,7 @@
 // Full-text search over indexed files and objects.
-import { callJson, get, may } from "./api.js";
+import { callJson, get, may, messageOf } from "./api.js";
 import { h } from "./dom.js";
-import { count, size, time } from "./format.js";
+import { count, sentence, size, time } from "./format.js";
 import { indicesView } from "./indices.js";
 import { bytesOf, decode, nameOf, shown, textOf } from "./names.js";
 import { filterBox, pager } from "./paging.js";
@@ -93,6 +93,9 @@ async function results(route, sources, words) {
   ];
 }
 
+/** Keeps the search box, so that the user can correct the query. @param {unknown} error */
+const searchFailure = (error) => h("p", { class: "problem name", role: "alert" }, sentence(messageOf(error)));
+
 /** @param {Route} route */
 async function searchView(route) {
   /** @type {{sources: Source[]}} */
@@ -118,7 +121,7 @@ async function searchView(route) {
     "card stack",
     box,
     words
-      ? await results(route, sources, words)
+      ? await results(route, sources, words).catch(searchFailure)
       : h(
           "p",
           "soft name",
