@@ -26,7 +26,8 @@ class CatalogMirror {
 
     // With `may_be_stale`, returns the last known state if the table does not answer in time. Throws Error.
     Task<CatalogPointer> read(bool may_be_stale);
-    const CatalogPointer& last_known() const { return state_; }
+    // Never older than what read() has returned, also on a node that started without a majority.
+    const CatalogPointer& last_known() const { return stale_state_ ? stale_state_ : state_; }
 
     void unload_idle_mappings();  // Frees the parsed mappings that were not used since the previous call.
     Task<> run_job(std::function<void()> job) const;
