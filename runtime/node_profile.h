@@ -1,5 +1,5 @@
-// A node's profile: its roles, storage tier, shard limit, zone and rack. The root group's configuration records the profiles of its
-// members, so every leader knows them, also for members that are down.
+// A node's profile: its roles, storage tier, shard limit, zone and rack. The root group's configuration records the
+// profiles of its members, so every leader knows them, also for members that are down.
 #pragma once
 
 #include <algorithm>

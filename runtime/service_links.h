@@ -1,5 +1,6 @@
-// Kubernetes sets several variables for each Service in a pod's namespace, such as SANDSTORE_S3_PORT=tcp://10.0.0.1:9000
-// for the Service sandstore-s3. They are not settings, even where one has the name of a flag's variable.
+// Kubernetes sets several variables for each Service in a pod's namespace, such as
+// SANDSTORE_S3_PORT=tcp://10.0.0.1:9000 for the Service sandstore-s3. They are not settings, even where one has the
+// name of a flag's variable.
 #pragma once
 
 #include <string_view>

@@ -29,8 +29,8 @@
 // A fresh node is either one of the first voters, or it joins: with --join, when etcd's cluster record names the first
 // members and not this node, or when there are more of them than shall vote: the others are members without the log.
 // One that joins starts with an empty log and waits until a leader writes to it; that it joined stands in
-// identity.json, so that no later start makes a second cluster. A node without the master role always joins, and so does
-// one that a static list omits. Both ask for their membership themselves (bootstrap_join.cc).
+// identity.json, so that no later start makes a second cluster. A node without the master role always joins, and so
+// does one that a static list omits. Both ask for their membership themselves (bootstrap_join.cc).
 //
 // Persists identity.json, and chunks/identity.json. Never changes whose they are, and never decides who votes once the
 // Raft log exists.

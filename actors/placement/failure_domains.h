@@ -78,7 +78,7 @@ class FailureDomains {
 };
 
 // The zone and rack of each node: those that it has recorded in the log (--zone, --rack), or else from this node's
-// discovery, or else as the node itself reported them. A node that joined with its own --zones is in no other's --peers.
+// discovery, or else as the node itself reported them. A node that joined by itself is in no other node's --peers.
 class NodeLabels {
  public:
     struct Labels {

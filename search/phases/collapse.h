@@ -23,7 +23,8 @@ SearchRequest::Collapse parse_collapse(const Json& json);
 // The field that `search` collapses on. Throws 400 if it is unmapped or of an unsuitable type.
 const Field& collapse_field(const ShardSearch& search);
 
-// Selects the first hit of each of a shard's first `from` + `size` groups. For one thread; the arguments must outlive it.
+// Selects the first hit of each of a shard's first `from` + `size` groups. Not thread-safe. The arguments must
+// outlive it.
 class GroupCollector {
  public:
     GroupCollector(const ShardSearch& search, const ShardReader& reader, Budget* budget);

@@ -11,8 +11,8 @@ namespace sandstore::search {
 std::string to_utf8(std::string_view bytes);
 
 // Returns the text in `bytes` in Unicode's form NFC, or nothing if they are binary. It recognizes UTF-8, UTF-16 and
-// UTF-32 by a byte-order mark, UTF-16 also without one, resolves the escapes in JSON strings, and drops terminal colors. `is_cut` says that the
-// file continues, so that the last character may be incomplete.
+// UTF-32 by a byte-order mark, UTF-16 also without one, resolves the escapes in JSON strings, and drops terminal
+// colors. `is_cut` says that the file continues, so that the last character may be incomplete.
 std::optional<std::string> extract_text(std::string_view bytes, bool is_cut);
 
 }  // namespace sandstore::search

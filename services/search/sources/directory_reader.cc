@@ -67,7 +67,7 @@ struct DirectoryReader::Level {
     bool has_more = true;
 };
 
-// This asks the client's actor directly, because the Router would throw for all statuses but one. poll() has started it.
+// Asks the client's actor directly, because the Router would throw for all statuses but one. poll() has started it.
 Task<pb::QueryResult> DirectoryReader::ask(Message query) {
     Message reply = co_await router_.ask_node("", pb::ACTOR_CLIENT, 0, std::move(query));
     if (!is_gone(s3::status_of(reply))) s3::demand(s3::status_of(reply));

@@ -19,8 +19,8 @@ class SourcePermissions {
     // `keeper` is null if the cluster has no authentication. The arguments must outlive this.
     SourcePermissions(s3::ObjectStore& store, Gatekeeper* keeper) : store_(store), keeper_(keeper) {}
 
-    // Returns OK, EACCES, EPERM if the key is no longer valid, or UNAVAILABLE if it cannot decide now. `uuid` is that of
-    // the index, or empty for one that is yet to be attached. `guest` must outlive the task.
+    // Returns OK, EACCES, EPERM if the key is no longer valid, or UNAVAILABLE if it cannot decide now. `uuid` is that
+    // of the index, or empty for one that is yet to be attached. `guest` must outlive the task.
     Task<pb::Status> check(const Guest& guest, AttachedSource source, std::string uuid);
 
     // The node's summary of a directory. It is kept while it is in use, and a while longer.

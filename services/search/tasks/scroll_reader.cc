@@ -71,7 +71,8 @@ std::vector<ScrolledHit> ScrollReader::read_page(std::string_view response) {
             failure_->with("failed_shards", std::move(shards["failures"]));
         } else if (member.key == R"("hits")") {
             for (JsonSlices inner(member.value); inner.next();) {
-                if (is_first && inner.key == R"("total")") total_ = Json::parse(inner.value).get("value").as_int64("total");
+                if (is_first && inner.key == R"("total")")
+                    total_ = Json::parse(inner.value).get("value").as_int64("total");
                 if (inner.key != R"("hits")") continue;
                 for (JsonSlices item(inner.value); item.next();) hits.push_back(scrolled_hit(item.value));
             }

@@ -33,7 +33,8 @@ TEST(Ranking, pruning_keeps_the_best_groups_completions_and_scores) {
         ids_of(index.search(R"({"sort": {"rank": "desc"}, "collapse": {"field": "group"}, "from": 5, "size": 15})")),
         first_of_groups);
     EXPECT_EQ(ids_of(index.search(R"({"size": 40, "track_total_hits": false, "query": {"function_score": {
-                                      "functions": [{"linear": {"rank": {"origin": 3000, "scale": 3000}}, "weight": 3}]}}})")),
+                                      "functions": [{"linear": {"rank": {"origin": 3000, "scale": 3000}},
+                                                     "weight": 3}]}}})")),
               by_rank);
     const Json response =
         index.search(R"({"suggest": {"s": {"prefix": "it", "completion": {"field": "c", "size": 40}}}})");
