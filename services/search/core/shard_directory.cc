@@ -19,7 +19,9 @@ constexpr uint64_t kReplicaAvoidedUs = 5'000'000;
 Task<ShardDirectory::Location> ShardDirectory::locate(std::string table, Order order) {
     forget_idle();
     Entry* entry = &entries_[table];
-    const bool is_due = entry->replicas.empty() || router_.now_us() > entry->read_us + kLocationFreshUs;
+    // The stable order serves requests to all replicas, such as a refresh, which must not miss one that was just added.
+    const bool needs_all = order == Order::kStable && !router_.world().is_outside;
+    const bool is_due = needs_all || entry->replicas.empty() || router_.now_us() > entry->read_us + kLocationFreshUs;
     if (is_due && router_.world().is_outside) {  // A client has no copy of the root group's state.
         entry->read_us = router_.now_us();
         co_await look_up(table);
