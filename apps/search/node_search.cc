@@ -7,11 +7,13 @@
 #include <optional>
 #include <stdexcept>
 
+#include "actors/table/search_tables.h"
 #include "apps/node/memory_limit.h"
 #include "apps/search/index_namer.h"
 #include "net/http/browsers.h"
 #include "net/http_stream/http_door.h"
 #include "runtime/event_runtime.h"
+#include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "services/objects/object_store.h"
 #include "services/search/gateway.h"
@@ -36,6 +38,8 @@ namespace sandstore {
 namespace {
 
 constexpr int kSearchThreadsDefaultMax = 32;
+constexpr uint64_t kCatalogCheckMinUs = 1'000'000;
+constexpr uint64_t kCatalogCheckPerNodeUs = 50'000;  // It bounds the load that a large cluster puts on the masters.
 
 const ValueRule kSearchAddress{"host:port or :port",
                                [](std::string_view text) { return text.empty() || listen_address().accepts(text); }};
@@ -98,8 +102,24 @@ struct SearchApiService {
     HttpDoor door;
 };
 
-// Without --search-listen the gateway starts at the console's first search request, so that a cluster that does not
-// use search sends no requests for it.
+// The result may be stale. A voter of the root group reads its own replica, so the check is not counted as a request.
+Task<bool> has_search_catalog(s3::Router& router) {
+    const Message raft = co_await router.ask_node("", pb::ACTOR_RAFT, 0, message_of(pb::RaftStatusRequest()));
+    Message query;
+    query->mutable_query()->set_stale(true);
+    query->mutable_query()->mutable_list_groups()->set_table(kSearchCatalogTable);
+    Message reply;
+    if (std::ranges::count(raft->raft_status().configuration().voters(), router.world().dispatcher.node_id()) > 0) {
+        reply = co_await router.ask_node("", pb::ACTOR_STATE_MACHINE, 0, std::move(query));
+    } else {
+        const pb::Group root;
+        reply = co_await router.ask_group(root, std::move(query));
+    }
+    co_return !reply->query_result().groups().empty();
+}
+
+// Without --search-listen, the gateway and its background work start at the first search request on the HTTP port, or
+// when the cluster has a search catalog. So a cluster that does not use search does not pay for them.
 class SearchApiOnDemand {
  public:
     SearchApiOnDemand(const NodeDoors& node, s3::ObjectStore& store, std::shared_ptr<search::WorkerPool> pool)
@@ -107,12 +127,25 @@ class SearchApiOnDemand {
 
     SearchApiService& started() { return service_ ? *service_ : service_.emplace(node_, store_, pool_); }
     Task<> serve(HttpExchange& exchange) { return started().gateway.serve(exchange); }
+    void start_when_cluster_uses_search() { starter_.emplace(await_catalog()); }
 
  private:
+    Task<> await_catalog() {
+        s3::Router& router = store_.router();
+        for (bool is_used = false; !is_used && !service_;) {
+            const uint64_t pause_us =
+                std::max(kCatalogCheckMinUs, kCatalogCheckPerNodeUs * router.world().nodes.size());
+            co_await router.world().sleep(pause_us);
+            is_used = co_await has_search_catalog(router);
+        }
+        started();
+    }
+
     const NodeDoors node_;
     s3::ObjectStore& store_;
     const std::shared_ptr<search::WorkerPool> pool_;
     std::optional<SearchApiService> service_;
+    std::optional<Task<>> starter_;
 };
 
 }  // namespace
@@ -135,8 +168,10 @@ std::string problem_with_search_flags(const NodeOptions& options) {
 std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store, ExchangeHandler* for_console) {
     auto pool = std::make_shared<search::WorkerPool>(node.runtime.base(), search_threads());
     auto service = std::make_shared<SearchApiOnDemand>(node, store, pool);
-    if (!node.options.profile.no_coordination())
+    if (!node.options.profile.no_coordination()) {
         *for_console = std::bind_front(&SearchApiOnDemand::serve, service.get());
+        if (FLAGS_search_listen.empty()) service->start_when_cluster_uses_search();
+    }
     if (!FLAGS_search_listen.empty()) {
         const std::string problem = service->started().door.listener().listen(FLAGS_search_listen);
         if (!problem.empty())

@@ -1,4 +1,5 @@
 """Attached indices converge after failovers, restarts and changes that no node has followed."""
+import glob
 import unittest
 
 from search_kit import Search, free_port, serve_search, wait_until
@@ -74,6 +75,23 @@ class SourceRecovery(ClusterTest):
         self.await_both(search)
         done = self.nodes.sandstore("search", "-l", '"step 5"', "new")
         self.assertEqual(sorted(done.stdout.split()), [b"/files/new-5", b"s3://bucket/new-5"], done.stderr)
+
+    def test_background_work_needs_neither_a_listener_nor_a_request(self):
+        nodes = serve_search(self.cluster(size=1, **{"repair-interval": "10m"}))
+        node = nodes.start().await_leader()
+        search = Search(node.search_port).await_ready()
+        self.addCleanup(search.close)
+        search.ok("PUT", "/_plugins/_ism/policies/drop", {"policy": {
+            "default_state": "old", "states": [{"name": "old", "actions": [{"delete": {}}]}]}})
+        search.load("logs", {1: {}})
+        search.ok("POST", "/logs/_flush")
+        search.ok("POST", "/_plugins/_ism/add/logs", {"policy_id": "drop"})
+        shard_directories = f"{node.data_dir}/group-*/index"
+        self.assertTrue(glob.glob(shard_directories))
+        node.kill()
+        node.flags.update({"search-listen": "", "repair-interval": "1s"})
+        node.start()
+        wait_until("the policy has deleted the index", lambda: not glob.glob(shard_directories))
 
 
 if __name__ == "__main__":
