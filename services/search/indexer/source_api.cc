@@ -56,6 +56,11 @@ AttachedSource parse_attached_source(const Json& body) {
          source.is_bucket() ? source.bucket : source.directory, "]");
 }
 
+[[noreturn]] void name_is_taken(const IndexDefinition& index) {
+    fail(400, kIndexExists, "index [", index.name, "/", index.uuid, "] already exists and ",
+         source_of(index) ? "is attached to another source" : "is not attached", "; choose another index name");
+}
+
 Task<> demand_source(Call& call, AttachedSource source) {
     if (source.is_bucket()) {
         const s3::BucketPointer bucket = co_await find_source_bucket(call.shared.objects, source.bucket);
@@ -102,6 +107,7 @@ Task<> attach_index(Call& call) {
     const MetadataPointer metadata = co_await catalog.read_latest();
     IndexPointer index = metadata->find(name);
     const bool is_new = !index || source_of(*index) != source;
+    if (is_new && index) name_is_taken(*index);
     if (is_new) {
         const size_t data_nodes = co_await catalog.count_data_nodes();
         const std::string uuid = catalog.new_uuid();
@@ -114,7 +120,7 @@ Task<> attach_index(Call& call) {
         co_await call.compute(Call::kInlineBytesMax + 1, define);
         co_await call.reauthorize(Permission::kManageIndex, name);
         index = co_await catalog.add_index(index);
-        if (source_of(*index) != source) fail(400, kIndexExists, "index [", name, "/", index->uuid, "] already exists");
+        if (source_of(*index) != source) name_is_taken(*index);
     }
     Json response = Json::object({{"acknowledged", true}, {"index", name}, {"source", source.text()}});
     response.add("created", is_new);
