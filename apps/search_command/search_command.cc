@@ -2,6 +2,7 @@
 #include <gflags/gflags.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <stdexcept>
 
@@ -30,7 +31,7 @@ constexpr int64_t kNotableLagMs = 10'000;
 constexpr std::string_view kMatchStart = "\uFDD0";
 constexpr std::string_view kMatchEnd = "\uFDD1";
 
-search::Json hits_request(const std::string& words, bool is_attached) {
+search::Json hits_request(const std::string& words, bool are_all_attached) {
     search::Json body = search::Json::parse(R"({"track_total_hits": true,
         "_source": ["type", "bucket", "path", "path_encoded", "size", "modified"],
         "query": {"simple_query_string": {"default_operator": "and", "lenient": true}},
@@ -38,11 +39,11 @@ search::Json hits_request(const std::string& words, bool is_attached) {
     body.add("size", FLAGS_search_limit);
     search::Json& query = body["query"]["simple_query_string"];
     query.add("query", words);
-    if (is_attached)
+    if (are_all_attached)
         query.add("fields", search::Json::array({"content", "name^2", "path.text", "tags.text", "metadata.text"}));
     search::Json& highlight = body["highlight"];
-    highlight["fields"].add(is_attached ? "content" : "*", search::Json::object());
-    if (is_attached) highlight["fields"].add("tags.text", search::Json::object());
+    highlight["fields"].add(are_all_attached ? "content" : "*", search::Json::object());
+    if (are_all_attached) highlight["fields"].add("tags.text", search::Json::object());
     highlight.add("pre_tags", search::Json::array({FLAGS_json ? "<em>" : kMatchStart}));
     highlight.add("post_tags", search::Json::array({FLAGS_json ? "</em>" : kMatchEnd}));
     if (FLAGS_json) highlight.add("encoder", "html");
@@ -88,7 +89,9 @@ void print_hit(const search::Json& hit, bool is_attached) {
                    source.get("modified").text().substr(0, 10), ")");
     }
     for (const auto& [field, fragments] : hit.get("highlight").members()) {
-        const std::string label = !is_attached ? one_line(field) + ": " : field == "content" ? "" : "tag: ";
+        std::string label = one_line(field) + ": ";
+        if (is_attached && field == "content") label.clear();
+        if (is_attached && field == "tags.text") label = "tag: ";
         for (const search::Json& fragment : fragments.items())
             str_append(&text, "\n    ", label, snippet_line(fragment.text(), has_colors));
     }
@@ -96,9 +99,9 @@ void print_hit(const search::Json& hit, bool is_attached) {
 }
 
 // Returns the attached indices among those of --index, and warns of each that is not up to date.
-std::string attached_indices(SearchEndpoint& endpoint) {
+std::vector<std::string> attached_indices(SearchEndpoint& endpoint) {
     const search::Json listed = endpoint.call("GET", "/_sources/" + search::percent_encode(FLAGS_search_index));
-    std::string names;
+    std::vector<std::string> names;
     for (const search::Json& source : listed.get("sources").items()) {
         const std::string& name = source.get("index").text();
         const std::string& state = source.get("state").text();
@@ -110,9 +113,16 @@ std::string attached_indices(SearchEndpoint& endpoint) {
             std::fprintf(stderr, "sandstore search: index %s lags by %s, so hits may be missing\n", name.c_str(),
                          format_duration(lag.as_int64("lag_ms") * 1000).c_str());
         }
-        str_append(&names, names.empty() ? "" : ",", name);
+        names.push_back(name);
     }
     return names;
+}
+
+bool are_all_searched_indices_attached(SearchEndpoint& endpoint, const std::vector<std::string>& attached) {
+    if (attached.empty() || FLAGS_search_index.empty()) return !attached.empty();
+    const search::Json named =
+        endpoint.call("GET", str_cat("/", search::percent_encode(FLAGS_search_index), "/_settings/index.uuid"));
+    return named.members().size() <= attached.size();
 }
 
 }  // namespace
@@ -141,22 +151,25 @@ int search_command(int argc, char** argv) {
     words = search::extract_text(words, false).value_or("");  // In the form in which files are indexed.
     if (words.find_first_not_of(" \t\r\n") == words.npos) return usage_error(spec, "WORDS is empty");
     SearchEndpoint endpoint;
-    const std::string attached = attached_indices(endpoint);
-    const bool is_attached = !attached.empty();
-    if (!is_attached && FLAGS_search_index.empty())
+    const std::vector<std::string> attached = attached_indices(endpoint);
+    if (attached.empty() && FLAGS_search_index.empty())
         throw std::runtime_error("there is no attached index that you may read; see `sandstore index attach --help`");
-    const std::string indices = search::percent_encode(is_attached ? attached : FLAGS_search_index);
+    // --index is sent as it is, so that the filters of its aliases apply.
+    std::string indices = FLAGS_search_index;
+    if (indices.empty()) {
+        for (const std::string& name : attached) str_append(&indices, indices.empty() ? "" : ",", name);
+    }
     const search::Json response = endpoint.call(
         "POST",
-        str_cat("/", indices,
-                "/_search?allow_partial_search_results=false&ignore_unavailable=", is_attached ? "true" : "false"),
-        hits_request(words, is_attached));
+        str_cat("/", search::percent_encode(indices),
+                "/_search?allow_partial_search_results=false&ignore_unavailable=", attached.empty() ? "false" : "true"),
+        hits_request(words, are_all_searched_indices_attached(endpoint, attached)));
     const auto& hits = response.get("hits").get("hits").items();
     const int64_t total = response.get("hits").get("total").get("value").as_int64("total");
     if (FLAGS_json) {
         std::fputs(response.get("hits").dump(true).c_str(), stdout);
     } else {
-        for (const search::Json& hit : hits) print_hit(hit, is_attached);
+        for (const search::Json& hit : hits) print_hit(hit, std::ranges::count(attached, hit.get("_index").text()) > 0);
         std::fflush(stdout);
         if (hits.empty()) std::fputs("sandstore search: no hits\n", stderr);
         if (total > std::ssize(hits))

@@ -143,6 +143,11 @@ class Sources(AccessTest):
         self.assertRegex(printed, r"^/texts/escape  \(26 B, [-\d]{10}\)\n    before .*\(0- \*\*needle\*\* after\n$")
         self.assertNotIn("\x1b", printed)
         self.refused("no hits", self.root, "search", "needle", "café")
+        self.admin.ok("PUT", "/texts/_alias/nothing", {"filter": {"term": {"size": 12345}}})
+        self.refused("no hits", self.root, "search", "--index=nothing", "needle")
+        self.admin.load("notes", {1: {"title": "needle"}})
+        self.assertEqual(sorted(self.run_ok("search", "--index=texts,notes", "-l", "needle").split()),
+                         ["/texts/escape", "notes/1"])
 
     def test_bad_sources_are_refused(self):
         self.upload("/plain", {"file": b""})
@@ -151,7 +156,7 @@ class Sources(AccessTest):
         for why, words in [("no such directory", "attach /absent"), ("no such bucket", "attach s3://absent"),
                            ("not a directory", "attach /plain/file"), ("symbolic link", "attach /symbolic"),
                            ("absolute path", "attach plain"), ("invalid component", "attach /plain/.."),
-                           ("attach the bucket", "attach /.objects"), ("already exists", "attach /plain taken"),
+                           ("attach the bucket", "attach /.objects"), ("choose another index", "attach /plain taken"),
                            ("lowercase", "attach /plain Upper"), ("not attached", "detach taken"),
                            ("not attached", "status taken"), ("no such index", "status absent")]:
             self.refused(why, self.root, "index", *words.split())
