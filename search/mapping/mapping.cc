@@ -179,12 +179,13 @@ Json Mapping::fetch(const Field& field, const Json& source, const DateOptions& d
         try {
             Json fetched = value->is_null() ? Json() : fetched_value(field, *value, dates);
             bytes += fetched.text().size();
-            if (fetched.is_array()) return fetched;  // A vector.
             if (!fetched.is_null()) values.push(std::move(fetched));
         } catch (const Error&) {
             continue;  // The value was not indexed either.
         }
     }
+    // A single vector is returned as its numbers. Those of several nested objects are a list of vectors.
+    if (values.items().size() == 1 && values.items()[0].is_array()) return values.items()[0];
     return values;
 }
 

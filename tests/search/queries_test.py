@@ -117,6 +117,14 @@ class Queries(SearchTest):
                          {"pits": [{"successful": True, "pit_id": pit}]})
         self.search.refused(404, MISSING, "POST", "/_search", body)
 
+    def test_fields_returns_the_vectors_of_all_nested_objects(self):
+        self.search.ok("PUT", "/vectors", {"settings": {"number_of_replicas": 0}, "mappings": {"properties": {
+            "parts": {"type": "nested", "properties": {"v": {"type": "knn_vector", "dimension": 2}}}}}})
+        self.search.load("vectors", {1: {"parts": [{"v": [1, 2]}, {"v": [3, 4]}]}, 2: {"parts": {"v": [5, 6]}}})
+        hits = self.search.ok("POST", "/vectors/_search", {"fields": ["parts.v"]})["hits"]["hits"]
+        self.search.ok("DELETE", "/vectors")
+        self.assertEqual([hit["fields"]["parts.v"] for hit in hits], [[[1, 2], [3, 4]], [5, 6]])
+
     def test_results_larger_than_a_message_between_nodes(self):
         self.search.ok("PUT", "/large", {"mappings": {"enabled": False}, "settings": {"number_of_replicas": 0}})
         self.search.load("large", {n: {"filler": str(n) * 9_000_000} for n in range(2)})
