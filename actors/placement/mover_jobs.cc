@@ -7,6 +7,28 @@
 #include "runtime/planted.h"
 
 namespace sandstore {
+namespace {
+
+// One round can last for a whole drain, so the replicas that it has created are subtracted from the draining nodes'
+// counts, in proportion. Only a complete count may report that a node is empty. Returns the sum of the estimates.
+uint64_t estimate_drain(const pb::RaftConfiguration& members, uint64_t created, pb::CopiesReport* report) {
+    const auto is_draining = [&](const auto& node) {
+        return std::ranges::count(members.leaving(), node.node_id()) > 0;
+    };
+    uint64_t counted = 0;
+    for (const pb::CopiesReport::Node& node : report->nodes()) counted += is_draining(node) ? node.places() : 0;
+    uint64_t left = 0;
+    for (pb::CopiesReport::Node& node : *report->mutable_nodes()) {
+        if (!is_draining(node) || node.places() == 0) continue;
+        const double share = static_cast<double>(node.places()) / static_cast<double>(counted);
+        const auto done = static_cast<uint64_t>(share * static_cast<double>(created));
+        node.set_places(node.places() - std::min(done, node.places() - 1));
+        left += node.places();
+    }
+    return left;
+}
+
+}  // namespace
 
 // --- Jobs ------------------------------------------------------------------------------------------------------------
 
@@ -92,17 +114,26 @@ void Mover::report(Context& context) {
     told.set_maintenance(maintenance_ && leads_);
     told.set_copied_bytes(copied_bytes_);
     told.set_copied_bytes_per_s(copies_.idle() && told.copies_to_make() == 0 ? 0 : rate_.bytes_per_s(told_at_us_));
+    // The plan gives up a page's bytes when it chooses the moves, and balanced_bytes_ gets them when all are complete.
+    uint64_t moved_bytes = balanced_bytes_;
+    uint64_t left_bytes = plan_ ? plan_->left_bytes() : 0;
+    if (round_ && round_->balancing) {
+        for (const auto& [key, chunk] : round_->page) {
+            const ChunkCopies& copies = chunk.copies;
+            if (std::ranges::count(copies.places, chunk.giver) == 0) continue;
+            const auto holds = [&](const std::string& node) { return copies.holders.contains(node); };
+            const bool is_copied =
+                copies.places.size() > round_->nodes.copies_of(copies) && std::ranges::all_of(copies.places, holds);
+            (is_copied ? moved_bytes : left_bytes) += chunk.bytes;
+        }
+    }
     if (job_ && leads_) {
         pb::JobProgress& progress = *told.add_jobs();
         *progress.mutable_job() = *job_;
-        progress.set_moved_bytes(balanced_bytes_);
-        progress.set_left_bytes(plan_ ? plan_->left_bytes() : 0);
+        progress.set_moved_bytes(moved_bytes);
+        progress.set_left_bytes(left_bytes);
     }
-    uint64_t to_drain = 0;
-    const auto& leaving = configuration_.configuration().leaving();
-    for (const pb::CopiesReport::Node& node : told.nodes()) {
-        if (std::ranges::count(leaving, node.node_id()) > 0) to_drain += node.places();
-    }
+    const uint64_t to_drain = estimate_drain(configuration_.configuration(), round_ ? round_->copies : 0, &told);
     metrics_.to_drain->set(static_cast<double>(to_drain));
     metrics_.too_few->set(static_cast<double>(told.fewer()));
     metrics_.none->set(static_cast<double>(told.none()));
@@ -110,7 +141,7 @@ void Mover::report(Context& context) {
     metrics_.exposed_stripes->set(static_cast<double>(told.exposed_stripes()));
     metrics_.to_make->set(static_cast<double>(told.copies_to_make()));
     metrics_.to_copy->set(static_cast<double>(told.bytes_to_copy()));
-    metrics_.to_balance->set(static_cast<double>(plan_ ? plan_->left_bytes() : 0));
+    metrics_.to_balance->set(static_cast<double>(left_bytes));
     context.send(pb::ACTOR_STATUS, message_of(std::move(told)));
 }
 

@@ -1,7 +1,8 @@
 """The overview and the nodes."""
 import json
+import os
 
-from browser_kit import ConsoleTest, wait_until
+from browser_kit import Cluster, ConsoleTest, wait_until
 
 
 class Nodes(ConsoleTest):
@@ -25,6 +26,32 @@ class Nodes(ConsoleTest):
         page.click("Nodes", "Start rebalancing")
         page.announces("Rebalancing has started.")
         self.store.await_audit(user="grace", action="cluster:Rebalance")
+
+    def sees_partial_progress(self, label):
+        wait_until(f"{label} is partly done", lambda: 0 < self.page.browser.run(
+            "return document.querySelector(`progress[aria-label='${arguments[0]}']`)?.position ?? 0", label) < 1)
+
+    def test_rebalancing_and_draining_show_their_progress(self):
+        # At this rate each job needs a minute or more, so it is still running when the test stops it.
+        nodes = Cluster(**{"copies": 1, "chunk-size": "64KiB", "repair-rate": "32KiB", "repair-interval": "1s"})
+        self.addCleanup(nodes.close)
+        nodes.start().await_leader()
+        page = self.page
+        self.origins.append(f"http://127.0.0.1:{nodes.nodes[0].http_port}")
+        self.open(self.origins[-1])
+        page.click("Nodes", "Drain node-3", "Drain")
+        page.sees("It can be removed")
+        nodes.put("/large", os.urandom(200 << 16))
+        page.click("Undo drain of node-3", "Start rebalancing")
+        self.sees_partial_progress("Rebalancing")
+        page.sees(" moved, ")
+        page.click("Cancel rebalancing")
+        page.sees("idle", ".badge")
+        page.click("Drain node-2", "Drain")
+        self.sees_partial_progress("Drain of node-2")
+        page.sees(" chunks and 0 ranges left")
+        self.assert_lacks("Remove node-2")
+        page.browser.open("about:blank")
 
     def test_overview_shows_a_failure_and_only_administrators_get_the_fixes(self):
         page, failed = self.page, self.store.nodes.nodes[2]

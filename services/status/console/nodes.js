@@ -174,10 +174,22 @@ function rebalanceCard(job) {
   );
 }
 
+/**
+ * The overview learns of a started or cancelled job late. The list of jobs is current, but needs a leader.
+ * @param {AbortSignal} signal @returns {Promise<{jobs: Job[], maintenance: boolean}>}
+ */
+async function loadJobs(signal) {
+  const overview = await get("/cluster/overview", signal);
+  if (overview.status === "unavailable") return overview;
+  /** @type {Job[]} */
+  const jobs = await get("/cluster/jobs", signal);
+  return { jobs, maintenance: jobs.some((job) => job.kind === "maintenance") };
+}
+
 /** @type {import("./router.js").Page} */
 export async function nodesPage(route) {
   /** @returns {Promise<[ClusterNode[], {jobs: Job[], maintenance: boolean}]>} */
-  const load = () => Promise.all([get("/cluster/nodes", route.signal), get("/cluster/overview", route.signal)]);
+  const load = () => Promise.all([get("/cluster/nodes", route.signal), loadJobs(route.signal)]);
   return [
     heading("Nodes"),
     await polled(route.signal, load, ([nodes, { jobs, maintenance }]) => {
