@@ -70,6 +70,20 @@ class Access(ConsoleTest):
         page.sees("iam:GetUser", ".problem")
         self.store.keys["ada"] = self.rotate(self.store.keys["ada"])
 
+    def test_a_login_in_another_tab_continues_the_session_only_for_the_same_user(self):
+        page = self.page
+        self.visit("grace", "files/pub/")
+        ConsoleTest.user = None
+        for user, status in (("grace", 200), ("ada", 404)):
+            page.click("New folder")
+            page.browser.run("""return fetch("/session", { method: "POST", headers: { "X-CSRF-Token": "none" },
+                body: JSON.stringify({ access_key: arguments[0], secret_key: arguments[1] }) }).then(() => null)""",
+                             *self.store.keys[user])
+            page.enter("Name", f"tab-{user}")
+            page.sees(user, "#account")
+            self.assertEqual(self.store.request("DELETE", f"/api/files?path=/pub/tab-{user}&recursive=1")[0], status)
+        page.announces("Nothing was changed: another user has logged in from another tab.")
+
     def test_user_without_permissions_logs_in_and_out(self):
         page, key = self.page, self.store.keys["nemo"]
         self.open()

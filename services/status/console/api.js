@@ -64,10 +64,10 @@ export function sleep(ms, signal) {
 }
 
 /**
- * One request, whatever its status. Unlike fetch(), XMLHttpRequest reports the progress of uploads and parses XML.
+ * Unlike fetch(), XMLHttpRequest reports the progress of uploads and parses XML.
  * @param {string} method @param {string} url @param {Options} options
  */
-export async function send(method, url, { json, body, headers = {}, signal, onProgress } = {}) {
+async function sendOnce(method, url, { json, body, headers = {}, signal, onProgress } = {}) {
   signal?.throwIfAborted();
   const request = new XMLHttpRequest();
   request.open(method, url);
@@ -87,6 +87,23 @@ export async function send(method, url, { json, body, headers = {}, signal, onPr
   signal?.throwIfAborted();
   if (request.status !== 0) return request;
   throw new ApiError(0, `The node did not respond.${isRead ? "" : " The change may or may not have been made."}`);
+}
+
+/**
+ * Returns the response, whatever its status. A login or a key rotation in another tab replaces the session that all
+ * tabs share. This tab then continues in the new session, but only if it belongs to the same user.
+ * @param {string} method @param {string} url @param {Options} [options]
+ * @returns {Promise<XMLHttpRequest>}
+ */
+export async function send(method, url, options = {}) {
+  const response = await sendOnce(method, url, options);
+  if (response.status !== 403 || method === "GET" || !response.responseText.includes("X-CSRF-Token")) return response;
+  if ((await get("/session")).user !== session.me?.user) {
+    session.onExpired();
+    throw new ApiError(401, "Nothing was changed: another user has logged in from another tab.");
+  }
+  await loadSession();
+  return sendOnce(method, url, options);
 }
 
 /** @param {XMLHttpRequest} response */

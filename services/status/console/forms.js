@@ -65,7 +65,7 @@ export function form(fields, buttons, /** @type {() => unknown} */ submit) {
       await submit();
     } catch (error) {
       if (!isAborted(error)) problem.textContent = sentence(messageOf(error));
-      if (!isAborted(error) && !element.isConnected) toast(problem.textContent, "bad");
+      if (!isAborted(error) && !element.checkVisibility()) toast(problem.textContent, "bad");
     }
     element.ariaBusy = "false";
   });
