@@ -1,5 +1,5 @@
 // The page of one file or object: preview, download and sharing.
-import { call, callJson } from "./api.js";
+import { call, callJson, hasStatus } from "./api.js";
 import { h } from "./dom.js";
 import { size, time } from "./format.js";
 import { copyField, dialog, field, select } from "./forms.js";
@@ -54,8 +54,12 @@ async function preview({ name, size: bytes = 0 }, content, signal) {
     image.addEventListener("error", () => image.replaceWith(noPreview("The browser cannot display this image.")));
     return image;
   }
-  const text = (await call("GET", url, { headers: { Range: `bytes=0-${TEXT_PREVIEW_BYTES - 1}` }, signal }))
-    .responseText;
+  // Browsers discard a partial response that has a Content-Encoding.
+  const response = await call("GET", url, { headers: { Range: `bytes=0-${TEXT_PREVIEW_BYTES - 1}` }, signal }).catch(
+    (error) => (hasStatus(error, 0) ? null : Promise.reject(error)),
+  );
+  if (!response) return noPreview("The browser could not load the content, which may be stored compressed.");
+  const text = response.responseText;
   if (text.includes("\0")) return noPreview("This is not a text file.");
   return [
     h("pre", { class: "preview", tabindex: 0, "aria-label": "Content" }, text),
