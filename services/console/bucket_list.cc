@@ -12,6 +12,7 @@ namespace sandstore::console {
 namespace {
 
 constexpr size_t kCandidatesMax = 64;  // Of each kind, for one bucket.
+constexpr size_t kPrefixBytesMax = 1024;
 constexpr uint64_t kListingTurnUs = 2'000;
 constexpr std::string_view kS3Arn = "arn:aws:s3:::";
 constexpr std::string_view kBucketActions =
@@ -50,6 +51,15 @@ struct Candidates {
             add_document(*at, value.isArray() ? field : lower_case(at.name()));
     }
 
+    // The same names, moved into the folder `prefix`. `prefix` itself is tried too, because it may be a whole key.
+    Candidates within(const std::string& prefix) const {
+        Candidates moved{user, bucket, {}, {}};
+        if (!prefix.empty()) moved.keys.push_back(prefix);
+        for (const std::string& start : prefixes) add(prefix + start.substr(start.rfind('/') + 1), &moved.prefixes);
+        for (const std::string& key : keys) add(prefix + key.substr(key.rfind('/') + 1), &moved.keys);
+        return moved;
+    }
+
     static void add(std::string text, std::vector<std::string>* all) {
         if (all->size() < kCandidatesMax && std::ranges::count(*all, text) == 0) all->push_back(std::move(text));
     }
@@ -84,27 +94,46 @@ Json::Value describe_bucket(const Call& call, const s3::Bucket& bucket) {
         }
         return authorization.allows(permission, &bucket);
     };
+    const auto add_listing_actions = [&](const Candidates& tried, Json::Value* actions) {
+        for (const char* action : {"s3:ListBucket", "s3:ListBucketVersions"}) {
+            const auto is_allowed = [&](const std::string& prefix) { return allows(action, arn, &prefix); };
+            if (!std::ranges::any_of(tried.prefixes, is_allowed)) return;
+            actions->append(action);
+        }
+    };
+    const auto add_object_actions = [&](const Candidates& tried, Json::Value* actions) {
+        for (const std::string_view action : s3::list_in(kObjectActions, " ")) {
+            const auto is_allowed = [&](const std::string& key) {
+                return allows(action, str_cat(arn, "/", key), nullptr);
+            };
+            if (std::ranges::any_of(tried.keys, is_allowed)) actions->append(std::string(action));
+        }
+    };
     const Candidates candidates = candidates_for(call, account, bucket);
+    const bool has_folder = call.query.contains("prefix");
     Json::Value json;
     Json::Value& prefixes = json["prefixes"] = Json::arrayValue;
     Json::Value& actions = json["actions"] = Json::arrayValue;
-    bool lists_versions = false;
     for (const std::string& prefix : candidates.prefixes) {
         if (!allows("s3:ListBucket", arn, &prefix)) continue;
         prefixes.append(prefix);
-        lists_versions = lists_versions || allows("s3:ListBucketVersions", arn, &prefix);
-        if (prefix.empty()) break;
+        if (prefix.empty() && !has_folder) break;
     }
-    if (!prefixes.empty()) actions.append("s3:ListBucket");
-    if (lists_versions) actions.append("s3:ListBucketVersions");
+    add_listing_actions(candidates, &actions);
     for (const std::string_view action : s3::list_in(kBucketActions, " ")) {
         if (allows(action, arn, nullptr)) actions.append(std::string(action));
     }
-    for (const std::string_view action : s3::list_in(kObjectActions, " ")) {
-        const auto is_allowed = [&](const std::string& key) { return allows(action, str_cat(arn, "/", key), nullptr); };
-        if (std::ranges::any_of(candidates.keys, is_allowed)) actions.append(std::string(action));
-    }
+    add_object_actions(candidates, &actions);
     if (actions.empty() && !call.may("s3:ListAllMyBuckets", str_cat(kS3Arn, "*"))) return {};
+    if (has_folder) {
+        const Candidates here = candidates.within(call.parameter("prefix"));
+        add_listing_actions(here, &(json["prefix_actions"] = Json::arrayValue));
+        add_object_actions(here, &json["prefix_actions"]);
+        json["upload_prefixes"] = Json::arrayValue;
+        for (const std::string& prefix : candidates.prefixes) {
+            if (allows("s3:PutObject", str_cat(arn, "/", prefix, "x"), nullptr)) json["upload_prefixes"].append(prefix);
+        }
+    }
     const pb::Bucket& settings = bucket.settings;
     json["name"] = settings.name();
     json["created_at_ms"] = settings.created_us() / 1000;
@@ -134,6 +163,8 @@ Task<Json::Value> usable_buckets(Call& call, std::string after, size_t limit) {
 
 Task<> list_buckets(Call& call) {
     const uint64_t limit = call.page_limit();
+    if (call.parameter("prefix").size() > kPrefixBytesMax)
+        fail(s3::kInvalidArgument, str_cat("prefix is longer than ", kPrefixBytesMax, " bytes"));
     Need need;
     need.door = "s3";
     co_await call.authorize(need);

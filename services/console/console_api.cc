@@ -19,7 +19,7 @@ constexpr Route kRoutes[] = {
     {"POST", "/api/policy-check", check_policy, Area::kNone, "", true},
     {"POST", "/api/shares", create_share, Area::kNone, "", true},
     {"GET", "/api/shared/{}", get_shared, Area::kNone, "*"},
-    {"GET", "/api/buckets", list_buckets, Area::kBuckets, "after limit"},
+    {"GET", "/api/buckets", list_buckets, Area::kBuckets, "after limit prefix"},
     {"GET PUT POST DELETE", "/api/buckets/{}", forward_bucket, Area::kBuckets, "*"},
     {"GET PUT POST DELETE", "/api/buckets/{}/object", forward_object, Area::kBuckets, "*"},
     {"DELETE", "/api/files", delete_file, Area::kFiles, "path recursive trash_s"},

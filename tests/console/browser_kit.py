@@ -75,7 +75,7 @@ class Store:
             wait_until(f"{node.node_id} is ready", node.ready)
         self.has_search = json.loads(self.ok("GET", "/api/me"))["areas"]["search"] == "yes"
         self.ok("PUT", "/access/policies/ada", {"document": ADA_POLICY})
-        in_parallel(self.add_user, USERS)
+        in_parallel(lambda user: self.add_user(*user), USERS.items())
         in_parallel(lambda path: self.ok("PUT", path), [
             "/api/buckets/team", "/api/buckets/private", "/api/tables/settings", "/api/tables/releases",
             "/api/tables/secrets"])
@@ -86,8 +86,8 @@ class Store:
         self.put_file("/pub/notice.txt", "Everybody may read this.")
         self.put_object("team", "bob/plan.txt", "Not for Ada.")
 
-    def add_user(self, name):
-        self.ok("PUT", f"/access/users/{name}", USERS[name])
+    def add_user(self, name, fields):
+        self.ok("PUT", f"/access/users/{name}", fields)
         key = json.loads(self.ok("POST", "/access/keys", {"user": name}))
         self.keys[name] = (key["name"], key["secret"])
 
@@ -95,9 +95,9 @@ class Store:
         done = self.nodes.sandstore(*words)
         assert done.returncode == 0, done.stderr.decode()
 
-    def request(self, method, path, body=None, key=ROOT_KEY):
+    def request(self, method, path, body=None, key=ROOT_KEY, headers=()):
         """Returns the status and the body. Retries after 503, as clients should."""
-        headers = {"Authorization": f"Bearer {key[0]}:{key[1]}"} if key else {}
+        headers = dict(headers, **({"Authorization": f"Bearer {key[0]}:{key[1]}"} if key else {}))
         if isinstance(body, dict):
             body, headers["Content-Type"] = json.dumps(body), "application/json"
 

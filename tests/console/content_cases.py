@@ -1,4 +1,5 @@
 """Buckets and files."""
+import gzip
 import json
 import os
 
@@ -168,6 +169,39 @@ class Content(ConsoleTest):
             page.go(f"buckets/{path}")
             page.sees(text)
         self.bucket_tasks("ada", "team", "ada/")
+
+    def test_restricted_user_gets_the_controls_that_their_policy_allows_in_each_folder(self):
+        page, store, arn = self.page, self.store, "arn:aws:s3:::team"
+        store.put_object("team", "home/kim/notes.txt", "")
+        store.put_object("team", "top.txt", "Listed, but not readable.")
+        store.ok("PUT", "/access/policies/kim", {"document": {"Version": "2012-10-17", "Statement": [
+            {"Effect": "Allow", "Action": "s3:ListBucket", "Resource": arn,
+             "Condition": {"StringEquals": {"s3:prefix": ""}}},
+            {"Effect": "Allow", "Action": ["s3:ListBucket", "s3:ListBucketVersions"], "Resource": arn,
+             "Condition": {"StringLike": {"s3:prefix": "home/${aws:username}/*"}}},
+            {"Effect": "Allow", "Action": "s3:*", "Resource": arn + "/home/${aws:username}/*"},
+            {"Effect": "Allow", "Action": "s3:PutObject", "Resource": arn + "/home/inbox/*"}]}})
+        self.addCleanup(store.ok, "DELETE", "/access/policies/kim")
+        store.add_user("kim", {"policies": ["kim"]})
+        self.addCleanup(store.ok, "DELETE", "/access/users/kim")
+        self.visit("kim", "buckets/team/")
+        self.assert_lacks("Upload files", "Versions", "Download top.txt", "Delete top.txt")
+        page.click("top.txt")
+        page.sees('permission to read "top.txt"')
+        page.go("buckets/team/")
+        page.click("home")
+        page.lists("kim", "inbox")
+        page.click("inbox")
+        page.drop(self.local("letter.txt", b"Hello"))
+        page.sees("1 item uploaded")
+        page.click("home", "kim")
+        self.assertLessEqual({"Upload files", "Versions", "Delete notes.txt"}, {*page.controls()})
+
+    def test_an_object_that_cannot_be_previewed_can_still_be_downloaded(self):
+        self.store.ok("PUT", "/api/buckets/private/object?key=packed.txt", gzip.compress(b"text"),
+                      headers={"Content-Encoding": "gzip"})
+        self.visit("grace", "buckets/private/packed.txt")
+        self.assertEqual(self.page.download("Download", "packed.txt"), b"text")
 
     def test_restricted_user_uses_only_their_exports(self):
         page = self.page

@@ -162,6 +162,9 @@ class ConsoleApi(AccessTest):
         [usable] = self.ada.call("GET /api/buckets")["buckets"]
         self.assertEqual((usable["name"], usable["prefixes"], usable["actions"]),
                          ("photos", [""], ["s3:ListBucket", "s3:GetObject", "s3:PutObject"]))
+        for prefix, actions in (("", ["s3:ListBucket"]), ("ada/", usable["actions"])):
+            [here] = self.ada.call("GET /api/buckets", prefix=prefix)["buckets"]
+            self.assertEqual((here["prefix_actions"], here["upload_prefixes"]), (actions, ["ada/"]))
         self.assertEqual(call("GET /api/buckets", limit=1)["next"], "photos")
         self.assertEqual(names(call("GET /api/buckets", after="photos"), "buckets"), ["private"])
 

@@ -65,8 +65,8 @@ async function bucketList(route) {
 export async function bucketsPage(route) {
   const [name, ...parts] = route.parts;
   if (!name) return bucketList(route);
-  const bucket = await findBucket(name, route.signal);
   const key = parts.join("/");
+  const bucket = await findBucket(name, key, route.signal);
   if (route.query.view === "settings") return settingsPage(route, bucket);
   if (key !== "" && !key.endsWith("/")) return objectPage(route, bucket, key);
   return (route.query.view === "versions" ? versionsPage : folderPage)(route, bucket, key);

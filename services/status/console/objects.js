@@ -1,5 +1,5 @@
 // The folders and objects of a bucket. A folder is a key prefix that ends in a slash.
-import { ApiError, call, orNull } from "./api.js";
+import { ApiError, call, hasStatus, orNull } from "./api.js";
 import { h } from "./dom.js";
 import { acceptUploads, crumbsOf, describe, emptyFolder, listing } from "./folder.js";
 import { count } from "./format.js";
@@ -120,28 +120,36 @@ async function loadFolder({ query, signal }, bucket, prefix) {
   const objects = [...page.querySelectorAll("Contents")].map((found) =>
     objectEntry(bucket, keyIn(found, "Key"), textIn(found, "Size"), textIn(found, "LastModified")),
   );
+  if (!bucket.prefix_actions.includes("s3:GetObject")) for (const object of objects) delete object.content;
   return {
     entries: [...folders, ...objects.filter((entry) => entry.name !== "")], // The others only mark a folder.
     next: textIn(page, "NextContinuationToken"),
   };
 }
 
+/**
+ * Links to the places below `prefix` where the user may list or upload.
+ * @param {Bucket} bucket @param {Bytes} prefix
+ */
+function permittedBelow(bucket, prefix) {
+  const starts = new Set([...bucket.prefixes, ...bucket.upload_prefixes.map(folderOf)].map(bytesOf));
+  return [...starts]
+    .filter((start) => start.startsWith(prefix) && start !== prefix)
+    .map((start) => ({
+      ...folderEntry(bucket, prefix, start),
+      url: href(`buckets/${bucket.name}/${folderOf(start)}`, { filter: nameOf(start) || null }),
+    }));
+}
+
 /** @param {Route} route @param {Bucket} bucket @param {Bytes} prefix */
 export async function folderPage(route, bucket, prefix) {
-  const permitted = bucket.prefixes.map(bytesOf);
-  const canList = permitted.some((start) => (prefix + (route.query.filter ?? "")).startsWith(start));
-  const below = canList ? [] : permitted.filter((start) => start.startsWith(prefix));
-  const canUpload = bucket.actions.includes("s3:PutObject") && below.length === 0;
-  // Where the user may not list, the page leads to the prefixes below it where they may.
-  const { entries, next } = canList
-    ? await loadFolder(route, bucket, prefix)
-    : {
-        entries: below.map((start) => ({
-          ...folderEntry(bucket, prefix, start),
-          url: href(`buckets/${bucket.name}/${folderOf(start)}`, { filter: nameOf(start) || null }),
-        })),
-        next: null,
-      };
+  const canUpload = bucket.prefix_actions.includes("s3:PutObject");
+  // The user may be allowed to list only names with a certain beginning, which the filter must then have.
+  const listed = bucket.prefix_actions.includes("s3:ListBucket")
+    ? await loadFolder(route, bucket, prefix).catch((error) => (hasStatus(error, 403) ? null : Promise.reject(error)))
+    : null;
+  const canList = listed !== null;
+  const { entries, next } = listed ?? { entries: permittedBelow(bucket, prefix), next: null };
   /** @param {Bytes} path */
   const urlOf = (path) => objectUrl(bucket.name, prefix + path);
   /** @type {import("./uploads.js").Target} */
@@ -155,8 +163,11 @@ export async function folderPage(route, bucket, prefix) {
       pages: pager(route, next),
       ifEmpty: canList
         ? emptyFolder(Boolean(route.query.filter || route.query.page), canUpload)
-        : blank("Permission denied", "You do not have permission to list this folder."),
-      remove: canList && bucket.actions.includes("s3:DeleteObject") && ((chosen) => removeObjects(bucket, chosen)),
+        : canUpload
+          ? blank("Upload only", "You may upload to this folder, but not list it.")
+          : blank("Permission denied", "You do not have permission to list this folder."),
+      remove:
+        canList && bucket.prefix_actions.includes("s3:DeleteObject") && ((chosen) => removeObjects(bucket, chosen)),
     }),
   ];
 }
@@ -168,7 +179,12 @@ export async function objectPage({ signal }, bucket, key) {
   const versions =
     hasVersions(bucket) &&
     h("a", { class: "button", href: href(folder, { view: "versions", filter: nameOf(key) }) }, "Versions");
-  const head = await orNull(call("HEAD", objectUrl(bucket.name, key), { signal }));
+  const head = await orNull(call("HEAD", objectUrl(bucket.name, key), { signal })).catch((error) => {
+    // A response to HEAD has no body that could explain the error.
+    if (hasStatus(error, 403)) error.message = `You do not have permission to read "${shown(key)}".`;
+    if (hasStatus(error, 400)) error.message = "The console cannot open objects that need a customer key (SSE-C).";
+    throw error;
+  });
   if (!head && !versions) throw new ApiError(404, `The bucket "${bucket.name}" has no object "${shown(key)}".`);
   if (!head) {
     return [
@@ -190,7 +206,7 @@ export async function objectPage({ signal }, bucket, key) {
   return previewPage(
     entry,
     crumbs,
-    [versions, bucket.actions.includes("s3:DeleteObject") && button("Delete", remove)],
+    [versions, bucket.prefix_actions.includes("s3:DeleteObject") && button("Delete", remove)],
     signal,
   );
 }

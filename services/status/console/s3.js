@@ -13,6 +13,8 @@ import { tabs } from "./widgets.js";
  * @property {boolean} object_lock
  * @property {string[]} prefixes Where the user may list objects.
  * @property {string[]} actions What the user may do somewhere in the bucket.
+ * @property {string[]} prefix_actions From findBucket(): what they may do in that folder, or with that object.
+ * @property {string[]} upload_prefixes From findBucket(): where they may upload.
  */
 
 /** @param {string} bucket @param {Query} [query] */
@@ -21,11 +23,14 @@ export const bucketUrl = (bucket, query = {}) => withQuery(`/api/buckets/${encod
 /** @param {string} bucket @param {Bytes} key @param {string} [versionId] */
 export const objectUrl = (bucket, key, versionId) => withQuery(`${bucketUrl(bucket)}/object`, { key, versionId });
 
-/** @param {string} name @param {AbortSignal} signal @returns {Promise<Bucket>} */
-export async function findBucket(name, signal) {
+/**
+ * @param {string} name @param {Bytes} prefix A folder or a key. @param {AbortSignal} signal
+ * @returns {Promise<Bucket>}
+ */
+export async function findBucket(name, prefix, signal) {
   const {
     buckets: [bucket],
-  } = await get(withQuery("/api/buckets", { after: justBefore(name), limit: 1 }), signal);
+  } = await get(withQuery("/api/buckets", { after: justBefore(name), limit: 1, prefix }), signal);
   if (bucket?.name === name) return bucket;
   throw new ApiError(404, `The bucket "${name}" does not exist, or you have no access to it.`);
 }
@@ -56,7 +61,8 @@ export const textTag = (name, text) =>
   );
 
 /** @param {Bucket} bucket */
-export const hasVersions = (bucket) => bucket.versioning !== "off" && bucket.actions.includes("s3:ListBucketVersions");
+export const hasVersions = (bucket) =>
+  bucket.versioning !== "off" && bucket.prefix_actions.includes("s3:ListBucketVersions");
 
 /** @param {Bucket} bucket @param {Bytes} prefix @param {string} current */
 export function bucketTabs(bucket, prefix, current) {

@@ -68,10 +68,13 @@ function versionActions(bucket, { key, name, id, isMarker, isLatest, modified })
         () => call("DELETE", url),
       ),
     );
-  const canDelete = bucket.actions.includes("s3:DeleteObjectVersion");
+  const canDelete = bucket.prefix_actions.includes("s3:DeleteObjectVersion");
   if (isMarker && isLatest) return canDelete && button("Undelete", undelete, { of: name });
   return [
-    !isMarker && !isLatest && bucket.actions.includes("s3:PutObject") && button("Restore", restore, { of: name }),
+    !isMarker &&
+      !isLatest &&
+      bucket.prefix_actions.includes("s3:PutObject") &&
+      button("Restore", restore, { of: name }),
     !isMarker && downloadIcon(`${name} of ${modified}`, url),
     canDelete && iconButton("delete", `Delete version of ${name}`, remove),
   ];
