@@ -105,10 +105,10 @@ async function searchView(route) {
       "div",
       "card",
       blank(
-        "No files or objects are indexed",
+        "Nothing to search",
         may("search:ManageIndex")
           ? link(href("search/indices"), "Index a folder or bucket")
-          : "Ask an administrator to index a folder or bucket.",
+          : "To search an indexed folder or bucket, you need permission to read all of it. Ask an administrator.",
       ),
     );
   }
