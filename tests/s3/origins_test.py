@@ -13,6 +13,7 @@ from frames import field, frame
 from harness import BINARY_DIR, Cluster, wait_until
 
 RESOLVER = "--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
+GIF = b"GIF89a\1\0\1\0\0\0\0,\0\0\0\0\1\0\1\0\0\2\2D\1\0;"
 
 
 class EmptyPage(http.server.BaseHTTPRequestHandler):
@@ -111,7 +112,7 @@ class Origins(S3Test):
 
     def test_pages_can_still_show_images_and_load_public_scripts(self):
         self.s3.put("assets")
-        self.s3.put("assets/dot.gif", b"GIF89a\1\0\1\0\0\0\0,\0\0\0\0\1\0\1\0\0\2\2D\1\0;", content_type="image/gif")
+        self.s3.put("assets/dot.gif", GIF, content_type="image/gif")
         self.s3.put("assets/app.js", b"1", content_type="text/javascript", x_amz_acl="public-read")
         self.browser.open(self.site)
         self.assertTrue(self.embeds("img", self.url("GET", "assets/dot.gif")))
@@ -160,6 +161,39 @@ class Origins(S3Test):
         self.browser.run("location = arguments[0]", f"{self.console}/status")
         wait_until("the node refuses it", lambda: "authentication required" in (self.browser.text("body") or ""))
         self.assertEqual(self.fetch("/status"), 200)
+
+    def test_a_foreign_page_cannot_use_the_rest_api_with_or_without_authentication(self):
+        open_node = self.cluster(size=1).start().nodes[0]
+        wait_until("the node is ready", open_node.ready)
+        self.log_in()
+        for node, key in ((self.node, {"Authorization": f"Bearer {KEY}:{SECRET}"}), (open_node, {})):
+            api, url = S3(node.http_port), f"http://127.0.0.1:{node.http_port}/api"
+            image = "/files/content?path=/dot.gif"
+            wait_until("the image is stored", lambda api=api, key=key, image=image: api.send(
+                "PUT", f"/api{image}", key, GIF).status == 200)
+            self.browser.open(f"http://127.0.0.1:{node.http_port}/livez")
+            self.assertEqual(self.fetch(url + image), 200, "the node's own origin may")
+            for origin in (self.site, self.neighbour):
+                self.browser.open(origin)
+                self.assertFalse(self.embeds("img", f"{url}{image}&inline=1"))
+                for method, path in (("GET", "/me"), ("GET", image), ("GET", "/buckets"), ("GET", "/tables"),
+                                     ("GET", "/search/_search"), ("DELETE", "/files?path=/dot.gif"),
+                                     ("PUT", "/buckets/foreign"), ("PUT", "/tables/foreign"), ("POST", "/shares")):
+                    for headers in ({}, {**key, "X-CSRF-Token": "none"}):
+                        self.assertIsNone(self.fetch(url + path, method=method, headers=headers, credentials="include"))
+                # These need no preflight, so they reach the node.
+                for path in ("/files/mkdir?path=/foreign", "/files/rename?path=/dot.gif&to=/foreign",
+                             "/search/foreign/_doc", "/../cluster/maintenance/enable"):
+                    self.browser.log("performance")
+                    self.fetch(url + path, method="POST", mode="no-cors", credentials="include", body="{}",
+                               referrerPolicy="no-referrer")
+                    self.assertIn(wait_until(f"{path} has answered", self.statuses)[-1], (401, 403), path)
+            self.browser.open(f"http://site.test:{node.http_port}/livez")
+            self.assertEqual(self.fetch(f"/api{image}", headers=key), 421)
+            self.assertEqual([entry["name"] for entry in json.loads(
+                api.send("GET", "/api/files/list?path=/", key).body)["entries"]], ["dot.gif"])
+            for kind in ("buckets", "tables"):
+                self.assertNotIn(b"foreign", api.send("GET", f"/api/{kind}", key).body)
 
     def test_no_error_or_log_line_repeats_a_credential(self):
         secrets = {name: f"hidden-{number}-value" for number, name in enumerate((
