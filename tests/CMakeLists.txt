@@ -118,6 +118,8 @@ set_target_properties(sandstore_planted PROPERTIES UNITY_BUILD ${SANDSTORE_UNITY
 sandstore_optimize(sandstore_planted)
 target_compile_definitions(sandstore_planted PUBLIC SANDSTORE_PLANTED_FAULTS)
 target_link_libraries(sandstore_planted PUBLIC sandstore_sim sandstore_services_policy)
+# Otherwise the linker may take a function of std::string from a replaced unit, and with it the unit's other symbols.
+target_sources(sandstore_planted INTERFACE $<TARGET_OBJECTS:string_instances>)
 
 # Gateways of objects on simulated nodes, with faults of their own to find.
 sandstore_test(sim_objects_test sim/objects sim LINK sandstore_planted sandstore_services_objects)

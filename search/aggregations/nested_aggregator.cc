@@ -81,7 +81,7 @@ class NestedAggregator final : public Aggregator {
             const DocId document = is_reverse() ? ranges_.parent_of(batch.documents[row]) : batch.documents[row];
             if (document != document_) end_document();
             document_ = document;
-            if (has_scores_) score_ = batch.scores[row];
+            if (batch.scores != nullptr) score_ = batch.scores[row];
             if (std::exchange(is_owner_[batch.owners[row]], 1) == 0) owners_.push_back(batch.owners[row]);
         }
     }

@@ -188,14 +188,12 @@ void read_setting(std::string_view name, const Json& value, IndexSettings* setti
         settings->refresh_interval_ms = parse_duration_ms(text_setting(name, value), name);
     } else if (key == "gc_deletes") {
         settings->gc_deletes_ms = std::max<int64_t>(0, parse_duration_ms(text_setting(name, value), name));
-    } else if (key == "knn") {
-        boolean_setting(name, value);  // Exact search needs no preparation, so it works with either value.
+    } else if (key == "knn" || key == "plugins.index_state_management.rollover_skip") {
+        boolean_setting(name, value);  // Only validated here. Exact k-NN search works with either value of `knn`.
     } else if (key == "knn.space_type") {
         settings->vector_space = vector_space_named(text_setting(name, value));
     } else if (key == "query.default_field") {
         settings->default_fields = list_setting(value);
-    } else if (key == "plugins.index_state_management.rollover_skip") {
-        boolean_setting(name, value);
     } else if (is_tier_setting(key)) {
         add_tiers(name, value, &settings->tiers);
     }

@@ -113,6 +113,7 @@ void overlay_object(Json* base, const Json& overlay) {
 }  // namespace
 
 const Json& without_type_name(const Json& mappings) {
+    // NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): either result refers into the argument.
     return mappings.members().size() == 1 && mappings.find("_doc") ? mappings.get("_doc") : mappings;
 }
 

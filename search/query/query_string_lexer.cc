@@ -83,7 +83,8 @@ class QueryStringLexer {
         size_t wildcard = std::string_view::npos;
         while (at_ < text_.size() && space_bytes(at_) == 0 && !is_any(at_, "!():^[]\"{}~/")) {
             if (is_any(at_, "*?")) wildcard = std::min(wildcard, at_);
-            if (text_[at_] == '\\' && ++at_ == text_.size()) refuse("a character after the backslash");
+            if (text_[at_] == '\\') ++at_;
+            if (at_ == text_.size()) refuse("a character after the backslash");
             ++at_;
         }
         return wildcard;

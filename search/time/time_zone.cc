@@ -66,7 +66,10 @@ std::optional<int64_t> parse_zone_offset(std::string_view text) {
     int64_t offset_ms = 0;
     size_t at = 1;
     for (int64_t unit_ms = kMillisPerHour; at < text.size(); unit_ms /= 60) {
-        if (at > 1 && has_colons && text[at++] != ':') return std::nullopt;
+        if (at > 1 && has_colons) {
+            if (text[at] != ':') return std::nullopt;
+            ++at;
+        }
         if (unit_ms < kMillisPerSecond || at + width > text.size()) return std::nullopt;
         int64_t value = 0;
         for (const size_t end = at + width; at < end; ++at) {

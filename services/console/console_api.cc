@@ -10,7 +10,7 @@ struct Route {
     std::string_view path;  // {} stands for one segment, and a final * for the rest.
     Task<> (*run)(Call& call);
     Area area = Area::kNone;
-    std::string_view parameters = "";  // "*": another front end checks the query, the headers and the body.
+    std::string_view parameters = {};  // "*": another front end checks the query, the headers and the body.
     bool has_body = false;
 };
 

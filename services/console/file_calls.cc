@@ -142,7 +142,7 @@ Task<> replace_by_clone(Call& call, const std::string& source, const std::string
 }  // namespace
 
 // Returns the path without empty and "." parts.
-std::string checked_path(const Call& call, std::string path) {
+std::string checked_path(const Call& call, const std::string& path) {
     ParsedPath parsed;
     if (!path.starts_with('/') || !parse_path(path, &parsed).ok()) {
         fail(s3::kInvalidArgument, str_cat("a path must start with /, contain neither .. nor NUL, and have at most ",

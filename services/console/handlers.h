@@ -30,7 +30,7 @@ Task<> create_share(Call& call);
 Task<> get_shared(Call& call);
 
 // file_calls.cc
-std::string checked_path(const Call& call, std::string path);
+std::string checked_path(const Call& call, const std::string& path);
 Json::Value entry_json(std::string_view name, const pb::Attributes& attributes);
 Task<> list_files(Call& call);
 Task<> stat_file(Call& call);

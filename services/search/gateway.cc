@@ -77,7 +77,7 @@ Task<> Gateway::answer_without_route(Call& call, std::vector<std::string> allowe
     const std::string request = str_cat("uri [", call.path(), "] and method [", call.method(), "]");
     if (allowed.empty()) return call.refuse_plainly(400, str_cat("no handler found for ", request));
     std::string list;
-    for (std::string& method : allowed) list += list.empty() ? std::move(method) : ", " + method;
+    for (const std::string& method : allowed) list += list.empty() ? method : ", " + method;
     std::string header = list;
     std::erase(header, ' ');
     call.add_header("Allow", header);

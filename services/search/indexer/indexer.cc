@@ -33,11 +33,10 @@ Task<> Indexer::keep_supervising() {
         const bool has_changed = learn_indices(shared_.catalog.last_known());
         if (!has_changed && (router.now_us() < next_us || (!is_due && attached_.empty()))) continue;
         try {
-            is_due = true;
             co_await supervise();
             is_due = false;
         } catch (const std::exception&) {
-            // The masters have no majority, or the cluster is still starting.
+            is_due = true;  // The masters have no majority, or the cluster is still starting.
         }
         next_us = router.now_us() + std::max(kLeaseCheckMinUs, kLeaseCheckPerNodeUs * router.world().nodes.size());
     }

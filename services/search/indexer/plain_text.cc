@@ -210,7 +210,7 @@ std::string to_utf8(std::string_view bytes) {
         text += bytes.substr(0, valid);
         if (valid == bytes.size()) return text;
         const auto byte = static_cast<uint8_t>(bytes[valid]);
-        append_character(byte < 0xA0 ? kWindows1252[byte - 0x80] : byte, &text);
+        append_character(byte >= 0x80 && byte < 0xA0 ? kWindows1252[byte - 0x80] : byte, &text);
         bytes.remove_prefix(valid + 1);
     }
 }

@@ -42,6 +42,7 @@ class TestIndex {
     }
     Json search(Json body, const SearchOptions& options) {
         std::vector<SearchTarget> targets;
+        targets.reserve(replicas.size());
         for (uint32_t shard = 0; shard < replicas.size(); ++shard) {
             targets.push_back({{"test", "uuid", shard, "node"}, alias_filter});
         }

@@ -292,7 +292,8 @@ void check_against_scan(NaiveScan* scan, const ScannedQuery& expected) {
             }
             if (!is_hit(doc)) continue;
             ASSERT_TRUE(at < all.size() && all[at].second == -doc && is_near(doc, all[at].first)) << doc;
-            ASSERT_TRUE(local < skip || (later_at < later.size() && later[later_at++].second == -doc)) << doc;
+            ASSERT_TRUE(local < skip || (later_at < later.size() && later[later_at].second == -doc)) << doc;
+            if (local >= skip) ++later_at;
             ++at;
         }
         ASSERT_EQ(scored.count(segment), at - first);
