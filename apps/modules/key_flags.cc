@@ -75,7 +75,7 @@ std::optional<AccessKey> access_key_of(const std::string& id, const std::string&
                                        std::string_view prefix) {
     if (id.empty() && secret.empty() && secret_file.empty()) return std::nullopt;
     const KeyText text = secret_file.empty() ? KeyText{parse_key_text(secret).key, secret} : key_in_file(secret_file);
-    AccessKey key{id, text.key};
+    AccessKey key{std::string(trim_blanks(id)), text.key};  // A Secret made from a file ends with a newline.
     if (text.legacy != text.key) key.legacy_secrets = {text.legacy};
     if (text.key.empty() && !secret_file.empty()) {
         throw std::runtime_error(str_cat("cannot read the key from ", secret_file, ": it contains only blanks"));
@@ -84,7 +84,7 @@ std::optional<AccessKey> access_key_of(const std::string& id, const std::string&
         throw std::runtime_error(str_cat(prefix, "access-key and ", prefix, "secret-key (or ", prefix,
                                          "secret-key-file) must be set together"));
     }
-    if (!is_valid_access_key_id(id)) {
+    if (!is_valid_access_key_id(key.id)) {
         throw std::runtime_error(
             str_cat(prefix, "access-key must be at most 128 ASCII characters, without spaces or colons"));
     }

@@ -39,7 +39,7 @@ class Input(AccessTest):
         for i, node in enumerate(self.nodes.nodes):
             self.ok({}, "cert", "node", f"--dir={folder}", f"--node-id={node.node_id}")
             node.flags.update({"cluster-key-file": write(folder, f"cluster-{i}", cluster_keys[1 + 2 * i]),
-                               "root-access-key": "admin",
+                               "root-access-key": "admin\n",
                                "root-secret-key-file": write(folder, f"secret-{i}", as_saved(KEY + "\n")[i])})
             for flag, name in (("ca", "ca.crt"), ("cert", f"{node.node_id}.crt"), ("key", f"{node.node_id}.key")):
                 content = as_saved(pathlib.Path(folder, name).read_text())[1 + 2 * i]
