@@ -86,19 +86,25 @@ class Doctor {
         return to_string(HostPort{any ? "127.0.0.1" : place->host, place->port});
     }
 
-    // The id of the Sandstore node that listens there; empty: something else does.
-    static std::string node_at(const std::string& address) {
+    // The status of the Sandstore node that listens there; empty if something else does.
+    static pb::NodeStatus node_at(const std::string& address) {
         pb::ClusterStatusRequest request;
         request.set_local(true);
         NodeCalls calls({address});
         const Message reply = calls.ask(message_of(request), kStatusTimeoutUs);
-        if (!reply->has_cluster_status() || reply->cluster_status().nodes_size() == 0) return "";
-        return reply->cluster_status().nodes(0).id();
+        if (!reply->has_cluster_status() || reply->cluster_status().nodes_size() == 0) return {};
+        return reply->cluster_status().nodes(0);
     }
 
     void look_at_ports() {
-        look_at_port("port", "--listen", FLAGS_listen, [](const std::string& at) { return node_at(at); });
-        look_at_port("http_port", "--http-listen", FLAGS_http_listen, [](const std::string& at) {
+        pb::NodeStatus running;
+        look_at_port("port", "--listen", FLAGS_listen, [&](const std::string& at) {
+            running = node_at(at);
+            return running.id();
+        });
+        look_at_port("http_port", "--http-listen", FLAGS_http_listen, [&](const std::string& at) -> std::string {
+            // With TLS or authentication, the node refuses the request below.
+            if (local(running.http_address()) == at) return running.id();
             const HttpProbe probe = probe_http(at, "/status", kStatusTimeoutUs);
             return probe.code == 200 && probe.body.find("\"cluster_id\"") != std::string::npos ? "a Sandstore node"
                                                                                                : "";

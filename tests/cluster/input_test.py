@@ -53,6 +53,9 @@ class Input(AccessTest):
         self.ok(self.root, "fs", "put", "-", "/file", input=content)
         for node in self.nodes.nodes:
             self.assertIn(b"ada", self.ok(ada, "whoami", f"--servers={node.address}"))
+        report = self.ask(self.root, "doctor", f"--listen={node.address}", f"--data-dir={node.data_dir}",
+                          f"--http-listen=127.0.0.1:{node.http_port}", f"--peers={node.node_id}={node.address}")
+        self.assertRegex(report.stdout.decode(), f"ok +http_port .* held by {node.node_id}")
         for saved in cluster_keys:
             key_file = write(folder, "k", saved)
             self.assertEqual(self.ok(tls, "fs", "cat", "/file", f"--cluster-key-file={key_file}"), content)
