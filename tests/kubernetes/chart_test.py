@@ -9,7 +9,7 @@ NO_HELM = 127
 EVERYTHING = ("roles.enabled=true,tls.enabled=true,encryption.enabled=true,backup.enabled=true,"
               "networkPolicy.enabled=true,serviceMonitor.enabled=true,ingress.enabled=true,"
               "ingress.hosts.s3=s3.example.com,ingress.hosts.etcdApi=kv.example.com,restore.claim=old,"
-              "restore.directory=old")
+              "restore.directory=old,encryption.formerSecret=former")
 
 
 def helm(*arguments):
@@ -62,10 +62,11 @@ class Chart(unittest.TestCase):
         three, five, one = (self.render(f"replicas={count}") for count in (3, 5, 1))
         self.assertEqual(three["StatefulSet/sandstore"].replace("replicas: 3", "replicas: 5"),
                          five["StatefulSet/sandstore"])
-        self.assertIn('"--peers=sandstore-0=sandstore-0.sandstore-headless.ns.svc.cluster.local:8080"',
+        self.assertIn("value: sandstore-0=sandstore-0.sandstore-headless.ns.svc.cluster.local:8080\n",
                       one["StatefulSet/sandstore"])
         for hook in ("pre-upgrade", "pre-rollback"):
             self.assertRegex(five[f"Job/sandstore-{hook}"], r"- scale-down\s+- --timeout=1h\s+- sandstore=5\n")
+        self.assertEqual([key for key in self.render("scaleDown.enabled=false") if key.startswith("Job/")], [])
 
     def test_roles_and_all_options(self):
         objects = self.render(EVERYTHING + ",roles.data.config.storage-tier=hot,roles.data.persistence.size=1Ti")
@@ -74,10 +75,12 @@ class Chart(unittest.TestCase):
                             ("--s3-listen", ["coordination"]), ("--maintenance", ["master", "data"]),
                             ("--encryption=on", list(sets)), ("SANDSTORE_TLS_CERT", list(sets)),
                             (",kv.example.com,s3.example.com", list(sets)),
-                            ("--peers=sandstore-master-0=", list(sets))]:
+                            ("value: sandstore-master-0=", list(sets))]:
             self.assertEqual([role for role in sets if text in sets[role]], roles, text)
         self.assertIn("component: coordination", objects["Service/sandstore"])
         self.assertIn("/backups/sandstore-encrypted", objects["CronJob/sandstore-backup"])
+        for text in (objects["CronJob/sandstore-backup"], *sets.values()):
+            self.assertRegex(text, r"(?s)SANDSTORE_ENCRYPTION_FORMER_KEY_FILE.* name: former\n")
         self.assertIn("/backups/old", objects["Job/sandstore-restore"])
         self.assertIn("port: {name: etcd-api}", objects["Ingress/sandstore"])
         self.assertIn("scheme: https", objects["ServiceMonitor/sandstore"])
@@ -112,6 +115,7 @@ class Chart(unittest.TestCase):
                 ("tls.enabled=yes", "enabled"), ("persistence.size=10GB", "size"), ("config.peers=a", "peers"),
                 ("backup.schedule=daily", "schedule"), ("ingress.enabled=true", "ingress.hosts"),
                 ("ingress.enabled=true,ingress.hosts.s3=a,s3.enabled=false", "s3.enabled"),
+                ("encryption.formerSecret=old", "encryption.enabled"),
                 ("tls.existingSecret=ca", "tls.enabled"), ("restore.claim=old", "restore.directory"),
                 ("backup.enabled=true,restore.claim=sandstore-backups,restore.directory=sandstore", "restore.backup")]:
             done = helm("template", "sandstore", CHART, f"--set={settings}")

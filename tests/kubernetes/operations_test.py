@@ -3,11 +3,12 @@
 The load runs in a pod and uses the client Service. After every operation, no request may have failed despite retries,
 and every acknowledged write must be readable. SANDSTORE_TEST_KEEP=1 keeps the namespaces.
 """
+import base64
 import functools
 import json
 import unittest
 
-from kubernetes_kit import NEXT_IMAGE, KubernetesTest, image_values, is_ready, load_images, wait_until
+from kubernetes_kit import NEXT_IMAGE, PATIENCE_S, KubernetesTest, image_values, is_ready, load_images, wait_until
 
 setUpModule = load_images
 
@@ -237,6 +238,35 @@ class Operations(KubernetesTest):
 
         self.delete("sandstore-0")
         self.check("a pod that stays down blocks evictions and upgrades, but not clients")
+
+    def test_refused_upgrades_and_recovery_from_quorum_loss(self):
+        release = self.release = self.install("sandstore", {"encryption.enabled": True})
+        release.sandstore("kv", "put", "colour", "green")
+        self.assertIn("must keep persistence.size=10Gi",
+                      release.deploy("upgrade", {"persistence.size": "20Gi"}, check=False).stderr)
+        key = base64.b64decode(release.secrets()["sandstore-encryption"]["encryption-key"]).decode()
+        self.kubectl("create", "secret", "generic", "old", f"--from-literal=encryption-key={key}")
+        self.kubectl("delete", "secret", "sandstore-encryption")
+        self.assertIn("sandstore-encryption is missing", release.deploy("upgrade", {}, check=False).stderr)
+
+        self.kubectl("create", "secret", "generic", "new", f"--from-literal=encryption-key={key[::-1]}")
+        self.roll({"encryption.existingSecret": "new", "encryption.formerSecret": "old"})
+        self.ok("refused upgrades and key rotation")
+
+        self.kubectl("debug", "sandstore-0", "--copy-to=recover", "--same-node", "--container=sandstore",
+                     "--profile=restricted", "--", "sandstore", "health", "--delay=24h")
+        self.kubectl("wait", "--for=condition=Ready", "pod/recover", f"--timeout={PATIENCE_S}s")
+        self.kubectl("scale", "statefulset", "sandstore", "--replicas=0")
+        release.await_pods(0)
+        self.kubectl("exec", "recover", "--", "sandstore", "cluster", "recover", "--force")
+        self.kubectl("delete", "pod/recover", "pvc/data-sandstore-1", "pvc/data-sandstore-2")
+        release.deploy("upgrade", {"encryption.formerSecret": ""}, "--force-conflicts", "--no-hooks")
+        wait_until("sandstore-0 is ready", lambda: any(map(is_ready, release.pods().values())))
+        wait_until("the others have joined", lambda: len(release.status()["configuration"]["voters"]) == 3)
+        release.sandstore("cluster", "recover-tables", "--force")
+        release.await_pods(3)
+        self.assertEqual(release.sandstore("kv", "get", "colour").strip(), "green")
+        self.ok("recover from the loss of two claims")
 
 
 if __name__ == "__main__":

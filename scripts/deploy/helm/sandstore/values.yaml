@@ -60,6 +60,8 @@ encryption:
   enabled: false
   # A Secret with the key encryption-key. Empty: generate one.
   existingSecret: ""
+  # For key rotation: the Secret with the previous encryption-key.
+  formerSecret: ""
 
 # Further DNS names by which clients reach the cluster. Those of the Services and the Ingress are known already.
 extraHosts: []
@@ -147,6 +149,9 @@ ingress:
   tlsSecret: ""  # The Secret with the Ingress's certificate for these hosts.
 
 scaleDown:
+  # The hooks that drain pods before a scale-down. They need a running cluster, so turn them off for Argo CD's first
+  # sync and for `helm template | kubectl apply`.
+  enabled: true
   timeout: 1h  # For moving the data off the pods that go. Give helm a --timeout that is as long.
 
 backup:

@@ -134,6 +134,17 @@ because a sole founder that lost its volume would start a second cluster.
 {{- end -}}
 {{- end -}}
 
+{{/* The Secrets that the nodes mount, separated by commas. */}}
+{{- define "sandstore.secrets" -}}
+{{- $ca := .Values.tls.enabled | ternary (include "sandstore.caSecret" .) "" -}}
+{{ list (include "sandstore.authSecret" .) $ca (include "sandstore.encryptionSecret" .) | compact | join "," }}
+{{- end -}}
+
+{{/* What Kubernetes does not allow to change in a StatefulSet's claims. Takes one of "sandstore.sets". */}}
+{{- define "sandstore.claimSettings" -}}
+persistence.size={{ .persistence.size }},persistence.storageClass={{ .persistence.storageClass }}
+{{- end -}}
+
 {{- define "sandstore.backupClaim" -}}
 {{ .Values.backup.existingClaim | default (printf "%s-backups" (include "sandstore.name" .)) }}
 {{- end -}}

@@ -54,6 +54,13 @@ spec:
       env:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
+        # Variables instead of flags, so that `sandstore doctor` and `sandstore cluster recover` see them too.
+        - name: SANDSTORE_NODE_ID
+          value: $(POD_NAME)
+        - name: SANDSTORE_DATA_DIR
+          value: /var/lib/sandstore/data
+        - name: SANDSTORE_PEERS
+          value: {{ include "sandstore.founders" $ }}
         {{- include "sandstore.clientEnv" $pod | nindent 8 }}
         - name: SANDSTORE_ROOT_ACCESS_KEY
           valueFrom: {secretKeyRef: {name: {{ include "sandstore.authSecret" $ }}, key: root-access-key}}
@@ -115,18 +122,13 @@ spec:
 {{- $ := .root -}}
 {{- $host := printf "$(POD_NAME).%s" (include "sandstore.podDomain" $) -}}
 {{- $flags := dict
-  "node-id" "$(POD_NAME)"
   "cluster-id" (include "sandstore.name" $)
   "roles" .set.roles
-  "peers" (include "sandstore.founders" $)
   "advertise" (printf "%s:8080" $host)
   "rejoin-removed" true
-  "data-dir" "/var/lib/sandstore/data"
   "http-hosts" (include "sandstore.hosts" $)
   "root-secret-key-file" "/etc/sandstore/root-secret-key" -}}
-{{- if $.Values.encryption.enabled -}}
-{{- $flags = merge $flags (dict "encryption" "on" "encryption-key-file" "/etc/sandstore/encryption-key") -}}
-{{- end -}}
+{{- if $.Values.encryption.enabled }}{{ $_ := set $flags "encryption" "on" }}{{ end -}}
 {{- if contains "coordination" .set.roles -}}
 {{- range $api, $port := omit (include "sandstore.ports" $ | fromJson) "native" "console" -}}
 {{- $_ := set $flags (printf "%s-listen" $api) (printf ":%v" $port) -}}

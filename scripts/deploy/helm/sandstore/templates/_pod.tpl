@@ -47,6 +47,14 @@ securityContext:
 - name: SANDSTORE_TLS_KEY
   value: /run/tls/pod.key
 {{- end }}
+{{- if .encryptionSecret }}
+- name: SANDSTORE_ENCRYPTION_KEY_FILE
+  value: /etc/sandstore/encryption-key
+{{- if .root.Values.encryption.formerSecret }}
+- name: SANDSTORE_ENCRYPTION_FORMER_KEY_FILE
+  value: /etc/sandstore/former-encryption-key
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{- define "sandstore.mounts" -}}
@@ -77,6 +85,12 @@ securityContext:
           name: {{ . }}
           items:
             - {key: encryption-key, path: encryption-key}
+      {{- with $.root.Values.encryption.formerSecret }}
+      - secret:
+          name: {{ . }}
+          items:
+            - {key: encryption-key, path: former-encryption-key}
+      {{- end }}
       {{- end }}
 {{- if ne .tls "off" }}
       - secret:
@@ -132,10 +146,6 @@ arguments of `sandstore cert`. Kubernetes may run it again on the same volume, h
     {{- toYaml .step.args | nindent 4 }}
   env:
     {{- include "sandstore.clientEnv" . | nindent 4 }}
-    {{- if .encryptionSecret }}
-    - name: SANDSTORE_ENCRYPTION_KEY_FILE
-      value: /etc/sandstore/encryption-key
-    {{- end }}
   resources:
     {{- toYaml .root.Values.jobResources | nindent 4 }}
   volumeMounts:

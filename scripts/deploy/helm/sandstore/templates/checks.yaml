@@ -17,9 +17,9 @@
 {{- end }}
 
 {{- range $feature := list "tls" "encryption" }}
-{{- with get $.Values $feature }}
-{{- if and .existingSecret (not .enabled) }}
-{{- fail (printf "%s.existingSecret needs %s.enabled" $feature $feature) }}
+{{- range $key, $secret := pick (get $.Values $feature) "existingSecret" "formerSecret" }}
+{{- if and $secret (not (get $.Values $feature).enabled) }}
+{{- fail (printf "%s.%s needs %s.enabled" $feature $key $feature) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -48,5 +48,25 @@
 {{- end }}
 {{- if and (eq (dig "metadata" "annotations" "sandstore/encryption" "" .) "true") (not $.Values.encryption.enabled) }}
 {{- fail "the volumes are encrypted: keep encryption.enabled=true (--reuse-values keeps all earlier values)" }}
+{{- end }}
+
+{{- /* The kubelet would copy a new key into the running pods, over what may be the last copy of the old one. */}}
+{{- $mounted := dig "metadata" "annotations" "sandstore/secrets" "" . | splitList "," }}
+{{- range $secret := include "sandstore.secrets" $ | splitList "," }}
+{{- $isGenerated := not (has $secret (list $.Values.auth.existingSecret $.Values.tls.existingSecret
+  $.Values.encryption.existingSecret)) }}
+{{- if and $isGenerated (has $secret $mounted) (not (lookup "v1" "Secret" $.Release.Namespace $secret)) }}
+{{- fail (printf "the Secret %s is missing, and new keys would not fit the cluster: restore it" $secret) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Kubernetes would refuse this too, but only after the hook has drained pods. */}}
+{{- range $set := (include "sandstore.sets" . | fromJson).sets }}
+{{- $wanted := include "sandstore.claimSettings" $set }}
+{{- $running := lookup "apps/v1" "StatefulSet" $.Release.Namespace $set.name }}
+{{- $installed := dig "metadata" "annotations" "sandstore/claim" $wanted $running }}
+{{- if ne $installed $wanted }}
+{{- fail (printf "the StatefulSet %s must keep %s; to grow a volume, edit its claim" $set.name $installed) }}
 {{- end }}
 {{- end }}

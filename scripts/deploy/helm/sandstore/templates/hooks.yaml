@@ -33,15 +33,17 @@ not depend on a working cluster. Where Helm cannot look, as in `helm template`, 
 {{- end }}
 
 {{- $step := dict "name" "scale-down" "args" $scaleDown }}
-{{- with $shrinks | ternary (prepend $checks $step) $checks }}
+{{- with and $shrinks .Values.scaleDown.enabled | ternary (prepend $checks $step) $checks }}
 ---
 {{ include "sandstore.hook" (dict "root" $ "tls" $runningTls "suffix" "-pre-upgrade" "hook" "pre-upgrade"
   "retries" 0 "steps" .) }}
 {{- end }}
+{{- if .Values.scaleDown.enabled }}
 ---
 {{- /* A rollback runs the hooks that were stored with the revision that it returns to. */}}
 {{ include "sandstore.hook" (dict "root" $ "tls" $tls "suffix" "-pre-rollback" "hook" "pre-rollback"
   "retries" 0 "steps" (list $step)) }}
+{{- end }}
 
 {{- with .Values.restore }}
 {{- if .claim }}

@@ -9,6 +9,8 @@ metadata:
   annotations:
     sandstore/tls: {{ include "sandstore.tls" $ | quote }}
     sandstore/encryption: {{ $.Values.encryption.enabled | quote }}
+    sandstore/claim: {{ include "sandstore.claimSettings" $set | quote }}
+    sandstore/secrets: {{ include "sandstore.secrets" $ | quote }}
     sandstore/pod-checksum: {{ sha256sum $template | quote }}
 spec:
   replicas: {{ int $set.replicas }}
