@@ -1,7 +1,7 @@
 // ClientWrite through the client's actor.
 #include "client/checksums.h"
 #include "runtime/crc32c.h"
-#include "tests/unit/client/write_kit.h"
+#include "tests/unit/client/client_kit.h"
 
 namespace sandstore {
 namespace {
