@@ -83,7 +83,7 @@ TEST(Mapping, documents_become_terms_and_columns) {
         {R"({"f": 1.1, "h": 1.234, "s": 1.26})", "f(0) #1.100000023841858; h(0) #1.234375; s(0) #1.3"},
         {R"({"d": 2024, "b": ["", true]})", "d(0) #2024-01-01T00:00:00.000Z; b(0) #false #true"},
         {R"({"ip": ["::ffff:1.2.3.4", "2001:db8:0:0:1:0:0:1"]})", "ip(0) '1.2.3.4 '2001:db8::1:0:0:1"},
-        {R"({"g": [1, 2], "n": {"x": 1}, "o": [{"x": 1}], "o.x": 2})", "_field_names(1) g@0; o.x(0) #1 #2"},
+        {R"({"g": [1, 2], "n": {"x": 1}, "o": [{"x": 1}], "o.x": 2})", "g(0) #204963819426286432; o.x(0) #1 #2"},
         {R"({"l": "refused", "unmapped": 1, "": 1, "b": true})", "b(0) #true"},
     };
     IndexedDocument indexed;  // Reused, so leftovers would show.
