@@ -172,15 +172,15 @@ class Content(ConsoleTest):
 
     def test_restricted_user_gets_the_controls_that_their_policy_allows_in_each_folder(self):
         page, store, arn = self.page, self.store, "arn:aws:s3:::team"
-        store.put_object("team", "home/kim/notes.txt", "")
+        store.put_object("team", "users/kim/notes.txt", "")
         store.put_object("team", "top.txt", "Listed, but not readable.")
         store.ok("PUT", "/access/policies/kim", {"document": {"Version": "2012-10-17", "Statement": [
             {"Effect": "Allow", "Action": "s3:ListBucket", "Resource": arn,
              "Condition": {"StringEquals": {"s3:prefix": ""}}},
             {"Effect": "Allow", "Action": ["s3:ListBucket", "s3:ListBucketVersions"], "Resource": arn,
-             "Condition": {"StringLike": {"s3:prefix": "home/${aws:username}/*"}}},
-            {"Effect": "Allow", "Action": "s3:*", "Resource": arn + "/home/${aws:username}/*"},
-            {"Effect": "Allow", "Action": "s3:PutObject", "Resource": arn + "/home/inbox/*"}]}})
+             "Condition": {"StringLike": {"s3:prefix": "users/${aws:username}/*"}}},
+            {"Effect": "Allow", "Action": "s3:*", "Resource": arn + "/users/${aws:username}/*"},
+            {"Effect": "Allow", "Action": "s3:PutObject", "Resource": arn + "/users/inbox/*"}]}})
         self.addCleanup(store.ok, "DELETE", "/access/policies/kim")
         store.add_user("kim", {"policies": ["kim"]})
         self.addCleanup(store.ok, "DELETE", "/access/users/kim")
@@ -189,12 +189,12 @@ class Content(ConsoleTest):
         page.click("top.txt")
         page.sees('permission to read "top.txt"')
         page.go("buckets/team/")
-        page.click("home")
+        page.click("users")
         page.lists("kim", "inbox")
         page.click("inbox")
         page.drop(self.local("letter.txt", b"Hello"))
         page.sees("1 item uploaded")
-        page.click("home", "kim")
+        page.click("users", "kim")
         self.assertLessEqual({"Upload files", "Versions", "Delete notes.txt"}, {*page.controls()})
 
     def test_an_object_that_cannot_be_previewed_can_still_be_downloaded(self):

@@ -206,7 +206,8 @@ class Recovery(ClusterTest):
 
         await_health("green")
         set_disk_full(True)
-        wait_until("the full disk refuses writes", lambda: write() == 429)
+        # Writes succeed until the log has used up the space that it had already allocated.
+        wait_until("the full disk refuses writes", lambda: any(write() == 429 for _ in range(100)))
         await_health("yellow")
         self.assertEqual(search.ok("GET", "/spare/_count")["count"], 20)
         search.ok("DELETE", "/spare")
