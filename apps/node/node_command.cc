@@ -14,6 +14,7 @@
 #include "apps/common/modules.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
+#include "apps/node/memory_limit.h"
 #include "apps/node/node.h"
 #include "apps/node/node_checks.h"
 #include "apps/node/role_flags.h"
@@ -87,6 +88,21 @@ void keep_freed_memory() {
     mallopt(M_MMAP_THRESHOLD, 32 << 20);
     mallopt(M_MXFAST,
             0);  // Fast bins are merged again before every larger allocation, which costs more than they save.
+}
+
+// At most 512 MiB, by the cgroup's limit or by the share that MAX_MEMORY gives to the replicated state.
+bool has_little_memory(const NodeOptions& options) {
+    constexpr uint64_t kLittleBytes = uint64_t{512} << 20;
+    const uint64_t state_bytes = options.state_memory_bytes.value_or(0);
+    return (state_bytes != 0 && state_bytes <= kLittleBytes / 8 * 3) ||
+           cgroup_memory_limit().value_or(UINT64_MAX) <= kLittleBytes;
+}
+
+// Otherwise each thread's arena keeps its own peak, and together they can exceed a small limit.
+void return_freed_memory() {
+    mallopt(M_TRIM_THRESHOLD, 2 << 20);
+    mallopt(M_MMAP_THRESHOLD, 256 << 10);
+    mallopt(M_ARENA_MAX, 2);
 }
 
 const FlagRule kNodeIdRule("node_id", {"letters, digits, '-', '_', '.'; at most 63",
@@ -268,6 +284,7 @@ int node_command(int argc, char** argv) {
                      {});
     }
     keep_freed_memory();
+    if (has_little_memory(options)) return_freed_memory();
     Node node(std::move(options), logger);
     if (const std::string problem = node.start(); !problem.empty()) return fail(logger, problem);
     if (const std::string reason = node.run(); !reason.empty()) return fail(logger, reason);

@@ -85,8 +85,10 @@ class Discovery(ClusterTest):
         cluster.put("/works", b"all the same")
 
     def test_an_id_that_is_not_in_etcds_member_list_is_refused(self):
-        cluster = self.cluster(etcd=True).start()
-        cluster.await_leader()
+        cluster = self.cluster(etcd=True)
+        cluster.etcd.start()
+        self.init(cluster)
+        cluster.start().await_leader()
         stranger = Node(cluster, "node-9").start()
         self.assertRefused(stranger, r"node-9")
 
