@@ -76,8 +76,8 @@ Task<> Gateway::dispatch(Call& call) {
 Task<> Gateway::answer_without_route(Call& call, std::vector<std::string> allowed) {
     const std::string request = str_cat("uri [", call.path(), "] and method [", call.method(), "]");
     if (allowed.empty()) return call.refuse_plainly(400, str_cat("no handler found for ", request));
-    std::string list;
-    for (const std::string& method : allowed) list += list.empty() ? method : ", " + method;
+    std::string list = std::move(allowed[0]);
+    for (size_t at = 1; at < allowed.size(); ++at) list += ", " + allowed[at];
     std::string header = list;
     std::erase(header, ' ');
     call.add_header("Allow", header);
