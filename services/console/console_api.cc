@@ -45,7 +45,7 @@ constexpr Route kRoutes[] = {
     {"GET PUT POST DELETE", "/api/search/*", forward_search, Area::kSearch, "*"},
 };
 
-// Returns what stands in place of {} or *, or nothing for another path.
+// Returns the part of the path that {} or * matches, or nothing if the path does not match the pattern.
 std::optional<std::string_view> match_path(std::string_view pattern, std::string_view path) {
     const size_t at = std::min(pattern.find_first_of("{*"), pattern.size());
     if (!path.starts_with(pattern.substr(0, at))) return std::nullopt;

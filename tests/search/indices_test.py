@@ -41,8 +41,8 @@ class Indices(SearchTest):
 
         second.ok("PUT", "/seen/_settings", {"number_of_replicas": 1})
         self.assertEqual(third.ok("GET", "/_cluster/health/seen?wait_for_status=green")["active_shards"], 4)
-        # Just after another node has reported green, a refresh can still miss a new replica.
-        wait_until("a refresh reaches all replicas",
+        # A node counts replicas in its own copy of the cluster's state, which may lag behind the node that said green.
+        wait_until("a refresh counts all replicas",
                    lambda: first.ok("POST", "/seen/_refresh")["_shards"] == {"total": 4, "successful": 4, "failed": 0})
         self.assertEqual(first.ok("GET", "/_cat/indices/seen?format=json&h=health,pri,rep,dc"),
                          [{"health": "green", "pri": "2", "rep": "1", "dc": "5"}])

@@ -73,8 +73,12 @@ Task<> refresh(Call& call) {
         }
         const ShardWriteOutcome outcome = co_await running.front();
         running.pop_front();
-        header.add(*shards[oldest].first, shards[oldest].second, outcome.error ? 0 : outcome.replicas,
-                   outcome.error ? &*outcome.error : nullptr);
+        const IndexPointer index = shards[oldest].first;
+        const uint32_t shard = shards[oldest].second;
+        // The refresh is a log entry and reaches every replica, but the outcome's count may be a second old.
+        uint32_t replicas = 0;
+        if (!outcome.error) replicas = co_await call.shared.shards.reachable_replicas(index, shard);
+        header.add(*index, shard, replicas, outcome.error ? &*outcome.error : nullptr);
     }
     co_await respond_with_shards(call, header);
 }

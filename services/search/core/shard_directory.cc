@@ -19,7 +19,7 @@ constexpr uint64_t kReplicaAvoidedUs = 5'000'000;
 Task<ShardDirectory::Location> ShardDirectory::locate(std::string table, Order order) {
     forget_idle();
     Entry* entry = &entries_[table];
-    // The stable order serves requests to all replicas, such as a refresh, which must not miss one that was just added.
+    // The stable order serves callers that count or ask all replicas, and must not miss one that was just added.
     const bool needs_all = order == Order::kStable && !router_.world().is_outside;
     const bool is_due = needs_all || entry->replicas.empty() || router_.now_us() > entry->read_us + kLocationFreshUs;
     if (is_due && router_.world().is_outside) {  // A client has no copy of the root group's state.
