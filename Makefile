@@ -112,6 +112,7 @@ test-long: build ## run the long tests (hours): other builds, upgrades, SEEDS=20
 	@tests/containers/run image compose
 	@SANDSTORE_TEST_OPERATIONS=100000 SANDSTORE_TEST_ROUNDS=20 \
 	    scripts/run-tests release -R '^cluster_(mount|differential)$$'
+	@SANDSTORE_TEST_ROUNDS=300 scripts/run-tests release -R '^cluster_mount_guarantees$$'
 	@SANDSTORE_TEST_OPERATIONS=30000 scripts/run-tests release -R '^cluster_etcd_differential$$'
 	@build/release/tests/sim --seeds $(SEEDS) --from $$(date +%s) --jobs $(JOBS)
 	@build/release/tests/sim_planted --all --jobs $(JOBS)

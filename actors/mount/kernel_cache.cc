@@ -134,11 +134,24 @@ void KernelCache::invalidate_inode(uint64_t inode) {
     node.invalidation = queued_;
 }
 
+// Whether the inode is a symbolic link, or may have one below it. The target of a link can be anywhere.
+bool KernelCache::may_lead_elsewhere(uint64_t inode) const {
+    std::vector<uint64_t> below = {inode};
+    for (size_t i = 0; i < below.size(); ++i) {
+        if (nodes_.at(below[i]).type == pb::FILE_TYPE_SYMBOLIC_LINK) return true;
+        for (auto at = entries_.lower_bound({below[i], ""}); at != entries_.end() && at->first.first == below[i];
+             ++at) {
+            if (below.size() >= kDescendantsMax) return true;
+            below.push_back(at->second);
+        }
+    }
+    return false;
+}
+
 void KernelCache::invalidate(Entries::iterator entry, Invalidation::Kind kind) {
     Node& node = nodes_.at(entry->second);
     enqueue(kind, entry->first);
-    // The target of a symbolic link can be anywhere.
-    marks_[node.type == pb::FILE_TYPE_SYMBOLIC_LINK ? kAnyPath : entry->second] = {queued_, UINT64_MAX};
+    marks_[may_lead_elsewhere(entry->second) ? kAnyPath : entry->second] = {queued_, UINT64_MAX};
     std::erase(node.entries, entry);
     entries_.erase(entry);
 }
@@ -226,10 +239,10 @@ std::optional<pb::ForgetCached> KernelCache::take_batch() {
     return batch;
 }
 
-void KernelCache::acknowledge_batch(uint64_t now_us) {
+void KernelCache::acknowledge_batch(uint64_t now_us, uint64_t oldest_call_us) {
     is_batch_out_ = false;
     completed_ = sent_;
-    std::erase_if(marks_, [now_us](const auto& mark) { return mark.second.until_us <= now_us; });
+    std::erase_if(marks_, [oldest_call_us](const auto& mark) { return mark.second.until_us <= oldest_call_us; });
     for (auto& [inode, mark] : marks_) {
         if (mark.invalidation <= completed_) mark.until_us = std::min(mark.until_us, now_us + kPathWalkUs);
     }
@@ -243,96 +256,6 @@ bool KernelCache::is_being_invalidated(uint64_t inode) const {
 bool KernelCache::has_stale_attributes(uint64_t inode) const {
     const auto found = nodes_.find(inode);
     return found == nodes_.end() || found->second.is_stale || is_being_invalidated(inode);
-}
-
-// --- Path walks ------------------------------------------------------------------------------------------------------
-
-// The newest mark on the way to the inode that the thread has not repeated a walk for.
-KernelCache::Cause KernelCache::cause_for(uint64_t inode, uint32_t thread, uint64_t now_us) const {
-    Cause cause;
-    if (marks_.empty()) return cause;
-    std::vector<uint64_t> way = {kAnyPath, inode};
-    for (size_t i = 0; i < way.size() && i < kAncestorsMax; ++i) {
-        const auto mark = marks_.find(way[i]);
-        if (mark != marks_.end() && now_us < mark->second.until_us && mark->second.invalidation > cause.invalidation) {
-            cause = {way[i], mark->second.invalidation};
-        }
-        const auto node = nodes_.find(way[i]);
-        if (node == nodes_.end()) continue;
-        for (const Entries::iterator& entry : node->second.entries) way.push_back(entry->first.first);
-    }
-    const auto walk = walks_.find(thread);
-    if (walk == walks_.end()) return cause;
-    const Cause& handled = walk->second.cause;
-    if (handled.inode != cause.inode || handled.invalidation != cause.invalidation) return cause;
-    // Without a thread id the record may be another thread's.
-    const bool is_repeating = walk->second.is_repeating && !walk->second.has_failed;
-    return is_repeating || (thread != 0 && cause.invalidation <= completed_) ? Cause() : cause;
-}
-
-KernelCache::Walk& KernelCache::walk_of(uint32_t thread) {
-    if (walks_.size() >= kWalksMax && !walks_.contains(thread)) {
-        std::erase_if(walks_, [](const auto& walk) { return !walk.second.is_repeating; });
-        if (walks_.size() >= kWalksMax / 2) walks_.clear();
-    }
-    return walks_[thread];
-}
-
-bool KernelCache::must_repeat_open(uint32_t thread, const pb::Attributes& attributes, uint64_t now_us) {
-    const uint64_t inode = attributes.inode();
-    const Cause cause = cause_for(inode, thread, now_us);
-    if (const auto walk = walks_.find(thread); walk != walks_.end()) {
-        const bool is_expected = std::exchange(walk->second.is_repeating, false) && walk->second.inode == inode;
-        // The record may be left from a call that ended in the kernel, so the walk must have passed the marked inode.
-        const bool has_passed = cause.inode == kAnyPath || std::ranges::count(walk->second.path, cause.inode) > 0;
-        const bool is_path_good = cause.invalidation == 0 || cause.inode == inode;
-        if (is_expected && (is_path_good || (has_passed && !walk->second.has_failed))) return false;
-    }
-    const auto found = nodes_.find(inode);
-    if (found == nodes_.end()) return false;
-    // The kernel has checked permissions with what it had, and it does not ask for the size before mmap or splice.
-    const Node& node = found->second;
-    const bool size_differs = node.size != attributes.size() && node.type != pb::FILE_TYPE_DIRECTORY;
-    const bool differs = size_differs || node.mode != attributes.mode() || node.uid != attributes.uid() ||
-                         node.gid != attributes.gid() || attributes.extended();
-    if (cause.invalidation == 0 && !(node.is_stale && differs)) return false;
-    walk_of(thread) = {cause, true, false, "", inode, queued_, true};
-    return true;
-}
-
-bool KernelCache::must_repeat_failed_lookup(uint32_t thread, const EntryName& name, uint64_t now_us) {
-    const Cause cause = cause_for(name.first, thread, now_us);
-    if (const auto walk = walks_.find(thread); walk != walks_.end()) {
-        const bool is_first = walk->second.is_repeating && !std::exchange(walk->second.has_failed, true);
-        if (is_first && walk->second.is_of_open) walk->second.name = name.second;
-        // The kernel looks a name up twice if it had an entry for it.
-        const bool has_repeated = is_first || cause.invalidation <= walk->second.queued;
-        if (has_repeated && walk->second.name == name.second) return false;
-    }
-    if (cause.invalidation == 0) return false;
-    walk_of(thread) = {cause, true, false, name.second, 0, queued_, false};
-    return true;
-}
-
-void KernelCache::note_lookup(uint32_t thread, const EntryName& name, uint64_t inode) {
-    const auto walk = walks_.find(thread);
-    if (walk == walks_.end() || !walk->second.is_repeating) return;
-    std::vector<uint64_t>& path = walk->second.path;
-    if (!path.empty() && (path.back() != name.first || path.size() >= kAncestorsMax)) path.clear();
-    path.push_back(inode);
-    walk->second.inode = inode;
-    if (walk->second.name == name.second) walk->second.name.clear();
-}
-
-void KernelCache::end_walk(uint32_t thread) {
-    if (const auto walk = walks_.find(thread); walk != walks_.end()) walk->second.is_repeating = false;
-}
-
-bool KernelCache::note_create_conflict(uint32_t thread, const EntryName& name) {
-    Walk& walk = walk_of(thread);
-    if (walk.is_repeating && walk.has_failed && walk.name == name.second) return true;
-    walk = {walk.cause, true, false, name.second, 0, queued_, false};
-    return false;
 }
 
 }  // namespace sandstore

@@ -4,6 +4,7 @@
 // Invalidations take effect asynchronously, so a path walk can use an entry that is stale. Such entries are marked
 // until shortly after their invalidation. An open or a failed lookup that may have passed one is answered with ESTALE,
 // upon which the kernel walks the whole path again without its cache. It does that only once per system call.
+// A walk is judged by when it began, not by when its request is answered.
 #pragma once
 
 #include <cstddef>
@@ -59,7 +60,8 @@ class KernelCache {
 
     // Returns the next batch for the kernel; nothing if the queue is empty or a batch is not acknowledged yet.
     std::optional<pb::ForgetCached> take_batch();
-    void acknowledge_batch(uint64_t now_us);
+    // `oldest_call_us`: when the oldest unanswered lookup or open arrived; `now_us` if there is none.
+    void acknowledge_batch(uint64_t now_us, uint64_t oldest_call_us);
     // Invalidations are numbered in order. All up to completed() have taken effect.
     uint64_t queued() const { return queued_; }
     uint64_t completed() const { return completed_; }
@@ -67,11 +69,14 @@ class KernelCache {
     // Whether the inode has changed elsewhere since the kernel was last given its attributes.
     bool has_stale_attributes(uint64_t inode) const;
 
-    // --- Path walks. Each of the first two returns true if the thread must get ESTALE.
-    // `attributes` are those in the cluster.
-    bool must_repeat_open(uint32_t thread, const pb::Attributes& attributes, uint64_t now_us);
-    bool must_repeat_failed_lookup(uint32_t thread, const EntryName& name, uint64_t now_us);
-    void note_lookup(uint32_t thread, const EntryName& name, uint64_t inode);
+    // --- Path walks. Each of the first two returns true if the thread must get ESTALE. `since_us` is when the request
+    // arrived, and `attributes` are those in the cluster.
+    bool must_repeat_open(uint32_t thread, const pb::Attributes& attributes, uint64_t since_us);
+    // `had_entry`: the request revalidates an entry, so the kernel ignores its error and looks the name up again.
+    bool must_repeat_failed_lookup(uint32_t thread, const EntryName& name, bool had_entry, uint64_t since_us);
+    void note_lookup(uint32_t thread, const EntryName& name, const pb::Attributes& found);
+    // A request that may be a step of a path walk is answered. Marks outlast a walk that is slow for this reason.
+    void note_answer(uint64_t since_us, uint64_t now_us);
     void end_walk(uint32_t thread);  // The thread's system call has moved on.
     // Notes that a create found the name taken. Returns true if the system call is being repeated already.
     bool note_create_conflict(uint32_t thread, const EntryName& name);
@@ -80,6 +85,7 @@ class KernelCache {
     static constexpr uint64_t kAnyPath = 0;  // In marks_: a symbolic link has changed, or anything may have.
     static constexpr size_t kWalksMax = 4096;
     static constexpr size_t kAncestorsMax = 4096;
+    static constexpr size_t kDescendantsMax = 256;
 
     using Entries = std::map<EntryName, uint64_t>;
     struct Node {
@@ -118,7 +124,12 @@ class KernelCache {
         uint64_t inode = 0;       // or what it is expected to open.
         uint64_t queued = 0;      // The invalidations up to this one were known when it got ESTALE.
         bool is_of_open = false;  // It got ESTALE for an inode, so any name on the way may turn out to be missing.
+        uint64_t completed = 0;   // Those up to this one had taken effect before its current walk began.
         std::vector<uint64_t> path = {};  // What its latest run of lookups has found, each inside the one before.
+        EntryName last = {};              // Its latest successful lookup.
+        uint64_t failed_in = 0;           // The directory in which the repeated walk has failed.
+        bool is_confirmed = false;        // Its lookups show that the kernel does repeat the walk.
+        bool is_at_file = false;          // The repeated walk has found a file, where every walk ends.
     };
 
     void link(const EntryName& name, uint64_t inode);
@@ -126,8 +137,11 @@ class KernelCache {
     void enqueue(Invalidation::Kind kind, EntryName name);
     void invalidate(Entries::iterator entry, Invalidation::Kind kind);
     bool add_all_from(uint64_t* inode, pb::ForgetCached* batch);
-    Cause cause_for(uint64_t inode, uint32_t thread, uint64_t now_us) const;
+    bool may_lead_elsewhere(uint64_t inode) const;
+    Cause cause_for(uint64_t inode, uint32_t thread, uint64_t since_us) const;
     Walk& walk_of(uint32_t thread);
+    Walk& begin_repeat(uint32_t thread, Cause cause, const std::string& name);
+    Walk* repeated_walk_at(uint32_t thread, const EntryName& name);
 
     std::map<uint64_t, Node> nodes_;
     Entries entries_;

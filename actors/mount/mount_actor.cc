@@ -44,6 +44,10 @@ bool is_temporary(const pb::Status& status) {
            status.code() == pb::STATUS_RESOURCE_EXHAUSTED || status.code() == pb::STATUS_SESSION_EXPIRED;
 }
 
+bool is_walk_step(const MountCall& call) {
+    return call.kind == pb::KernelCall::kQuestion || call.kind == pb::KernelCall::kOpen;
+}
+
 pb::At at_inode(uint64_t inode) {
     pb::At at;
     at.set_inode(inode);
@@ -151,6 +155,7 @@ void MountActor::answer(const Call& call, pb::KernelReply reply, Context& contex
     if (calls_.erase(call.number) == 0) return;
     stalled_.erase(call.number);
     interrupted_.erase(call.number);
+    if (is_walk_step(call)) kernel_.note_answer(call.since_us, context.now_us());
     if (finding_.erase(call.number) > 0 && !removals_.empty()) keep_files_soon(kKeepDelayUs, context);
     if (metrics_) {
         const auto* field = pb::KernelCall::descriptor()->FindFieldByNumber(call.kind);

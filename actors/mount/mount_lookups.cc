@@ -67,14 +67,15 @@ void MountActor::stat(const Call& call, const pb::At& at, ThenStat then, Context
 // The kernel is never told to cache that a name is missing: only the cluster knows that it still is.
 void MountActor::look_up(const Call& call, const pb::At& at, Context& context) {
     finding_.insert(call.number);
-    const auto found = [this, name = name_of(at)](const Call& asked, const Message& reply, Context& turn) {
+    const bool had_entry = kernel_.inode_at(name_of(at)) != 0;
+    const auto found = [this, had_entry, name = name_of(at)](const Call& asked, const Message& reply, Context& turn) {
         if (has_ended(asked)) return;
         const pb::Status status = status_of_answer(reply);
         const bool is_in_view = (name.first & kViewInode) != 0;
         if (status.code() == pb::STATUS_ENOENT || (status.code() == pb::STATUS_ESTALE && !is_in_view)) {
             if (changes_.is_unchanged(name, asked.known)) kernel_.remove_entry(name);
             const bool repeats = settings_.remember_ms() > 0 && !planted("stale-path-used") &&
-                                 kernel_.must_repeat_failed_lookup(asked.thread, name, turn.now_us());
+                                 kernel_.must_repeat_failed_lookup(asked.thread, name, had_entry, asked.since_us);
             pb::KernelReply missing;
             *missing.mutable_status() = make_status(repeats ? pb::STATUS_ESTALE : pb::STATUS_ENOENT);
             if (planted("missing-name-cached")) missing.set_remember_ms(settings_.remember_ms());
@@ -82,7 +83,7 @@ void MountActor::look_up(const Call& call, const pb::At& at, Context& context) {
         }
         if (status.code() != pb::STATUS_OK) return answer(asked, status, turn);
         const pb::Attributes& attributes = reply->query_result().attributes();
-        kernel_.note_lookup(asked.thread, name, attributes.inode());
+        kernel_.note_lookup(asked.thread, name, attributes);
         if (!written_to_.contains(attributes.inode())) return answer_attributes(asked, attributes, &name, turn);
         const auto again = [this, asked, name, attributes](const Call& later, const Message& fresh, Context& last) {
             const bool is_fresh = status_of_answer(fresh).code() == pb::STATUS_OK;

@@ -120,7 +120,7 @@ void MountActor::on_open_stat(const Call& call, uint64_t handle, const pb::OpenF
     if (status.code() != pb::STATUS_OK || has_ended(call)) return fail_open(call, handle, status, context);
     const bool is_refused = attributes.links() == 0 && planted("replaced-file-stale");
     if (is_refused || (settings_.remember_ms() > 0 && !planted("stale-path-used") &&
-                       kernel_.must_repeat_open(call.thread, attributes, context.now_us()))) {
+                       kernel_.must_repeat_open(call.thread, attributes, call.since_us))) {
         return fail_open(call, handle, make_status(pb::STATUS_ESTALE), context);
     }
     if (request.directory()) {

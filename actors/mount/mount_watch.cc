@@ -218,7 +218,8 @@ void MountActor::send_invalidations(Context& context) {
     std::optional<pb::ForgetCached> batch = kernel_.take_batch();
     if (!batch) return;
     const auto done = [this](const Message&, Context& turn) {
-        kernel_.acknowledge_batch(turn.now_us());
+        const auto oldest = std::ranges::find_if(calls_, [](const auto& call) { return is_walk_step(call.second); });
+        kernel_.acknowledge_batch(turn.now_us(), oldest == calls_.end() ? turn.now_us() : oldest->second.since_us);
         send_invalidations(turn);
         while (!after_invalidated_.empty() && after_invalidated_.front().first <= kernel_.completed()) {
             const Next next = std::move(after_invalidated_.front().second);

@@ -21,6 +21,7 @@ from mount_test import MountTest
 
 MIB = 1 << 20
 RWF_NOAPPEND = 0x20
+ROUNDS = int(os.environ.get("SANDSTORE_TEST_ROUNDS", "15"))
 
 
 def put(path, content):
@@ -191,7 +192,15 @@ class Guarantees(MountTest):
             os.rename(f"{one}/link.new", f"{one}/link")
             return f"{one}/link/file"
 
-        changes = [change for change in (grow, rotate, switch_directory, switch_link) for _ in range(15)]
+        def switch_directory_of_link(turn):
+            os.mkdir(f"{one}/release.{turn}")
+            os.rename(f"{one}/d", f"{one}/d.{turn}")
+            os.mkdir(f"{one}/d")
+            os.symlink(f"../release.{turn}", f"{one}/d/link")
+            return f"{one}/d/link/file"
+
+        kinds = (grow, rotate, switch_directory, switch_link, switch_directory_of_link)
+        changes = [change for change in kinds for _ in range(ROUNDS)]
         for turn, change in enumerate(changes):
             content = b"%d " % turn * (turn + 1)
             missing = f"{two}/missing.{turn}"

@@ -62,6 +62,7 @@ std::string MountRun::run(int scenarios, Scenario only) {
                                               &MountRun::close_to_open,
                                               &MountRun::close_to_open,
                                               &MountRun::slow_lookup,
+                                              &MountRun::slow_open,
                                               &MountRun::shared_record,
                                               &MountRun::replaced_while_opening,
                                               &MountRun::created_while_opening,
@@ -228,6 +229,25 @@ void MountRun::slow_lookup() {
     if (file.error == pb::STATUS_OK) two_->close(file);
     cluster_.runtime().run_for(5 * kSecond);
     expect_at_open(*two_, path);
+}
+
+// An open takes a stale path, and its reply arrives long after the kernel has dropped that path.
+void MountRun::slow_open() {
+    put(*one_, "d/a", files_["d/a"] = "old");
+    expect_at_open(*two_, "d/a");
+    cluster_.runtime().pause_node(two_->id());
+    require_ok(one_->rename("d/a", new_name()), "rename");
+    put(*one_, "d/a", files_["d/a"] = "new");
+    cluster_.runtime().resume_node(two_->id());
+    cluster_.network().take_over = [&, is_done = false](const std::string& from, const std::string& to,
+                                                        Message& message) mutable {
+        const bool is_reply = to == two_->id() && message->query_result().attributes().type() == pb::FILE_TYPE_REGULAR;
+        if (!is_reply || std::exchange(is_done, true)) return false;
+        cluster_.network().deliver_later(from, to, std::move(message), 3 * kSecond);
+        return true;
+    };
+    expect_at_open(*two_, "d/a");
+    cluster_.network().take_over = nullptr;
 }
 
 // Every attempt of the open is overtaken by a rename on the same mount.

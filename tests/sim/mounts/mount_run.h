@@ -27,6 +27,7 @@ class MountRun {
     // The scenarios. Each throws MountViolation.
     void close_to_open();
     void slow_lookup();
+    void slow_open();
     void replaced_while_opening();
     void created_while_opening();
     void shared_record();
