@@ -6,6 +6,7 @@
 namespace sandstore::console {
 namespace {
 
+constexpr std::string_view kBucketArn = "arn:aws:s3:::";
 constexpr std::string_view kHintedActions =
     "cluster:GetStatus cluster:GetGroups cluster:GetQuota cluster:SetQuota cluster:DrainNode cluster:RemoveNode "
     "cluster:Rebalance cluster:Repair s3:CreateBucket s3:ListAllMyBuckets fs:Read fs:Write kv:Read kv:Write "
@@ -13,6 +14,23 @@ constexpr std::string_view kHintedActions =
     "search:ManageCluster iam:GetUser iam:PutUser iam:DeleteUser iam:GetGroup iam:PutGroup iam:DeleteGroup "
     "iam:GetPolicy iam:PutPolicy iam:DeletePolicy iam:GetAccessKey iam:PutAccessKey iam:DeleteAccessKey iam:GetLimit "
     "iam:PutLimit iam:DeleteLimit";
+
+// A pattern such as "photos/*" names only objects, so a bucket name is tried for each pattern without a slash.
+bool may_create_some_bucket(const Call& call, const Account& account) {
+    constexpr std::string_view kUserVariable = "${aws:username}";
+    for (const Policy* policy : account.policies) {
+        for (const PolicyStatement& statement : policy->statements) {
+            for (std::string name : statement.resources.texts) {
+                if (statement.denies || !name.starts_with(kBucketArn) || name.find('/') != std::string::npos) continue;
+                for (size_t at = 0; (at = name.find(kUserVariable)) != std::string::npos;)
+                    name.replace(at, kUserVariable.size(), account.caller.name());
+                for (char& letter : name) letter = letter == '*' || letter == '?' ? 'x' : letter;
+                if (call.may("s3:CreateBucket", name)) return true;
+            }
+        }
+    }
+    return call.may("s3:CreateBucket", str_cat(kBucketArn, "new-bucket"));
+}
 
 // On at least one resource. Reading identities counts only if it includes listing them.
 bool may_somewhere(const Call& call, std::string_view action) {
@@ -22,6 +40,7 @@ bool may_somewhere(const Call& call, std::string_view action) {
             call.api.gateway.options().needs_tls && action.starts_with("cluster:") && action != "cluster:GetStatus";
         return !is_closed && !action.starts_with("iam:");
     }
+    if (action == "s3:CreateBucket") return may_create_some_bucket(call, *account);
     if (action.starts_with("iam:Get") || action.starts_with("fs:") || action == "cluster:GetStatus")
         return call.may(std::string(action));
     return decide_for_prefix(access_request(account->principal, action, ""), account->policies, nullptr) ==

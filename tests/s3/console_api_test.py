@@ -240,6 +240,11 @@ class ConsoleApi(AccessTest):
         self.assertEqual(areas(self.ada), {"buckets", "files", "tables", "own_keys"})
         self.assertEqual(areas(self.eve), {"own_keys"})
         self.assertEqual(self.ada.call("GET /api/me")["exports"], [{"path": "/users/ada", "writable": True}])
+        for name, resource, may_create in (("objects", "photos/*", False), ("own", "${aws:username}-*", True)):
+            document = policy(("s3:*", f"arn:aws:s3:::{resource}"))
+            self.admin.call(f"POST /access/policies/{name}", 201, {"document": document})
+            me = self.log_in(name, policies=[name]).call("GET /api/me")
+            self.assertEqual(("s3:CreateBucket" in me["actions"], me["areas"]["buckets"]), (may_create, "yes"))
         self.assertEqual(self.eve.call("GET /session")["user"], "eve")
         self.assertEqual(self.eve.send("GET /status")[0], 403)
         self.eve.call("GET /cluster/overview", 403)
