@@ -109,9 +109,9 @@ test-long: build ## run the long tests (hours): other builds, upgrades, SEEDS=20
 	@python3 -B tests/library/fetch_content_test.py
 	@JOBS=$(JOBS) python3 -B tests/compat/upgrade_test.py
 	@scripts/test-workers -m slow
-	@tests/containers/run image compose
-	@SANDSTORE_TEST_OPERATIONS=100000 SANDSTORE_TEST_ROUNDS=20 \
-	    scripts/run-tests release -R '^cluster_(mount|differential)$$'
+	@tests/containers/run image compose variations old
+	@SANDSTORE_TEST_LONG=1 SANDSTORE_TEST_OPERATIONS=100000 SANDSTORE_TEST_ROUNDS=20 \
+	    scripts/run-tests release -R '^cluster_(mount|differential|encryption|rolling|scaling)$$'
 	@SANDSTORE_TEST_ROUNDS=300 scripts/run-tests release -R '^cluster_mount_guarantees$$'
 	@SANDSTORE_TEST_OPERATIONS=30000 scripts/run-tests release -R '^cluster_etcd_differential$$'
 	@build/release/tests/sim --seeds $(SEEDS) --from $$(date +%s) --jobs $(JOBS)

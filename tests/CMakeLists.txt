@@ -148,7 +148,7 @@ foreach(binary sim sim_planted)
                                SANDSTORE_PLANTED_LIST="${CMAKE_CURRENT_SOURCE_DIR}/sim/planted_faults.txt")
 endforeach()
 # The seeds depend on the commit, so that every commit tries others; a failure names its seed.
-add_test(NAME sim COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/run_seeds.sh $<TARGET_FILE:sim> 80)
+add_test(NAME sim COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/run_seeds.sh $<TARGET_FILE:sim> 40)
 add_test(NAME planted_faults COMMAND sim_planted --quick --jobs 2)
 set_tests_properties(sim planted_faults PROPERTIES LABELS sim TIMEOUT 1200 PROCESSORS 2)
 if(SANDSTORE_SANITIZE)

@@ -11,7 +11,7 @@ import harness
 from harness import ClusterTest, run
 
 SEED = int(os.environ.get("SANDSTORE_TEST_SEED", "1"))
-ROUNDS = int(os.environ.get("SANDSTORE_TEST_ROUNDS", "8"))
+ROUNDS = int(os.environ.get("SANDSTORE_TEST_ROUNDS", "4"))
 COMMANDS_A_ROUND = 6
 
 DIRECTORIES = ["d", "d/sub", "e"]

@@ -127,6 +127,7 @@ class Encryption(ClusterTest):
         cluster.await_leader()
         self.check(cluster)
 
+    @harness.long_running
     def test_the_key_changes_under_load_though_each_node_is_killed_at_it(self):
         cluster, load = self.filled_under_load()
         other = self.write_key(cluster, "second", "another key of enough length")

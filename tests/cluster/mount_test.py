@@ -16,8 +16,8 @@ import time
 import unittest
 import urllib.request
 
-from harness import (SANDSTORE, SOURCE_DIR, ClusterTest, clean_environment, free_port, main, run, spawn,
-                     wait_until)
+from harness import (SANDSTORE, SOURCE_DIR, ClusterTest, clean_environment, free_port, long_running, main, run,
+                     spawn, wait_until)
 
 MIB = 1 << 20
 
@@ -97,6 +97,7 @@ class MountTest(ClusterTest):
 POSTGRES = max(glob.glob("/usr/lib/postgresql/*/bin"), default="")
 
 
+@long_running
 @unittest.skipUnless(POSTGRES, "needs PostgreSQL")
 class Postgres(MountTest):
     """It trusts a file system with everything: renames, fsync, sparse files, shared buffers."""
@@ -142,13 +143,14 @@ class Model(MountTest):
         cluster, mounted = self.mounted_cluster()
         plain = os.path.join(cluster.folder, "plain")
         os.makedirs(plain)
-        operations = os.environ.get("SANDSTORE_TEST_OPERATIONS", "8000")
+        operations = os.environ.get("SANDSTORE_TEST_OPERATIONS", "3000")
         done = run(["python3", os.path.join(SOURCE_DIR, "tests", "cluster", "mount_model.py"), plain, mounted,
                     "--operations", operations], timeout=3600)
         self.assertEqual(done.returncode, 0, done.stdout.decode() + done.stderr.decode())
 
 
 class Programs(MountTest):
+    @long_running
     def test_git_and_a_compiler_work_on_it(self):
         _, mounted = self.mounted_cluster()
         copy = os.path.join(mounted, "copy")

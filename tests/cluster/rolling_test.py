@@ -54,6 +54,7 @@ class Rolling(ClusterTest):
             self.assertEqual(load.problems(), [])
         cluster.await_equal_state()
 
+    @harness.long_running
     def test_a_rolling_restart_costs_no_client_an_operation(self):
         cluster, loads = self.loaded_cluster()
         for _ in range(2):

@@ -145,6 +145,7 @@ class Scaling(ClusterTest):
     def await_intact(self, cluster):
         wait_until("every chunk has its copies", lambda: cluster.status()["intact"]["yes"])
 
+    @harness.long_running
     def test_every_node_is_replaced_and_its_disk_thrown_away(self):
         cluster = self.cluster().start()
         cluster.await_leader()
@@ -347,6 +348,7 @@ class Scaling(ClusterTest):
         self.assertEqual(cluster.cat("/file"), b"acknowledged by two")
         self.await_vote_of(cluster, two, storage)
 
+    @harness.long_running
     def test_nine_nodes_of_which_five_vote(self):
         """The others have chunks and tables, and no log of the files. Any two may be lost."""
         cluster = self.cluster(size=9).start()
