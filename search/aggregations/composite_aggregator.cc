@@ -147,6 +147,9 @@ class CompositeAggregator final : public BucketAggregator {
             for (Source& source : sources_) {
                 source.begin = source.end;
                 while (source.end < source.read.size() && source.read.rows[source.end] == row) ++source.end;
+                while (source.begin < source.end && source.spec->is_grid() &&
+                       source.read.values[source.begin] == kNoTile)
+                    ++source.begin;
                 if (source.begin == source.end && !source.spec->missing_bucket) has_key = false;
             }
             if (has_key) visit(batch, row, 0, !after_.empty());

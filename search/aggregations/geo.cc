@@ -131,7 +131,10 @@ int64_t parse_tile(const Spec& grid, const std::string& name) {
 }
 
 void round_to_cells(const Spec& grid, const ValueBatch& points) {
-    for (int64_t& value : points.values) value = cell_of(grid, decode_point(value));
+    for (int64_t& value : points.values) {
+        const GeoPoint point = decode_point(value);
+        value = grid.geo.bounds.contains(point) ? cell_of(grid, point) : kNoTile;
+    }
     for (size_t begin = 0, end = 0; begin < points.size(); begin = end) {
         while (end < points.size() && points.rows[end] == points.rows[begin]) ++end;
         std::ranges::sort(points.values.subspan(begin, end - begin));

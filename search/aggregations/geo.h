@@ -20,7 +20,8 @@ void complete_geo_options(Spec* spec);
 int64_t cell_of(const Spec& grid, const GeoPoint& point);
 std::string cell_name(const Spec& grid, int64_t cell);
 int64_t parse_tile(const Spec& grid, const std::string& name);  // The reverse, for a geotile_grid. Throws 400.
-// Replaces the points with their cells, sorted within each document.
+// Replaces the points with their tiles, sorted within each document. Those outside the grid's bounds become kNoTile.
+inline constexpr int64_t kNoTile = -1;
 void round_to_cells(const Spec& grid, const ValueBatch& points);
 
 // What geo_bounds and geo_centroid collect.

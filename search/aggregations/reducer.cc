@@ -314,7 +314,7 @@ class BucketReducer {
             ByteReader in(part);
             for (MergedBucket& merged : buckets_) read_bucket(&in, &merged);
         }
-        if (!spec_.is_range()) return;
+        if (!spec_.is_range() || spec_.type == Type::kGeoDistance) return;  // These keep the order of the request.
         sort_buckets(&buckets_, [&](size_t a, size_t b) {
             const std::vector<Binding::Range>& ranges = binding_.ranges;
             return ranges[a].from != ranges[b].from ? ranges[a].from < ranges[b].from : ranges[a].to < ranges[b].to;

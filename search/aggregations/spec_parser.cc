@@ -228,8 +228,7 @@ class RequestParser {
             body.erase("order");
         }
         std::string_view options = source->type == Type::kTerms ? "" : " interval ";
-        if (source->is_grid()) options = " precision ";
-        if (source->is_grid() && body.find("bounds")) unsupported("[bounds] in a source of [composite]");
+        if (source->is_grid()) options = " precision bounds ";
         if (source->type == Type::kDateHistogram) {
             options = " interval calendar_interval fixed_interval time_zone offset ";
         }

@@ -64,10 +64,11 @@ int64_t encode_point(const GeoPoint& point) {
 }
 
 double arc_distance_meters(const GeoPoint& a, const GeoPoint& b) {
-    const double north = std::sin((b.latitude - a.latitude) * kRadiansPerDegree / 2);
-    const double east = std::sin((b.longitude - a.longitude) * kRadiansPerDegree / 2);
-    const double haversine = north * north + std::cos(a.latitude * kRadiansPerDegree) *
-                                                 std::cos(b.latitude * kRadiansPerDegree) * east * east;
+    // As in OpenSearch, the cosines round a few centimeters away, so a stored point is at distance 0 from its source.
+    const double north = 1 - std::cos((b.latitude - a.latitude) * kRadiansPerDegree);
+    const double east = 1 - std::cos((b.longitude - a.longitude) * kRadiansPerDegree);
+    const double haversine =
+        (north + std::cos(a.latitude * kRadiansPerDegree) * std::cos(b.latitude * kRadiansPerDegree) * east) / 2;
     return 2 * kEarthRadiusMeters * std::asin(std::sqrt(std::clamp(haversine, 0.0, 1.0)));
 }
 

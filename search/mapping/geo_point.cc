@@ -61,7 +61,9 @@ GeoPoint unchecked_point(const Field& field, const Json& value) {
     if (!value.is_object()) bad_point("geo_point expected");
     const size_t count = value.members().size();
     if (count == 1 && value.find("geohash")) return point_of_geohash(value.get("geohash").text());
-    if (count == 2 && value.get("type").text() == "Point" && value.get("coordinates").is_array()) {
+    std::string type;
+    append_lower_case(value.get("type").text(), &type);
+    if (count == 2 && type == "point" && value.get("coordinates").is_array()) {
         return unchecked_point(field, value.get("coordinates"));
     }
     for (const Json::Member& member : value.members()) {

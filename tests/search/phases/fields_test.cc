@@ -220,6 +220,9 @@ TEST(Fields, grids_and_bounds) {
                          "after": {"t": "3/1/4"}})",
          R"({"after_key":{"t":"3/7/2"},"buckets":[{"key":{"t":"3/4/2"},"doc_count":2},)"
          R"({"key":{"t":"3/7/2"},"doc_count":1}]})"},
+        {R"("composite": {"sources": [{"t": {"geotile_grid": {"field": "g", "precision": 3,
+                         "bounds": {"top_left": "50,0", "bottom_right": "0,180"}}}}]})",
+         R"({"after_key":{"t":"3/7/2"},"buckets":[{"key":{"t":"3/7/2"},"doc_count":1}]})"},
         {R"("filter": {"term": {"k": "pacific"}}, "aggs": {"b": {"geo_bounds": {"field": "g"}}})",
          R"({"doc_count":1,"b":{"bounds":{"top_left":{"lat":45.0,"lon":135.0},)"
          R"("bottom_right":{"lat":-22.5,"lon":-135.0}}}})"},
