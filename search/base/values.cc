@@ -39,8 +39,10 @@ int64_t parse_duration_ms(std::string_view text, std::string_view setting) {
     constexpr int64_t kDurationMaxMs = int64_t{1} << 48;  // Leaves room to add a time and to count microseconds.
     if (text == "0") return 0;
     if (text == "-1") return -1;
+    std::string lower(text);
+    for (char& letter : lower) letter = letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
     for (const Unit& unit : kUnits) {
-        if (!text.ends_with(unit.suffix)) continue;
+        if (!lower.ends_with(unit.suffix) || text.ends_with('M')) continue;  // In date math, "M" is a month.
         const std::optional<int64_t> count = parse_int64(text.substr(0, text.size() - unit.suffix.size()));
         if (count == -1) return -1;
         if (count && *count >= 0 && *count <= kDurationMaxMs / unit.times) return *count * unit.times / unit.per;

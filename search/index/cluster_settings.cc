@@ -16,6 +16,8 @@ struct ClusterSetting {
     bool ClusterSettings::*flag = nullptr;
 };
 constexpr std::string_view kAutoCreateIndex = "action.auto_create_index";
+// Stored without effect: a policy runs without a random delay, which every value allows.
+constexpr std::string_view kPolicyJitter = "plugins.index_state_management.jitter";
 constexpr ClusterSetting kClusterSettings[] = {
     {.name = kAutoCreateIndex},
     {.name = "action.destructive_requires_name", .flag = &ClusterSettings::destructive_requires_name},
@@ -24,6 +26,7 @@ constexpr ClusterSetting kClusterSettings[] = {
     {.name = "cluster.indices.close.enable", .flag = &ClusterSettings::can_close_indices},
     {"cluster.max_shards_per_node", &ClusterSettings::max_shards_per_node, 1, INT32_MAX},
     {.name = "plugins.index_state_management.enabled", .flag = &ClusterSettings::applies_policies},
+    {.name = kPolicyJitter},
     {"plugins.index_state_management.job_interval", &ClusterSettings::policy_interval_minutes, 1, INT32_MAX},
     {"search.max_buckets", &ClusterSettings::max_buckets, 0, INT32_MAX},
 };
@@ -41,6 +44,10 @@ void read_cluster_settings(std::string_view scope, const FlatSettings& values, C
             settings->*known.number = integer_setting(name, value, known.min, known.max);
         } else if (known.flag != nullptr) {
             settings->*known.flag = boolean_setting(name, value);
+        } else if (name == kPolicyJitter) {
+            const double share = value.as_double(name);
+            if (share < 0 || share > 1)
+                illegal_argument("[", name, "] must be between 0 and 1, but was [", value.text(), "]");
         } else {
             settings->auto_create_index = text_setting(name, value);
             const std::vector<std::string> patterns = list_setting(value);
@@ -87,9 +94,10 @@ FlatSettings ClusterSettings::defaults() const {
     FlatSettings result;
     for (const ClusterSetting& known : kClusterSettings) {
         if (persistent.contains(known.name) || transient.contains(known.name)) continue;
-        result[std::string(known.name)] = known.number != nullptr ? str_cat(initial.*known.number)
-                                          : known.flag != nullptr ? str_cat(initial.*known.flag)
-                                                                  : initial.auto_create_index;
+        result[std::string(known.name)] = known.number != nullptr       ? str_cat(initial.*known.number)
+                                          : known.flag != nullptr       ? str_cat(initial.*known.flag)
+                                          : known.name == kPolicyJitter ? "0.0"
+                                                                        : initial.auto_create_index;
     }
     return result;
 }
