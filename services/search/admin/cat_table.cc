@@ -40,6 +40,32 @@ std::string scaled_text(int64_t value, int64_t fixed_unit, std::span<const CatUn
     return str_cat(value / unit->size, tenths == 0 ? "" : str_cat(".", tenths), unit->name);
 }
 
+// The name and the readable form of a size or a duration, or null for another member.
+Json::Member readable_member(const Json::Member& member) {
+    if (!member.value.is_number() || member.key.starts_with("start_") || member.key.starts_with("end_")) return {};
+    for (const std::string_view suffix : {"_in_bytes", "_in_nanos", "_in_millis", "_millis"}) {
+        if (!member.key.ends_with(suffix)) continue;
+        std::string name = member.key.substr(0, member.key.size() - suffix.size());
+        const int64_t value = parse_int64(member.value.text()).value_or(0) / (suffix == "_in_nanos" ? 1'000'000 : 1);
+        if (suffix == "_in_bytes") return {std::move(name), scaled_text(value, 0, kByteUnits)};
+        return {std::move(name), value == 0 ? "0s" : scaled_text(value, 0, kTimeUnits)};
+    }
+    return {};
+}
+
+void add_readable_members(Json* json) {
+    if (json->is_array()) {
+        for (Json& item : json->items()) add_readable_members(&item);
+    }
+    if (!json->is_object()) return;
+    for (size_t at = json->members().size(); at-- > 0;) {
+        Json::Member& member = json->members()[at];
+        if (member.key != "metadata") add_readable_members(&member.value);  // A snapshot's metadata is the user's.
+        Json::Member readable = readable_member(member);
+        if (!readable.value.is_null()) (*json)[readable.key] = std::move(readable.value);
+    }
+}
+
 bool is_cell_less(const Json& a, const Json& b) {
     if (a.is_null() || b.is_null()) return a.is_null() && !b.is_null();
     if (a.is_number() && b.is_number()) return a.as_double("cell") < b.as_double("cell");
@@ -205,6 +231,15 @@ Json cat_time_of_day(const Call& call) {
 Json cat_time_of_day(int64_t time_ms) {
     const auto seconds = static_cast<int>(time_ms / 1000 % 86'400);
     return str_format("%02d:%02d:%02d", seconds / 3600, seconds / 60 % 60, seconds % 60);
+}
+
+Task<> respond_with_units(Call& call, Json response, int status) {
+    const auto add = [&response] {
+        add_readable_members(&response);
+        return std::move(response);
+    };
+    if (call.bool_parameter("human", false)) response = co_await call.shared.pool.run(add);
+    co_await call.respond(std::move(response), status);
 }
 
 }  // namespace sandstore::search::admin

@@ -1,4 +1,4 @@
-// A table of the _cat API, with the parameters v, h, s, help, bytes, time and format.
+// A table of the _cat API, with the parameters v, h, s, help, bytes, time and format, and the same units in JSON.
 #pragma once
 
 #include <cstdint>
@@ -64,5 +64,9 @@ class CatTable {
 Json cat_epoch(const Call& call);
 Json cat_time_of_day(const Call& call);
 Json cat_time_of_day(int64_t time_ms);
+
+// For responses with sizes and durations. With the parameter `human`, it adds "size": "1.5kb" to "size_in_bytes": 1536,
+// and so on.
+Task<> respond_with_units(Call& call, Json response, int status = 200);
 
 }  // namespace sandstore::search::admin

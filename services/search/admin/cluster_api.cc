@@ -3,6 +3,7 @@
 
 #include "search/index/templates.h"
 #include "services/objects/router.h"
+#include "services/search/admin/cat_table.h"
 #include "services/search/admin/cluster_view.h"
 #include "services/search/admin/handlers.h"
 #include "services/search/admin/shard_stats.h"
@@ -227,7 +228,7 @@ Task<> cluster_stats(Call& call) {
     Json sums = stats_to_json(stats.total, {"store", "fielddata", "query_cache", "completion", "segments"});
     for (Json::Member& member : sums.members()) of_indices.add(member.key, std::move(member.value));
     response.add("nodes", nodes_summary_stats(view));
-    co_await call.respond(std::move(response));
+    co_await respond_with_units(call, std::move(response));
 }
 
 }  // namespace sandstore::search::admin

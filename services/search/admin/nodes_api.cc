@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "search/base/values.h"
+#include "services/search/admin/cat_table.h"
 #include "services/search/admin/cluster_view.h"
 #include "services/search/admin/handlers.h"
 #include "services/search/admin/shard_stats.h"
@@ -83,7 +84,7 @@ Task<> nodes_info(Call& call) {
     Json response = nodes_response(view, nodes.size());
     for (const pb::NodeStatus* node : nodes)
         response["nodes"].add(node->id(), node_info(view, *node, metrics, is_flat));
-    co_await call.respond(std::move(response));
+    co_await respond_with_units(call, std::move(response));
 }
 
 Task<> nodes_stats(Call& call) {
@@ -109,7 +110,7 @@ Task<> nodes_stats(Call& call) {
                                              {"free_in_bytes", node->chunks().disk_free_bytes()},
                                              {"available_in_bytes", node->chunks().disk_free_bytes()}}));
     }
-    co_await call.respond(std::move(response));
+    co_await respond_with_units(call, std::move(response));
 }
 
 }  // namespace sandstore::search::admin

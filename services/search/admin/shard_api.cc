@@ -5,10 +5,12 @@
 
 #include "search/base/bytes.h"
 #include "search/base/values.h"
+#include "services/search/admin/cat_table.h"
 #include "services/search/admin/cluster_view.h"
 #include "services/search/admin/handlers.h"
 #include "services/search/admin/shard_stats.h"
 #include "services/search/core/permitted_indices.h"
+#include "services/shards/worker_pool.h"
 
 namespace sandstore::search::admin {
 namespace {
@@ -169,7 +171,8 @@ Task<> index_stats(Call& call) {
         }
         return response;
     };
-    co_await respond_built(call, build);
+    Json built = co_await call.shared.pool.run(build);
+    co_await respond_with_units(call, std::move(built));
 }
 
 }  // namespace sandstore::search::admin

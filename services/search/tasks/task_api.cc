@@ -105,7 +105,7 @@ std::string task_grouping(const Call& call) {
 Task<> respond_with_tasks(Call& call, std::vector<Json> records, bool is_detailed) {
     admin::ClusterView view;
     if (!records.empty() && task_grouping(call) == "nodes") view = co_await admin::load_cluster_view(call);
-    co_await call.respond(grouped_tasks(view, std::move(records), task_grouping(call), is_detailed));
+    co_await admin::respond_with_units(call, grouped_tasks(view, std::move(records), task_grouping(call), is_detailed));
 }
 
 Task<> list_tasks(Call& call) {
@@ -151,7 +151,7 @@ Task<> get_task(Call& call) {
         if (records[0].is_null()) fail(404, kTaskNotFound, "task [", id, "] has ended without storing its results");
         co_await call.reauthorize(needed);
     }
-    co_await call.respond(visible_result(call, std::move(records[0])));
+    co_await admin::respond_with_units(call, visible_result(call, std::move(records[0])));
 }
 
 Json missing_task_response(const std::string& id, std::string_view problem) {
