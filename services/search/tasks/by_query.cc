@@ -2,7 +2,10 @@
 // the same code and permission checks as a client's own scroll and _bulk.
 #include <algorithm>
 
+#include "runtime/crc32c.h"
+#include "search/index/attached_source.h"
 #include "services/objects/router.h"
+#include "services/search/admin/cat_table.h"
 #include "services/search/admin/support.h"
 #include "services/search/document_common.h"
 #include "services/search/document_writer.h"
@@ -20,15 +23,20 @@ constexpr int kBulkRetriesMax = 10;
 constexpr double kThrottleDelayMsMax = 3'600'000;
 constexpr uint64_t kThrottleSliceUs = 100'000;
 constexpr size_t kRefreshesInFlight = 32;
+constexpr int64_t kAutoSlicesMax = 20;
+constexpr int64_t kReportedSlicesMax = 48;  // More would not fit into a stored result.
 
 struct ByQueryPlan {
     ByQueryRequest request;
     std::optional<CheckedSearch> search;
     std::vector<ChosenShard> shards;
+    Json slice_id;  // Null unless the client slices the search itself.
 };
 
-Json initial_progress(double requests_per_second) {
+// `slice_id` may be null.
+Json initial_progress(const Json& slice_id, double requests_per_second) {
     Json status = Json::object();
+    if (!slice_id.is_null()) status.add("slice_id", slice_id.as_int64("id"));
     for (const char* name : {"total", "updated", "created", "deleted", "batches", "version_conflicts", "noops"})
         status.add(name, 0);
     status.add("retries", Json::object({{"bulk", 0}, {"search", 0}}));
@@ -42,6 +50,16 @@ void add_count(Json* counter, int64_t count) {
     *counter = counter->as_int64("count") + count;
 }
 
+// With "auto" there is one for each shard of the smallest source. Returns 0 for a request without slices.
+size_t reported_slices(const ByQueryPlan& plan) {
+    int64_t count = plan.request.slices;
+    if (count == 0 && !plan.shards.empty()) {
+        count = kAutoSlicesMax;
+        for (const ChosenShard& shard : plan.shards) count = std::min<int64_t>(count, shard.index->settings().shards);
+    }
+    return count > 1 ? std::min(count, kReportedSlicesMax) : 0;
+}
+
 class ByQueryJob {
  public:
     ByQueryJob(RunningTask& task, ByQueryPlan* plan)
@@ -51,6 +69,10 @@ class ByQueryJob {
           reader_(task, std::move(*plan->search), plan->shards) {
         for (const ChosenShard& shard : plan->shards) sources_[shard.index->name] = shard.index->uuid;
         if (request_.kind == ByQueryKind::kReindex) call_.audit(request_.destination);
+        for (size_t id = 0, count = reported_slices(*plan); id < count; ++id) {
+            const double rate = request_.requests_per_second;
+            slices_.push(initial_progress(id, rate < 0 ? rate : rate / static_cast<double>(count)));
+        }
     }
 
     Task<Json> run() {
@@ -69,6 +91,23 @@ class ByQueryJob {
  private:
     bool is_finished() const {
         return task_.is_cancelled || !failures_.items().empty() || written_ >= request_.max_docs;
+    }
+
+    // One scroll serves all slices. A document counts towards the slice that its id selects.
+    void count_document(const ScrolledHit& hit, const char* counter) {
+        std::vector<Json>& slices = slices_.items();
+        if (!slices.empty()) add_count(&slices[crc32c(hit.document.id) % slices.size()][counter], 1);
+    }
+
+    void count_batch(std::span<const ScrolledHit> hits) {
+        std::vector<Json>& slices = slices_.items();
+        if (slices.empty()) return;
+        std::vector<int64_t> counts(slices.size());
+        for (const ScrolledHit& hit : hits) ++counts[crc32c(hit.document.id) % slices.size()];
+        for (size_t id = 0; id < slices.size(); ++id) {
+            add_count(&slices[id]["total"], counts[id]);
+            add_count(&slices[id]["batches"], counts[id] > 0 ? 1 : 0);
+        }
     }
 
     // How long a batch of so many documents should take at the current rate.
@@ -92,6 +131,7 @@ class ByQueryJob {
             add_count(&task_.status["batches"], 1);
             for (std::span<ScrolledHit> rest(hits); !rest.empty() && !is_finished();) {
                 const size_t count = std::min<uint64_t>(rest.size(), request_.max_docs - written_);
+                count_batch(rest.first(count));
                 co_await write_with_retries(rest.first(count));
                 rest = rest.subspan(count);
             }
@@ -171,11 +211,13 @@ class ByQueryJob {
         int64_t created = 0;
         int64_t changed = 0;
         int64_t conflicts = 0;
+        const char* const change = request_.kind == ByQueryKind::kDelete ? "deleted" : "updated";
         std::optional<Error> denial;
         for (size_t at = 0; at < hits.size(); ++at) {
             const Error* error = writer.error(at);
             if (error == nullptr) {
                 ++(writer.status(at) == 201 ? created : changed);
+                count_document(hits[at], writer.status(at) == 201 ? "created" : change);
                 if (!written_indices_.contains(writer.index_name(at))) written_indices_.insert(writer.index_name(at));
             } else if (error->status == 429 && is_transient(*error) && may_retry) {
                 std::swap(hits[rejected++], hits[at]);
@@ -183,6 +225,7 @@ class ByQueryJob {
                 if (!denial) denial = *error;
             } else {
                 conflicts += error->status == 409 ? 1 : 0;
+                if (error->status == 409) count_document(hits[at], "version_conflicts");
                 if (error->status == 409 && request_.proceeds_on_conflicts) continue;
                 failures_.push(Json::object({{"index", writer.index_name(at)},
                                              {"id", hits[at].document.id},
@@ -193,7 +236,7 @@ class ByQueryJob {
         }
         written_ += created + changed;
         add_count(&task_.status["created"], created);
-        add_count(&task_.status[request_.kind == ByQueryKind::kDelete ? "deleted" : "updated"], changed);
+        add_count(&task_.status[change], changed);
         add_count(&task_.status["version_conflicts"], conflicts);
         if (denial) throw Error(*denial);
         return hits.first(rejected);
@@ -222,6 +265,7 @@ class ByQueryJob {
 
     Json response() {
         if (task_.is_cancelled) task_.status["canceled"] = "by user request";
+        if (!slices_.items().empty()) task_.status["slices"] = std::move(slices_);
         Json response = Json::object({{"took", call_.elapsed_ms()}, {"timed_out", false}});
         for (const auto& [key, value] : task_.status.members()) response.add(key, value);
         const Error outcome(task_.is_cancelled ? 400 : worst_status_, "exception",
@@ -240,6 +284,7 @@ class ByQueryJob {
     int64_t written_ = 0;
     uint64_t throttled_us_ = 0;
     Json failures_ = Json::array();
+    Json slices_ = Json::array();  // Their progress.
     int worst_status_ = 200;
 };
 
@@ -248,17 +293,32 @@ Task<Json> run_by_query(std::shared_ptr<ByQueryPlan> plan, RunningTask& task) {
     co_return co_await job.run();
 }
 
-// Refuses now what would fail every write. Returns the names of the indices.
+// Refuses now what would fail every write. Returns the names of the indices. A write block fails only the documents
+// that it affects, so a pattern may cover read-only indices that have no match.
 std::vector<std::string> check_by_query_targets(Call& call, const Metadata& metadata, ByQueryPlan* plan) {
     std::set<std::string> names;
     for (const ChosenShard& shard : plan->shards) names.insert(shard.index->name);
     ByQueryRequest& request = plan->request;
     if (request.kind != ByQueryKind::kReindex) {
-        for (const std::string& name : names) authorized_target(call, metadata, Permission::kWrite, name);
+        for (const std::string& name : names) {
+            call.authorize(Permission::kWrite, name);
+            refuse_change_if_attached(*metadata.get(name), "documents");
+        }
         return {names.begin(), names.end()};
     }
     request.destination = resolve_date_math(request.destination, admin::wall_ms(call));
-    const DocumentTarget target = authorized_target(call, metadata, Permission::kWrite, request.destination);
+    DocumentTarget target;
+    try {
+        target = authorized_target(call, metadata, Permission::kWrite, request.destination);
+    } catch (const Error& error) {
+        if (error.type != "cluster_block_exception") throw;
+        names.insert(request.destination);
+        return {names.begin(), names.end()};
+    }
+    if (request.prototype.requires_alias && target.alias == nullptr) {
+        fail(404, "index_not_found_exception", "no such index [", request.destination,
+             "] and [require_alias] request flag is [true] and [", request.destination, "] is not an alias");
+    }
     if (!target.index) {
         check_index_name(request.destination);
         metadata.settings.check_auto_create(request.destination);
@@ -292,10 +352,21 @@ TaskSpec by_query_task(const Call& call, const std::shared_ptr<ByQueryPlan>& pla
     for (const char* name : {"timeout", "wait_for_active_shards"}) {
         if (const std::string* value = call.parameter(name)) spec.parameters.emplace_back(name, *value);
     }
-    spec.status = initial_progress(request.requests_per_second);
+    Json slices = Json::array();
+    spec.status = initial_progress(plan->slice_id, request.requests_per_second);
+    for (size_t left = reported_slices(*plan); left > 0; --left) slices.push(Json());  // Null until the task ends.
+    if (!slices.items().empty()) spec.status.add("slices", std::move(slices));
     spec.is_stored_first = !call.bool_parameter("wait_for_completion", true);
     spec.work = std::bind_front(run_by_query, plan);
     return spec;
+}
+
+void drop_unused_counts(ByQueryKind kind, Json* progress) {
+    if (kind != ByQueryKind::kReindex) progress->erase("created");
+    if (kind == ByQueryKind::kDelete) progress->erase("updated");
+    if (Json* slices = progress->find("slices")) {
+        for (Json& slice : slices->items()) drop_unused_counts(kind, &slice);
+    }
 }
 
 Task<> handle_by_query(Call& call, ByQueryKind kind) {
@@ -307,6 +378,7 @@ Task<> handle_by_query(Call& call, ByQueryKind kind) {
     const SearchParameters parameters(plan->request.search_parameters);
     SearchOptions options = search_options(call, parameters);
     options.scroll_ms = plan->request.scroll_ms;
+    plan->slice_id = plan->request.search.get("slice").get("id");
     const MetadataPointer metadata = co_await call.shared.catalog.read();
     plan->search = co_await check_search(call, *metadata, std::move(plan->request.search), options);
     plan->shards = co_await choose_shards(call, *metadata, plan->request.source, parameters);
@@ -320,14 +392,13 @@ Task<> handle_by_query(Call& call, ByQueryKind kind) {
     if (call.bool_parameter("wait_for_completion", true)) {
         co_await TaskManager::wait(task);
         response = task->take_response();
-        if (kind != ByQueryKind::kReindex) response.erase("created");
-        if (kind == ByQueryKind::kDelete) response.erase("updated");
+        drop_unused_counts(kind, &response);
         for (const Json& failure : response.get("failures").items())
             status = std::max(status, failure.get("status").as_int32("status"));
     } else {
         response.add("task", task->id());
     }
-    co_await call.respond(std::move(response), status);
+    co_await admin::respond_with_units(call, std::move(response), status);
 }
 
 Task<> handle_reindex(Call& call) {
@@ -348,7 +419,7 @@ Task<> handle_delete_by_query(Call& call) {
     SEARCH_BATCH_PARAMETERS                                                                                            \
     "q df analyzer analyze_wildcard default_operator lenient sort terminate_after from size conflicts scroll_size "    \
     "routing preference ignore_unavailable allow_no_indices expand_wildcards request_cache stats version search_type " \
-    "search_timeout"
+    "search_timeout ignore_throttled _source _source_includes _source_excludes"
 
 constexpr Route kByQueryRoutes[] = {
     {"POST", "/_reindex", "Reindex", SEARCH_BATCH_PARAMETERS "require_alias", Permission::kWrite, Body::kJson,

@@ -6,8 +6,10 @@
 namespace sandstore::search {
 namespace {
 
+constexpr int64_t kByQuerySlicesMax = 1024;
 constexpr std::string_view kShardChoiceParameters =
-    "routing preference ignore_unavailable allow_no_indices expand_wildcards";
+    "routing preference ignore_unavailable allow_no_indices expand_wildcards ignore_throttled search_type "
+    "request_cache";
 constexpr std::string_view kScrollBodyParameters =
     "q df analyzer analyze_wildcard default_operator lenient sort terminate_after from";
 constexpr std::string_view kScrollBodyKeys =
@@ -115,6 +117,9 @@ void read_reindex(const Call& call, Json body, ByQueryRequest* request) {
 void read_change_by_query(const Call& call, Json body, ByQueryRequest* request) {
     request->source = call.path_value("index");
     if (split_list(request->source).empty()) validation_failed("index is missing");
+    // A deletion reads no source. An update would write a filtered one back, and so lose fields.
+    const bool deletes = request->kind == ByQueryRequest::Kind::kDelete;
+    if (deletes && body.is_object()) body.erase("_source");
     for (auto& [key, value] : body.members()) {
         if (!read_shared_member(key, value, request)) add_search_member(key, std::move(value), request);
     }
@@ -122,7 +127,11 @@ void read_change_by_query(const Call& call, Json body, ByQueryRequest* request) 
     for (const auto& parameter : call.parameters()) {
         if (lists_word(kShardChoiceParameters, parameter.first)) request->search_parameters.push_back(parameter);
         if (lists_word(kScrollBodyParameters, parameter.first)) for_body.push_back(parameter);
+        if (!deletes && parameter.first.starts_with("_source") &&
+            (parameter.first != "_source" || parameter.second != "true"))
+            unsupported("[", parameter.first, "] in an update by query; use _reindex to drop fields");
     }
+    call.duration_parameter_ms("search_timeout", 0);  // As any search's timeout, it does not apply to a scroll.
     // Letting one win could delete documents that the other excludes.
     if (call.parameter("q") != nullptr && request->search.find("query") != nullptr)
         illegal_argument("a request cannot have both the parameter [q] and a query in its body");
@@ -130,7 +139,7 @@ void read_change_by_query(const Call& call, Json body, ByQueryRequest* request) 
     if (const std::string* size = call.parameter("scroll_size"))
         request->batch_size = Json(*size).as_int32("scroll_size");
     if (const std::string* size = call.parameter("size")) set_max_docs(*size, request);
-    if (request->kind != ByQueryRequest::Kind::kDelete) return;
+    if (!deletes) return;
     if (request->search.find("query") == nullptr) validation_failed("query is missing");
     request->search["_source"] = false;
     request->prototype.item.action = WriteItem::Action::kDelete;
@@ -165,7 +174,13 @@ ByQueryRequest ByQueryRequest::parse(Kind kind, const Call& call, Json body) {
     const int64_t slice_count = slices == "auto" ? 1 : parse_int64(slices).value_or(0);
     if (slice_count < 1)
         illegal_argument(R"([slices] must be a positive integer or the string "auto", but was [)", slices, "]");
+    if (slice_count > kByQuerySlicesMax)
+        illegal_argument("The number of slices [", slice_count, "] is too large. It must be at most [",
+                         kByQuerySlicesMax, "].");
     if (request.max_docs < slice_count) illegal_argument("[max_docs] should be >= [slices]");
+    request.slices = slices == "auto" ? 0 : slice_count;
+    if (request.slices != 1 && request.search.find("slice") != nullptr)
+        validation_failed("can't specify both manual and automatic slicing at the same time");
 
     if (!request.proceeds_on_conflicts) request.batch_size = std::min(request.batch_size, request.max_docs);
     request.search["size"] = request.batch_size;

@@ -23,6 +23,7 @@ struct ByQueryRequest {
     int64_t batch_size = 1000;
     int64_t scroll_ms = 300'000;
     int64_t max_docs = INT64_MAX;
+    int64_t slices = 1;  // They only divide the counts of the result. 0: "auto".
     bool proceeds_on_conflicts = false;
     bool refreshes = false;
     double requests_per_second = -1;  // -1: no limit.
