@@ -2,6 +2,7 @@
 
 #include "search/base/values.h"
 #include "search/index/records.h"
+#include "search/phases/search_request.h"
 #include "services/access/gatekeeper.h"
 #include "services/objects/blobs.h"
 #include "services/policy/decision.h"
@@ -72,6 +73,7 @@ Json Repository::parse(const std::string& name, const Json& body) {
     for (const Json::Member& member : body.as_object("repository")) {
         if (!lists_word("type settings", member.key)) unsupported("[", member.key, "] in a repository");
     }
+    if (body.get("type").is_null()) validation_failed("type is missing");
     if (const std::string& type = body.get("type").as_string("type"); type != "s3")
         unsupported("repositories of type [", type, "]; use the type [s3] with a bucket of this cluster");
     Json settings = Json::object();

@@ -1,6 +1,7 @@
 #include "services/search/snapshots/snapshot.h"
 
 #include "search/time/date_format.h"
+#include "services/search/admin/cat_table.h"
 #include "services/search/admin/cluster_view.h"
 
 namespace sandstore::search {
@@ -48,6 +49,7 @@ Json snapshot_info(Json manifest) {
     manifest["start_time"] = format.format(start_ms);
     manifest["end_time"] = format.format(end_ms);
     manifest["duration_in_millis"] = start_ms >= 0 && end_ms > start_ms ? end_ms - start_ms : 0;
+    manifest["remote_store_index_shallow_copy"] = false;
     manifest["data_streams"] = Json::array();
     manifest.erase("contents");
     manifest.erase("task");
@@ -90,7 +92,7 @@ Task<> respond_to_snapshot_task(Call& call, TaskSpec spec) {
     for (bool has_time = true; has_time && !task->has_started && !task->is_done();) has_time = co_await poller.pause();
     Json response = Json::object({{"accepted", true}});
     if (task->is_done() && (waits || !task->has_started)) response = task->take_response();
-    co_await call.respond(std::move(response));
+    co_await admin::respond_with_units(call, std::move(response));
 }
 
 }  // namespace sandstore::search

@@ -12,6 +12,7 @@ namespace sandstore::search {
 namespace {
 
 constexpr size_t kRepositoriesMax = 100;
+constexpr size_t kListedSnapshotShardsMax = 4096;  // In one response to _status.
 constexpr int64_t kSnapshotAbortTimeoutMs = 60'000;
 
 // The names that a list of patterns selects. Adds those that it names exactly and that are not known to `missing`.
@@ -130,12 +131,17 @@ Task<std::vector<Json>> read_manifests(Call& call, std::string name, std::string
 }
 
 Task<> get_snapshots(Call& call) {
-    call.bool_parameter("verbose", true);
+    const bool is_verbose = call.bool_parameter("verbose", true);
     std::vector<Json> manifests =
         co_await read_manifests(call, call.path_value("repository"), call.path_value("snapshot"));
     Json response = Json::object({{"snapshots", Json::array()}});
-    for (Json& manifest : manifests) response["snapshots"].push(snapshot_info(std::move(manifest)));
-    co_await call.respond(std::move(response));
+    for (Json& manifest : manifests) {
+        Json& info = response["snapshots"].push(snapshot_info(std::move(manifest)));
+        std::erase_if(info.members(), [&](const Json::Member& member) {
+            return !is_verbose && !lists_word("snapshot uuid indices data_streams state", member.key);
+        });
+    }
+    co_await admin::respond_with_units(call, std::move(response));
 }
 
 Json snapshot_shard_counts(int64_t done, int64_t failed, int64_t total) {
@@ -147,12 +153,17 @@ Json snapshot_shard_counts(int64_t done, int64_t failed, int64_t total) {
                          {"total", total}});
 }
 
-Json snapshot_sizes(int64_t files, int64_t bytes) {
+// The times are those of the whole snapshot.
+Json snapshot_stats(const Json& info, int64_t files, int64_t bytes) {
     const Json sizes = Json::object({{"file_count", files}, {"size_in_bytes", bytes}});
-    return Json::object({{"incremental", sizes}, {"total", sizes}});
+    return Json::object({{"incremental", sizes},
+                         {"total", sizes},
+                         {"start_time_in_millis", info.get("start_time_in_millis")},
+                         {"time_in_millis", info.get("duration_in_millis")}});
 }
 
-Json snapshot_status(const std::string& repository, const Json& manifest) {
+Json snapshot_status(const std::string& repository, const Json& manifest, size_t* shards_left) {
+    const Json info = snapshot_info(manifest);
     Json indices = Json::object();
     int64_t all_files = 0;
     int64_t all_bytes = 0;
@@ -160,23 +171,23 @@ Json snapshot_status(const std::string& repository, const Json& manifest) {
         const int32_t shards = content.get("shards").as_int32("shards");
         const int64_t files = int64_t{content.get("parts").as_int32("parts")} + 1;
         const int64_t bytes = std::clamp<int64_t>(content.get("bytes").as_int64("bytes"), 0, INT64_MAX - all_bytes);
+        Json stages = Json::object();
+        for (int32_t shard = 0; shard<shards&& * shards_left> 0; ++shard, --*shards_left)
+            stages.add(str_cat(shard), Json::object({{"stage", "DONE"}}));
         indices.add(name, Json::object({{"shards_stats", snapshot_shard_counts(shards, 0, shards)},
-                                        {"stats", snapshot_sizes(files, bytes)}}));
+                                        {"stats", snapshot_stats(info, files, bytes)},
+                                        {"shards", std::move(stages)}}));
         all_files += files;
         all_bytes += bytes;
     }
-    const Json info = snapshot_info(manifest);
     const auto count = [&](const char* key) { return info.get("shards").get(key).as_int32(key); };
-    Json stats = snapshot_sizes(all_files, all_bytes);
-    stats.add("start_time_in_millis", info.get("start_time_in_millis"));
-    stats.add("time_in_millis", info.get("duration_in_millis"));
     return Json::object({{"snapshot", info.get("snapshot")},
                          {"repository", repository},
                          {"uuid", info.get("uuid")},
                          {"state", info.get("state").text() == "IN_PROGRESS" ? Json("STARTED") : info.get("state")},
                          {"include_global_state", info.get("include_global_state")},
                          {"shards_stats", snapshot_shard_counts(count("successful"), count("failed"), count("total"))},
-                         {"stats", std::move(stats)},
+                         {"stats", snapshot_stats(info, all_files, all_bytes)},
                          {"indices", std::move(indices)}});
 }
 
@@ -185,11 +196,13 @@ Task<> get_snapshot_status(Call& call) {
     const std::string list = call.path_value("snapshot").empty() ? "_current" : call.path_value("snapshot");
     const std::vector<std::string> repositories = select_repositories(*metadata, call.path_value("repository"));
     Json response = Json::object({{"snapshots", Json::array()}});
+    size_t shards_left = kListedSnapshotShardsMax;
     for (const std::string& repository : repositories) {
         const std::vector<Json> manifests = co_await read_manifests(call, repository, list);
-        for (const Json& manifest : manifests) response["snapshots"].push(snapshot_status(repository, manifest));
+        for (const Json& manifest : manifests)
+            response["snapshots"].push(snapshot_status(repository, manifest, &shards_left));
     }
-    co_await call.respond(std::move(response));
+    co_await admin::respond_with_units(call, std::move(response));
 }
 
 Task<> abort_snapshot(Call& call, std::string task) {

@@ -5,6 +5,7 @@
 #include "search/index/attached_source.h"
 #include "search/index/records.h"
 #include "search/index/templates.h"
+#include "search/phases/search_request.h"
 #include "services/search/admin/cluster_view.h"
 #include "services/search/core/backup_rows.h"
 #include "services/search/core/permitted_indices.h"
@@ -231,7 +232,7 @@ Json new_manifest(const Call& call, const std::string& name, const Json& body, c
     if (const Json& metadata = body.get("metadata"); !metadata.is_null()) {
         metadata.as_object("metadata");
         if (metadata.dump().size() > kSnapshotMetadataBytesMax)
-            illegal_argument("metadata must be smaller than ", kSnapshotMetadataBytesMax, " bytes");
+            validation_failed(str_cat("metadata must be smaller than ", kSnapshotMetadataBytesMax, " bytes"));
         manifest.add("metadata", metadata);
     }
     return manifest;
@@ -247,6 +248,7 @@ Task<> create_snapshot(Call& call) {
     plan->repository = call.path_value("repository");
     plan->allows_partial = snapshot_option(body, "partial", false);
     const std::string name = resolve_date_math(call.path_value("snapshot"), admin::wall_ms(call));
+    if (name == "_cleanup") unsupported("cleaning up a repository; deleting a snapshot removes all of its objects");
     check_snapshot_name(plan->repository, name);
     call.audit(name);
     const MetadataPointer metadata = co_await call.shared.catalog.read_latest();
