@@ -76,7 +76,7 @@ class Tasks(AccessTest):
                                   allow("s3:*", "arn:aws:s3:::saved/ada/*"))
         self.bob = self.user_with("bob", allow(["search:Read", "search:Write"], "arn:aws:search:::logs*"))
         for check in (self.check_refusals, self.check_snapshots, self.check_attached_index, self.check_policies,
-                      self.check_reindex, self.check_stored_format):
+                      self.check_reindex, self.check_stored_format, self.check_responses):
             with self.subTest(check.__name__):
                 check()
 
@@ -91,6 +91,11 @@ class Tasks(AccessTest):
                 (400, "remote cluster", "POST /_reindex", {"source": {"remote": {}}}),
                 (400, "its reading from", "POST /_reindex", copy("logs-1", "logs")),
                 (400, "query is missing", "POST /logs/_delete_by_query", {}),
+                (400, "too large", "POST /logs/_update_by_query?slices=2000", None),
+                (400, "both manual and", "POST /logs/_update_by_query?slices=2", {"slice": {"id": 0, "max": 2}}),
+                (400, "use _reindex", "POST /logs/_update_by_query?_source_excludes=n", None),
+                (400, "unit is missing", "POST /logs/_update_by_query?search_timeout=x", None),
+                (400, "No search type", "POST /logs/_update_by_query?search_type=x", None),
                 (400, "malformed task id", "GET /_tasks/x", None),
                 (404, "isn't running", "GET /_tasks/x:1", None),
                 (400, "concrete index", "POST /logs-1/_rollover", None),
@@ -104,6 +109,8 @@ class Tasks(AccessTest):
                 (400, "valid default state", f"PUT {ISM}/policies/p", policy(default_state="b")),
                 (404, "Policy not found", f"POST {ISM}/add/logs-1", {"policy_id": "p"}),
                 (400, "type [fs]", "PUT /_snapshot/r", {"type": "fs", "settings": {"location": "x"}}),
+                (400, "type is missing", "PUT /_snapshot/r", {}),
+                (400, "not support cleaning", "POST /_snapshot/all/_cleanup", None),
                 (400, "setting [endpoint]", "PUT /_snapshot/r", repository(endpoint="x")),
                 (500, "does not exist", "PUT /_snapshot/r", repository(bucket="absent")),
                 (404, "[r] missing", "PUT /_snapshot/r/s", None),
@@ -113,6 +120,31 @@ class Tasks(AccessTest):
             response = self.admin.request(*request.split(), body)
             self.assertIn(reason, response.raw.decode(), request)
             self.assertEqual(response.status, status, request)
+
+    def check_responses(self):
+        ok = self.admin.ok
+        self.admin.load("day-1", {"old": {"n": -1}})
+        self.admin.load("day-2", {number: {"n": number} for number in range(20)})
+        ok("PUT", "/day-1/_block/write")
+        for request, body in [("/day-1/_update_by_query", None), ("/_reindex", copy("logs", "day-1"))]:
+            response = self.admin.request("POST", request, body)
+            self.assertEqual((response.status, response.body["failures"][0]["cause"]["type"]),
+                             (403, "cluster_block_exception"))
+        self.assertEqual(ok("POST", "/day-2/_update_by_query?refresh", {"slice": {"id": 1, "max": 2}})["slice_id"], 1)
+        result = ok("POST", "/day-*/_delete_by_query?q=n:>=0&slices=3&_source=false&human")
+        self.assertEqual([part["slice_id"] for part in result["slices"] if part["deleted"]], [0, 1, 2])
+        self.assertEqual((sum(part["deleted"] for part in result["slices"]), result["throttled"]), (20, "0s"))
+
+        ok("PUT", "/_snapshot/all/day" + WAIT, {"indices": "day-1"})
+        self.assertEqual(set(ok("GET", "/_snapshot/all/day?verbose=false")["snapshots"][0]),
+                         {"snapshot", "uuid", "indices", "data_streams", "state"})
+        status = ok("GET", "/_snapshot/all/day/_status?human")["snapshots"][0]["indices"]["day-1"]
+        self.assertEqual(status["shards"]["0"]["stage"], "DONE")
+        self.assertRegex(status["stats"]["total"]["size"], r"^[\d.]+k?b$")
+        self.assertIn("size", ok("GET", "/day-1/_stats?human")["_all"]["total"]["store"])
+        self.assertEqual(ok("POST", "/logs/_rollover?dry_run", {"conditions": {"max_age": "7D"}})["conditions"],
+                         {"[max_age: 7d]": False})
+        ok("PUT", "/_cluster/settings", {"transient": {"plugins.index_state_management.jitter": 0}})
 
     def check_snapshots(self):
         self.ada.ok("PUT", "/_snapshot/own", repository(base_path="ada"))
