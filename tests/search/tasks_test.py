@@ -116,6 +116,8 @@ class Tasks(AccessTest):
                 (404, "[r] missing", "PUT /_snapshot/r/s", None),
                 (400, "must be lowercase", "PUT /_snapshot/all/S", None),
                 (404, "no such index", "PUT /_snapshot/all/s", {"indices": "absent"}),
+                (404, "[_all] missing", "DELETE /_snapshot/_all", None),
+                (404, "[all:_all] is missing", "DELETE /_snapshot/all/_all", None),
                 (404, "[all:s] is missing", "DELETE /_snapshot/all/s", None)]:
             response = self.admin.request(*request.split(), body)
             self.assertIn(reason, response.raw.decode(), request)

@@ -28,6 +28,11 @@ std::vector<std::string> select_names(std::vector<std::string> known, std::strin
     return known;
 }
 
+// Only reads take "_all" for a pattern. To a deletion it is a name, which nothing can have.
+bool lists_all(std::string_view list) {
+    return std::ranges::count(split_list(list), "_all") > 0;
+}
+
 std::vector<std::string> select_repositories(const Metadata& metadata, std::string_view list) {
     std::vector<std::string> known;
     for (const auto& entry : metadata.records) {
@@ -78,6 +83,7 @@ Task<> delete_repositories(Call& call) {
     if (split_list(list).empty()) illegal_argument("the name of the repository is missing");
     call.audit(list);
     const Catalog::Edit edit = [list](Metadata* draft) {
+        if (lists_all(list)) Repository::record_in(*draft, "_all");
         for (const std::string& name : select_repositories(*draft, list))
             draft->set_record(str_cat(kRepositoryRecords, name), Json());
     };
@@ -244,6 +250,7 @@ Task<> delete_snapshots(Call& call) {
     Repository repository(call, call.path_value("repository"),
                           Repository::record_in(*metadata, call.path_value("repository")));
     repository.demand_writable();
+    if (lists_all(list)) snapshot_missing(repository, "_all");
     const std::vector<std::string> names = co_await select_snapshots(call, repository, list);
     for (const std::string& name : names) {
         call.audit(name);
