@@ -2,8 +2,10 @@
 #include <gflags/gflags.h>
 #include <malloc.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
+#include <thread>
 
 #include "actors/chunk/chunk_key.h"
 #include "actors/chunk/volume_format.h"
@@ -88,6 +90,8 @@ void keep_freed_memory() {
     mallopt(M_MMAP_THRESHOLD, 32 << 20);
     mallopt(M_MXFAST,
             0);  // Fast bins are merged again before every larger allocation, which costs more than they save.
+    // Freed memory serves only its own arena. By default each thread has one, which keeps that thread's peak.
+    mallopt(M_ARENA_MAX, static_cast<int>(std::max(2U, std::thread::hardware_concurrency() / 2)));
 }
 
 // At most 512 MiB, by the cgroup's limit or by the share that MAX_MEMORY gives to the replicated state.
@@ -98,7 +102,7 @@ bool has_little_memory(const NodeOptions& options) {
            cgroup_memory_limit().value_or(UINT64_MAX) <= kLittleBytes;
 }
 
-// Otherwise each thread's arena keeps its own peak, and together they can exceed a small limit.
+// Otherwise each arena keeps its own peak, and together they can exceed a small limit.
 void return_freed_memory() {
     mallopt(M_TRIM_THRESHOLD, 2 << 20);
     mallopt(M_MMAP_THRESHOLD, 256 << 10);
