@@ -1,7 +1,13 @@
 // Json::parse(), on RapidJSON's event reader.
+#ifdef __clang__  // RapidJSON 1.1.0 adds an offset to a null pointer to find out that its stack needs memory.
+#pragma clang attribute push(__attribute__((no_sanitize("pointer-overflow"))), apply_to = function)
+#endif
 #include <rapidjson/error/en.h>
 #include <rapidjson/memorystream.h>
 #include <rapidjson/reader.h>
+#ifdef __clang__
+#pragma clang attribute pop
+#endif
 
 #include <algorithm>
 #include <bit>
