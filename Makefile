@@ -64,7 +64,7 @@ programs: ## install the build dependencies and build the programs in build/rele
 	@$(SETUP) --build-only
 	@$(CONFIGURE_PROGRAMS)
 	@[ -x build/release/sandstore ] || \
-	    echo "build: compiling with $(JOBS) jobs. The first build takes about 8 minutes on 2 cores."
+	    echo "build: compiling with $(JOBS) jobs. The first build takes about 15 minutes on 2 cores."
 	@cmake --build --preset release --parallel $(JOBS) --target sandstore smoke
 
 install: programs ## install the program, man pages, systemd unit and client library under PREFIX (/usr/local)
