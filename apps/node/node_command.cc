@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <memory>
 #include <thread>
 
@@ -91,7 +92,8 @@ void keep_freed_memory() {
     mallopt(M_MXFAST,
             0);  // Fast bins are merged again before every larger allocation, which costs more than they save.
     // Freed memory serves only its own arena. By default each thread has one, which keeps that thread's peak.
-    mallopt(M_ARENA_MAX, static_cast<int>(std::max(2U, std::thread::hardware_concurrency() / 2)));
+    if (std::getenv("MALLOC_ARENA_MAX") == nullptr)
+        mallopt(M_ARENA_MAX, static_cast<int>(std::max(2U, std::thread::hardware_concurrency() / 2)));
 }
 
 // At most 512 MiB, by the cgroup's limit or by the share that MAX_MEMORY gives to the replicated state.

@@ -178,7 +178,7 @@ Json snapshot_status(const std::string& repository, const Json& manifest, size_t
         const int64_t files = int64_t{content.get("parts").as_int32("parts")} + 1;
         const int64_t bytes = std::clamp<int64_t>(content.get("bytes").as_int64("bytes"), 0, INT64_MAX - all_bytes);
         Json stages = Json::object();
-        for (int32_t shard = 0; shard<shards&& * shards_left> 0; ++shard, --*shards_left)
+        for (int32_t shard = 0; *shards_left != 0 && shard < shards; ++shard, --*shards_left)
             stages.add(str_cat(shard), Json::object({{"stage", "DONE"}}));
         indices.add(name, Json::object({{"shards_stats", snapshot_shard_counts(shards, 0, shards)},
                                         {"stats", snapshot_stats(info, files, bytes)},
