@@ -21,7 +21,8 @@ def fill(search):
     search.ok("PUT", "/logs", {"settings": {"number_of_shards": 2}, "aliases": {"now": {"is_write_index": True}}})
     search.load("logs", {number: {"text": f"line {number}"} for number in range(50)})
     search.ok("PUT", "/logs/_doc/routed?routing=r&version=42&version_type=external", '{ "text" : "kept as is" }')
-    search.ok("DELETE", "/logs/_doc/7?refresh=true")
+    search.ok("DELETE", "/logs/_doc/7")
+    search.ok("POST", "/logs/_refresh")
     # Its mapping no longer accepts its own document.
     search.ok("PUT", "/strict", {"mappings": {"dynamic": False}})
     search.load("strict", {1: {"extra": 1}})

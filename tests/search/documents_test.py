@@ -193,8 +193,8 @@ class Documents(SearchTest):
 
     def test_requests_are_counted_in_the_metrics(self):
         self.search.request("GET", "/absent/_source/1")
-        self.assertRegex(self.nodes.nodes[0].get("/metrics")[1].decode(),
-                         r'sandstore_search_request_duration_seconds_count{.*op="GetSource"')
+        metrics = wait_until("the node serves its metrics", lambda: self.nodes.nodes[0].get("/metrics"))[1]
+        self.assertRegex(metrics.decode(), r'sandstore_search_request_duration_seconds_count{.*op="GetSource"')
 
 
 class Failover(SearchTest):

@@ -2,7 +2,7 @@
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from search_kit import SearchTest, wait_until
+from search_kit import SearchTest, await_equal, wait_until
 
 
 class Indices(SearchTest):
@@ -21,12 +21,15 @@ class Indices(SearchTest):
         self.assertEqual(self.search.ok("GET", "/")["version"]["distribution"], "opensearch")
         self.assertEqual(self.search.request("HEAD", "/").status, 200)
         self.assertEqual(self.search.ok("GET", "/_cluster/health?wait_for_nodes=3")["status"], "green")
-        self.assertEqual(self.search.request("GET", "/_cluster/health?wait_for_nodes=gt(3)&timeout=1ms").status, 408)
-        nodes = self.search.ok("GET", "/_nodes/_all/http")["nodes"]
-        self.assertEqual({name: node["http"]["publish_address"] for name, node in nodes.items()},
-                         {node.node_id: f"127.0.0.1:{node.search_port}" for node in self.nodes.nodes})
-        self.assertEqual(self.search.ok("GET", "/_cat/nodes?v&h=name,r&s=name:desc"),
-                         "name   r\nnode-3 dm\nnode-2 dm\nnode-1 dm\n")
+        unmet = self.search.request_when_available("GET", "/_cluster/health?wait_for_nodes=gt(3)&timeout=1ms")
+        self.assertEqual(unmet.status, 408)
+
+        def addresses():
+            nodes = self.search.ok("GET", "/_nodes/_all/http")["nodes"]
+            return {name: node["http"]["publish_address"] for name, node in nodes.items()}
+        await_equal("_nodes", addresses, {node.node_id: f"127.0.0.1:{node.search_port}" for node in self.nodes.nodes})
+        await_equal("_cat/nodes", lambda: self.search.ok("GET", "/_cat/nodes?v&h=name,r&s=name:desc"),
+                    "name   r\nnode-3 dm\nnode-2 dm\nnode-1 dm\n")
 
     def test_changes_are_visible_on_every_node_at_once(self):
         first, second, third = (self.client(node) for node in self.nodes.nodes)
@@ -44,8 +47,8 @@ class Indices(SearchTest):
         # A node counts replicas in its own copy of the cluster's state, which may lag behind the node that said green.
         wait_until("a refresh counts all replicas",
                    lambda: first.ok("POST", "/seen/_refresh")["_shards"] == {"total": 4, "successful": 4, "failed": 0})
-        self.assertEqual(first.ok("GET", "/_cat/indices/seen?format=json&h=health,pri,rep,dc"),
-                         [{"health": "green", "pri": "2", "rep": "1", "dc": "5"}])
+        await_equal("_cat/indices", lambda: first.ok("GET", "/_cat/indices/seen?format=json&h=health,pri,rep,dc"),
+                    [{"health": "green", "pri": "2", "rep": "1", "dc": "5"}])
         third.ok("POST", "/seen/_close")
         first.refused(400, "index_closed_exception", "GET", "/seen/_doc/1")
         first.ok("POST", "/seen/_open")

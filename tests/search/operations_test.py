@@ -10,6 +10,7 @@ from harness import PATIENCE_S, main, wait_until
 
 ATTEMPTS = 4  # A request and the three retries of opensearch-py, each at the next node and without a pause.
 BATCH = 4
+HITS_MAX = 100_000  # The clients keep up to 200 documents a second.
 
 
 class Client(threading.Thread):
@@ -86,9 +87,9 @@ class Operations(SearchTest):
             client.slowest = (0, "")
 
     def test_no_request_fails_while_nodes_restart_and_shards_move(self):
-        self.search.ok("PUT", "/logs", {"settings": {"number_of_shards": 3},
+        self.search.ok("PUT", "/logs", {"settings": {"number_of_shards": 3, "max_result_window": HITS_MAX},
                                         "mappings": {"properties": {"writer": {"type": "keyword"}}}})
-        self.search.ok("GET", "/_cluster/health?wait_for_status=green")
+        self.search.await_green("logs")
         first_nodes = list(self.nodes.nodes)
         self.clients = [Client(name, first_nodes) for name in "ab"]
         for client in self.clients:
@@ -106,6 +107,7 @@ class Operations(SearchTest):
         cold = self.nodes.join("node-4")
         cold.flags["storage-tier"] = "cold"
         cold.start()
+        wait_until(f"{cold.node_id} has started", cold.status)
         self.command("cluster", "add", cold.node_id, cold.address)
         self.send_setting("cold")
         wait_until("the shards have moved to the cold node", lambda: all("node-4" in nodes for nodes in self.holders()))
@@ -121,7 +123,7 @@ class Operations(SearchTest):
             client.is_over.set()
             client.join()
             self.assertIsNone(client.failure)
-        hits = self.client(first_nodes[1]).ok("GET", "/logs/_search?size=10000&_source=false")["hits"]["hits"]
+        hits = self.client(first_nodes[1]).ok("GET", f"/logs/_search?size={HITS_MAX}&_source=false")["hits"]["hits"]
         self.assertEqual({hit["_id"] for hit in hits}, set().union(*(client.kept for client in self.clients)))
 
     def send_setting(self, tier):

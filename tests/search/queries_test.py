@@ -29,6 +29,7 @@ class Queries(SearchTest):
             "settings": {"number_of_shards": shards, "number_of_replicas": 1},
             "mappings": {"properties": {"@timestamp": {"type": "date"}, "level": {"type": "keyword"}}}, **body})
         self.search.load(name, log_lines(count))
+        self.search.await_green(name)  # A scroll or a point in time would leave out a shard that is still starting.
 
     def test_requests_of_grafana_and_dashboards(self):
         self.create("grafana")
@@ -142,7 +143,9 @@ class Queries(SearchTest):
         lost.kill()
         self.addCleanup(self.search.close)
         self.addCleanup(lost.start)
-        partial = client.ok("GET", "/single/_search?size=20")
+        response = client.request("GET", "/single/_search?size=20")
+        self.assertEqual(response.status, 200, response.raw)
+        partial = response.body
         kept = [int(hit["_id"]) for hit in hits if self.nodes.node(hit["_node"]) is not lost]
         self.assertCountEqual(ids(partial), kept)
         self.assertEqual(partial["_shards"]["failures"][0]["reason"]["type"], "unavailable_shards_exception")

@@ -3,13 +3,14 @@ import glob
 import json
 import os
 import pathlib
+import random
 import shutil
 import signal
 import urllib.request
 
 from search_kit import Search, serve_search  # isort: skip
 from access_kit import AccessTest
-from harness import ClusterTest, main, wait_until
+from harness import PATIENCE_S, ClusterTest, main, wait_until
 
 FLAGS = {"election-timeout": "400", "repair-interval": "1s", "repair-delay": "10m", "scrub-rate": "0"}
 
@@ -36,6 +37,13 @@ class Recovery(ClusterTest):
         self.assertEqual(done.returncode, status, text)
         self.assertIn(says, text)
         return done.stdout
+
+    def await_output(self, *words, says):
+        """For reports, which leave out whatever a node does not deliver in time."""
+        def is_reported():
+            done = self.nodes.sandstore(*words)
+            return done.returncode == 0 and says in (done.stdout + done.stderr).decode()
+        wait_until(f"`{' '.join(words)}` prints {says!r}", is_reported)
 
     def shard_of(self, search, index):
         """The group's directory, the nodes of its data replicas, and those of its witnesses."""
@@ -68,7 +76,8 @@ class Recovery(ClusterTest):
         search.ok("PUT", "/single", {"settings": {"number_of_replicas": 0}})
         for index in ("pair", "single"):
             search.load(index, lines(0))
-        search.ok("POST", "/_flush")
+        search.await_green("pair")
+        search.flush()
         self.command("backup", "create", folder)
         directory, (victim, _), _ = self.shard_of(search, "pair")
         self.command("scrub", victim.data_dir, says="Segment files: ")
@@ -78,14 +87,15 @@ class Recovery(ClusterTest):
         wait_until("the replica is rebuilt", lambda: not self.findings())
         self.command("scrub", victim.data_dir)
 
-        victim.terminate()
+        victim.terminate(PATIENCE_S)
         victim.flags["scrub-rate"] = "64MiB"
         search = self.client(victim.start())
-        search.ok("GET", "/_cluster/health/pair?wait_for_status=green")
+        search.await_green("pair")
         self.damage(victim, directory)
         wait_until("the scrubber finds the damage", lambda: victim.log().count("the replica will be rebuilt") == 2)
         wait_until("the replica is rebuilt", lambda: self.nodes.sandstore("scrub", victim.data_dir).returncode == 0)
 
+        search.await_green("pair")  # Its shard needs both data replicas if the lost node has the witness.
         _, (lost,), _ = self.shard_of(search, "single")
         lost.kill()
         self.nodes.await_leader()
@@ -96,9 +106,9 @@ class Recovery(ClusterTest):
         self.assertIn(b"shard 0 of index single", said)
         for node in self.nodes.running():
             wait_until("/health names the index", lambda node=node: b"of index single" in node.get("/health")[1])
-        self.command("status", "--json", says="shard 0 of index single")
-        self.command("cluster", "groups", says="shard 0 of index pair")
-        self.assertEqual(search.request("GET", "/_cluster/health/single").body["status"], "red")
+        self.await_output("status", "--json", says="shard 0 of index single")
+        self.await_output("cluster", "groups", says="shard 0 of index pair")
+        self.assertEqual(search.ok("GET", "/_cluster/health/single")["status"], "red")
         search.ok("DELETE", "/single")
         complete, partial = (backup["id"] for backup in json.loads(self.command("backup", "list", folder, "--json")))
         self.command("backup", "restore", folder, "--index=single", "--as=part", status=1, says=f"{partial} lacks 1")
@@ -110,13 +120,14 @@ class Recovery(ClusterTest):
         search = self.start(3)
         search.load("logs", lines(0))
         directory, (survivor, other), (witness,) = self.shard_of(search, "logs")
-        search.ok("POST", "/_flush")
-        survivor.terminate()
+        search.flush()
+        self.nodes.await_caught_up()  # The survivor's root log must have the shard's group.
+        survivor.terminate(PATIENCE_S)
         shutil.copytree(survivor.data_dir, old := f"{self.nodes.folder}/old")
         search = self.client(survivor.start()).await_ready()
         search.load("logs", lines(20))
         search.ok("PUT", "/logs/_doc/lost-field?refresh=true", {"lost": 1})
-        search.ok("POST", "/logs/_flush")
+        search.flush("logs")
         for node in (survivor, other, witness):
             node.kill()
         # Its logs, and with them the catalog, return to the earlier state. Its segments do not.
@@ -140,6 +151,7 @@ class Recovery(ClusterTest):
         folder = f"{self.nodes.folder}/backup"
         search.ok("PUT", "/logs", {"settings": {"number_of_replicas": 4}})
         search.load("logs", lines(0))
+        search.await_green("logs")  # A majority need not include the survivor.
         self.command("backup", "create", folder)
         groups = json.loads(self.command("cluster", "groups", "--json"))
         holders = {one["node"] for group in groups if group["table"] == "search:catalog" for one in group["replicas"]}
@@ -163,8 +175,8 @@ class Recovery(ClusterTest):
         search = self.start(1)
         node, key = self.nodes.nodes[0], pathlib.Path(self.nodes.folder, "master.key")
         search.load("logs", {1: {"text": "plainsecret"}})
-        search.ok("POST", "/_flush")
-        node.terminate()
+        search.flush()
+        node.terminate(PATIENCE_S)
         self.assertRaises(AssertionError, AccessTest.assertNowhere, self, glob.glob(f"{node.data_dir}/*/index")[0],
                           b"plainsecret")
         key.write_text("the first master key")
@@ -174,7 +186,7 @@ class Recovery(ClusterTest):
         node.child.send_signal(signal.SIGUSR1)
         wait_until("the key is rotated", lambda: "Key rotation finished" in node.log())
         search.load("logs", {2: {"text": "latersecret"}})
-        search.ok("POST", "/_flush")
+        search.flush()
         node.kill()
         AccessTest.assertNowhere(self, node.data_dir, b"plainsecret", b"latersecret")
         self.command("scrub", node.data_dir, status=3, says="segments are encrypted")
@@ -183,46 +195,55 @@ class Recovery(ClusterTest):
         self.await_count(search, "logs", 2)
         self.assertEqual(search.ok("GET", "/logs/_count?q=plainsecret")["count"], 1)
 
-    def test_a_full_disk_and_the_memory_limit_give_429_until_they_clear(self):
-        search = self.start(1, **{"debug-faults": "true", "state-memory": "1MiB", "max-shards": "4"})
-        node = self.nodes.nodes[0]
-        for index in ("logs", "spare", "other"):
+    def write(self, search, document=None):
+        response = search.request("PUT", "/logs/_doc/x", document or {"text": "small"})
+        self.assertIn(response.status, (200, 201, 429), response.raw)
+        return response.status
+
+    @staticmethod
+    def await_health(search, status):
+        wait_until(f"the cluster is {status}", lambda: search.ok("GET", "/_cluster/health")["status"] == status)
+
+    def test_a_full_disk_gives_429_until_it_clears(self):
+        search = self.start(1, **{"debug-faults": "true", "max-shards": "3"})
+        search.ok("PUT", "/logs", {"mappings": {"enabled": False}})
+        for index in ("logs", "spare"):
             search.load(index, lines(0))
         reason = search.refused(400, "validation_exception", "PUT", "/many", {"settings": {"number_of_shards": 2}})
-        self.assertRegex(reason, "maximum shards open.*--max-shards=4")
+        self.assertRegex(reason, "maximum shards open.*--max-shards=3")
         search.ok("PUT", "/*/_settings", {"number_of_replicas": 0})
 
-        def await_health(status):
-            wait_until(f"the cluster is {status}", lambda: search.ok("GET", "/_cluster/health")["status"] == status)
-
-        def write():
-            status = search.request("PUT", "/logs/_doc/x", {"text": "small"}).status
-            self.assertIn(status, (200, 201, 429))
-            return status
-
         def set_disk_full(is_full):
-            body = json.dumps({"disk_full": is_full}).encode()
-            urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}/debug/faults", body, timeout=10).close()
+            url = f"http://127.0.0.1:{self.nodes.nodes[0].http_port}/debug/faults"
+            urllib.request.urlopen(url, json.dumps({"disk_full": is_full}).encode(), timeout=PATIENCE_S).close()
 
-        await_health("green")
+        self.await_health(search, "green")
         set_disk_full(True)
-        # Writes succeed until the log has used up the space that it had already allocated.
-        wait_until("the full disk refuses writes", lambda: any(write() == 429 for _ in range(100)))
-        await_health("yellow")
+        # Writes succeed until the log has used up its preallocated segment of 16 MiB.
+        large = {"blob": random.Random(1).randbytes(400_000).hex()}
+        self.assertTrue(any(self.write(search, large) == 429 for _ in range(100)), "the full disk accepts writes")
+        self.await_health(search, "yellow")
+        self.assertEqual(self.write(search), 429)
         self.assertEqual(search.ok("GET", "/spare/_count")["count"], 20)
         search.ok("DELETE", "/spare")
         set_disk_full(False)
-        wait_until("writes resume", lambda: write() != 429)
-        await_health("green")
+        wait_until("writes resume", lambda: self.write(search) != 429)
+        self.await_health(search, "green")
 
+    def test_the_memory_limit_gives_429_until_it_clears(self):
+        search = self.start(1, **{"state-memory": "1MiB"})
+        for index in ("logs", "other"):
+            search.load(index, lines(0))
+        search.ok("PUT", "/*/_settings", {"number_of_replicas": 0})
+        self.await_health(search, "green")
         keys = iter(range(1000))
         wait_until("a table fills the memory",
                    lambda: self.nodes.sandstore("kv", "put", str(next(keys)), "x" * 120_000).returncode != 0)
-        wait_until("the memory limit refuses writes", lambda: write() == 429)
-        await_health("yellow")
+        wait_until("the memory limit refuses writes", lambda: self.write(search) == 429)
+        self.await_health(search, "yellow")
         search.ok("DELETE", "/other")
         self.command("kv", "drop", "default")
-        wait_until("writes resume", lambda: write() != 429)
+        wait_until("writes resume", lambda: self.write(search) != 429)
         # The shard's own unflushed writes must not keep it at the limit.
         search.ok("PUT", "/large", {"mappings": {"enabled": False}})
         for number in range(4):
