@@ -79,8 +79,10 @@ class Demo(Process):
     def __init__(self, directory, nodes=1, flags=()):
         directory.mkdir(exist_ok=True)
         ports = [f"--{name}={consecutive_ports(nodes)}" for name in ("port", "http-port", "s3-port", "etcd-api-port")]
+        # The search port comes from the environment, because a build without search refuses its flag.
         super().__init__([SANDSTORE, "demo", f"--nodes={nodes}", f"--dir={directory}/data", *ports, *flags,
-                          f"--env-file={directory}/env"], directory / "log")
+                          f"--env-file={directory}/env"], directory / "log",
+                         SANDSTORE_SEARCH_PORT=str(consecutive_ports(nodes)))
         self.await_log("Try this")
         self.settings = dict(re.findall(r"export (\w+)='(.*)'", (directory / "env").read_text()))
 

@@ -20,9 +20,12 @@ def test_worker_runs_jobs_and_its_scheduler_ends_with_its_lease(bucket, cli, tmp
     cancelled = cli(*bucket.job(), *WORD_COUNT, "--detach").out.strip()
     cli("cancel", cancelled)
     job_id = cli(*bucket.job(), *write_gated_job(tmp_path), "--detach").out.strip()
-    worker = started(Worker(tmp_path, "one", WORKER_CLOUD="aws", WORKER_LEASE_TTL_S="15"))
+    # A stopping worker waits only one timeout for the revocation of its lease, which a slow commit must not outlast.
+    worker = started(Worker(tmp_path, "one", WORKER_CLOUD="aws", WORKER_LEASE_TTL_S="15",
+                            ORCHESTRATOR_TIMEOUT_S=str(PATIENCE_S)))
     worker.await_log("Worker ready\n")
-    assert worker.health() == 200 and worker_command.main(["--check", f"--port={worker.port}"]) == 0
+    assert worker.health() == 200
+    wait_until("--check succeeds", lambda: worker_command.main(["--check", f"--port={worker.port}"]) == 0)
 
     await_gate(tmp_path)
     assert json.loads(cli("workers", "--json").out)["workers"] == [
@@ -64,7 +67,8 @@ def test_child_kills_itself_at_the_deadline(tmp_path, monkeypatch, pytestconfig)
         process = psutil.Process(int((tmp_path / "started").readlink().name))
         child.extend(time.monotonic() + 0.1)
         await_exit(process)
-        assert not child.running
+        # The main thread can be a zombie while another thread of the process is still exiting.
+        wait_until("the child is reported as ended", lambda: not child.running)
     finally:
         child.stop()
 
