@@ -6,7 +6,7 @@ import unittest
 import uuid
 
 from clouds_kit import ROOT, clouds, environment, etcd, faults, get, heal, main, put, run, wait_until
-from clouds_tool.environment import CLOUDS, CONTROL_PLANE, SERVICES, WORKERS, cloud_of
+from clouds_tool.environment import CLOUDS, CONTROL_PLANE, SERVICES, WORKERS, cloud_of, health_of
 from clouds_tool.word_count import WordCount
 
 PING_OVERHEAD_MS = 5
@@ -18,7 +18,10 @@ def variables_of(container):
 
 class Containers(unittest.TestCase):
     def setUp(self):
-        self.containers = environment.containers()
+        def all_healthy():  # Two late health checks in a row mark a container as unhealthy until the next one.
+            containers = environment.containers()
+            return all(health_of(container) == "healthy" for container in containers.values()) and containers
+        self.containers = wait_until("all containers are healthy", all_healthy)
 
     def test_nine_named_containers_are_healthy_and_have_limits(self):
         self.assertCountEqual([container["Name"] for container in self.containers.values()],
