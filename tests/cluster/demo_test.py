@@ -8,15 +8,8 @@ import time
 
 import harness
 from access_kit import settings_in
-from harness import SANDSTORE, ClusterTest, Process, clean_environment, free_port, lines_with, run, wait_until
-
-
-def three_ports_from():
-    """The first of three free ports in a row."""
-    while True:
-        first = free_port()
-        if harness.claim_port(first + 1) and harness.claim_port(first + 2):
-            return first
+from demo_kit import consecutive_ports, gateway_port_flags
+from harness import SANDSTORE, ClusterTest, Process, clean_environment, lines_with, run, wait_until
 
 
 def children_of(pid):
@@ -28,11 +21,13 @@ class Demo(ClusterTest):
     def setUp(self):
         self.place = tempfile.TemporaryDirectory(prefix="sandstore-test-")
         self.addCleanup(self.place.cleanup)
-        self.port, self.http_port = three_ports_from(), three_ports_from()
+        self.port, self.http_port = consecutive_ports(), consecutive_ports()
+        self.gateway_ports = gateway_port_flags()
 
     def start(self, *flags):
         os.makedirs(f"{self.place.name}/tmp", exist_ok=True)
-        demo = Process("demo", [SANDSTORE, "demo", f"--port={self.port}", f"--http-port={self.http_port}", *flags],
+        ports = [f"--port={self.port}", f"--http-port={self.http_port}", *self.gateway_ports]
+        demo = Process("demo", [SANDSTORE, "demo", *ports, *flags],
                        f"{self.place.name}/demo.log", env=clean_environment(TMPDIR=f"{self.place.name}/tmp"))
         self.addCleanup(demo.kill)
         return demo.start()
@@ -107,8 +102,9 @@ class Demo(ClusterTest):
         self.assertEqual(self.fs("mkdir", "/a").returncode, 0)
         self.assertEqual(self.fs("put", "-", "/a/b", input=b"text").returncode, 0)
         self.assertEqual(self.fs("cat", "/a/b").stdout, b"text")
-        # A slow turn reflects the load on this machine, not the start.
-        self.assertEqual(lines_with(demo.log(), r"^node-[123] \| \S+ (warning|error) (?!.* slow turn )"), [])
+        # A slow turn or a slow fsync reflects the load on this machine, not the start.
+        unexpected = r"^node-[123] \| \S+ (warning|error) (?!.* (slow turn|a log fsync has taken longer) )"
+        self.assertEqual(lines_with(demo.log(), unexpected), [])
 
         self.stop(demo)
         self.assertEqual(os.listdir(f"{self.place.name}/tmp"), [])

@@ -9,17 +9,8 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
 
 from access_kit import settings_in
-from harness import (
-    BINARY_DIR,
-    SANDSTORE,
-    SOURCE_DIR,
-    Process,
-    claim_port,
-    clean_environment,
-    free_port,
-    run,
-    wait_until,
-)
+from demo_kit import consecutive_ports, gateway_port_flags
+from harness import BINARY_DIR, SANDSTORE, SOURCE_DIR, Process, clean_environment, run, wait_until
 
 BUILD_TIMEOUT_S = 1800
 EXAMPLE_OUTPUT = b"/example.txt: Hello, file\ngreeting: Hello, key\n"
@@ -42,13 +33,6 @@ def output_of(*command):
     return done.stdout
 
 
-def consecutive_ports(count):
-    while True:
-        first = free_port()
-        if all(claim_port(first + i) for i in range(1, count)):
-            return first
-
-
 class LibraryTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -69,7 +53,7 @@ class LibraryTest(unittest.TestCase):
     def start_demo(cls, name, *flags):
         """Starts three nodes. Returns the clients' settings, which are also in the file `name`.env."""
         settings = f"{cls.folder}/{name}.env"
-        ports = [f"--{flag}={consecutive_ports(3)}" for flag in ("port", "http-port", "s3-port")]
+        ports = [f"--port={consecutive_ports()}", f"--http-port={consecutive_ports()}", *gateway_port_flags()]
         demo = Process(name, [SANDSTORE, "demo", f"--dir={cls.folder}/{name}", f"--env-file={settings}", *ports,
                               *flags], f"{cls.folder}/{name}.log").start()
         cls.addClassCleanup(demo.terminate)
