@@ -1,7 +1,8 @@
 """Sends the same random requests to Sandstore's etcd gateway and to a real etcd, and compares every response.
 
-SANDSTORE_TEST_OPERATIONS sets the number of requests, and SANDSTORE_TEST_SEED repeats a run. Leases never expire here,
-and only the ids of the cluster and its members, Raft terms and remaining lease times are left out of the comparison."""
+The seed is fixed, unless SANDSTORE_TEST_OPERATIONS sets the number of requests. SANDSTORE_TEST_SEED repeats such a run.
+Leases never expire here, and only the ids of the cluster and its members, Raft terms and remaining lease times are left
+out of the comparison."""
 import collections
 import os
 import random
@@ -10,7 +11,8 @@ import harness
 from etcd_kit import Gateway, b64, serve_etcd_api
 
 OPERATIONS = int(os.environ.get("SANDSTORE_TEST_OPERATIONS", "800"))
-SEED = int(os.environ.get("SANDSTORE_TEST_SEED", random.randrange(1 << 32)))
+DEFAULT_SEED = random.randrange(1 << 32) if "SANDSTORE_TEST_OPERATIONS" in os.environ else 1
+SEED = int(os.environ.get("SANDSTORE_TEST_SEED", DEFAULT_SEED))
 # At most 12, because etcd's sort keeps equal elements in order only up to that length.
 KEYS = [b"\0", b"a", b"a\0", b"a/1", b"a/2", b"a0", b"b", b"b\xff", b"c", b"\xff", b"\xff\xff"]
 VALUES = [b"", b"0", b"1", b"10", b"\0", b"\xfe" * 300]

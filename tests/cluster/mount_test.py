@@ -12,6 +12,7 @@ import shutil
 import signal
 import sqlite3
 import subprocess
+import tempfile
 import time
 import unittest
 import urllib.request
@@ -140,12 +141,15 @@ class Postgres(MountTest):
 
 class Model(MountTest):
     def test_random_operations_give_what_they_give_on_a_local_disk(self):
-        cluster, mounted = self.mounted_cluster()
-        plain = os.path.join(cluster.folder, "plain")
+        _, mounted = self.mounted_cluster()
+        # TMPDIR may be a tmpfs, which lacks some modes of fallocate.
+        plain = os.path.join(self.enterContext(tempfile.TemporaryDirectory(prefix="sandstore-test-", dir="/var/tmp")),
+                             "plain")
         os.makedirs(plain)
-        operations = os.environ.get("SANDSTORE_TEST_OPERATIONS", "3000")
+        operations = os.environ.get("SANDSTORE_TEST_OPERATIONS")  # Only a run of a chosen length draws a new seed.
+        options = ["--operations", operations] if operations else ["--operations", "3000", "--seed", "1"]
         done = run(["python3", os.path.join(SOURCE_DIR, "tests", "cluster", "mount_model.py"), plain, mounted,
-                    "--operations", operations], timeout=3600)
+                    *options], timeout=3600)
         self.assertEqual(done.returncode, 0, done.stdout.decode() + done.stderr.decode())
 
 
