@@ -43,7 +43,8 @@ class Guarantees(MountTest):
     """One cluster serves all checks of a test, because starting it takes longer than they do."""
 
     def setUp(self):
-        self.nodes = self.cluster().start()
+        # No node fails here, and an election would disturb the checks that count requests.
+        self.nodes = self.cluster(**{"election-timeout": "1500"}).start()
         self.nodes.await_leader()
         self.nodes.await_feature_level(11)
         os.chmod(self.nodes.folder, 0o755)

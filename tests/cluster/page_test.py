@@ -15,11 +15,12 @@ SCREENSHOTS = os.environ.get("SANDSTORE_SCREENSHOTS")
 
 class Page(ClusterTest):
     def setUp(self):
-        self.nodes = self.cluster(size=3).start()
-        self.leader = self.nodes.await_leader()
-        self.followers = [node for node in self.nodes.nodes if node is not self.leader]
+        # The tests expect the leader to stay while the browser and the load compete with it for the CPUs.
+        self.nodes = self.cluster(size=3, **{"election-timeout": "1500"}).start()
         self.browser = Browser()
         self.addCleanup(self.browser.close)
+        self.leader = self.nodes.await_leader()
+        self.followers = [node for node in self.nodes.nodes if node is not self.leader]
 
     def origin(self, node):
         return f"http://127.0.0.1:{node.http_port}"
@@ -45,8 +46,11 @@ class Page(ClusterTest):
     def shows(self, selector, part):
         return any(part in text for text in self.browser.texts(selector))
 
+    def await_shown(self, selector, part):
+        wait_until(f"{selector} shows {part!r}", lambda: self.shows(selector, part))
+
     def load(self, *flags):
-        load = Process("load", [SANDSTORE, "bench", "meta", "--clients=4", *flags], f"{self.nodes.folder}/load.log",
+        load = Process("load", [SANDSTORE, "bench", "meta", "--clients=1", *flags], f"{self.nodes.folder}/load.log",
                        env=clean_environment(SANDSTORE_SERVERS=self.nodes.servers()))
         self.addCleanup(load.kill)
         return load.start()
@@ -71,10 +75,8 @@ class Page(ClusterTest):
         self.nodes.put("/picture", os.urandom(1 << 20))
         self.open(self.followers[0])
         self.await_headline(f"The cluster is available: {self.leader.node_id} is the leader in term ")
-        rows = self.rows()
-        self.assertEqual(sorted(rows), ["node-1", "node-2", "node-3"])
-        for node_id, row in rows.items():
-            self.assertEqual(row["role"], "leader" if node_id == self.leader.node_id else "follower")
+        roles = {node.node_id: "leader" if node is self.leader else "follower" for node in self.nodes.nodes}
+        wait_until(f"the roles are {roles}", lambda: {name: row["role"] for name, row in self.rows().items()} == roles)
         self.assertEqual(self.browser.text("#seen"), f"as seen by {self.followers[0].node_id}")
 
         # It moves: more is committed, and squares are filled, without anybody reloading it.
@@ -86,13 +88,13 @@ class Page(ClusterTest):
         wait_until("requests are counted", lambda: not self.browser.text("#throughput-now").startswith("0 "))
         wait_until("curves are drawn", lambda: self.browser.run(
             "return [...document.querySelectorAll('.curve')].filter(c => c.getAttribute('d').length > 40).length") > 6)
-        self.assertTrue(self.shows(".reign + text, .lane-name", self.leader.node_id))
-        self.assertTrue(self.shows("#members dd", "node-1, node-2 and node-3"))
-        self.assertTrue(self.shows("#quorum", "3 of 3 voters up, 2 needed"))
-        self.assertTrue(self.shows("#verdicts .yes", f"{self.leader.node_id} may be stopped; it is the leader"))
+        self.await_shown(".reign + text, .lane-name", self.leader.node_id)
+        self.await_shown("#members dd", "node-1, node-2 and node-3")
+        self.await_shown("#quorum", "3 of 3 voters up, 2 needed")
+        self.await_shown("#verdicts .yes", f"{self.leader.node_id} may be stopped; it is the leader")
         wait_until("the chunk is counted everywhere", lambda: len([
             text for text in self.browser.texts("#stores li") if "1 chunk, 1 MiB" in text]) == 3)
-        self.assertTrue(self.shows("#events .leads", f"{self.leader.node_id} became leader in term"))
+        self.await_shown("#events .leads", f"{self.leader.node_id} became leader in term")
         if SCREENSHOTS:
             wait_until("a minute is drawn", lambda: self.samples() >= 60, 90)
             self.picture("status-healthy")
@@ -117,9 +119,9 @@ class Page(ClusterTest):
         self.assertEqual(row["role"], "down")
         self.assertIn("no response", row["remark"])
         self.assertEqual(self.browser.run("return document.querySelector('#headline').dataset.state"), "warn")
-        self.assertTrue(self.shows("#verdicts .moot", f"{self.leader.node_id} is down"))
-        self.assertTrue(self.shows("#verdicts .no", f"{new_leader.node_id}: no, without {new_leader.node_id}, only 1"))
-        self.assertTrue(self.shows("#events li", f"lost the connection to {self.leader.node_id}"))
+        self.await_shown("#verdicts .moot", f"{self.leader.node_id} is down")
+        self.await_shown("#verdicts .no", f"{new_leader.node_id}: no, without {new_leader.node_id}, only 1")
+        self.await_shown("#events li", f"lost the connection to {self.leader.node_id}")
         self.assertTrue(self.browser.run("return document.querySelector('svg .gone') !== null"))
         if SCREENSHOTS:
             before = self.samples_of(new_leader)
@@ -238,7 +240,7 @@ class Page(ClusterTest):
         wait_until("a drained node is shown", lambda: self.shows("#mending", f"{emptied.node_id} is drained"))
         shutil.rmtree(disks[0])
         self.await_headline(f"The cluster is available; failed disk on {poorer.node_id}")
-        self.assertTrue(self.shows("#stores .mending", f"{disks[0]}: out of service: "))
+        self.await_shown("#stores .mending", f"{disks[0]}: out of service: ")
         self.picture("status-disk-lost")
         self.assert_clean(self.leader)
 

@@ -112,8 +112,12 @@ class Terminal:
 class Top(ClusterTest):
     @classmethod
     def setUpClass(cls):
-        cls.nodes = harness.Cluster(size=3).start()
+        # All tests expect one leader, so only node-1 may be elected, and a stall must not depose it.
+        cls.nodes = harness.Cluster(size=3, **{"election-timeout": "1500"})
         cls.addClassCleanup(cls.nodes.close)
+        for node in cls.nodes.nodes[1:]:
+            node.flags["election-priority"] = "0"
+        cls.nodes.start()
         cls.leader = cls.nodes.await_leader()
         cls.nodes.await_caught_up()
         wait_until("the leader has counted the replicas",
@@ -146,7 +150,7 @@ class Top(ClusterTest):
     def test_it_moves_by_itself_and_follows_the_size_of_the_terminal(self):
         terminal = self.top()
         committed = rf"(?m)^{self.leader.node_id} +leader +\d+ +(\d+)"
-        before = int(re.search(committed, terminal.read().text()).group(1))
+        before = int(wait_until("the leader is shown", lambda: re.search(committed, terminal.read().text())).group(1))
         self.nodes.fs("mkdir", "/one")
 
         def moved():
