@@ -149,6 +149,21 @@ class Contract(ClusterTest):
         wait_until(f"{path} of {node.node_id} is 200", lambda: node.get(path)[0] == 200, LONG_S)
 
     @staticmethod
+    def await_health_text(node, *parts):
+        """Returns the status of the first /health response that contains all parts.
+
+        During an election, or if a node responds late, /health reports that instead."""
+        seen = []
+
+        def status():
+            seen[:] = node.get("/health")
+            return all(part in seen[1] for part in parts) and seen[0]
+        try:
+            return wait_until(f"/health of {node.node_id} contains {parts}", status)
+        except AssertionError as error:
+            raise AssertionError(f"{error}; the last response was {seen}") from None
+
+    @staticmethod
     def destroy(node):
         node.kill()
         shutil.rmtree(node.data_dir)
@@ -198,8 +213,10 @@ class Contract(ClusterTest):
         self.destroy(first)
         first.start()
         wait_until("it asks for the operator", lambda: b"lost the storage" in first.get("/readyz")[1])
-        self.assertEqual(second.get("/health")[0], 503)
+        self.assertEqual(self.await_health_text(second, b"node-1 lost the storage"), 503)
         self.assertEqual(second.get("/health?maintenance")[0], 412)
+        wait_until("the leader knows of the loss", lambda: any(
+            peer["forgot"] for node in cluster.status()["nodes"] for peer in node.get("peers", [])))
         succeed(cluster, "cluster", "rejoin", first.node_id)
         self.await_green(second, "/health?maintenance")
         self.destroy(second)
@@ -213,13 +230,10 @@ class Contract(ClusterTest):
                 first.kill()
                 wait_until("the second node is needed", lambda node=second: node.get("/health?maintenance")[0] == 412)
                 second.kill()
-                cluster.await_leader()
-                code, text = last.get("/health")
-                self.assertEqual(code, 503)
-                self.assertIn(kind.named_as, text)
-                self.assertIn(b"has no majority", text)
+                self.assertEqual(self.await_health_text(last, kind.named_as, b"has no majority"), 503)
                 self.assertEqual(json.loads(last.get("/cluster/health")[1])["status"], "unavailable")
-                self.assertGreater(cluster.status()["ranges"]["unavailable"]["count"], 0)
+                wait_until("the status counts the range",
+                           lambda: (cluster.status().get("ranges") or {}).get("unavailable", {}).get("count"))
                 for node in (first, second):
                     node.start()
                 for node in (first, second):

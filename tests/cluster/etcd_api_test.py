@@ -29,9 +29,14 @@ class EtcdApi(AccessTest):
         return gateway
 
     def run_clients(self, nodes, **environment):
+        # A gateway lists a node once that node has responded in time, and then remembers it.
+        for gateway in map(self.gateway, nodes):
+            wait_until("the gateway lists every member",
+                       lambda one=gateway: len(one.ok("cluster/member/list", {}).get("members", [])) == len(nodes))
         ports = ",".join(str(node.etcd_port) for node in nodes)
         done = run([CLIENT_PYTHON, os.path.join(os.path.dirname(__file__), "etcd_clients.py")],
-                   env=harness.clean_environment(ETCD_PORTS=ports, NO_PROXY="127.0.0.1", **environment))
+                   env=harness.clean_environment(ETCD_PORTS=ports, NO_PROXY="127.0.0.1", **environment),
+                   timeout=8 * harness.PATIENCE_S)
         self.assertEqual(done.returncode, 0, done.stderr.decode())
 
     def assertError(self, response, status, code, text):
@@ -108,6 +113,8 @@ class EtcdApi(AccessTest):
             self.assertEqual(list(progress), ["header"])
 
     def check_failover(self, gateways):
+        for node in self.nodes.nodes:  # The keyspace may have been created while a node seemed to be down.
+            wait_until(f"{node.node_id} may be stopped", lambda node=node: node.get("/health?maintenance")[0] == 200)
         members = gateways[0].ok("cluster/member/list", {})["members"]
         leader_id = gateways[0].ok("maintenance/status", {})["leader"]
         leader = self.nodes.node(next(member["name"] for member in members if member["ID"] == leader_id))

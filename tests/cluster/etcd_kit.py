@@ -2,8 +2,11 @@
 import base64
 import http.client
 import json
+import time
 
 from harness import PATIENCE_S, free_port, wait_until
+
+IDLE_MAX_S = 30  # A node closes a connection that has been idle for a minute.
 
 
 def b64(data):
@@ -22,6 +25,7 @@ class Gateway:
     def __init__(self, port, tls=None, **headers):
         self.port, self.tls, self.headers = port, tls, headers
         self.connection = self.connect()
+        self.used_at = time.monotonic()
 
     def connect(self):
         if self.tls:
@@ -33,6 +37,9 @@ class Gateway:
 
     def request(self, method, path, body=None):
         """Returns (HTTP status, parsed body)."""
+        if time.monotonic() - self.used_at > IDLE_MAX_S:
+            self.connection.close()  # The request reopens it.
+        self.used_at = time.monotonic()
         try:
             self.connection.request(method, path, body, self.headers)
             response = self.connection.getresponse()

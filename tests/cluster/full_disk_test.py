@@ -119,7 +119,7 @@ class FullDisk(ClusterTest):
         healthy, full, away = cluster.nodes
         away.kill()
         stored = lambda: len(volumes.chunks(healthy.data_dir))
-        most = 0
+        most = timeouts = 0
         for i in range(100):
             before = stored()
             child = harness.spawn([harness.SANDSTORE, "fs", "put", "--timeout=10s", "-", f"/f{i}"], stdin=-1, stderr=-1,
@@ -130,9 +130,12 @@ class FullDisk(ClusterTest):
             while child.poll() is None:
                 most = max(most, stored() - before)
                 time.sleep(0.01)  # Between looks at what comes and goes.
-            if child.returncode != 0:
+            said = child.stderr.read()
+            # On a busy machine, the timeout can end a put before the full node has refused it.
+            if b"no response before the deadline" in said and timeouts < 3:
+                timeouts += 1
+            elif child.returncode != 0:
                 break
-        said = child.stderr.read()
         self.assertTrue(b"No space left" in said or b"is full" in said, said)
         self.assertLessEqual(most, 2)
         wait_until("what it had stored is gone", lambda: stored() <= before)

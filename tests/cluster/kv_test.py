@@ -63,7 +63,7 @@ class Tables(ClusterTest):
 
     def test_rows_go_with_their_lease_and_who_watches_hears_of_it(self):
         cluster = self.tables()
-        lease = self.kv(cluster, "lease", "--ttl=2s").strip()
+        self.kv(cluster, "put", "here/kept", "1")  # Creates the table.
         output = os.path.join(cluster.folder, "watched")
         with open(output, "wb") as file:
             watcher = subprocess.Popen([SANDSTORE, "kv", "watch", "--prefix", "here/"], stdout=file,
@@ -77,12 +77,18 @@ class Tables(ClusterTest):
 
         # What was put before the watcher began it is not told.
         def put_until_told():
-            self.kv(cluster, "put", "here/a", "1", f"--lease={lease}")
+            self.kv(cluster, "put", "here/kept", "1")
             return told()
 
+        def put_under_lease():
+            lease = self.kv(cluster, "lease", "--ttl=2s").strip()
+            return cluster.sandstore("kv", "put", "here/a", "1", f"--lease={lease}").returncode == 0
+
         wait_until("the watcher hears of a row", put_until_told)
+        wait_until("a row is attached to a lease before that expires", put_under_lease)
         wait_until("the row is gone", lambda: "DELETE here/a" in told())
-        self.assertEqual(self.kv(cluster, "list"), "")
+        self.assertIn("PUT here/a 1", told())
+        self.assertEqual(self.kv(cluster, "list", "--keys-only"), "here/kept\n")
 
     def test_no_condition_is_dropped(self):
         cluster = self.tables(size=1)
@@ -123,7 +129,8 @@ class Tables(ClusterTest):
 
     def test_a_watch_delivers_or_says_why_it_cannot(self):
         cluster = self.tables(size=1)
-        dropped, recreated, kept = (self.watcher(cluster, table) for table in ("dropped", "recreated", "kept"))
+        dropped, recreated = (self.watcher(cluster, table) for table in ("dropped", "recreated"))
+        kept = self.watcher(cluster, "kept", "--timeout=5m")  # It must outlast the restart of the node.
         recreated.send_signal(signal.SIGSTOP)  # It must not see the moment without a table.
         self.kv(cluster, "drop", "dropped", "recreated")
         self.kv(cluster, "put", "--table=recreated", "key", "second")

@@ -57,7 +57,8 @@ class Roles(ClusterTest):
         s3.put("photos/key", content)
         self.ok(cluster, "kv", "put", "--table=jobs", "key", "value")
         self.refused(cluster, "only through the search API", "kv", "put", "--table=search:catalog", "key", "value")
-        self.assertEqual(self.nodes_of_tables(cluster), {"data-1", "data-2"})
+        self.assertLessEqual(self.nodes_of_tables(cluster), {"data-1", "data-2"})
+        wait_until("both data nodes hold tables", lambda: self.nodes_of_tables(cluster) == {"data-1", "data-2"})
 
         # Clients find tables and buckets although their only server has no replica.
         only_door = f"--servers={door.address}"
@@ -68,6 +69,7 @@ class Roles(ClusterTest):
         def chunks():
             return {node["id"]: node["chunks"] for node in cluster.status()["nodes"] if node["chunks"]}
         wait_until("only the data nodes hold chunks", lambda: chunks() == {"data-1": 2, "data-2": 2})
+        self.await_healthy(door)
 
         # The only master that the others were told of is lost, and a new leader knows the roles of a node that is down.
         first.kill()

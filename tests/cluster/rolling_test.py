@@ -100,14 +100,21 @@ class Rolling(ClusterTest):
         raise_features = lambda *flags: cluster.sandstore("cluster", "raise-features", *flags)
         self.assertEqual(raise_features().returncode, 0, "there is nothing to raise")
         self.replace(cluster, cluster.nodes[0], SANDSTORE_NEXT)
-        self.assertEqual(cluster.sandstore("cluster", "transfer", "node-1").returncode, 0)
-        self.assertIn(b"nodes support different feature levels", cluster.sandstore("status").stdout)
-        refused = raise_features()
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn(b"node-2 supports level 11, node-3 supports level 11. Upgrade them first", refused.stderr)
+        wait_until("the status names the difference",
+                   lambda: b"nodes support different feature levels" in cluster.sandstore("status").stdout)
+
+        def refusal_names_both():
+            """Only node-1 can name both, while it is the leader and once both have responded to it."""
+            self.assertEqual(cluster.sandstore("cluster", "transfer", "node-1").returncode, 0)
+            refused = raise_features()
+            self.assertEqual(refused.returncode, 1, refused.stderr.decode())
+            return b"node-2 supports level 11, node-3 supports level 11. Upgrade them first" in refused.stderr
+
+        wait_until("the refusal names both older nodes", refusal_names_both)
         for node in cluster.nodes[1:]:
             self.replace(cluster, node, SANDSTORE_NEXT)
-        self.assertIn(b"run `sandstore cluster raise-features`", cluster.sandstore("cluster", "members").stdout)
+        wait_until("the list of members suggests raising the level",
+                   lambda: b"run `sandstore cluster raise-features`" in cluster.sandstore("cluster", "members").stdout)
         self.assertEqual(cluster.status()["configuration"]["feature_level"], 11)
         self.assertEqual(cluster.sandstore("kv", "put", "a", "1").returncode, 0)
 

@@ -437,7 +437,9 @@ class Scaling(ClusterTest):
         done = cluster.sandstore("cluster", "remove", "node-9")
         self.assertEqual(done.returncode, 0)
         self.assertIn("node-9 is not a member; nothing was changed", done.stderr.decode())
-        done = cluster.sandstore("cluster", "add", "node-4", f"127.0.0.1:{harness.free_port()}", "--timeout=2s")
+        nowhere = f"127.0.0.1:{harness.free_port()}"
+        self.change(cluster, "add", "node-4", nowhere, "--learner")  # So the timeout cannot fall into this step.
+        done = cluster.sandstore("cluster", "add", "node-4", nowhere, "--timeout=2s")
         self.assertEqual(done.returncode, 1)
         self.assertIn("timed out: node-4 has not caught up", done.stderr.decode())
 

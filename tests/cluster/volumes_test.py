@@ -46,6 +46,11 @@ def bytes_on_disk(node):
 
 
 class Volumes(ClusterTest):
+    def fs_with_many(self, cluster, *arguments):
+        """Each file takes at least one commit, so the command needs more than the usual time."""
+        done = cluster.sandstore("fs", *arguments, timeout=10 * harness.PATIENCE_S)
+        self.assertEqual(done.returncode, 0, done.stderr.decode())
+
     def put_many(self, cluster):
         folder = os.path.join(cluster.folder, "many")
         os.mkdir(folder)
@@ -54,7 +59,7 @@ class Volumes(ClusterTest):
             with open(f"{folder}/{name}", "wb") as file:
                 file.write(content)
         cluster.fs("mkdir", "/many")
-        cluster.fs("put", *(f"{folder}/{name}" for name in self.contents), "/many/")
+        self.fs_with_many(cluster, "put", *(f"{folder}/{name}" for name in self.contents), "/many/")
 
     def assertFiles(self, cluster, names):
         folder = os.path.join(cluster.folder, "back")
@@ -78,7 +83,7 @@ class Volumes(ClusterTest):
             self.assertLessEqual(len(glob.glob(f"{node.data_dir}/chunks/*.volume")), 4)
         kept = [name for i, name in enumerate(self.contents) if i % 10 == 0]
         gone = [f"/many/{name}" for i, name in enumerate(self.contents) if i % 10 != 0]
-        cluster.fs("rm", *gone)
+        self.fs_with_many(cluster, "rm", *gone)
         for node in cluster.nodes:
             wait_until("the room is there again", lambda: bytes_on_disk(node) < 0.4 * before[node.node_id],
                        seconds=3 * harness.PATIENCE_S)

@@ -38,6 +38,7 @@ class StoredData(CompatTest):
         cluster = self.cluster_from(FILES_ONLY, "cluster")
         cli = Cli(SANDSTORE, start(cluster))
         self.assert_files(cli)
+        wait_until("the log leaves level 0", lambda: any("All members are upgraded" in n.log() for n in cluster.nodes))
         # One node replays the whole log, and the others start from snapshots that the release computed.
         cluster.await_equal_state()
         self.assertEqual(cli.json("status")["configuration"]["feature_level"], 1)
