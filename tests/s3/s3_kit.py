@@ -6,6 +6,7 @@ import http.client
 import itertools
 import json
 import os
+import re
 import socket
 import sys
 import time
@@ -17,6 +18,12 @@ from harness import PATIENCE_S, Cluster, ClusterTest, free_port, wait_until  # n
 
 KEY, SECRET = "tester", "a-secret-of-the-tests"
 MIB = 1 << 20
+IDLE_MAX_S = 30  # A node closes a connection that has been idle for a minute.
+# The status of an error that follows an early 200. Other codes have status 400.
+LATE_ERROR_STATUS = {"AccessDenied": 403, "InvalidAccessKeyId": 403, "NoSuchBucket": 404, "NoSuchKey": 404,
+                     "NoSuchUpload": 404, "NoSuchVersion": 404, "OperationAborted": 409, "PreconditionFailed": 412,
+                     "InternalError": 500, "NotImplemented": 501, "ServiceUnavailable": 503, "SlowDown": 503,
+                     "InsufficientStorage": 507}
 
 
 def quote(text, safe=""):
@@ -46,8 +53,14 @@ def dashed(words):
 
 
 class Answer:
+    """A copy, completion or DeleteObjects that takes over a second gets an early 200, which an error may follow.
+    `status` is then that of the error, as in the SDKs."""
+
     def __init__(self, response):
         self.status, self.headers, self.body = response.status, response.headers, response.read()
+        is_early = self.status == 200 and "content-length" not in self.headers
+        if is_early and re.match(rb"<\?xml[^>]*>\s*<Error\b", self.body):
+            self.status = LATE_ERROR_STATUS.get(self.one("Code"), 400)
 
     def all(self, path):
         path = "/".join(part if part in "*." else "{*}" + part for part in path.split("/"))
@@ -64,10 +77,11 @@ class Answer:
 class S3:
     """One connection. Paths are not encoded yet; `query` is a dict, or the name of a sub-resource."""
 
-    def __init__(self, port, key=KEY, secret=SECRET, region="us-east-1", ahead_s=0, tls=None):
+    def __init__(self, port, key=KEY, secret=SECRET, region="us-east-1", ahead_s=0, tls=None, timeout_s=2 * PATIENCE_S):
         self.port, self.key, self.secret, self.region, self.ahead_s = port, key, secret, region, ahead_s
-        self.connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=2 * PATIENCE_S, context=tls) if tls
-                           else http.client.HTTPConnection("127.0.0.1", port, timeout=2 * PATIENCE_S))
+        self.connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=timeout_s, context=tls) if tls
+                           else http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s))
+        self.used_at = time.monotonic()
 
     def __del__(self):
         self.connection.close()
@@ -106,6 +120,25 @@ class S3:
         return target, headers
 
     def send(self, method, target, headers=None, body=b""):
+        """Repeats only a request that was refused, without any effect, because the node could not check its key.
+        That happens to all users but root during an election."""
+        deadline = time.monotonic() + PATIENCE_S
+        while True:
+            answer = self.send_once(method, target, headers, body)
+            if answer.status != 503 or time.monotonic() > deadline:
+                return answer
+            if method == "HEAD":  # No body gives the reason.
+                is_unchecked = self.key not in (KEY, None) and "retry-after" not in answer.headers
+            else:
+                is_unchecked = b"This node cannot reach a majority, so it cannot check permissions" in answer.body
+            if not is_unchecked:
+                return answer
+            time.sleep(0.1)
+
+    def send_once(self, method, target, headers, body):
+        if time.monotonic() - self.used_at > IDLE_MAX_S:
+            self.connection.close()
+        self.used_at = time.monotonic()
         try:
             encoded = {name: value.encode() for name, value in (headers or {}).items()}
             self.connection.request(method, target, body, encoded)
@@ -177,6 +210,15 @@ class S3:
         return self.ask("POST", bucket, "delete", body, content_md5=b64(hashlib.md5(body).digest()))
 
 
+def await_first_raise(node, key=KEY, secret=SECRET):
+    """A new cluster is ready at feature level 1, which has no buckets. Its first leader raises the level in one step,
+    once it has heard from every node."""
+    def is_raised():
+        answer = S3(node.http_port, key=None).send("GET", "/status", {"Authorization": f"Bearer {key}:{secret}"})
+        return answer.status == 200 and (json.loads(answer.body).get("configuration") or {}).get("feature_level", 0) > 1
+    wait_until("the feature level is raised", is_raised)
+
+
 def start_with_s3(cluster):
     for node in cluster.nodes:
         node.s3_port = free_port()
@@ -184,6 +226,7 @@ def start_with_s3(cluster):
     cluster.start()
     for node in cluster.nodes:
         wait_until(f"{node.node_id} is ready", node.ready)
+    await_first_raise(cluster.nodes[0])
     return cluster
 
 
