@@ -21,14 +21,14 @@ class WithApi(AccessTest):
         self.s3 = S3(self.node.s3_port)
         self.s3.put("photos")
 
-    def call(self, line, wanted=200, body=None, who=None, **headers):
-        """As clients are to: again when it is answered 503."""
+    def call(self, line, wanted=200, body=None, who=None, again=(503,), **headers):
+        """Repeats the request while its status is in `again`."""
         method, path = line.split()
 
         def answered():
             status, text, _ = self.web(self.node, method, path, self.root if who is None else who, body, **headers)
             self.api.check(method, path, status, json.loads(text))
-            return (status != 503 or wanted == 503) and (status, json.loads(text))
+            return (status not in again or status == wanted) and (status, json.loads(text))
         status, value = wait_until(line, answered)
         self.assertEqual(status, wanted, value)
         return value
@@ -53,8 +53,8 @@ class Api(WithApi):
         wait_until("all is well", lambda: self.call("GET /cluster/health")["status"] == "healthy")
         wait_until("chunks count", lambda: self.call("GET /cluster/metrics/storage")["total"]["chunks"] >= 16)
         self.assertEqual(self.call("GET /cluster/metrics")["nodes"], len(self.call("GET /cluster/nodes")))
-        overview = self.call("GET /cluster/overview")
-        self.assertEqual((overview["nodes_up"], overview["capacity"]["free_bytes"] > 0), (4, True))
+        overview = self.await_field("GET /cluster/overview", "nodes_up", 4)
+        self.assertGreater(overview["capacity"]["free_bytes"], 0)
         self.call("POST /cluster/repair", 202)
         self.assertEqual(self.call("GET /cluster/metrics/nodes/node-2")["id"], "node-2")
         self.assertEqual([group["kind"] for group in self.call("GET /cluster/groups")], ["files", "table", "table"])
@@ -71,6 +71,10 @@ class Api(WithApi):
         for line in ("GET /cluster/nodes/x", "POST /cluster/nodes/x/drain", "GET /cluster/buckets/x",
                      "DELETE /cluster/jobs/x"):
             self.call(line, 404)
+
+    def await_field(self, line, name, value):
+        """Returns the first response in which the field has that value."""
+        return wait_until(f"{name} is {value}", lambda: (found := self.call(line))[name] == value and found)
 
     def await_remedies(self, kind):
         return wait_until(f"the overview has a problem of kind {kind}", lambda: [
@@ -114,10 +118,9 @@ class Api(WithApi):
         self.call(f"POST {path}/drain", 202)
         self.assertEqual(self.call(f"DELETE {path}/drain")["state"], "active")
         self.call(f"POST {path}/drain", 202)
-        wait_until("it is empty", lambda: self.call(f"GET {path}")["state"] == "drained")
-        self.assertEqual(self.call(f"GET {path}")["remaining"], {"chunks": 0, "ranges": 0})
+        self.assertEqual(self.await_field(f"GET {path}", "state", "drained")["remaining"], {"chunks": 0, "ranges": 0})
         self.assertEqual(self.await_remedies("drained"), [path, f"{path}/drain"])
-        self.call(f"DELETE {path}")
+        self.call(f"DELETE {path}", again=(409, 503))  # A new leader must first count the node's chunks itself.
         self.call(f"POST /cluster/nodes/{leader.node_id}/decommission", 202)
         wait_until("two are left", lambda: len(self.call("GET /cluster/status")["configuration"]["voters"]) == 2)
         other.kill()
@@ -137,7 +140,7 @@ class Api(WithApi):
         self.await_audit(user="bob", subject="/cluster/maintenance/enable", result="OK")
         self.await_audit(user="bob", subject="/cluster/nodes/node-1/drain", result="EINVAL")
         self.assertEqual(harness.http_get(self.call("POST /cluster/presign", 200, {"bucket": "photos"},
-                                                    reader)["url"])[0], 403)
+                                                    reader)["url"], harness.PATIENCE_S)[0], 403)
         self.ok(self.root, "limit", "add", "api:cluster", "--requests=1")
         wait_until("she is slowed down", lambda: self.web(self.node, "GET", "/cluster/jobs", reader)[0] == 429)
 
@@ -161,7 +164,7 @@ class Api(WithApi):
         before = copies()["rounds"]
         wait_until("the delay is over", lambda: copies()["rounds"] > before + 2)
         self.assertTrue(away in replicas() and wait_until("it has its chunks", places))
-        self.assertIn("maintenance mode is on", str(self.call("GET /cluster/health")))
+        wait_until("the health names it", lambda: "maintenance mode is on" in str(self.call("GET /cluster/health")))
         self.call("POST /cluster/maintenance/disable")
         wait_until("it has successors", lambda: away not in replicas() and places() == 0)
 

@@ -11,7 +11,7 @@ from s3_kit import MIB, S3, S3Test, b64, blobs_of, start_with_s3, wait_until, xm
 
 import harness
 from access_kit import AccessTest, RawClient, settings_in
-from demo_test import three_ports_from
+from demo_kit import consecutive_ports, gateway_port_flags
 from frames import field
 
 
@@ -37,7 +37,6 @@ class Clusters(S3Test):
 
     def test_any_node_may_be_lost_and_all_may_be_killed(self):
         cluster, _ = self.start()
-        cluster.await_feature_level(8)
         stored = {}
         for lost, asked in zip(cluster.nodes, cluster.nodes[1:] + cluster.nodes[:1]):
             lost.kill()
@@ -216,7 +215,7 @@ class Demo(S3Test):
     def test_tells_endpoint_and_key_and_with_secure_has_tls_and_sse_s3(self):
         for flags in ([], ["--secure"]):
             folder = self.cluster().folder
-            ports = [f"--{name}={three_ports_from()}" for name in ("port", "http-port", "s3-port")]
+            ports = [f"--{name}={consecutive_ports()}" for name in ("port", "http-port")] + gateway_port_flags()
             demo = harness.Process("demo", [harness.SANDSTORE, "demo", f"--env-file={folder}/env",
                                             f"--dir={folder}/data", *ports, *flags], f"{folder}/log").start()
             self.addCleanup(demo.kill)
@@ -225,7 +224,7 @@ class Demo(S3Test):
                 told = settings_in(file.read())
             key = int(told["AWS_ENDPOINT_URL"].split(":")[2]), told["AWS_ACCESS_KEY_ID"], told["AWS_SECRET_ACCESS_KEY"]
             s3 = S3(*key, tls=flags and ssl.create_default_context(cafile=told["AWS_CA_BUNDLE"]))
-            s3.put("photos")
+            wait_until("the feature level allows buckets", lambda: s3.ask("PUT", "photos").status == 200)
             data = b64(os.urandom(7 * MIB)).encode()
             s3.put("photos/a", data, x_amz_server_side_encryption="AES256" if flags else None)
             self.assertTrue(s3.get("photos/a").body == data)

@@ -11,7 +11,24 @@ import volumes
 ONE, QUORUM, ALL = ({"x_sandstore_consistency": level} for level in ("one", "quorum", "all"))
 
 
+def stored(place):
+    with open(place.path, "rb") as file:
+        return os.pread(file.fileno(), place.length, place.data)
+
+
+def places_of(content, node):
+    """A write that was retried can leave a second chunk with the same content."""
+    return [place for place in volumes.chunks(node.data_dir).values() if stored(place) == content]
+
+
 class Levels(S3Test):
+    def read_at_all(self, path):
+        """This level returns 503 while a replica is starting or its group holds an election."""
+        def answered():
+            answer = self.s3.ask("GET", path, **ALL)
+            return (answer.status != 503 or b" differ in group " in answer.body) and answer
+        return self.expect("200", wait_until(f"every replica of {path} responds", answered))
+
     def start(self, **flags):
         """With an object that every node has all of."""
         self.nodes = start_with_s3(self.cluster(**flags))
@@ -19,7 +36,7 @@ class Levels(S3Test):
         self.s3 = S3(self.nodes.nodes[0].s3_port)
         self.s3.put("kept")
         self.s3.put("kept/a", self.data, **ALL)
-        self.s3.get("kept/a", **ALL)
+        self.read_at_all("kept/a")
         self.nodes.await_caught_up()
         return self.nodes.nodes
 
@@ -51,19 +68,18 @@ class Levels(S3Test):
         self.s3.put("kept/b", self.data[::-1])
         for node in nodes:
             self.assertTrue(S3(node.s3_port).get("kept/b").body == self.data[::-1])
-        wait_until("all have both", lambda: all(len(volumes.chunks(node.data_dir)) == 2 for node in nodes))
+        wait_until("all have both", lambda: all(places_of(content, node) for node in nodes
+                                                for content in (self.data, self.data[::-1])))
 
     def test_all_mends_a_damaged_copy_and_needs_every_node(self):
         node = self.start()[2]
-
-        def stored(place):
-            with open(place.path, "rb") as file:
-                return os.pread(file.fileno(), place.length, place.data)
-        [place] = volumes.chunks(node.data_dir).values()
-        with open(place.path, "r+b") as file:
-            os.pwrite(file.fileno(), b"rotten", place.data + MIB)
-        self.assertTrue(self.s3.get("kept/a", **ALL).body == self.data)
-        wait_until("it is mended", lambda: self.data in map(stored, volumes.chunks(node.data_dir).values()))
+        places = places_of(self.data, node)
+        self.assertTrue(places)
+        for place in places:
+            with open(place.path, "r+b") as file:
+                os.pwrite(file.fileno(), b"rotten", place.data + MIB)
+        self.assertTrue(self.read_at_all("kept/a").body == self.data)
+        wait_until("it is mended", lambda: places_of(self.data, node))
         node.kill()
         for path in ("kept/a", "kept"):
             self.expect("503 ServiceUnavailable", self.s3.ask("GET", path, **ALL))
@@ -74,7 +90,7 @@ class Levels(S3Test):
         for lost, left in (nodes, nodes[::-1]):
             lost.kill()
             s3 = S3(left.s3_port)
-            wait_until("it knows", lambda: json.loads(left.get("/cluster/health")[1])["status"] == "read-only")
+            wait_until("it knows", lambda: json.loads(left.get("/cluster/health")[1]).get("status") == "read-only")
             found = s3.get("kept/a")
             self.assertTrue(found.body == self.data)
             self.assertIn(lost.node_id, found.headers["x-sandstore-degraded"])
@@ -88,7 +104,9 @@ class Levels(S3Test):
         for node in nodes:
             node.kill()
         left.start()
-        wait_until("it says why", lambda: b"has restarted since" in S3(left.s3_port).ask("GET", "kept/a").body)
+        # A request that arrives before the node has read its log waits for a leader, so it is given up early.
+        s3 = S3(left.s3_port, timeout_s=2)
+        wait_until("it says why", lambda: b"has restarted since" in s3.ask("GET", "kept/a").body)
 
 
 class Batches(OnOneCluster):

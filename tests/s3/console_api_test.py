@@ -8,7 +8,7 @@ import ssl
 
 from console_kit import Console
 from openapi import OpenApi
-from s3_kit import KEY, MIB, SECRET, quote, start_with_s3, xml
+from s3_kit import KEY, MIB, SECRET, await_first_raise, quote, start_with_s3, xml
 
 # isort: split
 import harness
@@ -51,8 +51,9 @@ class ConsoleApi(AccessTest):
         """The nodes have neither an S3 nor a search listener."""
         self.start(size=2)
         self.open()
-        self.admin = Console(self.node, self.api).log_in(
-            self.root["SANDSTORE_ACCESS_KEY"], self.root["SANDSTORE_SECRET_KEY"])
+        root_key = self.root["SANDSTORE_ACCESS_KEY"], self.root["SANDSTORE_SECRET_KEY"]
+        await_first_raise(self.node, *root_key)
+        self.admin = Console(self.node, self.api).log_in(*root_key)
         self.admin.call("POST /api/files/mkdir", path="/users/ada", parents=1)
         self.ok(self.root, "fs", "chown", "1000:1000", "/users/ada")
         self.admin.call("POST /access/policies/ada", 201, {"document": ADA_POLICY})
@@ -88,7 +89,7 @@ class ConsoleApi(AccessTest):
         self.assertEqual(call("GET /api/files/content", 206, None, {"Range": "bytes=-3"}, path="/users/ada/d/big"),
                          big[-3:])
         self.assertEqual(call("HEAD /api/files/content", path="/users/ada/d/big"), b"")
-        call("PUT /api/files/content", 200, iter([b"in ", b"chunks"]), CREATE_ONLY, path=odd)
+        call("PUT /api/files/content", 200, [b"in ", b"chunks"], CREATE_ONLY, path=odd)
         call("PUT /api/files/content", 412, b"other", CREATE_ONLY, path=odd)
         call("PUT /api/files/content", 400, b"other", {"If-Match": '"1"'}, path=odd)
         aborted = self.ada.begin_upload(f"/api/files/content?path={quote('/users/ada/d/big')}", 10)

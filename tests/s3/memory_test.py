@@ -32,11 +32,31 @@ class MemoryLimit(S3Test):
         self.assertEqual(done.returncode, 0, done.stderr.decode())
         return done.stdout.decode()
 
+    def s3_refusal(self, s3, path):
+        """A follower that stalls counts as down, and does not limit writes. A write that gets through is undone."""
+        def refused():
+            answer = s3.ask("PUT", path)
+            if answer.status != 200:
+                return answer
+            s3.ok("DELETE", path)
+            return None
+        return self.expect("507 InsufficientStorage", wait_until(f"{path} is refused", refused)).one("Message")
+
+    def fs_refusal(self, cluster, *words):
+        """Like s3_refusal(). The last word is the path that the command creates."""
+        def refused():
+            done = cluster.sandstore("fs", *words)
+            if done.returncode != 0:
+                return done
+            cluster.fs("rm", "-r", words[-1])
+            return None
+        return wait_until(f"fs {words} is refused", refused).stderr.decode()
+
     def test_a_small_follower_stops_growth_and_deletes_make_room(self):
         cluster = self.cluster()
         small = cluster.nodes[2]
         small.flags.update({"state-memory": "2MiB", "election-priority": 0})
-        start_with_s3(cluster).await_feature_level(10)
+        start_with_s3(cluster)
         s3 = S3(cluster.nodes[0].s3_port)
         s3.put("bucket")
         s3.put("bucket/old", b"old")
@@ -46,9 +66,9 @@ class MemoryLimit(S3Test):
         self.assertRegex(self.fill(cluster), reason)
         self.assertEqual(gauge(small, "full"), 1)
         for path in ("bucket/new", "other"):
-            self.assertRegex(self.expect("507 InsufficientStorage", s3.ask("PUT", path)).one("Message"), reason)
+            self.assertRegex(self.s3_refusal(s3, path), reason)
         for command in (["mkdir", "/new"], ["put", "-", "/new"]):
-            self.assertRegex(cluster.sandstore("fs", *command).stderr.decode(), reason)
+            self.assertRegex(self.fs_refusal(cluster, *command), reason)
 
         self.assertEqual(cluster.sandstore("cluster", "snapshot", small.node_id).returncode, 0)
         small.kill()
@@ -58,14 +78,14 @@ class MemoryLimit(S3Test):
         cluster.fs("rm", "/old")
         s3.ok("DELETE", "bucket/old")
         s3.ok("DELETE", "bucket")
-        self.kv(cluster, "del", "row", "row0010")
+        self.kv(cluster, "del", "row", "row9999")  # All rows: a follower that stalled is far over its limit.
+        wait_until("it has room", lambda: gauge(small, "full") == 0)
         wait_until("writes resume", lambda: cluster.sandstore("kv", "put", "again", VALUE).returncode == 0)
         self.assertEqual(gauge(small, "full"), 0)
 
     @unittest.skipUnless(os.access("/dev/fuse", os.R_OK | os.W_OK), "needs /dev/fuse")
     def test_a_mount_gets_enospc_for_extended_attributes_and_can_unlink(self):
         cluster = start_with_s3(self.cluster(size=1, **{"state-memory": "1MiB"}))
-        cluster.await_feature_level(10)
         mounted = f"{cluster.folder}/mnt"
         os.mkdir(mounted)
         cluster.put("/file", b"")
@@ -87,7 +107,6 @@ class MemoryLimit(S3Test):
 
     def test_inline_content_of_all_buckets_and_gateways_stays_within_its_limit(self):
         cluster = start_with_s3(self.cluster(**{"s3-inline-memory": "128KiB"}))
-        cluster.await_feature_level(10)
         gateways = [S3(node.s3_port) for node in cluster.nodes]
         buckets = ["first", "second"]
         for bucket in buckets:

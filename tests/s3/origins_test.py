@@ -64,6 +64,12 @@ class Origins(S3Test):
             document.createElement(arguments[0]),
             { src: arguments[1], onload: () => done(true), onerror: () => done(false) })))""", element, url)
 
+    def page_text(self):
+        try:
+            return self.browser.text("body") or ""
+        except AssertionError as error:
+            raise OSError(error) from None  # The document is being replaced, so wait_until tries again.
+
     def submit_form(self, bucket, key):
         self.s3.stamp()
         fields = {"key": key, "x-amz-algorithm": "AWS4-HMAC-SHA256", "x-amz-date": self.s3.time,
@@ -159,7 +165,7 @@ class Origins(S3Test):
         # A page on another port of this host does get the browser to send the cookie.
         self.browser.open(self.neighbour)
         self.browser.run("location = arguments[0]", f"{self.console}/status")
-        wait_until("the node refuses it", lambda: "authentication required" in (self.browser.text("body") or ""))
+        wait_until("the node refuses it", lambda: "authentication required" in self.page_text())
         self.assertEqual(self.fetch("/status"), 200)
 
     def test_a_foreign_page_cannot_use_the_rest_api_with_or_without_authentication(self):
@@ -187,7 +193,7 @@ class Origins(S3Test):
                     self.browser.log("performance")
                     self.fetch(url + path, method="POST", mode="no-cors", credentials="include", body="{}",
                                referrerPolicy="no-referrer")
-                    self.assertIn(wait_until(f"{path} has answered", self.statuses)[-1], (401, 403), path)
+                    self.assertIn(self.status_of_post(), (401, 403), path)
             self.browser.open(f"http://site.test:{node.http_port}/livez")
             self.assertEqual(self.fetch(f"/api{image}", headers=key), 421)
             self.assertEqual([entry["name"] for entry in json.loads(
@@ -225,16 +231,22 @@ class Origins(S3Test):
                           (f"http://127.0.0.1:{node.http_port}/debug/faults", b'{"disk_full": true}')):
             self.browser.run("""return fetch(arguments[0], { method: "POST", mode: "no-cors",
                 body: new Uint8Array(arguments[1]) }).then(() => null, () => null)""", url, list(body))
-            self.assertEqual(wait_until(f"{url} has answered", self.statuses), [403], url)
+            self.assertEqual(self.status_of_post(), 403, url)
         self.assertFalse(json.loads(node.get("/debug/faults")[1])["disk_full"])
 
-    def statuses(self):
-        """Of the responses since the last call, other than the test's own pages. Scripts cannot see them."""
-        events = [json.loads(entry["message"])["message"] for entry in self.browser.log("performance")]
-        codes = [event["params"]["statusCode"] for event in events
-                 if event["method"] == "Network.responseReceivedExtraInfo" and
-                 "Server" not in event["params"]["headers"]]
-        return codes
+    def status_of_post(self):
+        """Of the only POST since the log was last read. Scripts cannot see the status. Events of other requests can
+        arrive late, so the response is found by its request's id."""
+        events = []
+
+        def status():
+            events.extend(json.loads(entry["message"])["message"] for entry in self.browser.log("performance"))
+            posts = {event["params"]["requestId"] for event in events if event["method"] == "Network.requestWillBeSent"
+                     and event["params"]["request"]["method"] == "POST"}
+            return [event["params"]["statusCode"] for event in events
+                    if event["method"] == "Network.responseReceivedExtraInfo" and event["params"]["requestId"] in posts]
+        [code] = wait_until("the POST has a response", status)
+        return code
 
 
 if __name__ == "__main__":
