@@ -73,6 +73,9 @@ class Store:
         self.nodes.start()
         for node in self.nodes.nodes:
             wait_until(f"{node.node_id} is ready", node.ready)
+        # A new cluster is ready at feature level 1, until its first leader has heard from every node.
+        wait_until("the feature level is raised",
+                   lambda: json.loads(self.ok("GET", "/cluster/status"))["configuration"]["feature_level"] > 1)
         self.has_search = json.loads(self.ok("GET", "/api/me"))["areas"]["search"] == "yes"
         self.ok("PUT", "/access/policies/ada", {"document": ADA_POLICY})
         in_parallel(lambda user: self.add_user(*user), USERS.items())
@@ -139,8 +142,11 @@ class Console:
         self.browser.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=self.browser.folder)
 
     def _ask(self, function, *arguments):
+        return self._run(f"return driver.{function}(...arguments)", *arguments)
+
+    def _run(self, script, *arguments):
         try:
-            return self.browser.run(f"return driver.{function}(...arguments)", *arguments)
+            return self.browser.run(script, *arguments)
         except AssertionError as error:
             raise OSError(error) from None  # The document is being replaced, so wait_until tries again.
 
@@ -153,6 +159,10 @@ class Console:
     def _get(self, function, *arguments):
         return self._wait(f"{function}{arguments}",
                           lambda: (found := self._ask(function, *arguments)) is not None and [found])[0]
+
+    def until(self, what, expression):
+        """Waits until a JavaScript expression is true, in this document or in one that is about to replace it."""
+        self._wait(what, lambda: self._run(f"return Boolean({expression})"))
 
     def go(self, path):
         self.texts("h1")

@@ -16,7 +16,7 @@ class Nodes(ConsoleTest):
         page.sees("drain", "td .badge")
         page.click("Undo drain of node-3")
         page.announces("node-3 accepts data again.")
-        self.assertEqual({node["state"] for node in self.state("nodes")}, {"active"})
+        wait_until("all nodes are active", lambda: {node["state"] for node in self.state("nodes")} == {"active"})
 
         page.click("Turn on maintenance mode", "Overview")
         page.sees("maintenance mode is on")
@@ -36,13 +36,16 @@ class Nodes(ConsoleTest):
         nodes = Cluster(**{"copies": 1, "chunk-size": "64KiB", "repair-rate": "32KiB", "repair-interval": "1s"})
         self.addCleanup(nodes.close)
         nodes.start().await_leader()
+        nodes.await_feature_level(3)  # A drain that came first would keep the cluster at level 1.
         page = self.page
         self.origins.append(f"http://127.0.0.1:{nodes.nodes[0].http_port}")
         self.open(self.origins[-1])
         page.click("Nodes", "Drain node-3", "Drain")
         page.sees("It can be removed")
         nodes.put("/large", os.urandom(200 << 16))
-        page.click("Undo drain of node-3", "Start rebalancing")
+        page.click("Undo drain of node-3")
+        page.announces("node-3 accepts data again.")  # Until then, rebalancing would have nothing to move.
+        page.click("Start rebalancing")
         self.sees_partial_progress("Rebalancing")
         page.sees(" moved, ")
         page.click("Cancel rebalancing")
@@ -69,8 +72,8 @@ class Nodes(ConsoleTest):
         page.lists("node-1", "node-2", "node-3")
         self.assertEqual(page.controls(), [])
         page.click("Live view")
-        wait_until("the live view shows the nodes", lambda: len(page.browser.texts(".node")) == 3)
-        wait_until("it shows the Raft groups", lambda: "s3.team." in page.browser.text("#groups"))
+        page.until("the live view shows the nodes", "document.querySelectorAll('.node').length === 3")
+        page.until("it shows the Raft groups", "document.querySelector('#groups').innerText.includes('s3.team.')")
 
         self.visit("grace", "overview")
         page.click("Repair now")

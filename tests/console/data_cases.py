@@ -85,11 +85,17 @@ class Search(ConsoleTest):
         wait_until(f"{words} finds {names}", found)
 
     def query(self, path, status):
+        """Returns the response, or None if it has another status."""
         self.page.click("Query console")
         self.page.fill({"Path": path, "Body": {"query": {"match": {"content": "quartz"}}}})
         self.page.click("Send")
-        self.page.sees(status, ".badge")
-        return json.loads(self.page.texts("pre")[0])
+        [shown] = self.page.texts("[role=status] .badge")
+        return json.loads(self.page.texts("pre")[0]) if shown.startswith(status) else None
+
+    def queries_one_hit(self, path):
+        """Each replica of an index is refreshed separately, so a hit on one says nothing about the next search."""
+        wait_until(f"{path} has one hit",
+                   lambda: (found := self.query(path, "200")) and found["hits"]["total"]["value"] == 1)
 
     def test_each_user_finds_and_opens_what_they_may_read(self):
         page, store = self.page, self.store
@@ -107,7 +113,7 @@ class Search(ConsoleTest):
         page.click("mine.txt")
         page.sees("The quartz mine is a secret.", "pre")
         page.click("Search")
-        self.assertEqual(self.query("/reports/_search", "200")["hits"]["total"]["value"], 1)
+        self.queries_one_hit("/reports/_search")
         page.click("Indices")
         page.sees("behind", "td")
         page.click("reports")
@@ -124,5 +130,6 @@ class Search(ConsoleTest):
         page.click("ada-notes")
         page.sees("0, primary", "td")
         self.assert_lacks("Delete index")
-        self.assertEqual(self.query("/ada-notes/_search", "200")["hits"]["total"]["value"], 1)
-        self.assertEqual(self.query("/reports/_search", "403")["error"]["type"], "security_exception")
+        self.queries_one_hit("/ada-notes/_search")
+        refusal = wait_until("the query is refused", lambda: self.query("/reports/_search", "403"))
+        self.assertEqual(refusal["error"]["type"], "security_exception")

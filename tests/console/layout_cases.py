@@ -1,7 +1,7 @@
 """Every page in both themes and at phone width, and the keyboard."""
 import os
 
-from browser_kit import ConsoleTest, png
+from browser_kit import ConsoleTest, png, wait_until
 
 SCREENSHOTS = os.environ.get("SANDSTORE_SCREENSHOTS")
 LONG_NAME = "a-long-name-" + "x" * 60
@@ -98,4 +98,5 @@ class Layout(ConsoleTest):
         self.visit("ada", "buckets")
         script = "try { document.createElement('p').innerHTML = '<b>' } catch (error) { return error.name }"
         self.assertEqual(self.page.browser.run(script), "TypeError")
-        self.assertIn("TrustedHTML", self.page.browser.log("browser")[-1]["message"])
+        wait_until("the browser logs the refusal",
+                   lambda: any("TrustedHTML" in entry["message"] for entry in self.page.browser.log("browser")))
