@@ -238,7 +238,8 @@ class RaftNode final : public Actor {
     RequestId save_request_ = 0;
     std::vector<ReplyTo> snapshot_askers_;
     uint64_t snapshot_began_us_ = 0;
-    uint64_t sent_bytes_at_snapshot_ = 0;  // applier_.sent_bytes() when the last one was begun.
+    uint64_t fresh_snapshot_after_us_ = 0;  // After a failure, take_fresh_snapshot() does nothing until then.
+    uint64_t sent_bytes_at_snapshot_ = 0;   // applier_.sent_bytes() when the last one was begun.
     RequestId restore_request_ = 0;
     pb::SnapshotMeta restoring_;
     bool installing_ = false;        // What is being restored came from a leader.

@@ -22,6 +22,8 @@ constexpr uint64_t kLogGrowthDuringTransfer = 4;
 // came after the older one, and then when it has grown by so much.
 constexpr uint64_t kReliefEveryUs = 5'000'000;
 constexpr uint64_t kReliefLogBytes = uint64_t{1} << 20;
+// Memory pressure asks for a snapshot many times a second, and each attempt may write the whole state before it fails.
+constexpr uint64_t kPauseAfterFailureUs = 1'000'000;
 
 pb::Status status_of(const Message& answer, const pb::Status& own) {
     return answer->has_request_failed() ? answer->request_failed().status() : own;
@@ -163,6 +165,7 @@ void RaftNode::on_snapshot_saved(const Message& message, Context& context) {
 
 void RaftNode::snapshot_failed(pb::Status status, Context& context) {
     metrics_->snapshots_failed.add();
+    fresh_snapshot_after_us_ = context.now_us() + kPauseAfterFailureUs;
     context.warn("Cannot take a snapshot", {{"why", status.message()}});
     for (const ReplyTo& asker : snapshot_askers_) {
         pb::SnapshotSaved reply;
@@ -353,6 +356,7 @@ void RaftNode::on_snapshot_verified(const Message& message, const std::string& p
 }
 
 void RaftNode::take_fresh_snapshot(Context& context) {
+    if (context.now_us() < fresh_snapshot_after_us_) return;
     const bool can_take = take_request_ == 0 && save_request_ == 0 && !applier_.paused();
     if (can_take && applier_.applied_index() > snapshot_index()) take_snapshot(context);
 }

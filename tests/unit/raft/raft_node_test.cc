@@ -152,6 +152,30 @@ TEST_F(RaftNodeTest, a_snapshot_that_fails_is_let_go_and_the_operator_is_told) {
     EXPECT_EQ(kit.take_answer(asked)->snapshot_saved().status().code(), pb::STATUS_ENOSPC);
 }
 
+TEST_F(RaftNodeTest, memory_pressure_does_not_repeat_a_failed_snapshot_at_once) {
+    lead();
+    acknowledge("node-2", 2);
+    apply_all();
+    while (!kit.has(Body::kTakeSnapshot)) commit(std::string(200, 'x'));
+    const Message take = kit.take(Body::kTakeSnapshot);
+    while (node().applied_index() < 17'000) {  // The log's index then takes enough memory to justify a snapshot.
+        commit("x");
+        kit.drop_effects();
+    }
+    pb::SnapshotTaken failed;
+    failed.mutable_status()->set_code(pb::STATUS_ENOSPC);
+    kit.answer(take, message_of(std::move(failed)));
+
+    const uint64_t failed_at_us = kit.now_us();
+    while (kit.now_us() - failed_at_us < 1'000'000) {
+        kit.deliver(message_of(pb::ReleaseLogMemory()), pb::ACTOR_STATUS);
+        ASSERT_FALSE(kit.has(Body::kTakeSnapshot));
+        ASSERT_TRUE(kit.fire_next_timer());
+    }
+    kit.deliver(message_of(pb::ReleaseLogMemory()), pb::ACTOR_STATUS);
+    EXPECT_TRUE(kit.has(Body::kTakeSnapshot));
+}
+
 TEST_F(RaftNodeTest, a_leaders_snapshot_is_stored_piece_by_piece_installed_and_restored) {
     begin(empty_log());
     persist_all();
