@@ -138,12 +138,16 @@ std::string ClusterOperator::change(const std::vector<Step>& steps, const IsDone
     return change(request, is_done);
 }
 
+// A refusal is final only if the change is still missing afterwards: the leader or another operator may have made it
+// since the last status, and a second request for it is refused.
 std::string ClusterOperator::change(const pb::ChangeMembership& request, const IsDone& is_done) {
+    std::optional<std::string> refusal;
     while (true) {
         if (std::string problem = look_with_leader(); !problem.empty()) return problem;
         const pb::RaftConfiguration& now = leader().configuration();
         const bool settled = now.old_voters().empty() && leader().commit_index() >= leader().configuration_index();
         if (settled && is_done(now)) return "";
+        if (refusal && (settled || time_is_over())) return *refusal;
         if (time_is_over()) return out_of_time("the membership change has not taken effect");
         if (settled) {
             const Message reply =
@@ -153,7 +157,10 @@ std::string ClusterOperator::change(const pb::ChangeMembership& request, const I
             if (status.code() == pb::STATUS_OK) continue;  // Looks once more.
             if (is_cut_short(reply)) continue;
             last_problem_ = status.message();
-            if (!is_passing(status.code())) return status.message();
+            if (!is_passing(status.code())) {
+                refusal = status.message();
+                continue;
+            }
             note(str_cat("waiting: ", status.message()));
             if (status.code() != pb::STATUS_EBUSY) calls_.use_next_server();  // This one may be unable to forward it.
         }
@@ -422,6 +429,7 @@ std::string ClusterOperator::raise_features() {
 
 std::string ClusterOperator::transfer(const std::string& node) {
     std::string first_leader;
+    std::optional<std::string> refusal;  // As in change(): the node may have become the leader meanwhile.
     while (true) {
         if (std::string problem = look_with_leader(); !problem.empty()) return problem;
         if (first_leader.empty()) first_leader = status_.leader_id();
@@ -430,6 +438,7 @@ std::string ClusterOperator::transfer(const std::string& node) {
             note(str_cat(status_.leader_id(), " is the leader"));
             return "";
         }
+        if (refusal) return *refusal;
         if (time_is_over()) return out_of_time("leadership was not transferred");
         pb::TransferLeadership request;
         request.set_node_id(node);
@@ -439,7 +448,10 @@ std::string ClusterOperator::transfer(const std::string& node) {
         if (status.code() == pb::STATUS_OK) continue;  // Looks once more.
         if (is_cut_short(reply)) continue;
         last_problem_ = status.message();
-        if (!is_passing(status.code())) return status.message();
+        if (!is_passing(status.code())) {
+            refusal = status.message();
+            continue;
+        }
         note(str_cat("waiting: ", status.message()));
         if (status.code() != pb::STATUS_EBUSY) calls_.use_next_server();  // This one may be unable to forward it.
         calls_.pause(kPauseUs);
