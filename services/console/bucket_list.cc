@@ -28,9 +28,7 @@ struct Candidates {
     std::vector<std::string> keys = {"x"};
 
     void add_pattern(std::string pattern, bool is_resource) {
-        constexpr std::string_view kUserVariable = "${aws:username}";
-        for (size_t at = 0; (at = pattern.find(kUserVariable)) != std::string::npos;)
-            pattern.replace(at, kUserVariable.size(), user);
+        pattern = with_user_name(std::move(pattern), user);
         if (is_resource) {
             const size_t slash = pattern.find('/');
             if (!pattern.starts_with(kS3Arn) || slash == std::string::npos) return;

@@ -149,6 +149,13 @@ std::string text_field(const Json::Value& object, const char* field) {
     return std::move(*text);
 }
 
+std::string with_user_name(std::string pattern, std::string_view user) {
+    constexpr std::string_view kVariable = "${aws:username}";
+    for (size_t at = 0; (at = pattern.find(kVariable, at)) != std::string::npos; at += user.size())
+        pattern.replace(at, kVariable.size(), user);
+    return pattern;
+}
+
 std::string url_base64(std::string_view bytes) {
     std::string text = base64_encode(bytes);
     std::erase(text, '=');

@@ -86,6 +86,8 @@ void demand_ok(const pb::Status& status);
 std::string displayed(std::string_view bytes);
 // Returns a string field, or an empty string if it is missing. Throws if it has another type.
 std::string text_field(const Json::Value& object, const char* field);
+// Replaces each ${aws:username} in a policy's pattern.
+std::string with_user_name(std::string pattern, std::string_view user);
 std::string url_base64(std::string_view bytes);
 std::optional<std::string> from_url_base64(std::string_view text);
 

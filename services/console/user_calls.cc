@@ -17,13 +17,11 @@ constexpr std::string_view kHintedActions =
 
 // A pattern such as "photos/*" names only objects, so a bucket name is tried for each pattern without a slash.
 bool may_create_some_bucket(const Call& call, const Account& account) {
-    constexpr std::string_view kUserVariable = "${aws:username}";
     for (const Policy* policy : account.policies) {
         for (const PolicyStatement& statement : policy->statements) {
             for (std::string name : statement.resources.texts) {
                 if (statement.denies || !name.starts_with(kBucketArn) || name.find('/') != std::string::npos) continue;
-                for (size_t at = 0; (at = name.find(kUserVariable)) != std::string::npos;)
-                    name.replace(at, kUserVariable.size(), account.caller.name());
+                name = with_user_name(std::move(name), account.caller.name());
                 for (char& letter : name) letter = letter == '*' || letter == '?' ? 'x' : letter;
                 if (call.may("s3:CreateBucket", name)) return true;
             }
