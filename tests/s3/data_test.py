@@ -249,13 +249,17 @@ class LongOperations(S3Test):
         self.assertEqual(answers[4].one("Deleted/Key"), "gone")
         self.assertEqual(answers[5].one("Code"), "PreconditionFailed")
 
-        # The id takes one commit and the copy three more.
-        delay_disk(400)
-        response = begin("PUT", "versions/key", **source)
-        response.begin()
-        delay_disk(0)
-        self.assertIsNone(response.length)
-        self.assertEqual(Answer(response).headers["x-amz-version-id"],
+        # The id takes one commit and the copy three more. If that commit is slow, the early 200 omits the id.
+        def early_version_id():
+            delay_disk(400)
+            response = begin("PUT", "versions/key", **source)
+            response.begin()
+            delay_disk(0)
+            is_early = response.length is None
+            answer = Answer(response)
+            return is_early and answer.one("ETag") and answer.headers["x-amz-version-id"]
+
+        self.assertEqual(wait_until("an early 200 names the new version", early_version_id),
                          s3.get("versions/key").headers["x-amz-version-id"])
 
 
