@@ -297,10 +297,16 @@ set_tests_properties(profiles PROPERTIES LABELS cluster TIMEOUT 300 ENVIRONMENT
 add_custom_target(programs DEPENDS sandstore smoke)
 
 # sandstore_process_test(<name> <script>): a Python test that runs the programs. It uses ports and folders of its own.
+# Tests of the gateways keep their clusters in SANDSTORE_GATEWAY_TEST_DATA: on a disk that is shared with compilers, an
+# fsync can outlast an election timeout, and requests then fail that these tests do not retry.
+set(SANDSTORE_GATEWAY_TEST_DATA /dev/shm CACHE PATH "Where S3, search and console tests keep their clusters")
 function(sandstore_process_test name script)
     add_test(NAME ${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/${script})
-    set_tests_properties(${name} PROPERTIES LABELS "cluster;processes" TIMEOUT 900
-                         ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+    set(environment SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR} PYTHONDONTWRITEBYTECODE=1)
+    if(script MATCHES "^(s3|search|console)/")
+        list(APPEND environment SANDSTORE_TEST_DATA_DIR=${SANDSTORE_GATEWAY_TEST_DATA})
+    endif()
+    set_tests_properties(${name} PROPERTIES LABELS "cluster;processes" TIMEOUT 900 ENVIRONMENT "${environment}")
 endfunction()
 
 # Clusters of real processes on loopback. They need the modules of the default build, with either communicator.
@@ -362,8 +368,9 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
                              ENVIRONMENT SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR})
     endif()
     foreach(name backup btrfs chaos coding commands config copies demo differential discovery disks doctor durability
-            events files full_disk fuzz joining kv limits lock metrics mount page readme recover recover_tables
-            rolling scaling scale_down scrub smoke mount_guarantees preserve top transfer volumes ${tls_tests})
+            events files full_disk fuzz joining kv limits lock metrics mount operator_race page readme recover
+            recover_tables rolling scaling scale_down scrub smoke mount_guarantees preserve top transfer volumes
+            ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()
     # It runs `make run`, which may relink the programs, and the simulator, which `programs` lacks.

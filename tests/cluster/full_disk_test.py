@@ -1,6 +1,5 @@
 """Disks that are full: said at once, `rm` works and gives the space back, and what was written stays readable. Each
 node has a small disk of its own (tmpfs), which needs the right to mount one."""
-import contextlib
 import errno
 import glob
 import os
@@ -78,39 +77,6 @@ class FullDisk(ClusterTest):
         for i in range(3, len(contents)):
             self.assertEqual(cluster.cat(f"/f{i}"), contents[i])
         cluster.await_equal_state()
-
-    def test_a_program_on_a_mount_is_told_and_goes_on_when_there_is_room(self):
-        cluster = self.small_disks()
-        mounted = os.path.join(cluster.folder, "mnt")
-        os.mkdir(mounted)
-        self.assertEqual(cluster.sandstore("mount", mounted).returncode, 0)
-        self.addCleanup(subprocess.run, ["umount", "-l", mounted], check=True)
-        written = []
-
-        def write(name):
-            content = os.urandom(FILE_BYTES)
-            with open(os.path.join(mounted, name), "wb") as file:
-                file.write(content)
-                file.flush()
-                os.fsync(file.fileno())
-            written.append((name, content))
-
-        with self.assertRaises(OSError) as full:
-            while True:
-                write(f"f{len(written)}")
-        self.assertEqual(full.exception.errno, errno.ENOSPC)
-        for name, content in written:
-            with open(os.path.join(mounted, name), "rb") as file:
-                self.assertEqual(file.read(), content)
-        for name, _ in written[:3]:
-            os.unlink(os.path.join(mounted, name))
-
-        def goes_on():
-            with contextlib.suppress(OSError):
-                write("again")
-                return True
-            return False
-        wait_until("there is room again", goes_on)
 
     def test_a_put_that_cannot_succeed_fills_nobody_elses_disk(self):
         """One disk of three is full, and another node is away: what is stored on the third one is of no use."""

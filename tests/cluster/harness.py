@@ -98,10 +98,17 @@ def die_with_parent():
     ctypes.CDLL(None).prctl(1, signal.SIGKILL)
 
 
+def prepare_child():
+    die_with_parent()
+    # Under root, Chromium would raise its own priority and starve the nodes of this and other tests.
+    pr_capbset_drop, cap_sys_nice = 24, 23
+    ctypes.CDLL(None).prctl(pr_capbset_drop, cap_sys_nice, 0, 0, 0)
+
+
 def spawn(command, **options):
     options.setdefault("env", clean_environment())
     options.setdefault("stdin", subprocess.DEVNULL)
-    return subprocess.Popen(command, preexec_fn=die_with_parent, **options)
+    return subprocess.Popen(command, preexec_fn=prepare_child, **options)
 
 
 def run(command, **options):
@@ -120,6 +127,12 @@ def http_get(url, timeout=2):
             return answer.status, answer.read()
     except urllib.error.HTTPError as error:
         return error.code, error.read()
+
+
+def data_parent():
+    """SANDSTORE_TEST_DATA_DIR if it exists and has 4 GiB free, or None for the usual temporary directory."""
+    wanted = os.environ.get("SANDSTORE_TEST_DATA_DIR", "")
+    return wanted if os.access(wanted, os.W_OK) and shutil.disk_usage(wanted).free >= 4 << 30 else None
 
 
 class Process:
@@ -208,7 +221,7 @@ class Node(Process):
         return json.loads(body) if code == 200 else None
 
     def get(self, path):
-        return http_get(f"http://127.0.0.1:{self.http_port}{path}")
+        return http_get(f"http://127.0.0.1:{self.http_port}{path}", timeout=PATIENCE_S / 3)
 
     def ready(self):
         return self.get("/readyz")[0] == 200
@@ -218,7 +231,7 @@ class Cluster:
     """Nodes node-1 .. node-N in a throw-away folder; with etcd, or with --peers."""
 
     def __init__(self, size=3, etcd=False, **flags):
-        self.folder = tempfile.mkdtemp(prefix="sandstore-test-")
+        self.folder = tempfile.mkdtemp(prefix="sandstore-test-", dir=data_parent())
         self.etcd = Etcd(self.folder) if etcd else None
         self.flags = flags
         self.nodes = [Node(self, f"node-{i + 1}", **flags) for i in range(size)]
@@ -303,14 +316,22 @@ class Cluster:
         return json.loads(done.stdout)
 
     def await_caught_up(self, seconds=None):
-        """Until every node is up and has applied what the most advanced one has committed."""
+        """Until every node is up and has applied what the most advanced one had committed by then."""
+        goal = None  # Fixed once there is a leader, because under load the commit index never stands still.
+
         def caught_up():
+            nonlocal goal
             try:
-                nodes = self.status()["nodes"]
+                status = self.status()
             except AssertionError:
                 return False
-            most = max(node["commit_index"] for node in nodes)
-            return len(nodes) == len(self.nodes) and all(n["up"] and n["applied_index"] >= most for n in nodes)
+            nodes = status["nodes"]
+            if len(nodes) != len(self.nodes) or not all(node["up"] for node in nodes):
+                return False
+            most = goal or max(node["commit_index"] for node in nodes)
+            if status["leader"]:
+                goal = most
+            return all(node["applied_index"] >= most for node in nodes)
         wait_until("every node has applied what is committed", caught_up, seconds)
 
     def await_feature_level(self, level):

@@ -19,7 +19,7 @@ from search_kit import SearchTest, wait_until
 # isort: split
 import harness
 from access_kit import settings_in
-from demo_test import three_ports_from
+from demo_kit import consecutive_ports, gateway_port_flags
 
 FETCHED = pathlib.Path(os.environ.get("SANDSTORE_SEARCH_CLIENTS", f"{harness.SOURCE_DIR}/build/clients"))
 DEBIAN = FETCHED / "debian"
@@ -250,7 +250,7 @@ class SecureDemo(ClientTest):
         cls.nodes = harness.Cluster(size=0)
         cls.addClassCleanup(cls.nodes.close)
         folder = cls.nodes.folder
-        ports = [f"--{name}={three_ports_from()}" for name in ("port", "http-port", "s3-port", "search-port")]
+        ports = [f"--port={consecutive_ports()}", f"--http-port={consecutive_ports()}", *gateway_port_flags()]
         demo = harness.Process("demo", [harness.SANDSTORE, "demo", "--secure", f"--env-file={folder}/env",
                                         f"--dir={folder}/data", *ports], f"{folder}/log").start()
         cls.addClassCleanup(demo.terminate, harness.PATIENCE_S)
