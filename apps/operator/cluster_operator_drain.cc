@@ -27,6 +27,13 @@ bool is_leaving(const pb::RaftConfiguration& configuration, const std::string& n
     return std::ranges::count(configuration.leaving(), node) > 0;
 }
 
+// False if the status does not come from a leader.
+bool is_removed(const pb::ClusterStatus& status, const std::string& node) {
+    const pb::NodeStatus* line = best_informed(status);
+    return line != nullptr && line->id() == status.leader_id() &&
+           standing_of(line->raft().configuration(), node) == Standing::kNone;
+}
+
 pb::CopiesReport::Node count_of(const pb::CopiesReport& report, const std::string& node) {
     for (const pb::CopiesReport::Node& line : report.nodes()) {
         if (line.node_id() == node) return line;
@@ -90,11 +97,13 @@ std::string ClusterOperator::move_chunks_off(const std::string& node, bool force
         return str_cat("cannot remove ", node, ": it is the last data node and holds search shards. Add a data node, ",
                        "or use --force to accept the loss");
     }
-    if (std::string problem = begin_leaving(node); !problem.empty()) return problem;
     std::string stuck;
-    if (std::string problem = await_moved(node, &stuck); !problem.empty()) return problem;
-    if (std::string problem = await_drained(node, &stuck); stuck.empty()) return problem;
-    const std::string problem = take_back(node);
+    std::string problem = begin_leaving(node);
+    if (problem.empty()) problem = await_moved(node, &stuck);
+    if (problem.empty()) problem = await_drained(node, &stuck);
+    if (is_removed(status_, node)) return "";  // By another operator, meanwhile.
+    if (stuck.empty()) return problem;
+    problem = take_back(node);
     return str_cat(node, " was not removed: ", stuck,
                    ". Start the nodes that are down or add a node, or use --force to remove it anyway",
                    problem.empty() ? "" : str_cat(". It still receives no new chunks: ", problem));
