@@ -46,11 +46,10 @@ class ExactPhraseMatcher final : public Matcher {
             const DocId next = align(doc, &end);
             if (next < end) {
                 const std::span<const DocId> docs = terms_[0].postings.block_docs();
-                size_ = 0;
-                for (; size_ < docs.size() && docs[size_] < end; ++size_) {
-                    docs_[size_] = docs[size_];
-                    terms_[0].offsets[size_] = static_cast<uint8_t>(size_);
-                }
+                size_ = static_cast<uint32_t>(std::ranges::lower_bound(docs, end) - docs.begin());
+                std::copy_n(docs.begin(), size_, docs_);
+                uint8_t* offsets = terms_[0].offsets;  // All of them, because a constant length is vectorized.
+                for (uint32_t i = 0; i < kPostingsBlockDocs; ++i) offsets[i] = static_cast<uint8_t>(i);
                 match_candidates(1, min_score, out);
             }
             doc = std::max(next, end);

@@ -2,6 +2,11 @@
 #include "search/store/postings.h"
 
 #include <algorithm>
+#include <bit>
+
+#ifdef __x86_64__
+#include <immintrin.h>
+#endif
 
 #include "search/base/bytes.h"
 #include "search/base/error.h"
@@ -56,6 +61,38 @@ size_t find_skip(const std::vector<Skip>& entries, size_t first, DocId target) {
     const auto is_before = [target](const Skip& entry) { return entry.last_doc < target; };
     return std::partition_point(entries.begin() + first, entries.end(), is_before) - entries.begin();
 }
+
+#ifdef __x86_64__
+
+// Postings::find_in_block() for a full block, of which the documents before `index` are past. One comparison with the
+// last document of every eight selects an eight, and a second one the place in it.
+[[gnu::target("avx2,popcnt")]] void find_with_avx2(const DocId* block, uint32_t index, std::span<const DocId> docs,
+                                                   Postings::Matches* out) {
+    static_assert(kPostingsBlockDocs == 128);
+    const auto* eights = reinterpret_cast<const __m256i*>(block);
+    alignas(32) DocId ends[16];
+    for (uint32_t i = 0; i < 16; ++i) ends[i] = block[8 * i + 7];
+    const __m256i low = _mm256_load_si256(reinterpret_cast<const __m256i*>(ends));
+    const __m256i high = _mm256_load_si256(reinterpret_cast<const __m256i*>(ends + 8));
+    const DocId last = ends[15];
+    uint32_t row = 0;
+    uint32_t count = 0;
+    while (row < docs.size() && docs[row] < block[index]) ++row;
+    for (; row < docs.size() && docs[row] <= last && count < kPostingsBlockDocs; ++row) {
+        const __m256i doc = _mm256_set1_epi32(static_cast<int>(docs[row]));
+        const __m256i passed = _mm256_packs_epi32(_mm256_cmpgt_epi32(doc, low), _mm256_cmpgt_epi32(doc, high));
+        const int eight = std::popcount(static_cast<uint32_t>(_mm256_movemask_epi8(passed))) / 2;
+        const __m256i equal = _mm256_cmpeq_epi32(doc, _mm256_loadu_si256(eights + eight));
+        const auto place = static_cast<uint32_t>(_mm256_movemask_ps(_mm256_castsi256_ps(equal)));
+        out->rows[count] = static_cast<uint16_t>(row);
+        out->offsets[count] = static_cast<uint8_t>(8 * eight + std::countr_zero(place | 0x100) - index);
+        count += static_cast<uint32_t>(place != 0);
+    }
+    out->taken = row;
+    out->count = count;
+}
+
+#endif
 
 }  // namespace
 
@@ -234,10 +271,15 @@ DocId Postings::reach(uint32_t docs_max) const {
 
 // The searches have no branch that depends on the data, and do not depend on each other, so the CPU overlaps them.
 void Postings::find_in_block(std::span<const DocId> docs, Matches* out) const {
+    const size_t rows = std::min<size_t>(docs.size(), UINT16_MAX);
+#ifdef __x86_64__
+    if (count_ == kPostingsBlockDocs && __builtin_cpu_supports("avx2")) {
+        return find_with_avx2(docs_, index_, docs.first(rows), out);
+    }
+#endif
     const DocId* block = docs_ + index_;
     const uint32_t size = count_ - index_;
     const DocId last = block[size - 1];
-    const size_t rows = std::min<size_t>(docs.size(), UINT16_MAX);
     uint32_t row = 0;
     uint32_t count = 0;
     for (; row < rows && docs[row] <= last && count < kPostingsBlockDocs; ++row) {

@@ -122,10 +122,27 @@ class SegmentWalker {
             expect_bound(postings.block_impacts(elsewhere.doc), elsewhere);
             expect(postings.block_docs()[0] == list[i].doc && postings.block_norms()[0] == list[i].norm, "advance");
             expect(std::ranges::equal(postings.positions(), list[i].positions), "positions after advance");
+            if (stride > 1) walk_block_search(postings);
         }
         const DocId end = list.empty() ? 0 : list.back().doc + 1;
         expect(postings.block_impacts(end).count == 0, "impacts at the end");
         expect(postings.advance(end) == kNoMoreDocs && postings.next() == kNoMoreDocs, "end");
+    }
+
+    // Searches for the block's documents and their neighbors, and for document 0, which may be before the cursor.
+    void walk_block_search(const Postings& postings) {
+        const std::span<const DocId> block = postings.block_docs();
+        std::vector<DocId> wanted = {0};
+        for (const DocId doc : block) {
+            if (doc > wanted.back()) wanted.push_back(doc);
+            wanted.push_back(doc + 1);
+        }
+        Postings::Matches found;
+        postings.find_in_block(wanted, &found);
+        expect(found.taken == wanted.size() - 1 && found.count == block.size(), "number found in a block");
+        for (uint32_t i = 0; i < std::min<size_t>(found.count, block.size()); ++i) {
+            expect(found.offsets[i] == i && wanted[found.rows[i]] == block[i], "place found in a block");
+        }
     }
 
     void walk_column(NumericColumn column, StringColumn* strings) {
