@@ -297,14 +297,13 @@ set_tests_properties(profiles PROPERTIES LABELS cluster TIMEOUT 300 ENVIRONMENT
 add_custom_target(programs DEPENDS sandstore smoke)
 
 # sandstore_process_test(<name> <script>): a Python test that runs the programs. It uses ports and folders of its own.
-# Tests of the gateways keep their clusters in SANDSTORE_GATEWAY_TEST_DATA: on a disk that is shared with compilers, an
-# fsync can outlast an election timeout, and requests then fail that these tests do not retry.
-set(SANDSTORE_GATEWAY_TEST_DATA /dev/shm CACHE PATH "Where S3, search and console tests keep their clusters")
+# Tests of the gateways keep their clusters in memory. On a disk that is shared with compilers, an fsync can outlast an
+# election timeout, and these tests do not retry the writes that then fail.
 function(sandstore_process_test name script)
     add_test(NAME ${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/${script})
     set(environment SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR} PYTHONDONTWRITEBYTECODE=1)
     if(script MATCHES "^(s3|search|console)/")
-        list(APPEND environment SANDSTORE_TEST_DATA_DIR=${SANDSTORE_GATEWAY_TEST_DATA})
+        list(APPEND environment SANDSTORE_TEST_DATA_DIR=/dev/shm)
     endif()
     set_tests_properties(${name} PROPERTIES LABELS "cluster;processes" TIMEOUT 900 ENVIRONMENT "${environment}")
 endfunction()
