@@ -144,6 +144,8 @@ class Libraries(ClientTest):
             {"_op_type": "delete", "_id": 0}, {"_op_type": "update", "_id": 1, "doc": {"n": -1}},
             {"_op_type": "create", "_id": 2, "n": 2}, {"n": "text"}], index="lines", raise_on_error=False, refresh=True)
         self.assertEqual((succeeded, [item["status"] for error in errors for item in error.values()]), (2, [409, 400]))
+        self.assertEqual(client.count(index="lines", q="n:<2")["count"], 1)
+        client.indices.refresh(index="lines")  # A bulk request refreshes only the shards that it writes to.
         self.assertEqual(scanned(client, "lines"), [-1, *range(2, 3000)])
         ordered = helpers.scan(client, {"sort": [{"n": "desc"}]}, index="lines", preserve_order=True, size=700)
         self.assertEqual([hit["_source"]["n"] for hit in ordered], [*range(2999, 1, -1), -1])
