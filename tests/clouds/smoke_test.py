@@ -42,7 +42,7 @@ class Containers(unittest.TestCase):
 
     @unittest.skipUnless(os.environ.get("SANDSTORE_TEST_FRESH_CLOUDS"), "containers may have been restarted")
     def test_the_gateway_starts_first_and_the_workers_last(self):
-        started = {service: container["State"]["StartedAt"][:19] for service, container in self.containers.items()}
+        started = {service: one["State"]["StartedAt"].removesuffix("Z") for service, one in self.containers.items()}
         for worker in WORKERS:
             node = f"cp-{cloud_of(worker)}-1"
             self.assertLess(started["gateway"], started[node])
