@@ -41,7 +41,7 @@ def family_of(name, known):
 def names_in_code():
     """Every metric's name that stands in the code of a node as a literal."""
     names = set()
-    for folder in ("runtime", "net", "actors", "services", "apps"):
+    for folder in ("runtime", "net", "actors", "services", "apps", "client", "search"):
         for path in [*(ROOT / folder).rglob("*.cc"), *(ROOT / folder).rglob("*.h")]:
             names.update(re.findall(r'"((?:sandstore|process)_[a-z0-9_]+)"', path.read_text()))
     return {name for name in names if not name.endswith("_exception")}  # These are error types of the search API.
