@@ -79,7 +79,7 @@ class Levels(S3Test):
             with open(place.path, "r+b") as file:
                 os.pwrite(file.fileno(), b"rotten", place.data + MIB)
         self.assertTrue(self.read_at_all("kept/a").body == self.data)
-        wait_until("it is mended", lambda: places_of(self.data, node))
+        wait_until("the chunk is repaired", lambda: places_of(self.data, node))
         node.kill()
         for path in ("kept/a", "kept"):
             self.expect("503 ServiceUnavailable", self.s3.ask("GET", path, **ALL))
