@@ -38,6 +38,10 @@ if(NOT SANDSTORE_CLIENT_ONLY)
 endif()
 if(needs_fuse)
     pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
+    if(FUSE3_VERSION VERSION_LESS 3.14)  # Older ones lack fuse_lowlevel_notify_expire_entry().
+        message(FATAL_ERROR "Mounts need libfuse 3.14 or later, but ${FUSE3_VERSION} is installed. Upgrade it, or "
+                            "build without mounts and tests: -DSANDSTORE_MOUNT=none -DSANDSTORE_TESTS=OFF")
+    endif()
 endif()
 if(needs_curl)
     pkg_check_modules(LIBCURL REQUIRED IMPORTED_TARGET libcurl)
