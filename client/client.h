@@ -2,7 +2,7 @@
 // and submit() for programs that keep many requests under way. Inside is one event loop with the ClientActor and the
 // transport on it; the loop runs only while a call of this class does. For one thread.
 //
-// docs/client-library.md has the contract of each method.
+// docs/reference/client-library.md has the contract of each method.
 //
 // Paths count from the root of the namespace. A mutation whose status is DEADLINE_EXCEEDED or UNAVAILABLE may or may
 // not have happened; its message says so.
@@ -114,7 +114,7 @@ class Client {
 
     // --- Content ----------------------------------------------------------------------------------------------------
     // At most what one ClientRead or ClientWrite carries (64 MiB). `acknowledge`: how many nodes must have the bytes on
-    // disk before a write is done (docs/replication.md says what that means for what may be lost).
+    // disk before a write is done (docs/operations/replication.md says what that means for what may be lost).
     Result<Payload> read(std::string_view path, uint64_t offset, uint64_t length);
     Result<pb::ClientWriteReply> write(std::string_view path, uint64_t offset, Payload bytes,
                                        pb::Acknowledge acknowledge = pb::ACKNOWLEDGE_QUORUM);

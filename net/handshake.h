@@ -9,7 +9,7 @@
 namespace sandstore {
 
 // Raised when a message changes its meaning. Programs of one protocol version work together, whatever their software
-// version (docs/upgrading.md). What comes to the log has levels of its own (actors/raft/feature_level.h).
+// version (docs/operations/upgrading.md). What comes to the log has levels of its own (actors/raft/feature_level.h).
 constexpr uint32_t kProtocolVersion = 1;
 
 // What this process calls itself. Node and cluster are empty in clients, and in a node that is still starting.

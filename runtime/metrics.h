@@ -54,7 +54,7 @@ class Histogram {
 
 // Owns all metrics of a node; what it returns stays valid as long as it lives. Asking twice for the same name and
 // labels gives the same metric. Names follow Prometheus: sandstore_<part>_<what>_<unit>, counters end in _total,
-// histograms in _seconds. Every one of them is described in docs/metrics.md.
+// histograms in _seconds. Every one of them is described in docs/reference/metrics.md.
 class MetricsRegistry {
  public:
     MetricsRegistry();

@@ -31,7 +31,7 @@ void restrict_tree(const std::filesystem::path& path) {
     if (S_ISDIR(facts.st_mode)) for_each_entry(path, restrict_tree);
 }
 
-// The names in docs/formats.md, also with the suffix of a temporary or set-aside copy.
+// The names in docs/reference/formats.md, also with the suffix of a temporary or set-aside copy.
 bool is_entry_of_node(std::string_view name) {
     constexpr std::string_view kStems[] = {"LOCK", "identity", "identities-required", "cluster-view", "chunk-disks",
                                            "keys", "log",      "snapshots",           "chunks",       "groups"};

@@ -1,4 +1,4 @@
-// Keeps files with user data, keys, traces or audit records private to their owner (docs/security.md).
+// Keeps files with user data, keys, traces or audit records private to their owner (docs/design/security.md).
 //
 // Mode changes fail silently: some file systems have no modes, and only a file's owner may change its mode.
 #pragma once

@@ -1,4 +1,5 @@
-# Runs the gate on every change, and publishes the image for a version tag. docs/install.md lists the settings.
+# Runs the gate on every change, and publishes the image for a version tag. docs/operations/install.md lists the
+# settings.
 name: CI
 
 on:

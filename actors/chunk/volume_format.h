@@ -1,5 +1,5 @@
-// The bytes of volumes, the files that chunks stand in. docs/formats.md, section "Volumes", describes them in full. All
-// numbers are little endian. Pure computation; VolumeStore does the reading and writing.
+// The bytes of volumes, the files that chunks stand in. docs/reference/formats.md, section "Volumes", describes them in
+// full. All numbers are little endian. Pure computation; VolumeStore does the reading and writing.
 //
 // chunks/<8 hex digits>.volume: a header of 4 KiB, then records, each on a multiple of 8 bytes: a chunk with the
 // checksums of its blocks. Records are never changed. Each repeats the volume's salt and says where it stands, so that

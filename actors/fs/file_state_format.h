@@ -1,4 +1,5 @@
-// The records of a FileState in a snapshot (docs/formats.md; how they are written: actors/state/state_format.h).
+// The records of a FileState in a snapshot (docs/reference/formats.md; how they are written:
+// actors/state/state_format.h).
 #pragma once
 
 #include <cstdint>

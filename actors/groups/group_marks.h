@@ -1,4 +1,4 @@
-// Names of the marker files that say which groups may have data on a node (docs/formats.md).
+// Names of the marker files that say which groups may have data on a node (docs/reference/formats.md).
 //
 //   groups/7-123             the node holds group 7, assigned to it by root entry 123
 //   groups/7-0               the data of group 7 is being deleted

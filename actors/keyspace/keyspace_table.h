@@ -1,5 +1,5 @@
-// The table behind the etcd gateway (docs/etcd-api.md): its name and its limits. Replicas must agree on the limits, so
-// changing one needs a new feature level.
+// The table behind the etcd gateway (docs/reference/etcd-api.md): its name and its limits. Replicas must agree on the
+// limits, so changing one needs a new feature level.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// How the keyspace is stored in the rows of a RowTable (docs/formats.md). Snapshots, state hashes and backups therefore
-// treat it like any table.
+// How the keyspace is stored in the rows of a RowTable (docs/reference/formats.md). Snapshots, state hashes and backups
+// therefore treat it like any table.
 //
 //   'a' LEASE KEY         KEY is attached to the lease          empty
 //   'e' DEADLINE LEASE    leases in the order of their expiry   empty

@@ -9,7 +9,7 @@
 //       StartLog, LogWrite, LogRead, LogCompact to its own LogStore: {ACTOR_LOG, 1}, in groups/log
 //
 // Persists: each write of a group as one or several entries of the common log, all of them in one write of it. An entry
-// is a pb::GroupLogEntry with its length before it, and then the group's own records (docs/formats.md).
+// is a pb::GroupLogEntry with its length before it, and then the group's own records (docs/reference/formats.md).
 //
 // The common log is begun with the first group, and read once at the start. Its beginning goes when no group needs it:
 // what the oldest part still holds of a group that wrote little since is written anew at the end, whenever the log has

@@ -15,8 +15,8 @@
 //      yet, or about to be replaced: Raft still holds those.
 //      DiskRequest to PORT_LOG_DISK, which carries them out in the order sent
 //
-// Persists: the entries and the hard state, in log/*.seg (or another directory); segment_format.h and docs/formats.md
-// have the layout.
+// Persists: the entries and the hard state, in log/*.seg (or another directory); segment_format.h and
+// docs/reference/formats.md have the layout.
 //
 // Group commit: one write is on its way to the disk at a time; all that arrives meanwhile becomes the next one, a
 // single block with a single sync. There is no timer, so an idle log costs no latency and a busy one batches.

@@ -14,8 +14,8 @@
 // - Files of another cluster or node, or of an unknown version, are refused.
 // - spare-*.seg files are what a crash may leave half made: those of a useful size are used, the others removed.
 //
-// It cannot see that the very last block was acknowledged and damaged later when the seal is gone too (docs/formats.md,
-// "Log"): then the leader finds out.
+// It cannot see that the very last block was acknowledged and damaged later when the seal is gone too
+// (docs/reference/formats.md, "Log"): then the leader finds out.
 #pragma once
 
 #include <map>

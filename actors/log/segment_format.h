@@ -1,4 +1,5 @@
-// The byte layout of the log's files; docs/formats.md, section "Log", describes it in full. All numbers little endian.
+// The byte layout of the log's files; docs/reference/formats.md, section "Log", describes it in full. All numbers
+// little endian.
 //
 // A segment file log/<16 hex digits>.seg is a header of 4 KiB and then blocks, each on a multiple of 8 bytes. A block
 // is one durable step: hard state, restart, truncation and records together. Blocks carry one sequence that rises by

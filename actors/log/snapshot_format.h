@@ -1,5 +1,5 @@
-// The byte layout of a snapshot's file; docs/formats.md, section "Snapshots", describes it in full. All numbers little
-// endian.
+// The byte layout of a snapshot's file; docs/reference/formats.md, section "Snapshots", describes it in full. All
+// numbers little endian.
 //
 // A file is a header (which state, of which cluster), sections with a checksum each (the pieces that the state machine
 // gave, in their order), and a trailer with the number of sections and the checksum of everything. The node is not

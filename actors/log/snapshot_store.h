@@ -14,7 +14,7 @@
 //      DiskRequest to PORT_CHUNK_DISK
 //
 // Persists: the two newest snapshots, and what has arrived of the one that is being received, in snapshots/;
-// snapshot_format.h and docs/formats.md have the layout.
+// snapshot_format.h and docs/reference/formats.md have the layout.
 //
 // One snapshot is saved and one is received at a time; each has one disk request on its way, so that its writes keep
 // their order in the disk's pool. At most two pieces of the state are in memory.

@@ -3,7 +3,7 @@
 // next one. Which nodes are free (up, with room, not about to leave) is decided before (placement.h), for all alike.
 //
 // A new one: a class here, its name in PlacementStrategy (messages/chunk.proto) and in make_placement_strategy(), its
-// tests in tests/unit/fs/placement_strategy_test.cc, and a line in docs/replication.md.
+// tests in tests/unit/fs/placement_strategy_test.cc, and a line in docs/operations/replication.md.
 #pragma once
 
 #include <array>

@@ -1,4 +1,5 @@
-// What the replicator counts and times, under the names of docs/metrics.md. Both RaftNode and NoOpReplicator have it.
+// What the replicator counts and times, under the names of docs/reference/metrics.md. Both RaftNode and NoOpReplicator
+// have it.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// A TableState in a snapshot (docs/formats.md): its records, what writes them (state_writer.h) and what reads them back
-// (state_restorer.h).
+// A TableState in a snapshot (docs/reference/formats.md): its records, what writes them (state_writer.h) and what reads
+// them back (state_restorer.h).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The replicated state of a search shard, as rows of a table (docs/formats.md):
+// The replicated state of a search shard, as rows of a table (docs/reference/formats.md):
 //
 //   "copies"                   pb::ShardCopies: how far the data replicas have flushed, and what was dropped
 //   "head"                     ShardHead. Every batch is appended by a compare-and-swap on this row.

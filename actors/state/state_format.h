@@ -1,6 +1,6 @@
-// The content of a snapshot: how a replicated state is written down (docs/formats.md). Records, one after the other,
-// each a kind and its fields; every number is a varint, every text a length and its bytes. Equal states give equal
-// bytes, cut into equal pieces. Which kinds of records there are is up to the kind of state.
+// The content of a snapshot: how a replicated state is written down (docs/reference/formats.md). Records, one after the
+// other, each a kind and its fields; every number is a varint, every text a length and its bytes. Equal states give
+// equal bytes, cut into equal pieces. Which kinds of records there are is up to the kind of state.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// Raft's standing as metrics: what StatusService hears of it, set down under the names of docs/metrics.md.
+// Raft's standing as metrics: what StatusService hears of it, set down under the names of docs/reference/metrics.md.
 #pragma once
 
 #include <map>

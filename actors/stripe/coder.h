@@ -1,5 +1,5 @@
 // Coder: on the leader, has files that do not change any more kept as stripes instead of copies, where their directory
-// says so (messages/chunk.proto, docs/architecture.md). Runs on every node, and works where its node leads.
+// says so (messages/chunk.proto, docs/design/architecture.md). Runs on every node, and works where its node leads.
 //
 // In    StartCoder                    from Bootstrap
 //       RoleChanged                   from RaftNode

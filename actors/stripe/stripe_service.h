@@ -1,6 +1,6 @@
 // StripeService: cuts bytes into the parts of a stripe, and computes a part that is lost from the others
-// (messages/chunk.proto, docs/architecture.md). Runs on every node. The parts themselves are chunks like all others, in
-// the ChunkServices.
+// (messages/chunk.proto, docs/design/architecture.md). Runs on every node. The parts themselves are chunks like all
+// others, in the ChunkServices.
 //
 // In    StartStripes                  from Bootstrap
 //       ChunkGet -> ChunkGetReply     from clients, and from ChunkServices that lack a part. It names the stripe.

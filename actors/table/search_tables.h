@@ -1,4 +1,5 @@
-// The names of the tables that belong to search (docs/search.md). They contain a colon, which a user's table cannot.
+// The names of the tables that belong to search (docs/guides/search.md). They contain a colon, which a user's table
+// cannot.
 #pragma once
 
 #include <cstdint>

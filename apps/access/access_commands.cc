@@ -66,7 +66,7 @@ constexpr std::string_view kRecordSummaries[][5] = {
     {"create a rate limit", "change a rate limit", "list all rate limits", "show a rate limit", "remove a rate limit"}};
 
 constexpr std::string_view kNotes =
-    "A change is in effect on every node when the command returns. See docs/authentication.md.";
+    "A change is in effect on every node when the command returns. See docs/operations/authentication.md.";
 constexpr std::string_view kLimitNotes =
     "NAME is user:ada, source:10.0.0.7, api:fs, api:kv, api:s3, api:search, api:cluster or api:iam. `user` and\n"
     "`source` alone set the default for each user or address without its own limit. Root is exempt from rate\n"

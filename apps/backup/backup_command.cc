@@ -111,7 +111,7 @@ void tell_counts(const pb::BackupHeader& header, const std::vector<pb::BackupEnt
 int backup_command(int argc, char** argv) {
     constexpr CommandFamily kFamily = {
         "backup", "back up and restore files, tables and indices while the cluster runs.", "[flags] ...",
-        "Run `sandstore backup COMMAND --help` for details, or see docs/backup.md."};
+        "Run `sandstore backup COMMAND --help` for details, or see docs/operations/backup.md."};
     return run_subcommand(kFamily, kCommands, argc, argv);
 }
 

@@ -1,4 +1,5 @@
-// A directory that holds backups of one cluster (docs/formats.md): the manifests, and the chunks that they share.
+// A directory that holds backups of one cluster (docs/reference/formats.md): the manifests, and the chunks that they
+// share.
 //
 //   sandstore-backup.json             which cluster's, and the format; locked while somebody works here
 //   unfinished                        a backup was begun and has not ended: its chunks may not be durable

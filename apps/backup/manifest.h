@@ -1,5 +1,5 @@
-// The manifest of one backup (docs/formats.md): which chunks it needs and the whole namespace, in records with
-// checksums. Written beside and renamed when it is whole; what is read may be anything, and is checked.
+// The manifest of one backup (docs/reference/formats.md): which chunks it needs and the whole namespace, in records
+// with checksums. Written beside and renamed when it is whole; what is read may be anything, and is checked.
 #pragma once
 
 #include <cstdint>

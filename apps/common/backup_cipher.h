@@ -1,5 +1,5 @@
-// What an encrypted directory of backups is sealed with (docs/formats.md). The cipher itself comes from a program that
-// has one: apps/modules/encryption_flags.cc.
+// What an encrypted directory of backups is sealed with (docs/reference/formats.md). The cipher itself comes from a
+// program that has one: apps/modules/encryption_flags.cc.
 #pragma once
 
 #include <cstddef>

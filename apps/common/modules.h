@@ -1,6 +1,6 @@
 // The modules of a build. For each option of scripts/profiles.txt one of the files <option>_<value>.cc is linked; all
 // of an option define the same function, declared here. What was not chosen is not in the binary: neither its code nor
-// its flags and commands (docs/builds.md).
+// its flags and commands (docs/reference/builds.md).
 #pragma once
 
 #include <functional>

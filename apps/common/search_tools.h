@@ -14,7 +14,8 @@
 
 namespace sandstore {
 
-// A backup stores search as tables of these names (docs/formats.md), never as the rows of search's own tables.
+// A backup stores search as tables of these names (docs/reference/formats.md), never as the rows of search's own
+// tables.
 inline constexpr const char* kSearchMetadataEntry = "search:cluster";   // Templates and cluster settings.
 inline constexpr std::string_view kIndexEntryPrefix = "search:index:";  // The index's name follows.
 

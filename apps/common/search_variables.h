@@ -1,5 +1,5 @@
 // The variable names of search deployments (RAFT_PEERS, MASTER_ADDR, MAX_MEMORY, ...) as aliases of a node's flags,
-// under the rules of variable_aliases.h. docs/deployment.md lists them.
+// under the rules of variable_aliases.h. docs/reference/configuration.md lists them.
 #pragma once
 
 #include "apps/common/alias_setter.h"

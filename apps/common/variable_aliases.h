@@ -1,5 +1,5 @@
 // The generic variable names of container deployments (STORAGE_PATH, CLUSTER_SEEDS, NODE_RPC_PORT, ...) as aliases of a
-// node's flags. docs/deployment.md lists them.
+// node's flags. docs/reference/configuration.md lists them.
 //
 // Other software uses the same names, and earlier releases ignored them. So an alias only replaces a default or a value
 // of the configuration file, never moves an existing node to another directory or member list, and causes a warning

@@ -1,4 +1,5 @@
-// A node's configuration file (--config): one YAML mapping from flag names to values. docs/deployment.md describes it.
+// A node's configuration file (--config): one YAML mapping from flag names to values. docs/reference/configuration.md
+// describes it.
 #pragma once
 
 #include <string>

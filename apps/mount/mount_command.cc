@@ -64,7 +64,7 @@ CommandSpec mount_spec() {
         "flush\n"
         "all written data.\n"
         "A mount whose process has died is replaced.\n"
-        "In /etc/fstab: SERVER:PORT /mnt fuse.sandstore allow_other,_netdev 0 0 (docs/mount.md).\n";
+        "In /etc/fstab: SERVER:PORT /mnt fuse.sandstore allow_other,_netdev 0 0 (docs/guides/mount.md).\n";
     return spec;
 }
 

@@ -215,7 +215,7 @@ std::string apply_mount_options(const std::vector<std::string>& options, bool is
             settings->options.push_back(escaped_for_libfuse(option));
         } else if (std::ranges::count(kIgnoredOptions, name) == 0 && !name.starts_with("x-") &&
                    !name.starts_with("X-")) {
-            problem = str_cat("unknown mount option \"", one_line(name), "\" (docs/mount.md lists the options)");
+            problem = str_cat("unknown mount option \"", one_line(name), "\" (docs/guides/mount.md lists the options)");
             if (is_sloppy) std::fprintf(stderr, "sandstore mount: warning: ignoring the %s\n", problem.c_str());
             if (is_sloppy) problem.clear();
         }

@@ -1,4 +1,4 @@
-// `sandstore search` and `sandstore index` (docs/search-files.md). They return the exit status.
+// `sandstore search` and `sandstore index` (docs/guides/search-files.md). They return the exit status.
 #pragma once
 
 namespace sandstore {

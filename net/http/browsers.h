@@ -1,4 +1,4 @@
-// What all HTTP listeners need to know about requests from web browsers (docs/browsers.md).
+// What all HTTP listeners need to know about requests from web browsers (docs/reference/browsers.md).
 #pragma once
 
 #include <string>

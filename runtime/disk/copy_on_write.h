@@ -1,5 +1,5 @@
 // Turns off btrfs's copy-on-write for a node's files, which about halves the bytes written for small synced appends
-// (docs/filesystems.md). The files lose btrfs's checksums and compression; they have checksums of their own.
+// (docs/operations/filesystems.md). The files lose btrfs's checksums and compression; they have checksums of their own.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Reads trace files (docs/formats.md, "Trace file").
+// Reads trace files (docs/reference/formats.md, "Trace file").
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
-// Turns what actors hear and do into the records of a trace (messages/trace.proto; bytes: docs/formats.md, "Trace
-// file"). Where the bytes go is the business of TraceWriter and FlightRecorder. Records are encoded straight into the
-// buffer: envelopes are not copied on the way.
+// Turns what actors hear and do into the records of a trace (messages/trace.proto; bytes: docs/reference/formats.md,
+// "Trace file"). Where the bytes go is the business of TraceWriter and FlightRecorder. Records are encoded straight
+// into the buffer: envelopes are not copied on the way.
 #pragma once
 
 #include <cstdint>

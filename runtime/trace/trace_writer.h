@@ -1,6 +1,6 @@
 // Writes a trace to a file: every delivery and every effect of a node's actors, so that any actor can be run again from
-// its inbox. Byte layout: docs/formats.md, "Trace file". Buffered; a process that dies leaves a file that is valid up
-// to its last complete record.
+// its inbox. Byte layout: docs/reference/formats.md, "Trace file". Buffered; a process that dies leaves a file that is
+// valid up to its last complete record.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 """The network between local nodes: other nodes and clients reach a node through a port of this proxy.
-The first frame of a connection says who calls (docs/formats.md), so each ordered pair of nodes has a link of its own
-here, which can be cut or made slow. What goes from a to b is governed by the link a -> b in whichever connection it
-travels, answers to a greeting included. Clients and a node's question to itself pass freely.
+The first frame of a connection says who calls (docs/reference/formats.md), so each ordered pair of nodes has a link of
+its own here, which can be cut or made slow. What goes from a to b is governed by the link a -> b in whichever
+connection it travels, answers to a greeting included. Clients and a node's question to itself pass freely.
 
 A cut loses nothing, as TCP would not: bytes wait, and arrive late when the link is there again, unless one side has
 given up the connection meanwhile. The proxy runs in a thread of its own."""

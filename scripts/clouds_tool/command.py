@@ -36,7 +36,7 @@ def duration_s(text: str) -> float:
 def parse(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="scripts/clouds", description="Run three simulated clouds in containers, and inject faults.",
-        epilog="Settings come from the environment and .env; see docs/multi-cloud.md. Exit status: 0 success, "
+        epilog="Settings come from the environment and .env; see docs/guides/multi-cloud.md. Exit status: 0 success, "
                "1 failure, 2 usage error or invalid setting.")
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
 

@@ -1,5 +1,5 @@
 # Sandstore::client: the client library for other projects, with this build's TLS and COMMUNICATOR choices
-# (docs/client-library.md).
+# (docs/reference/client-library.md).
 set(client_libraries sandstore_client)
 set(client_link_options)
 

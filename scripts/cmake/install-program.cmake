@@ -1,4 +1,5 @@
-# The install component "runtime" and the Debian packages (docs/install.md). Include it after the target `sandstore`.
+# The install component "runtime" and the Debian packages (docs/operations/install.md). Include it after the target
+# `sandstore`.
 include(GNUInstallDirs)
 
 install(TARGETS sandstore RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT runtime)

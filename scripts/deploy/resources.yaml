@@ -1,5 +1,5 @@
 # Limits for a machine that does other things too. A node that needs more memory than this is ended by the kernel and
-# started again; what it needs grows with the number of files (see docs/limits.md).
+# started again; what it needs grows with the number of files (see docs/reference/limits.md).
 #
 #   docker compose -f docker-compose.yaml -f scripts/deploy/resources.yaml up
 

@@ -1,5 +1,5 @@
 # S3 on two nodes behind nginx: each write is on both. When one is lost the other serves reads and refuses writes; for
-# writes to go on it takes three (docs/s3.md). This file stands alone: make s3-up, make s3-health, make s3-down.
+# writes to go on it takes three (docs/guides/s3.md). This file stands alone: make s3-up, make s3-health, make s3-down.
 
 x-closed: &closed
   init: true

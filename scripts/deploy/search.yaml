@@ -1,4 +1,4 @@
-# A search cluster: three masters, one coordination node and two data nodes (docs/containers.md).
+# A search cluster: three masters, one coordination node and two data nodes (docs/operations/containers.md).
 # This file stands alone.
 #
 #   make search-up

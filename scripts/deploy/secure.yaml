@@ -6,7 +6,7 @@
 #
 # The first two containers make an authority, the certificates and the cluster's key, in a volume that all others read.
 # Where nodes stand on machines of their own, each gets its own two files, ca.crt and cluster.key only, and not on the
-# disk that has its data (docs/security.md).
+# disk that has its data (docs/design/security.md).
 
 x-certificates: &certificates
   cluster-key:

@@ -1,6 +1,6 @@
 """Generates the command reference, man pages and shell completion from the --help output of the built program.
 
-Without --page, --man or --completion, it rewrites docs/commands.md.
+Without --page, --man or --completion, it rewrites docs/reference/commands.md.
 """
 import argparse
 import gzip
@@ -25,7 +25,7 @@ def main() -> int:
                         help="write bash, zsh and fish completion, with the layout of /usr/share")
     arguments = parser.parse_args()
     if not (arguments.page or arguments.man or arguments.completion):
-        arguments.page = SOURCE_DIR / "docs/commands.md"
+        arguments.page = SOURCE_DIR / "docs/reference/commands.md"
     try:
         _generate(arguments.program.absolute(), arguments.page, arguments.man, arguments.completion)
     except (HelpError, OSError) as error:

@@ -1,4 +1,4 @@
-"""Writes docs/commands.md."""
+"""Writes docs/reference/commands.md."""
 import re
 import textwrap
 from collections import Counter, defaultdict

@@ -1,4 +1,4 @@
-// The directory or bucket prefix that an index mirrors (docs/search-files.md). It is stored in the settings
+// The directory or bucket prefix that an index mirrors (docs/guides/search-files.md). It is stored in the settings
 // index.source.*, which no request can set or remove.
 #pragma once
 

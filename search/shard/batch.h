@@ -1,5 +1,5 @@
-// A batch of decided writes, as the shard's log holds it (docs/formats.md). Applying one needs no decision: versions,
-// conflicts and updates were settled when it was made.
+// A batch of decided writes, as the shard's log holds it (docs/reference/formats.md). Applying one needs no decision:
+// versions, conflicts and updates were settled when it was made.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,5 @@
-// What a replica derives from its batches besides the documents. It is the user data of each commit (docs/formats.md).
+// What a replica derives from its batches besides the documents. It is the user data of each commit
+// (docs/reference/formats.md).
 #pragma once
 
 #include <cstdint>

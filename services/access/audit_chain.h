@@ -1,5 +1,6 @@
-// The lines of an audit log (docs/formats.md): JSON objects, numbered, each signed together with the signature of the
-// one before. Without the cluster's key nobody can change, add or take out a line unseen, except at the two ends.
+// The lines of an audit log (docs/reference/formats.md): JSON objects, numbered, each signed together with the
+// signature of the one before. Without the cluster's key nobody can change, add or take out a line unseen, except at
+// the two ends.
 #pragma once
 
 #include <cstdint>

@@ -78,7 +78,7 @@ void add_cluster_problems(const pb::ClusterStatus& status, const pb::CopiesRepor
     if (const Verdict serves = cluster_serves(status); !serves.yes) {
         add_problem(problems, "unavailable", "critical", serves.why,
                     "Start the nodes that are down, or free the disk space or memory that is exhausted. If a majority "
-                    "is permanently lost, see docs/disaster-recovery.md.");
+                    "is permanently lost, see docs/operations/disaster-recovery.md.");
     }
     if (const Verdict intact = copies_are_intact(status); has_leader && !intact.yes) {
         add_problem(problems, "under_replicated", copies.none() > 0 ? "critical" : "warning", intact.why,

@@ -1,4 +1,5 @@
-// The REST API under /api/ on the HTTP port, which the web console uses (docs/api.md, services/api/openapi.json).
+// The REST API under /api/ on the HTTP port, which the web console uses (docs/reference/api.md,
+// services/api/openapi.json).
 //
 // The status server hands these connections over to a streaming server with its own limits, so transfers and watches
 // cannot delay health checks. After authentication, requests for buckets and search continue in the S3 and search front

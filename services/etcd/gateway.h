@@ -1,4 +1,4 @@
-// etcd's v3 JSON gateway on one node (docs/etcd-api.md). Every request takes the same steps, in serve():
+// etcd's v3 JSON gateway on one node (docs/reference/etcd-api.md). Every request takes the same steps, in serve():
 //
 //   origin and TLS -> route -> authenticate -> authorize and rate-limit -> read and parse the body -> the operation
 //

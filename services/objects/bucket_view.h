@@ -1,5 +1,5 @@
 // Buckets as directories under /.buckets, for `sandstore fs` and the mount. It answers what they would ask the
-// client's actor, by reading rows and blobs as a gateway does. What it leaves out stands in docs/s3.md.
+// client's actor, by reading rows and blobs as a gateway does. What it leaves out stands in docs/reference/s3-api.md.
 //
 // The inode of a file is one version: once that is replaced it gives ESTALE, and never bytes of two.
 #pragma once

@@ -233,9 +233,9 @@ Task<> ObjectStore::demand_same_rows(std::string table, pb::KeyRange rows) {
         co_await compare_and_mend(router_, group, rows, &found, 1);  // A read returns one page, too.
     }
     for (const Difference& one : found.differences) {
-        fail(kUnavailable,
-             str_cat(one.node, " and ", one.other_node, " differ in group ", one.group,
-                     found.given_up > 0 ? ": the diverged replica is being rebuilt, try again" : ": see docs/s3.md"));
+        fail(kUnavailable, str_cat(one.node, " and ", one.other_node, " differ in group ", one.group,
+                                   found.given_up > 0 ? ": the diverged replica is being rebuilt, try again"
+                                                      : ": see docs/reference/s3-api.md"));
     }
 }
 

@@ -1,5 +1,5 @@
-// POST /BUCKET?batch: small objects of one range, changed all or none, or read as of one moment (docs/s3.md). For its
-// rights each of them is, in turn, what the request names.
+// POST /BUCKET?batch: small objects of one range, changed all or none, or read as of one moment
+// (docs/reference/s3-api.md). For its rights each of them is, in turn, what the request names.
 #include <deque>
 
 #include "runtime/json/base64.h"

@@ -1,5 +1,5 @@
-// The same-origin policy of the S3 port (docs/browsers.md). A page of another origin can use a bucket only as far as
-// the bucket's CORS rules allow, even if the page knows an access key. The only exception is the web console.
+// The same-origin policy of the S3 port (docs/reference/browsers.md). A page of another origin can use a bucket only as
+// far as the bucket's CORS rules allow, even if the page knows an access key. The only exception is the web console.
 #include "net/http/browsers.h"
 #include "services/s3/call.h"
 #include "services/s3/protocol/browser_headers.h"

@@ -1,4 +1,4 @@
-// x-sandstore-consistency: the request's word goes before the bucket's (docs/s3.md).
+// x-sandstore-consistency: the request's word goes before the bucket's (docs/reference/s3-api.md).
 #include "services/access/records.h"
 #include "services/s3/call.h"
 #include "services/s3/protocol/settings.h"

@@ -1,4 +1,4 @@
-// The S3 service of one node (docs/s3.md). Every request takes the same way, in serve():
+// The S3 service of one node (docs/guides/s3.md). Every request takes the same way, in serve():
 //
 //   parse -> who is it? -> which operation? -> which bucket? -> may they? -> the operation -> the answer, or the error
 //

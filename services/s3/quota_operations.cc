@@ -1,4 +1,4 @@
-// GET and PUT /BUCKET?quota, an extension (docs/s3.md).
+// GET and PUT /BUCKET?quota, an extension (docs/guides/s3.md).
 #include "services/s3/operations.h"
 
 namespace sandstore::s3 {

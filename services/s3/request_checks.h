@@ -6,8 +6,8 @@
 namespace sandstore::s3 {
 
 // Decides whether a raw plus sign in the request's key or copy source is a space, as AWS reads it, or a plus, as
-// clients of other S3 services expect (docs/s3.md, "Request decoding"). It rewrites `call.request`, so it must run
-// before authorization. Requires `call.bucket`.
+// clients of other S3 services expect (docs/reference/s3-api.md, "Request decoding"). It rewrites `call.request`, so it
+// must run before authorization. Requires `call.bucket`.
 Task<> resolve_plus_signs(Call& call);
 // Returns true if the request has such a plus sign.
 bool has_plus_signs(const Request& request);

@@ -1,5 +1,6 @@
-"""The event lines of docs/monitoring.md, as a real cluster logs them: every line of the table in which a node says
-something is laid out as the table says, in text and in JSON. And log files: rotated by the node and by others."""
+"""The event lines of docs/operations/monitoring.md, as a real cluster logs them: every line of the table in which a
+node says something is laid out as the table says, in text and in JSON. And log files: rotated by the node and by
+others."""
 import glob
 import json
 import os
@@ -29,7 +30,7 @@ class Event:
 
 
 def documented_events():
-    with open(f"{SOURCE_DIR}/docs/monitoring.md") as page:
+    with open(f"{SOURCE_DIR}/docs/operations/monitoring.md") as page:
         rows = re.findall(r"^\| `([A-Z][\w ]+)` \| `(\w+)` \| (\w+) \| (?:`([\w ]+)`)? *\|", page.read(), re.MULTILINE)
     return {text: Event(text, actor, level, values.split()) for text, actor, level, values in rows}
 
@@ -67,7 +68,7 @@ class EventLines(ClusterTest):
 
     def test_a_cluster_logs_them_as_they_are_documented(self):
         events = documented_events()
-        self.assertGreater(len(events), 10, "the table in docs/monitoring.md was not found")
+        self.assertGreater(len(events), 10, "the table in docs/operations/monitoring.md was not found")
         cluster = self.cluster().start()
         self.happenings(cluster)
         seen = set()

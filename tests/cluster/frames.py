@@ -23,7 +23,7 @@ def crc32c(data):
 
 
 def frame(body, payload=b"", magic=b"SAND", version=1, body_length=None, payload_length=None, crc_xor=0):
-    """docs/formats.md, "Frame"."""
+    """docs/reference/formats.md, "Frame"."""
     head = magic + struct.pack("<BBHII", version, 0, 0, len(body) if body_length is None else body_length,
                                len(payload) if payload_length is None else payload_length)
     crc = crc32c(head + body) ^ crc_xor

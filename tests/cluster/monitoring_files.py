@@ -1,5 +1,5 @@
-"""What stands in scripts/deploy/monitoring/ and docs/metrics.md, for the tests that hold them against each other and
-against real nodes."""
+"""What stands in scripts/deploy/monitoring/ and docs/reference/metrics.md, for the tests that hold them against each
+other and against real nodes."""
 import json
 import os
 import pathlib
@@ -19,12 +19,12 @@ GROUPING = re.compile(r"\b(?:by|on) \(([^)]*)\)")
 
 
 def documented():
-    """{name: (type, labels)} of the tables in docs/metrics.md."""
+    """{name: (type, labels)} of the tables in docs/reference/metrics.md."""
     rows = {}
-    for line in (ROOT / "docs" / "metrics.md").read_text().splitlines():
+    for line in (ROOT / "docs" / "reference" / "metrics.md").read_text().splitlines():
         match = re.match(r"\| `([a-z0-9_]+)` \| (\w+) \| ([^|]*)\|", line)
         if match:
-            assert match[1] not in rows, f"docs/metrics.md has {match[1]} twice"
+            assert match[1] not in rows, f"docs/reference/metrics.md has {match[1]} twice"
             rows[match[1]] = (match[2], set(re.findall(r"`(\w+)`", match[3])))
     return rows
 

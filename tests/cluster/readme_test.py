@@ -1,7 +1,7 @@
 """README.md as a reader follows it: every command in it is run, in its order, in one shell, against the cluster that
 `make run` starts; then the leader is killed, and what the reader did with the cluster is done again. The commands of
-docs/testing.md follow the README's. Commands of Docker are run by tests/containers. And every command in docs/ names
-programs, flags and targets that exist."""
+docs/design/testing.md follow the README's. Commands of Docker are run by tests/containers. And every command in docs/
+names programs, flags and targets that exist."""
 import glob
 import os
 import re
@@ -141,7 +141,7 @@ class Readme(ClusterTest):
 
     def test_every_command_does_what_it_says_and_again_without_the_leader(self):
         followed = []
-        for page, expected in ("README.md", 10), ("docs/testing.md", 5):
+        for page, expected in ("README.md", 10), ("docs/design/testing.md", 5):
             commands = [command for block in blocks_of(f"{SOURCE_DIR}/{page}") if not block.not_run
                         for command in block.commands if not command.is_docker()]
             self.assertGreater(len(commands), expected, f"the blocks of {page} were not found")
@@ -197,7 +197,7 @@ class Docs(ClusterTest):
 
     def test_the_pages_name_only_what_there_is(self):
         found, looked_at = [], 0
-        for page in sorted(glob.glob(f"{SOURCE_DIR}/docs/*.md") + [f"{SOURCE_DIR}/README.md"]):
+        for page in sorted(glob.glob(f"{SOURCE_DIR}/docs/*/*.md") + [f"{SOURCE_DIR}/README.md"]):
             for block in blocks_of(page):
                 for command in block.commands:
                     looked_at += 1

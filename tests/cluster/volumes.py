@@ -1,4 +1,4 @@
-"""What stands in a node's volumes (docs/formats.md), read as a stranger would."""
+"""What stands in a node's volumes (docs/reference/formats.md), read as a stranger would."""
 import glob
 import os
 import struct

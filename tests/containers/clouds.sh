@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154  # The variables are shared with lib.sh and run.
-# The three simulated clouds (docs/multi-cloud.md), through the make targets that a user runs.
+# The three simulated clouds (docs/guides/multi-cloud.md), through the make targets that a user runs.
 
 cloud_image_build=
 

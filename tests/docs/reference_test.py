@@ -1,4 +1,4 @@
-"""scripts/reference: docs/commands.md is current and complete, and the man pages and the completion work."""
+"""scripts/reference: docs/reference/commands.md is current and complete, and the man pages and the completion work."""
 import gzip
 import json
 import os
@@ -12,7 +12,7 @@ from pathlib import Path
 
 SOURCE_DIR = Path(__file__).resolve().parents[2]
 BINARY_DIR = Path(os.environ.get("SANDSTORE_BINARY_DIR", SOURCE_DIR / "build/release")).absolute()
-PAGE = SOURCE_DIR / "docs/commands.md"
+PAGE = SOURCE_DIR / "docs/reference/commands.md"
 
 
 def run(*command, **options):
@@ -60,7 +60,7 @@ class GeneratedTest(unittest.TestCase):
     def test_page_is_current(self):
         self.require_default_build()
         self.assertEqual(PAGE.read_text().splitlines(), (self.output / "commands.md").read_text().splitlines(),
-                         "docs/commands.md is stale: run scripts/reference")
+                         "docs/reference/commands.md is stale: run scripts/reference")
 
     def test_page_gives_each_command_the_flags_of_its_help(self):
         self.require_default_build()

@@ -109,7 +109,7 @@ class Installed(LibraryTest):
 
 class Reference(unittest.TestCase):
     def test_every_public_method_has_a_table_row(self):
-        page = read(f"{SOURCE_DIR}/docs/client-library.md")
+        page = read(f"{SOURCE_DIR}/docs/reference/client-library.md")
         for name, header in (("Client", "client.h"), ("Table", "table.h"), ("TableWatch", "table.h")):
             code = re.sub(r"//.*", "", read(f"{SOURCE_DIR}/client/{header}"))
             public = code.split(f"class {name} {{")[1].split(" private:")[0]

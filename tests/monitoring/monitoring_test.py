@@ -1,5 +1,6 @@
-"""The monitoring files, without any node: they are well-formed, name only metrics that docs/metrics.md describes, every
-alert leads to a heading of docs/troubleshooting.md and has a test in which it fires and one in which it is quiet."""
+"""The monitoring files, without any node: they are well-formed, name only metrics that docs/reference/metrics.md
+describes, every alert leads to a heading of docs/operations/troubleshooting.md and has a test in which it fires and one
+in which it is quiet."""
 import json
 import pathlib
 import re
@@ -20,7 +21,7 @@ def promtool(*arguments):
 
 
 def anchors():
-    text = (files.ROOT / "docs" / "troubleshooting.md").read_text()
+    text = (files.ROOT / "docs" / "operations" / "troubleshooting.md").read_text()
     headings = re.findall(r"^#+ (.*)$", text, re.M)
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
@@ -29,8 +30,8 @@ class Monitoring(unittest.TestCase):
     def test_the_page_and_the_code_name_the_same_metrics(self):
         documented, in_code = set(files.documented()), files.names_in_code()
         self.assertGreater(len(documented), 60)
-        self.assertEqual(sorted(in_code - documented), [], "docs/metrics.md lacks them")
-        self.assertEqual(sorted(documented - in_code), [], "docs/metrics.md has them, the code does not")
+        self.assertEqual(sorted(in_code - documented), [], "docs/reference/metrics.md lacks them")
+        self.assertEqual(sorted(documented - in_code), [], "docs/reference/metrics.md has them, the code does not")
 
     def test_dashboards_and_rules_name_known_metrics_and_labels_only(self):
         known, recorded = files.documented(), set(files.rules(files.RECORDING_RULES))
@@ -79,7 +80,7 @@ class Monitoring(unittest.TestCase):
             self.assertIn(alert.get("severity"), ("warning", "critical"), name)
             self.assertTrue(alert.get("summary") and alert.get("description"), name)
             page, _, anchor = alert.get("runbook", "").partition("#")
-            self.assertEqual(page, "docs/troubleshooting.md", name)
+            self.assertEqual(page, "docs/operations/troubleshooting.md", name)
             self.assertIn(anchor, known, name)
 
     def test_every_alert_is_tested_both_ways(self):

@@ -47,7 +47,7 @@ class Table(unittest.TestCase):
         self.assertEqual(found, expected)
 
     def test_the_documentation_shows_the_table_as_it_is(self):
-        with open(os.path.join(ROOT, "docs", "builds.md"), encoding="utf-8") as file:
+        with open(os.path.join(ROOT, "docs", "reference", "builds.md"), encoding="utf-8") as file:
             text = file.read()
         shown = re.search(r"<!-- scripts/build-profile --markdown -->\n(.*?)<!-- end -->", text, re.S)
         self.assertIsNotNone(shown)

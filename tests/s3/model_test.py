@@ -90,8 +90,8 @@ def matching(name, patterns):
 
 
 def supported_operations():
-    """By docs/s3.md, which tests/s3/conformance.py compares with the gateway's list."""
-    page = pathlib.Path(harness.SOURCE_DIR, "docs", "s3.md").read_text()
+    """By docs/reference/s3-api.md, which tests/s3/conformance.py compares with the gateway's list."""
+    page = pathlib.Path(harness.SOURCE_DIR, "docs", "reference", "s3-api.md").read_text()
     table = page.partition("\n## Supported operations\n")[2].partition("\n## ")[0]
     cells = [line.split("|")[2] for line in table.splitlines() if line.startswith("|")]
     return {word.strip("`,") for cell in cells for word in cell.split()} | {"ListObjectsV2", *ALIASES}

@@ -1,5 +1,5 @@
-# Three simulated clouds behind one gateway (docs/multi-cloud.md). Start it with `make sim-up`, which validates the
-# settings of .env and builds the images; `scripts/clouds compose ARGUMENTS` runs Compose on this file.
+# Three simulated clouds behind one gateway (docs/guides/multi-cloud.md). Start it with `make sim-up`, which validates
+# the settings of .env and builds the images; `scripts/clouds compose ARGUMENTS` runs Compose on this file.
 #
 # Addresses in each cloud's /24: .1 default route and .2 (both the gateway), .3 minio, .10 control plane, .21 and up
 # workers, .254 the Docker host.

@@ -1,4 +1,5 @@
-# Alerts. Each leads to its symptom in docs/troubleshooting.md; alert_tests.yml shows each one fire, and keep quiet.
+# Alerts. Each leads to its symptom in docs/operations/troubleshooting.md; alert_tests.yml shows each one fire, and keep
+# quiet.
 groups:
   - name: sandstore_alerts
     rules:
@@ -12,7 +13,7 @@ groups:
           description: >-
             Prometheus has not reached this node for a minute. The cluster stays available while a majority of
             the voters is up.
-          runbook: docs/troubleshooting.md#a-node-is-down
+          runbook: docs/operations/troubleshooting.md#a-node-is-down
       - alert: SandstoreMetricsAbsent
         expr: absent(up{job="sandstore"})
         for: 5m
@@ -21,7 +22,7 @@ groups:
         annotations:
           summary: "No Sandstore node is being scraped"
           description: "The job sandstore has no targets, so no other alert can fire."
-          runbook: docs/troubleshooting.md#a-node-is-down
+          runbook: docs/operations/troubleshooting.md#a-node-is-down
       - alert: SandstoreNoLeader
         expr: sandstore:nodes_with_leader:count == 0 and on () sandstore:nodes:count > 0
         for: 30s
@@ -30,7 +31,7 @@ groups:
         annotations:
           summary: "The cluster has no leader"
           description: "No node has a leader: writes and metadata reads are unavailable."
-          runbook: docs/troubleshooting.md#no-leader
+          runbook: docs/operations/troubleshooting.md#no-leader
       - alert: SandstoreNodeWithoutLeader
         expr: sandstore_raft_has_leader{job="sandstore"} == 0 and on () sandstore:nodes_with_leader:count > 0
         for: 1m
@@ -39,7 +40,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no leader"
           description: "Other nodes have one: this node is partitioned from them, or is not a member."
-          runbook: docs/troubleshooting.md#no-leader
+          runbook: docs/operations/troubleshooting.md#no-leader
       - alert: SandstoreGroupWithoutLeader
         expr: >-
           sandstore_groups_leaderless{job="sandstore"} > 0 and on (instance)
@@ -50,7 +51,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports {{ $value }} table Raft groups without a leader"
           description: "Their rows cannot be read or written. Files and other tables are still available."
-          runbook: docs/troubleshooting.md#a-table-has-no-leader
+          runbook: docs/operations/troubleshooting.md#a-table-has-no-leader
       - alert: SandstoreRangeUnavailable
         expr: max by (job) (sandstore_ranges_unavailable{job="sandstore"}) > 0
         for: 1m
@@ -59,7 +60,7 @@ groups:
         annotations:
           summary: "{{ $value }} table or bucket ranges have no majority"
           description: "Their keys cannot be read or written. `sandstore status` names them."
-          runbook: docs/troubleshooting.md#a-table-has-no-leader
+          runbook: docs/operations/troubleshooting.md#a-table-has-no-leader
       - alert: SandstoreRangeRefusesWrites
         expr: max by (job) (sandstore_ranges_refusing_writes{job="sandstore"}) > 0
         for: 1m
@@ -68,7 +69,7 @@ groups:
         annotations:
           summary: "{{ $value }} table or bucket ranges refuse writes"
           description: "Their disks are full. Reads and deletes continue."
-          runbook: docs/troubleshooting.md#a-full-disk
+          runbook: docs/operations/troubleshooting.md#a-full-disk
       - alert: SandstoreUnderReplicatedRanges
         expr: max by (job) (sandstore_ranges_under_replicated{job="sandstore"}) > 0
         for: 5m
@@ -77,7 +78,7 @@ groups:
         annotations:
           summary: "{{ $value }} table or bucket ranges are under-replicated"
           description: "Do not stop another node. `sandstore status` names the replicas that are not in sync."
-          runbook: docs/troubleshooting.md#under-replicated-tables
+          runbook: docs/operations/troubleshooting.md#under-replicated-tables
       - alert: SandstoreFailureDomainExposed
         expr: >-
           max by (job) (sandstore_ranges_exposed{job="sandstore"} + sandstore_stripes_exposed{job="sandstore"} +
@@ -88,7 +89,7 @@ groups:
         annotations:
           summary: "Some data depends on one node, rack or zone"
           description: "`sandstore status` shows an example and the remedy."
-          runbook: docs/troubleshooting.md#under-replicated-tables
+          runbook: docs/operations/troubleshooting.md#under-replicated-tables
       - alert: SandstoreMemoryFull
         expr: sandstore_state_memory_full{job="sandstore"} == 1
         for: 1m
@@ -97,7 +98,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is at its memory limit"
           description: "Writes that add data are refused. Reads and deletes continue."
-          runbook: docs/troubleshooting.md#the-memory-limit
+          runbook: docs/operations/troubleshooting.md#the-memory-limit
       - alert: SandstoreTwoLeaders
         expr: sandstore:leaders:count > 1
         for: 1m
@@ -108,7 +109,7 @@ groups:
           description: >-
             This is normal briefly after an election. If it lasts a minute, two clusters are being scraped as
             one, or the network has a one-way partition.
-          runbook: docs/troubleshooting.md#no-leader
+          runbook: docs/operations/troubleshooting.md#no-leader
       - alert: SandstoreLeaderChanges
         expr: max by (job) (increase(sandstore_raft_leader_changes_total{job="sandstore"}[15m])) >= 4
         labels:
@@ -117,7 +118,7 @@ groups:
           summary: "Frequent leader changes"
           description: >-
             {{ $value | printf "%.0f" }} leader changes in 15 minutes. Each one pauses all writes.
-          runbook: docs/troubleshooting.md#frequent-leader-changes
+          runbook: docs/operations/troubleshooting.md#frequent-leader-changes
       - alert: SandstoreElectionsLost
         expr: increase(sandstore_raft_elections_total{job="sandstore", result="lost"}[15m]) >= 3
         labels:
@@ -125,7 +126,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} keeps losing elections"
           description: "The node cannot reach the current leader, or the vote is split repeatedly."
-          runbook: docs/troubleshooting.md#frequent-leader-changes
+          runbook: docs/operations/troubleshooting.md#frequent-leader-changes
       - alert: SandstoreMembersMissing
         expr: >-
           sandstore_raft_voters{job="sandstore"} + sandstore_raft_learners{job="sandstore"} +
@@ -136,7 +137,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is disconnected from some members"
           description: "The node is not connected to every other member of the cluster."
-          runbook: docs/troubleshooting.md#a-node-is-down
+          runbook: docs/operations/troubleshooting.md#a-node-is-down
       - alert: SandstoreNoFailureTolerated
         expr: >-
           min by (job) (sandstore_raft_voters{job="sandstore"}) > 2 and on (job) (sum by (job)
@@ -148,7 +149,7 @@ groups:
         annotations:
           summary: "One more node failure will stop the cluster"
           description: "Only a bare majority of the voters is up."
-          runbook: docs/troubleshooting.md#a-node-is-down
+          runbook: docs/operations/troubleshooting.md#a-node-is-down
       - alert: SandstoreFsyncSlow
         expr: node:sandstore_wal_fsync_duration_seconds:p99_5m > 0.1
         for: 5m
@@ -159,7 +160,7 @@ groups:
           description: >-
             p99 fsync latency is {{ $value | humanizeDuration }}. Writes wait for it when this node is the
             leader.
-          runbook: docs/troubleshooting.md#slow-writes
+          runbook: docs/operations/troubleshooting.md#slow-writes
       - alert: SandstoreFsyncVerySlow
         expr: node:sandstore_wal_fsync_duration_seconds:p99_5m > 0.5
         for: 5m
@@ -168,7 +169,7 @@ groups:
         annotations:
           summary: "Very slow log fsync on {{ $labels.instance }}"
           description: "p99 fsync latency is {{ $value | humanizeDuration }}, as long as an election timeout."
-          runbook: docs/troubleshooting.md#slow-writes
+          runbook: docs/operations/troubleshooting.md#slow-writes
       - alert: SandstoreDiskSlow
         expr: sandstore_raft_disk_slow{job="sandstore"} == 1
         for: 1m
@@ -179,7 +180,7 @@ groups:
           description: >-
             A log write is taking longer than an election timeout. The node cannot be the leader until it
             completes.
-          runbook: docs/troubleshooting.md#slow-writes
+          runbook: docs/operations/troubleshooting.md#slow-writes
       - alert: SandstorePeerRttHigh
         expr: node:sandstore_raft_peer_rtt_seconds:p99_5m > 0.15
         for: 5m
@@ -188,7 +189,7 @@ groups:
         annotations:
           summary: "High round-trip time from {{ $labels.instance }} to {{ $labels.peer }}"
           description: "p99 heartbeat round-trip time is {{ $value | humanizeDuration }}."
-          runbook: docs/troubleshooting.md#slow-writes
+          runbook: docs/operations/troubleshooting.md#slow-writes
       - alert: SandstoreSlowApply
         expr: node:sandstore_fsm_apply_duration_seconds:p99_5m > 0.25
         for: 10m
@@ -197,7 +198,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is slow to apply log entries"
           description: "p99 apply latency per batch is {{ $value | humanizeDuration }}."
-          runbook: docs/troubleshooting.md#slow-writes
+          runbook: docs/operations/troubleshooting.md#slow-writes
       - alert: SandstoreLoopLag
         expr: node:sandstore_loop_lag_seconds:p99_5m > 0.1
         for: 5m
@@ -208,7 +209,7 @@ groups:
           description: >-
             Timers fire up to {{ $value | humanizeDuration }} late: the machine is pausing, or the event loop is
             overloaded.
-          runbook: docs/troubleshooting.md#frequent-leader-changes
+          runbook: docs/operations/troubleshooting.md#frequent-leader-changes
       - alert: SandstoreProposalsFailing
         expr: sum by (job) (rate(sandstore_raft_proposals_failed_total{job="sandstore"}[5m])) > 0.1
         for: 10m
@@ -217,7 +218,7 @@ groups:
         annotations:
           summary: "Raft proposals are failing"
           description: "{{ $value | humanize }} proposals per second are rejected or have an unknown outcome."
-          runbook: docs/troubleshooting.md#failing-requests
+          runbook: docs/operations/troubleshooting.md#failing-requests
       - alert: SandstoreRequestsFailing
         expr: >-
           sum by (job, api) (sandstore:request_failures:rate5m) > 0.01 * sum by (job, api)
@@ -228,7 +229,7 @@ groups:
         annotations:
           summary: "More than 1% of {{ $labels.api }} requests are failing"
           description: "{{ $value | humanize }} requests per second end with an error."
-          runbook: docs/troubleshooting.md#failing-requests
+          runbook: docs/operations/troubleshooting.md#failing-requests
       - alert: SandstoreApplyLag
         expr: sandstore_raft_commit_index{job="sandstore"} - sandstore_raft_applied_index{job="sandstore"} > 10000
         for: 5m
@@ -237,7 +238,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is behind in applying committed entries"
           description: "{{ $value }} entries are committed and not applied."
-          runbook: docs/troubleshooting.md#a-node-lags
+          runbook: docs/operations/troubleshooting.md#a-node-lags
       - alert: SandstorePeerLag
         expr: >-
           sandstore_raft_peer_lag_entries{job="sandstore"} > 10000 and on (job, instance)
@@ -248,7 +249,7 @@ groups:
         annotations:
           summary: "{{ $labels.peer }} is lagging behind the leader"
           description: "The follower has not acknowledged {{ $value }} of the leader's entries."
-          runbook: docs/troubleshooting.md#a-node-lags
+          runbook: docs/operations/troubleshooting.md#a-node-lags
       - alert: SandstoreSnapshotsFailing
         expr: increase(sandstore_snapshot_failures_total{job="sandstore"}[30m]) >= 3
         labels:
@@ -256,7 +257,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot save snapshots"
           description: "Without snapshots the log grows until the disk is full."
-          runbook: docs/troubleshooting.md#a-full-disk
+          runbook: docs/operations/troubleshooting.md#a-full-disk
       - alert: SandstoreUnderReplicatedChunks
         expr: sandstore:under_replicated_chunks:max > 0
         for: 15m
@@ -267,7 +268,7 @@ groups:
           description: >-
             {{ $value }} chunks have been under-replicated for 15 minutes. `sandstore repair status` shows what
             blocks the repair, or how long it will take.
-          runbook: docs/troubleshooting.md#under-replicated-chunks
+          runbook: docs/operations/troubleshooting.md#under-replicated-chunks
       - alert: SandstoreChunksWithoutCopy
         expr: max by (job) (sandstore_chunks_without_copy{job="sandstore"}) > 0
         for: 5m
@@ -276,7 +277,7 @@ groups:
         annotations:
           summary: "Files cannot be read"
           description: "{{ $value }} chunks have no intact replica on any reachable node."
-          runbook: docs/troubleshooting.md#under-replicated-chunks
+          runbook: docs/operations/troubleshooting.md#under-replicated-chunks
       - alert: SandstoreRepairStalled
         expr: >-
           increase(sandstore_repair_rounds_total{job="sandstore"}[1h]) == 0 and on (job, instance) (time() -
@@ -287,7 +288,7 @@ groups:
         annotations:
           summary: "Chunk repair is stalled on {{ $labels.instance }}"
           description: "No repair round has completed in the last hour."
-          runbook: docs/troubleshooting.md#under-replicated-chunks
+          runbook: docs/operations/troubleshooting.md#under-replicated-chunks
       - alert: SandstoreCorruptChunks
         expr: >-
           increase(sandstore_chunk_corrupt_total{job="sandstore"}[1h]) > 0 or
@@ -299,7 +300,7 @@ groups:
           description: >-
             Chunks failed checksum verification during a read or a scrub. Other replicas are used instead. Check
             the disk.
-          runbook: docs/troubleshooting.md#corrupt-chunks
+          runbook: docs/operations/troubleshooting.md#corrupt-chunks
       # The default rate goes around four terabytes in six weeks. A node that was never through counts from its start.
       - alert: SandstoreScrubOverdue
         expr: >-
@@ -315,7 +316,7 @@ groups:
           description: >-
             No full scrub for {{ $value | humanizeDuration }}, so corruption is detected late. Raise
             --scrub-rate.
-          runbook: docs/troubleshooting.md#corrupt-chunks
+          runbook: docs/operations/troubleshooting.md#corrupt-chunks
       - alert: SandstoreDiskNearlyFull
         expr: node:sandstore_store_free:ratio < 0.1
         for: 5m
@@ -324,7 +325,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is nearly full"
           description: "{{ $value | humanizePercentage }} of the disk is free."
-          runbook: docs/troubleshooting.md#a-full-disk
+          runbook: docs/operations/troubleshooting.md#a-full-disk
       - alert: SandstoreDiskFillsUp
         expr: >-
           predict_linear(sandstore_store_free_bytes{job="sandstore"}[6h], 24 * 3600) < 0 and
@@ -335,7 +336,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within a day"
           description: "Projected from the last six hours."
-          runbook: docs/troubleshooting.md#a-full-disk
+          runbook: docs/operations/troubleshooting.md#a-full-disk
       - alert: SandstoreDiskFull
         expr: sandstore_raft_disk_full{job="sandstore"} == 1
         labels:
@@ -343,7 +344,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full"
           description: "There is no free space for the log. No data is lost, but this node cannot accept writes."
-          runbook: docs/troubleshooting.md#a-full-disk
+          runbook: docs/operations/troubleshooting.md#a-full-disk
       - alert: SandstoreClockOff
         expr: abs(sandstore_time_seconds{job="sandstore"} - timestamp(sandstore_time_seconds{job="sandstore"})) > 1
         for: 2m
@@ -352,7 +353,7 @@ groups:
         annotations:
           summary: "Clock skew on {{ $labels.instance }}"
           description: "The clock differs from that of Prometheus by {{ $value | humanizeDuration }}."
-          runbook: docs/troubleshooting.md#clock-skew
+          runbook: docs/operations/troubleshooting.md#clock-skew
       - alert: SandstoreChunkDiskOut
         expr: sandstore_chunk_disks_out{job="sandstore"} > 0
         for: 1m
@@ -361,7 +362,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has taken {{ $value }} of its disks out of service"
           description: "The affected chunks are being restored from other nodes onto the remaining disks."
-          runbook: docs/troubleshooting.md#a-chunk-disk-is-offline
+          runbook: docs/operations/troubleshooting.md#a-chunk-disk-is-offline
       - alert: SandstoreRestartLoop
         expr: changes(process_start_time_seconds{job="sandstore"}[15m]) >= 3
         labels:
@@ -369,7 +370,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is restarting repeatedly"
           description: "{{ $value }} starts in 15 minutes. See the node's log for the reason."
-          runbook: docs/troubleshooting.md#a-node-does-not-start
+          runbook: docs/operations/troubleshooting.md#a-node-does-not-start
       - alert: SandstoreActorRestarts
         expr: increase(sandstore_actor_restarts_total{job="sandstore"}[15m]) > 2
         labels:
@@ -377,7 +378,7 @@ groups:
         annotations:
           summary: "An actor on {{ $labels.instance }} is failing repeatedly"
           description: "{{ $labels.actor }} was restarted {{ $value | printf \"%.0f\" }} times."
-          runbook: docs/troubleshooting.md#a-node-does-not-start
+          runbook: docs/operations/troubleshooting.md#a-node-does-not-start
       - alert: SandstoreOverloaded
         expr: rate(sandstore_messages_dropped_total{job="sandstore", reason="mailbox_full"}[5m]) > 0
         for: 5m
@@ -386,7 +387,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is overloaded"
           description: "Messages are rejected because a mailbox is full."
-          runbook: docs/troubleshooting.md#slow-writes
+          runbook: docs/operations/troubleshooting.md#slow-writes
       - alert: SandstoreTooManyFiles
         expr: process_open_fds{job="sandstore"} > 0.9 * process_max_fds{job="sandstore"}
         for: 5m
@@ -395,7 +396,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is about to run out of file descriptors"
           description: "{{ $value }} file descriptors are open."
-          runbook: docs/troubleshooting.md#failing-requests
+          runbook: docs/operations/troubleshooting.md#failing-requests
       - alert: SandstoreEtcdAway
         expr: sandstore_etcd_connected{job="sandstore"} == 0
         for: 5m
@@ -404,7 +405,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach etcd"
           description: "The cluster stays available, but nodes cannot join or discover changed addresses."
-          runbook: docs/troubleshooting.md#etcd-is-unreachable
+          runbook: docs/operations/troubleshooting.md#etcd-is-unreachable
       - alert: SandstoreCertificateEnds
         expr: 0 < sandstore_tls_certificate_expires_seconds{job="sandstore"} < time() + 14 * 86400
         for: 10m
@@ -413,7 +414,7 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires within two weeks"
           description: "Connections to the node fail once it expires. Replace the file; no restart is needed."
-          runbook: docs/troubleshooting.md#tls-and-certificates
+          runbook: docs/operations/troubleshooting.md#tls-and-certificates
       - alert: SandstoreVersionsMixed
         expr: count by (job) (count by (job, version, commit) (sandstore_build_info{job="sandstore"})) > 1
         for: 6h
@@ -422,4 +423,4 @@ groups:
         annotations:
           summary: "Nodes run different versions"
           description: "Versions have differed for longer than a rolling upgrade should take."
-          runbook: docs/troubleshooting.md#a-node-is-down
+          runbook: docs/operations/troubleshooting.md#a-node-is-down

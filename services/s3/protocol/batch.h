@@ -1,4 +1,4 @@
-// The body of POST /BUCKET?batch (docs/s3.md).
+// The body of POST /BUCKET?batch (docs/reference/s3-api.md).
 #pragma once
 
 #include <optional>

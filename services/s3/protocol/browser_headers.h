@@ -1,4 +1,4 @@
-// Response headers that keep stored content away from other origins in a browser (docs/browsers.md).
+// Response headers that keep stored content away from other origins in a browser (docs/reference/browsers.md).
 #pragma once
 
 #include <string_view>

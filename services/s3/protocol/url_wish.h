@@ -1,4 +1,4 @@
-// The body of POST /cluster/presign (docs/api.md): which request a URL is wanted for.
+// The body of POST /cluster/presign (docs/reference/api.md): which request a URL is wanted for.
 #pragma once
 
 #include <string>

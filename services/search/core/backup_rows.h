@@ -1,4 +1,4 @@
-// The rows in which a backup or a snapshot stores search (docs/formats.md). Each piece is a pb::RowsRead.
+// The rows in which a backup or a snapshot stores search (docs/reference/formats.md). Each piece is a pb::RowsRead.
 //
 //   of an index:            ""          IndexDefinition::encode(), alone in its piece. It comes first, and again if it
 //                                       changed during the backup.

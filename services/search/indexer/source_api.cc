@@ -1,4 +1,4 @@
-// The routes under /_sources, which attach, list and detach indices (docs/search-files.md).
+// The routes under /_sources, which attach, list and detach indices (docs/guides/search-files.md).
 #include <algorithm>
 
 #include "actors/fs/limits.h"

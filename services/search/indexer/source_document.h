@@ -1,4 +1,4 @@
-// The documents of an attached index, and its definition (docs/search-files.md).
+// The documents of an attached index, and its definition (docs/guides/search-files.md).
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// A snapshot repository: a prefix in one of this cluster's buckets (docs/formats.md).
+// A snapshot repository: a prefix in one of this cluster's buckets (docs/reference/formats.md).
 //
 //   snapshots/NAME      the manifest. It is written first, and replaced by compare-and-swap when the snapshot ends.
 //   data/UUID/global    templates and persistent cluster settings, as JSON

@@ -1,6 +1,6 @@
 // One simulated cluster with two mounts under kernels that cache. A seed draws a sequence of scenarios, each of which
-// checks one guarantee of docs/mount.md, and the faults between and inside them: killed nodes, stalled mounts, outages,
-// missed changes and lost leases.
+// checks one guarantee of docs/guides/mount.md, and the faults between and inside them: killed nodes, stalled mounts,
+// outages, missed changes and lost leases.
 #pragma once
 
 #include <cstdint>

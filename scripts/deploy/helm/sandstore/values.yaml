@@ -1,4 +1,4 @@
-# docs/kubernetes.md is the manual. values.schema.json rejects any key that is not listed here.
+# docs/operations/kubernetes.md is the manual. values.schema.json rejects any key that is not listed here.
 
 image:
   repository: sandstore
