@@ -1,7 +1,7 @@
 """Writes docs/reference/commands.md."""
 import re
 import textwrap
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
 from .model import Command, Flag, FlagGroup, capitalized, note_blocks
@@ -9,6 +9,24 @@ from .model import Command, Flag, FlagGroup, capitalized, note_blocks
 SHARED_COMMANDS_MIN = 3
 SHARED_ROWS_MIN = 6
 TABLE_ROWS_MAX = 20
+# Headings of the shared groups, by the name of a group's first flag. Where different flags have the same name, the
+# first heading goes to the one that more commands take. A group without a heading is listed under each command.
+SHARED_HEADINGS = {
+    "access-key": ["Access key flags"],
+    "actor": ["Trace filter flags"],
+    "encryption": ["Encryption mode flags"],
+    "encryption-key": ["Encryption key flags"],
+    "endpoint-url": ["S3 endpoint flags"],
+    "etcd-endpoints": ["etcd discovery flags"],
+    "exclude": ["S3 transfer flags"],
+    "json": ["JSON output flag"],
+    "read-any-node": ["Follower read flag"],
+    "role": ["Permission flags"],
+    "servers": ["Cluster address flag"],
+    "table": ["Table flag"],
+    "timeout": ["Operation timeout flag", "Command timeout flag"],
+    "tls": ["TLS and cluster key flags"],
+}
 
 INTRODUCTION = """\
 # Commands, flags and environment variables
@@ -51,13 +69,10 @@ def _shared_groups(commands: Sequence[Command]) -> dict[str, FlagGroup]:
     for flag, names in users.items():
         together[tuple(names)].append(flag)
     shared = {}
-    headings: Counter[str] = Counter()
     for sharing, flags in sorted(together.items(), key=lambda item: -len(item[0])):
-        if len(sharing) >= SHARED_COMMANDS_MIN and len(sharing) * len(flags) >= SHARED_ROWS_MIN:
-            heading = f"`--{flags[0].name}`" + (f" and {len(flags) - 1} more" if len(flags) > 1 else "")
-            headings[heading] += 1
-            suffix = f" (variant {headings[heading]})" if headings[heading] > 1 else ""
-            shared[heading + suffix] = FlagGroup(titles[flags[0]], tuple(flags))
+        unused = [heading for heading in SHARED_HEADINGS.get(flags[0].name, []) if heading not in shared]
+        if unused and len(sharing) >= SHARED_COMMANDS_MIN and len(sharing) * len(flags) >= SHARED_ROWS_MIN:
+            shared[unused[0]] = FlagGroup(titles[flags[0]], tuple(flags))
     return shared
 
 
@@ -75,7 +90,7 @@ def _section(command: Command, shared: dict[str, FlagGroup], level: int, parent_
            for group in command.groups]
     yield from _flag_tables([group for group in own if group.flags])
     if links := [_link(heading, heading) for heading in used if heading not in inherited]:
-        yield ("All subcommands take " if command.subcommands else "Also takes ") + ", ".join(links) + "."
+        yield ("All subcommands take: " if command.subcommands else "Also takes: ") + ", ".join(links) + "."
     if command.notes != parent_notes:
         for is_preformatted, text in note_blocks(command.notes):
             yield _code(text) if is_preformatted else _prose(text)

@@ -6,6 +6,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -13,6 +14,9 @@ from pathlib import Path
 SOURCE_DIR = Path(__file__).resolve().parents[2]
 BINARY_DIR = Path(os.environ.get("SANDSTORE_BINARY_DIR", SOURCE_DIR / "build/release")).absolute()
 PAGE = SOURCE_DIR / "docs/reference/commands.md"
+
+sys.path.insert(0, str(SOURCE_DIR / "scripts"))
+from reference_tool.markdown import SHARED_HEADINGS  # noqa: E402
 
 
 def run(*command, **options):
@@ -34,10 +38,10 @@ def flags_in(text):
 def documented_flags(command):
     """The flags in a command's section of the page, and in the shared sections that apply to it."""
     sections = dict(re.findall(r"^#+ (.+)\n((?:(?!#+ ).*\n)*)", PAGE.read_text(), re.MULTILINE))
-    lines = re.findall(r"^Also takes .*", sections[command], re.MULTILINE)
+    lines = re.findall(r"^Also takes: .*", sections[command], re.MULTILINE)
     if not any(title.startswith(command + " ") for title in sections):
         enclosing = "".join(text for title, text in sections.items() if command.startswith(title + " "))
-        lines += re.findall(r"^All subcommands take .*", enclosing, re.MULTILINE)
+        lines += re.findall(r"^All subcommands take: .*", enclosing, re.MULTILINE)
     shared = re.findall(r"\[(.+?)\]", "".join(lines))
     return flags_in("".join(sections[title] for title in [command, *shared]))
 
@@ -86,6 +90,11 @@ class GeneratedTest(unittest.TestCase):
         page = (self.output / "commands.md").read_text()
         self.assertRegex(page, r"`--data-dir` \|.*\| `/var/lib/sandstore` \| `SANDSTORE_DATA_DIR`, `DATA_DIR` \|")
         self.assertRegex(page, r"`--node-id` \|.*\| required \|")
+
+    def test_shared_groups_have_names_and_every_name_is_in_use(self):
+        self.require_default_build()
+        shared = (self.output / "commands.md").read_text().partition("\n## Shared flags\n")[2].partition("\n## ")[0]
+        self.assertCountEqual(re.findall(r"^### (.+)", shared, re.MULTILINE), sum(SHARED_HEADINGS.values(), []))
 
     @needs("groff")
     def test_man_pages_render_without_warnings(self):
