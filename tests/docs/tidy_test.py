@@ -29,20 +29,20 @@ class Links(unittest.TestCase):
     PAGE = "# TLS\n## Turn on `--tls`, again\n## TLS\n```sh\n# a comment\n```\n"
 
     def broken(self, name, text):
-        return [what for _, _, what in findings(tidy.links, {"docs/s3.md": self.PAGE, name: text})]
+        return [what for _, _, what in findings(tidy.links, {"docs/guides/s3.md": self.PAGE, name: text})]
 
     def test_existing_headings_are_accepted(self):
-        self.assertEqual(self.broken("README.md", "# Run\n[a](#run) [b](docs/s3.md#turn-on---tls-again) "
-                                                  "[c](docs/s3.md#tls-1) [d](https://example.com/x#y)"), [])
+        self.assertEqual(self.broken("README.md", "# Run\n[a](#run) [b](docs/guides/s3.md#turn-on---tls-again) "
+                                                  "[c](docs/guides/s3.md#tls-1) [d](https://example.com/x#y)"), [])
 
     def test_missing_pages_and_headings_are_found(self):
-        self.assertEqual(self.broken("README.md", "[a](#run) [b](docs/none.md) [c](docs/s3.md#a-comment)"),
+        self.assertEqual(self.broken("README.md", "[a](#run) [b](docs/none.md) [c](docs/guides/s3.md#a-comment)"),
                          ["README.md has no heading #run", "docs/none.md does not exist",
-                          "docs/s3.md has no heading #a-comment"])
+                          "docs/guides/s3.md has no heading #a-comment"])
 
     def test_a_source_file_that_names_a_missing_page_is_found(self):
-        self.assertEqual(self.broken("net/x.h", "// See docs/s3.md and docs/none.md.\n"),
-                         ["docs/none.md does not exist"])
+        self.assertEqual(self.broken("net/x.h", "// See docs/guides/s3.md and docs/guides/none.md.\n"),
+                         ["docs/guides/none.md does not exist"])
 
 
 if __name__ == "__main__":
