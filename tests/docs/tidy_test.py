@@ -37,8 +37,8 @@ class Links(unittest.TestCase):
 
     def test_missing_pages_and_headings_are_found(self):
         self.assertEqual(self.broken("README.md", "[a](#run) [b](docs/none.md) [c](docs/guides/s3.md#a-comment)"),
-                         ["README.md has no heading #run", "docs/none.md does not exist",
-                          "docs/guides/s3.md has no heading #a-comment"])
+                         ["README.md has no heading #run", "docs/guides/s3.md has no heading #a-comment",
+                          "docs/none.md does not exist"])
 
     def test_a_source_file_that_names_a_missing_page_is_found(self):
         self.assertEqual(self.broken("net/x.h", "// See docs/guides/s3.md and docs/guides/none.md.\n"),
