@@ -19,14 +19,14 @@ class RequestParser::Reader final : public http::basic_parser<true> {
     using Error = boost::beast::error_code;
 
     void on_request_impl(http::verb, Text method, Text target, int version, Error&) override {
-        head.method = method.to_string();
-        head.target = target.to_string();
+        head.method.assign(method.data(), method.size());
+        head.target.assign(target.data(), target.size());
         head.keep_alive = head.accepts_chunks = version == 11;
     }
 
     void on_field_impl(http::field, Text name, Text value, Error&) override {
         if (has_head_) return;  // A trailer must not pass for a header.
-        std::string lower = name.to_string();
+        std::string lower(name.data(), name.size());
         for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
         const auto [field, is_new] = head.headers.try_emplace(std::move(lower));
         field->second.append(is_new ? "" : ",").append(value.data(), value.size());
