@@ -1,4 +1,5 @@
 """Shared by the compatibility tests: the releases, their programs, and the data that every fixture holds."""
+import functools
 import hashlib
 import json
 import os
@@ -6,33 +7,34 @@ import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(os.path.dirname(HERE), folder) for folder in ("cluster", "s3")]
+sys.path[:0] = [os.path.join(os.path.dirname(HERE), folder) for folder in ("cluster", "s3", "search")]
 
+from etcd_kit import serve_etcd_api
 from harness import SANDSTORE, SOURCE_DIR, Cluster, ClusterTest, clean_environment, free_port, run, wait_until
 from s3_kit import KEY, S3, SECRET
+from search_kit import serve_search
 
 FILES_ONLY = "f1eee8d"  # It has no feature levels, tables, buckets or encryption.
-RELEASES = (FILES_ONLY, "fd27732")
+WITH_TABLES = "fd27732"  # It has no search and no etcd API.
+WITH_SERVICES = ("584177c6",)
+RELEASES = (FILES_ONLY, WITH_TABLES, *WITH_SERVICES)
 
 
+@functools.cache
 def release_program(release):
-    """Returns the release's program: $SANDSTORE_RELEASE_<COMMIT>, or one built from git in build/releases."""
-    if prebuilt := os.environ.get(f"SANDSTORE_RELEASE_{release.upper()}"):
-        return prebuilt
-    source = f"{SOURCE_DIR}/build/releases/{release}"
-    if not os.path.exists(f"{source}/build/sandstore"):
-        os.makedirs(source, exist_ok=True)
-        subprocess.run(["tar", "-x", "-C", source], input=git("archive", release), check=True)
-        subprocess.run(["cmake", "-S", source, "-B", f"{source}/build", "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
-                        "-DCMAKE_CXX_COMPILER=g++", "-DSANDSTORE_TESTS=OFF", f"-DSANDSTORE_COMMIT={release}"],
-                       check=True)
-        subprocess.run(["cmake", "--build", f"{source}/build", "--target", "sandstore", "--parallel",
-                        os.environ.get("JOBS", "2")], check=True)
-    return f"{source}/build/sandstore"
+    """Returns the path of the release's program, which the first call on a machine builds."""
+    return subprocess.run([f"{SOURCE_DIR}/scripts/release-program", release], stdout=subprocess.PIPE, text=True,
+                          check=True).stdout.strip()
 
 
 def git(*arguments):
     return subprocess.run(["git", "-C", SOURCE_DIR, *arguments], stdout=subprocess.PIPE, check=True).stdout
+
+
+def extract(release, path, folder):
+    """Copies a folder of the release's sources into `folder`, and returns the copy's path."""
+    subprocess.run(["tar", "-x", "-C", folder], input=git("archive", release, path), check=True)
+    return f"{folder}/{path}"
 
 
 def pattern(name, size):
@@ -65,14 +67,14 @@ class Cli:
         self("fs", "put", "-", path, input=content)
 
 
-def cluster_of(program, size=3, s3=False, **flags):
-    """A cluster that is not started yet."""
+def cluster_of(program, size=3, s3=False, services=False, **flags):
+    """A cluster that is not started yet. With `services`, its nodes serve search and the etcd API."""
     cluster = Cluster(size, **flags)
     for node in cluster.nodes:
         node.binary = program
         if s3:
             add_s3(node)
-    return cluster
+    return serve_search(serve_etcd_api(cluster)) if services else cluster
 
 
 def add_s3(node):

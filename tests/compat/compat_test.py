@@ -1,32 +1,57 @@
 """The current program against what the releases left behind: their data (make_fixtures.py), programs that use their
 client library, and their public surface (surface.py). upgrade_test.py runs the releases themselves."""
+import atexit
+import functools
+import itertools
 import json
 import os
 import pathlib
 import shutil
+import subprocess
 import tempfile
 
 import make_search_backup
 import surface
-from compat_kit import FILES_ONLY, HERE, RELEASES, Cli, CompatTest, cluster_of, pattern, s3_of, start, stop
-from harness import BINARY_DIR, SANDSTORE, main, run, wait_until
+import surface_services
+import surface_sources
+from compat_kit import (
+    FILES_ONLY,
+    HERE,
+    RELEASES,
+    WITH_SERVICES,
+    WITH_TABLES,
+    Cli,
+    CompatTest,
+    cluster_of,
+    pattern,
+    s3_of,
+    start,
+    stop,
+)
+from harness import BINARY_DIR, SANDSTORE, SOURCE_DIR, data_parent, main, run, wait_until
 from load import Load, Streams
 from make_fixtures import CODED
+from services_data import check_services
 
-LATER = RELEASES[1]
+
+@functools.cache
+def unpacked(release):
+    folder = tempfile.mkdtemp(prefix="sandstore-test-", dir=data_parent())
+    atexit.register(shutil.rmtree, folder)
+    subprocess.run(["tar", "-xf", f"{HERE}/fixtures/{release}.tar.xz", "--no-same-owner", "-C", folder], check=True)
+    return folder
 
 
-def unpack(release, name, folder, *options):
-    archive = f"{HERE}/fixtures/{release}.tar.xz"
-    done = run(["tar", "-x", "--no-same-owner", "-f", archive, "-C", folder, *options, name])
-    assert done.returncode == 0, done.stderr.decode()
+def unpack(release, name, folder):
+    """Copies a file or directory of a fixture into `folder`; a name that ends with "/." stands for its content."""
+    subprocess.run(["cp", "-a", "--sparse=always", f"{unpacked(release)}/{name}", folder], check=True)
     return f"{folder}/{name}"
 
 
 class StoredData(CompatTest):
     def cluster_from(self, release, name, size=3, **options):
         cluster = self.own(cluster_of(SANDSTORE, size, **options))
-        unpack(release, name, cluster.folder, "--strip-components=1")
+        unpack(release, f"{name}/.", cluster.folder)
         return cluster
 
     def assert_writable(self, cli):
@@ -97,23 +122,41 @@ class StoredData(CompatTest):
         self.assert_files(cli)
         cli("fs", "mkdir", "/after")
 
-    def test_cluster_with_tables_and_buckets_opens(self):
-        cluster = self.cluster_from(LATER, "cluster", s3=True)
-        cli, s3 = Cli(SANDSTORE, start(cluster)), s3_of(cluster)
-        self.assertEqual(s3.ask("PUT", "bucket/new", x_amz_checksum_algorithm="SHA512").status, 503)
-        for step in ("as it was", "raised"):
-            with self.subTest(step):
-                self.assert_files(cli)
-                self.assert_later_data(cli, s3)
-                self.assertEqual(cli("fs", "cat", "/docs/.snapshots/half/replaced"), pattern("first", 5000))
-                self.assertEqual(cli("fs", "cat", "/coded/file"), CODED)
-                self.assertEqual(len(cli("kv", "list", "--table=split").split()), 2 * 130)
-                self.assertEqual(len(s3.keys("split")), 130)
-                cluster.await_equal_state()
-                self.raise_features(cluster)
+    def assert_cluster_data(self, cli):
+        s3 = s3_of(cli.cluster)
+        self.assert_files(cli)
+        self.assert_later_data(cli, s3)
+        self.assertEqual(cli("fs", "cat", "/docs/.snapshots/half/replaced"), pattern("first", 5000))
+        self.assertEqual(cli("fs", "cat", "/coded/file"), CODED)
+        self.assertEqual(len(cli("kv", "list", "--table=split").split()), 2 * 130)
+        self.assertEqual(len(s3.keys("split")), 130)
+        cli.cluster.await_equal_state()
+
+    def assert_all_writable(self, cli):
         self.assert_writable(cli)
         cli("kv", "put", "--table=rows", "third", "3")
-        s3.put("bucket/new", b"new")
+        s3_of(cli.cluster).put("bucket/new", b"new")
+
+    def test_cluster_with_tables_and_buckets_opens(self):
+        cluster = self.cluster_from(WITH_TABLES, "cluster", s3=True)
+        cli = Cli(SANDSTORE, start(cluster))
+        self.assertEqual(s3_of(cluster).ask("PUT", "bucket/new", x_amz_checksum_algorithm="SHA512").status, 503)
+        self.assert_cluster_data(cli)
+        self.raise_features(cluster)
+        self.assert_cluster_data(cli)
+        self.assert_all_writable(cli)
+
+    def test_cluster_with_search_etcd_keys_and_shared_chunks_opens(self):
+        for release in WITH_SERVICES:
+            with self.subTest(release):
+                cluster = self.cluster_from(release, "cluster", s3=True, services=True)
+                cli = Cli(SANDSTORE, start(cluster))
+                self.assert_cluster_data(cli)
+                check_services(self, cli)
+                self.raise_features(cluster)
+                self.assert_all_writable(cli)
+                cli("fsck")
+                cluster.await_equal_state()
 
     def test_single_node_without_raft_opens(self):
         for release in RELEASES:
@@ -123,20 +166,28 @@ class StoredData(CompatTest):
                 self.assert_writable(cli)
 
     def test_encrypted_node_opens(self):
-        cluster = self.cluster_from(LATER, "encrypted", 1, s3=True, insecure="true")
-        master_key, cluster_key = (unpack(LATER, name, cluster.folder) for name in ("master.key", "cluster.key"))
-        cluster.nodes[0].flags.update({"encryption-key-file": master_key, "cluster-key-file": cluster_key})
-        cli = Cli(SANDSTORE, start(cluster), SANDSTORE_CLUSTER_KEY_FILE=cluster_key)
-        self.assert_files(cli)
-        self.assert_later_data(cli, s3_of(cluster))
-        self.assertIn(b"ada", cli("user", "list"))
-        self.assert_writable(cli)
+        for release in (WITH_TABLES, *WITH_SERVICES):
+            with self.subTest(release):
+                services = release in WITH_SERVICES
+                cluster = self.cluster_from(release, "encrypted", 1, s3=True, services=services, insecure="true")
+                master_key, cluster_key = (unpack(release, f"{name}.key", cluster.folder)
+                                           for name in ("master", "cluster"))
+                cluster.nodes[0].flags.update({"encryption-key-file": master_key, "cluster-key-file": cluster_key})
+                cli = Cli(SANDSTORE, start(cluster), SANDSTORE_CLUSTER_KEY_FILE=cluster_key)
+                self.assert_files(cli)
+                self.assert_later_data(cli, s3_of(cluster))
+                self.assertIn(b"ada", cli("user", "list"))
+                if services:
+                    check_services(self, cli)
+                self.assert_all_writable(cli)
+                stop(cluster)
 
     def test_backups_verify_and_restore(self):
-        for release, name in ((FILES_ONLY, "backup"), (FILES_ONLY, "backup.tar"), (LATER, "backup"),
-                              (LATER, "backup.tar"), (LATER, "encrypted-backup")):
+        for release, name in itertools.product(RELEASES, ("backup", "backup.tar", "encrypted-backup")):
+            if (release, name) == (FILES_ONLY, "encrypted-backup"):
+                continue
             with self.subTest(release=release, backup=name):
-                cluster = self.own(cluster_of(SANDSTORE, 1, s3=True))
+                cluster = self.own(cluster_of(SANDSTORE, 1, s3=True, services=release in WITH_SERVICES))
                 cli = Cli(SANDSTORE, start(cluster))
                 self.raise_features(cluster)
                 backup = unpack(release, name, cluster.folder)
@@ -150,6 +201,8 @@ class StoredData(CompatTest):
                 self.assert_files(cli)
                 if release != FILES_ONLY:
                     self.assert_later_data(cli, s3_of(cluster))
+                if release in WITH_SERVICES:
+                    check_services(self, cli, is_restored=True)
                 stop(cluster)
 
     def test_backup_of_search_restores(self):
@@ -182,7 +235,7 @@ class Programs(CompatTest):
     def test_programs_of_the_releases_work(self):
         cluster = start(self.own(cluster_of(SANDSTORE)))
         self.raise_features(cluster)
-        for release in RELEASES:
+        for release in (FILES_ONLY, WITH_TABLES):  # 584177c6 has the same load.cc and row_load.cc as fd27732.
             for load in (Load(cluster, 2, f"/load-{release}"), Streams(cluster, 1, f"/streams-{release}")):
                 with self.subTest(release=release, load=load.MODE):
                     load.command[0] = os.path.join(BINARY_DIR, "tests", f"{release}_load")
@@ -190,19 +243,23 @@ class Programs(CompatTest):
                     load.start().await_acknowledged(6)
                     load.finish()
                     self.assertEqual((load.failures(), load.problems()), ([], []))
-        done = run([os.path.join(BINARY_DIR, "tests", f"{LATER}_row_load"), f"--servers={cluster.servers()}",
+        done = run([os.path.join(BINARY_DIR, "tests", f"{WITH_TABLES}_row_load"), f"--servers={cluster.servers()}",
                     "--table=rows", "--rows=20", "--bytes=8"])
         self.assertEqual(done.returncode, 0, done.stderr.decode())
         self.assertEqual(json.loads(done.stdout)["rows"], 20)
+        for release in WITH_SERVICES:
+            printed = Cli(os.path.join(BINARY_DIR, "tests", f"{release}_example"), cluster)()
+            self.assertEqual(printed, b"/example.txt: Hello, file\ngreeting: Hello, key\n")
+            Cli(os.path.join(BINARY_DIR, "tests", f"{release}_checks"), cluster)("sinks", cluster.servers())
 
 
 class Surface(CompatTest):
     def test_nothing_that_a_release_offered_is_missing(self):
         recorded, current = surface.read_record(), surface.new_surface()
         surface.add_commands(current, SANDSTORE)
-        surface.add_metric_literals(current, surface.current_sources())
-        cli = Cli(SANDSTORE, start(self.own(cluster_of(SANDSTORE, s3=True))))
-        surface.fill(cli, later=True)
+        surface_sources.add_sources(current, SOURCE_DIR)
+        cli = surface.start_filled(self.own(cluster_of(SANDSTORE, s3=True, services=True)), SANDSTORE)
+        surface.add_routes(current, cli, surface_services.candidates_in_record(recorded))
 
         def complete():  # Some metrics and fields appear with the first periodic report.
             surface.add_running(current, cli)

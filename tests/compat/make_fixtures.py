@@ -14,8 +14,10 @@ import tempfile
 from compat_kit import (
     FILES_ONLY,
     HERE,
+    WITH_SERVICES,
     Cli,
     cluster_of,
+    extract,
     git,
     pattern,
     release_program,
@@ -25,10 +27,13 @@ from compat_kit import (
     write_first_half,
     write_second_half,
 )
+from etcd_kit import b64
 from harness import spawn, wait_until
+from services_data import clients_of, write_services_first, write_services_second
 
 CODED = pattern("coded", 200_000)
-USED_SEGMENT_BYTES_MAX = 1 << 20
+USED_SEGMENT_BYTES_MAX = 256 << 10
+SNAPSHOT_LOG_MIB = 16  # The lowest --snapshot-log-size.
 # Nothing in a fixture is secret.
 MASTER_KEY = "the master key of the compatibility fixtures\n"
 
@@ -60,15 +65,51 @@ def snapshot_under_hold(cli, node_id):
     backup.communicate()
 
 
+def snapshot_keyspace_and_shard(cli):
+    """Only the size of their logs makes these groups take snapshots. The padding compresses, and changes no data."""
+    key = b64("absent")
+    with clients_of(cli) as clients:
+        for _ in range(SNAPSHOT_LOG_MIB + 1):
+            clients.etcd.ok("kv/txn", {"compare": [{"key": key, "target": "VERSION", "version": 1}],
+                                       "success": [{"request_put": {"key": key, "value": b64(bytes(10**6))}}]})
+            clients.search.ok("PUT", "/books/_doc/padding", '{"number":' + " " * 10**6 + "0}")
+        wait_until("both groups have snapshots", lambda: len(groups_with_snapshots(cli.cluster)) == 2)
+        clients.search.ok("DELETE", "/books/_doc/padding")
+        clients.search.flush("books")
+
+
+def groups_with_snapshots(cluster):
+    return {path.parents[1] for path in pathlib.Path(cluster.nodes[0].data_dir).glob("group-*/snapshots/*.snap")}
+
+
+def finish_services(release, cli):
+    """Returns the number of flushes before the last changes to the search index."""
+    flushes = flushes_of(cli)
+    with tempfile.TemporaryDirectory() as folder:
+        write_services_second(cli, extract(release, "workers", folder))
+    return flushes
+
+
+def flushes_of(cli):
+    with clients_of(cli) as clients:
+        return clients.search.ok("GET", "/books/_stats")["_all"]["total"]["flush"]["total"]
+
+
 def record_cluster(release, program, target):
     """node-1 has an early snapshot and a long log tail, node-2 a late snapshot, and node-3 the whole log."""
-    later = release != FILES_ONLY
+    later, services = release != FILES_ONLY, release in WITH_SERVICES
     flags = {"code-after": "0s", "range-rows": "100"} if later else {}
-    cluster = cluster_of(program, s3=later, **flags)
+    cluster = cluster_of(program, s3=later, services=services, **flags)
+    if services:
+        for node in cluster.nodes[:2]:
+            node.flags["snapshot-log-size"] = f"{SNAPSHOT_LOG_MIB}MiB"
     try:
         cli = Cli(program, start(cluster))
         s3 = s3_of(cluster) if later else None
         write_first_half(cli, s3)
+        if services:
+            write_services_first(cli)
+            snapshot_keyspace_and_shard(cli)
         snapshot(cli, "node-1")
         if later:
             write_large_table(cli, cluster)
@@ -77,10 +118,14 @@ def record_cluster(release, program, target):
             cli.put("/coded/file", CODED)
             wait_until("the file is erasure-coded", lambda: b"parity" in cli("fs", "df"))
         write_second_half(cli, s3)
+        if services:
+            flushes = finish_services(release, cli)
         cli("backup", "create", f"{target}/backup")
         pathlib.Path(f"{target}/backup.tar").write_bytes(cli("backup", "create", "-"))
         snapshot_under_hold(cli, "node-2")
         await_applied(cli)
+        if services:
+            assert flushes_of(cli) == flushes > 0, "the last batches must be unflushed"
         cluster.nodes[2].kill()
         stop(cluster)
         keep_directories(cluster, f"{target}/cluster")
@@ -92,11 +137,11 @@ def write_large_table(cli, cluster):
     """Splitting a range gives the new half a snapshot. One range is a table's, the other a bucket's."""
     s3 = s3_of(cluster)
     s3.put("split")
+    before = groups_with_snapshots(cluster)
     for number in range(130):
         cli("kv", "put", "--table=split", f"key-{number:03}", str(number))
         s3.put(f"split/key-{number:03}", str(number))
-    wait_until("a table and a bucket have snapshots",
-               lambda: len(list(pathlib.Path(cluster.nodes[0].data_dir).glob("group-*/snapshots/*.snap"))) >= 2)
+    wait_until("a table and a bucket have snapshots", lambda: len(groups_with_snapshots(cluster) - before) >= 2)
 
 
 def record_single(program, target):
@@ -112,20 +157,28 @@ def record_single(program, target):
         cluster.close()
 
 
-def record_encrypted(program, target):
+def record_encrypted(release, program, target):
     """One node with encryption at rest and authentication, and an encrypted backup."""
     master_key, cluster_key = f"{target}/master.key", f"{target}/cluster.key"
     pathlib.Path(master_key).write_text(MASTER_KEY)
-    cluster = cluster_of(program, 1, s3=True, insecure="true",
+    services = release in WITH_SERVICES
+    cluster = cluster_of(program, 1, s3=True, services=services, insecure="true",
                          **{"encryption-key-file": master_key, "cluster-key-file": cluster_key})
     try:
         Cli(program, cluster)("key", "cluster", cluster_key)
         cli, s3 = Cli(program, start(cluster), SANDSTORE_CLUSTER_KEY_FILE=cluster_key), s3_of(cluster)
         cli("user", "add", "ada")
         write_first_half(cli, s3)
+        if services:
+            write_services_first(cli)
         snapshot(cli, "node-1")
         write_second_half(cli, s3)
+        if services:
+            flushes = finish_services(release, cli)
         cli("backup", "create", f"--encryption-key-file={master_key}", f"{target}/encrypted-backup")
+        if services:
+            assert flushes_of(cli) == flushes > 0, "the last batches must be unflushed"
+            cluster.nodes[0].kill()
         stop(cluster)
         keep_directories(cluster, f"{target}/encrypted")
         # The unused rest of a segment is encrypted zeros, which do not compress. A hole decrypts to the same zeros.
@@ -152,13 +205,15 @@ def main(release):
     with tempfile.TemporaryDirectory(prefix="sandstore-fixture-") as target:
         record_cluster(release, program, target)
         record_single(program, target)
-        sources = ["tests/cluster/load.cc"]
+        sources = {"load.cc": "tests/cluster/load.cc"}
         if release != FILES_ONLY:
-            record_encrypted(program, target)
-            sources.append("bench/row_load.cc")
+            record_encrypted(release, program, target)
+            sources["row_load.cc"] = "bench/row_load.cc"
+        if release in WITH_SERVICES:
+            sources.update({"example.cc": "client/example/main.cc", "checks.cc": "tests/library/checks.cc"})
         os.mkdir(f"{target}/programs")
-        for source in sources:
-            pathlib.Path(target, "programs", os.path.basename(source)).write_bytes(git("show", f"{release}:{source}"))
+        for name, source in sources.items():
+            pathlib.Path(target, "programs", name).write_bytes(git("show", f"{release}:{source}"))
         pack(release, target)
 
 

@@ -4,14 +4,11 @@
 It was recorded when that format was introduced, and must not be recorded again.
 """
 import pathlib
-import sys
 import tempfile
 
-from compat_kit import HERE, Cli, cluster_of, start
+from compat_kit import Cli, cluster_of, start
 from harness import SANDSTORE
 from make_fixtures import pack
-
-sys.path.insert(0, f"{HERE}/../search")
 from search_kit import Search, serve_search
 
 NAME = "backup-format-3"

@@ -1,24 +1,29 @@
 #!/usr/bin/env python3
-"""The public surface of a program: commands, flags, environment variables, routes, JSON fields and metrics.
+"""The public surface of a program: commands, flags, environment variables, routes, JSON fields and metrics, with what
+surface_services.py and surface_sources.py add.
 
-A surface maps a section, such as "flags of fs put", to a set of names. `surface.py RELEASE` adds a release's surface to
-surface.txt, and compat_test.py checks that the current program still has all of it.
+A surface maps a section, such as "flags of fs put", to a set of names. `surface.py RELEASE` adds a new release's surface
+to surface.txt, and compat_test.py checks that the current program still has all of it.
 """
 import collections
 import json
 import pathlib
 import re
 import sys
+import tempfile
 import textwrap
 import time
 
-from compat_kit import FILES_ONLY, HERE, Cli, cluster_of, git, release_program, s3_of, start, write_first_half
-from harness import SOURCE_DIR, run
+import surface_services
+import surface_sources
+from compat_kit import HERE, Cli, cluster_of, extract, release_program, s3_of, start, write_first_half
+from harness import run
+from services_data import clients_of
 
 RECORD = pathlib.Path(HERE, "surface.txt")
 HEADING = "# What the releases offer to programs. Written by surface.py; names are added here, and never removed.\n"
-SOURCE_FOLDERS = ("actors", "apps", "net", "runtime", "services")
-METRIC_LITERAL = r'"sandstore_[a-z0-9_]*"'
+# These appear only after a retry or a lost message. They are among the metrics in the sources.
+INCIDENTAL_METRICS = ("sandstore_client_retries_total", "sandstore_messages_dropped_total")
 
 ROUTES = ("/", "/livez", "/readyz", "/healthz", "/health", "/metrics", "/status", "/overview", "/history", "/events",
           "/openapi.json", "/cluster/health", "/cluster/status", "/cluster/nodes", "/cluster/nodes/node-1",
@@ -52,16 +57,6 @@ def add_commands(surface, program, words=()):
         add_commands(surface, program, (*words, command))
 
 
-def add_metric_literals(surface, sources):
-    """Also the metrics that appear only after a rare event."""
-    surface["metrics in the sources"].update(name.strip('"') for name in re.findall(METRIC_LITERAL, sources))
-
-
-def current_sources():
-    return "".join(path.read_text() for folder in SOURCE_FOLDERS for path in pathlib.Path(SOURCE_DIR, folder).rglob("*")
-                   if path.suffix in (".cc", ".h"))
-
-
 def fields_of(value, path=""):
     if isinstance(value, dict):
         for name, member in value.items():
@@ -83,6 +78,8 @@ def add_response(surface, route, body):
     surface["routes"].add(route)
     if route == "/metrics":
         for name, labels in re.findall(r"^(\w+)(?:\{(.*)\})? \S+$", body.decode(), re.MULTILINE):
+            if name in INCIDENTAL_METRICS:
+                continue
             surface["metrics"].update([name, *(f"{name}:{label}" for label in re.findall(r'(\w+)="[^"]*"', labels))])
     elif route == "/openapi.json":
         for path, methods in json.loads(body)["paths"].items():
@@ -91,14 +88,27 @@ def add_response(surface, route, body):
         add_json(surface, f"fields of GET {route}", body)
 
 
-def fill(cli, later):
-    write_first_half(cli, s3_of(cli.cluster) if later else None)
+def start_filled(cluster, program):
+    """Starts a cluster from cluster_of(..., s3=True, services=True), and stores something of every kind."""
+    cli = Cli(program, start(cluster))
+    write_first_half(cli, s3_of(cluster))
     cli("fs", "cat", "/docs/deep/large")
-    cli("backup", "create", f"{cli.cluster.folder}/backup")
+    with clients_of(cli) as clients:
+        surface_services.fill(clients)
+    cli("backup", "create", f"{cluster.folder}/backup")
+    return cli
+
+
+def add_routes(surface, cli, candidates):
+    with clients_of(cli) as clients:
+        surface_services.add_routes(surface, clients, candidates)
 
 
 def add_running(surface, cli):
-    """What a cluster shows after fill()."""
+    """What a cluster shows after start_filled()."""
+    with clients_of(cli) as clients:
+        for section, response in surface_services.responses(clients):
+            surface[section].update(fields_of(response))
     for node in cli.cluster.nodes:
         for route in ROUTES:
             code, body = node.get(route)
@@ -109,11 +119,11 @@ def add_running(surface, cli):
         add_json(surface, f"fields of {command} --json", done.stdout)
 
 
-def observe(program, later):
-    surface, cluster = new_surface(), cluster_of(program, s3=later)
+def observe(program, candidates):
+    surface, cluster = new_surface(), cluster_of(program, s3=True, services=True)
     try:
-        cli = Cli(program, start(cluster))
-        fill(cli, later)
+        cli = start_filled(cluster, program)
+        add_routes(surface, cli, candidates)
         time.sleep(3)  # For the periodic reports; a shorter wait would only record less.
         add_running(surface, cli)
     finally:
@@ -136,9 +146,13 @@ def main(release):
     program = release_program(release)
     surface = read_record() if RECORD.exists() else new_surface()
     add_commands(surface, program)
-    add_metric_literals(surface, git("grep", "-hoE", METRIC_LITERAL, release, "--", *SOURCE_FOLDERS).decode())
+    with tempfile.TemporaryDirectory() as tree:
+        for folder in surface_sources.FOLDERS:
+            extract(release, folder, tree)
+        surface_sources.add_sources(surface, tree)
+        candidates = surface_services.candidates_in_sources(tree)
     # Some names appear only by chance, such as the metrics of a refused connection.
-    first, *others = (observe(program, release != FILES_ONLY) for _ in range(3))
+    first, *others = (observe(program, candidates) for _ in range(3))
     for section, names in first.items():
         surface[section].update(names.intersection(*(other[section] for other in others)))
     wrapper = textwrap.TextWrapper(120, "  ", "  ", break_long_words=False, break_on_hyphens=False)

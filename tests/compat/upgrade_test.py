@@ -1,11 +1,12 @@
 """The releases' own programs beside the current one: rolling upgrades under load, and each one's command line against
-the other's nodes. Run by `make test-long`; compat_kit.release_program() builds the releases or takes prebuilt ones."""
+the other's nodes. Run by `make test-long`; scripts/release-program builds the releases or takes prebuilt ones."""
 import pathlib
 
 from compat_kit import (
     FILES,
     FILES_ONLY,
     RELEASES,
+    WITH_SERVICES,
     Cli,
     CompatTest,
     await_ready,
@@ -19,6 +20,7 @@ from compat_kit import (
 )
 from harness import SANDSTORE, main, wait_until
 from load import Load, Streams
+from services_data import check_services, write_services_first, write_services_second
 
 SIZES = (0, 100, 70_000, 9 << 20)  # Empty, inline, one chunk, and more than one piece of a transfer.
 
@@ -55,8 +57,11 @@ class Upgrade(CompatTest):
             reader("fs", "rm", "/exchanged")
 
     def roll(self, release):
-        old = self.released_cluster(release)
+        services = release in WITH_SERVICES
+        old = self.released_cluster(release, services=services)
         cluster = old.cluster
+        if services:
+            write_services_first(old)
         new = Cli(SANDSTORE, cluster)
         loads = [Load(cluster, writers=2), Streams(cluster, writers=1)]
         for load in loads:
@@ -76,7 +81,10 @@ class Upgrade(CompatTest):
             if upgraded is cluster.nodes[0]:
                 self.assertEqual(len({node["commit"] for node in new.json("status")["nodes"]}), 2)
                 self.assertIn(release.encode(), new("status"))
-                self.assertIn(b"Upgrade them first", self.refusal_to_raise(cluster, upgraded))
+                if len({node["feature_level"] for node in new.json("status")["nodes"]}) > 1:
+                    self.assertIn(b"Upgrade them first", self.refusal_to_raise(cluster, upgraded))
+                if services:  # Through the upgraded node, to replicas of both versions.
+                    write_services_second(old)
         self.raise_features(cluster)
         for load in loads:
             load.await_acknowledged(load.acknowledged() + 5)
@@ -85,6 +93,8 @@ class Upgrade(CompatTest):
         cluster.await_equal_state()
         for cli in (old, new):
             self.assert_files(cli)
+        if services:
+            check_services(self, new, has_job=False)
 
     def refusal_to_raise(self, cluster, leader):
         self.lead(cluster, leader)
@@ -96,6 +106,9 @@ class Upgrade(CompatTest):
 
     def test_rolling_upgrade_from_fd27732(self):
         self.roll("fd27732")
+
+    def test_rolling_upgrade_from_584177c6(self):
+        self.roll("584177c6")
 
     def test_nodes_of_both_versions_catch_up_from_each_other(self):
         for release in RELEASES:
