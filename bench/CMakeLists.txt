@@ -1,10 +1,12 @@
 # Micro benchmarks, with Google Benchmark: one program for each file, in bench/ of the build directory. Figures mean
 # something only with optimization.
-find_package(benchmark REQUIRED)
+find_package(benchmark QUIET)  # `make test` does not need it; `scripts/setup` installs it.
 
 add_library(bench_allocation_counter OBJECT allocation_counter.cc)
 target_link_libraries(bench_allocation_counter PRIVATE sandstore_messages)
-file(GLOB BENCH_SOURCES CONFIGURE_DEPENDS *_bench.cc)
+if(benchmark_FOUND)
+    file(GLOB BENCH_SOURCES CONFIGURE_DEPENDS *_bench.cc)
+endif()
 foreach(source ${BENCH_SOURCES})
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})
@@ -22,10 +24,11 @@ foreach(load chunk_load file_load row_load)
     target_link_libraries(${load} PRIVATE sandstore_client sandstore_net)
 endforeach()
 
-add_executable(s3_load s3_load.cc)  # Of bench/s3.
+sandstore_hot_objects(hot_objects sandstore_services_s3)
+add_executable(s3_load ${hot_objects} s3_load.cc)  # Of bench/s3.
 target_link_libraries(s3_load PRIVATE sandstore_services_s3)
 
 get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
 foreach(target ${targets})
-    target_precompile_headers(${target} REUSE_FROM sandstore_precompiled)
+    sandstore_reuse_headers(${target} sandstore_precompiled)
 endforeach()

@@ -1,5 +1,7 @@
 #include "runtime/version.h"
 
+#include <cstdio>
+
 namespace sandstore {
 
 std::string version_number() {
@@ -13,6 +15,19 @@ std::string version_commit() {
 std::string version_text() {
     const std::string commit = version_commit();
     return commit.empty() ? version_number() : version_number() + " (" + commit + ")";
+}
+
+std::string build_optimization() {
+#ifdef __OPTIMIZE__
+    return SANDSTORE_BUILD;
+#else
+    return "dev";
+#endif
+}
+
+void warn_if_unoptimized() {
+    if (build_optimization() != "dev") return;
+    std::fputs("sandstore: this program is unoptimized (BUILD=dev) and several times slower than a release\n", stderr);
 }
 
 std::string build_module(const std::string& option) {

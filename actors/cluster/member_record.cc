@@ -24,7 +24,7 @@ bool is_name(std::string_view text, size_t bytes_max) {
 }
 
 // What came from outside, for a message: short and on one line.
-std::string quoted(std::string_view text) {
+std::string in_quotes(std::string_view text) {
     std::string result = "\"";
     for (const char c : text.substr(0, 80)) result.push_back(static_cast<unsigned char>(c) < 0x20 ? '?' : c);
     return result + (text.size() > 80 ? "...\"" : "\"");
@@ -38,7 +38,7 @@ bool for_each_pair(std::string_view text, std::string* error, Use use) {
         const std::string_view part = text.substr(start, end - start);
         const size_t equals = part.find('=');
         if (equals == std::string_view::npos) {
-            *error = str_cat(quoted(part), " is not of the form id=value");
+            *error = str_cat(in_quotes(part), " is not of the form id=value");
             return false;
         }
         if (!use(trim_blanks(part.substr(0, equals)), trim_blanks(part.substr(equals + 1)))) return false;
@@ -65,19 +65,20 @@ std::string address_problem(std::string_view address) {
     if (address.empty()) return "the address is empty";
     const size_t colon = address.rfind(':');
     if (colon == std::string_view::npos || colon == 0)
-        return str_cat("the address ", quoted(address), " is not host:port");
+        return str_cat("the address ", in_quotes(address), " is not host:port");
     const std::string_view host = address.substr(0, colon);
     const std::string_view digits = address.substr(colon + 1);
     unsigned port = 0;
     const auto [end, failed] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
     if (digits.empty() || failed != std::errc() || end != digits.data() + digits.size() || port == 0 || port > 65535) {
-        return str_cat("the port in the address ", quoted(address), " is not in the range 1..65535");
+        return str_cat("the port in the address ", in_quotes(address), " is not in the range 1..65535");
     }
     const bool bracketed = host.size() > 2 && host.front() == '[' && host.back() == ']';
     const bool plain = std::all_of(host.begin(), host.end(), [&](char c) {
         return c > ' ' && c <= '~' && c != '/' && c != ',' && c != '=' && c != '@' && (bracketed || c != ':');
     });
-    if (!plain || host.size() > 255) return str_cat("the host in the address ", quoted(address), " is not a host name");
+    if (!plain || host.size() > 255)
+        return str_cat("the host in the address ", in_quotes(address), " is not a host name");
     return "";
 }
 
@@ -108,11 +109,11 @@ std::optional<pb::Member> parse_member_record(std::string_view id_in_key, std::s
     if (!id || !address || !role) {
         *error = "id, address and role must be strings";
     } else if (*id != id_in_key) {
-        *error = str_cat("the id ", quoted(*id), " differs from the key's");
+        *error = str_cat("the id ", in_quotes(*id), " differs from the key's");
     } else if (const std::string problem = address_problem(*address); !problem.empty()) {
         *error = problem;
     } else if (*role != kMemberRole) {
-        *error = str_cat("the role ", quoted(*role), " is not supported (expected ", kMemberRole, ")");
+        *error = str_cat("the role ", in_quotes(*role), " is not supported (expected ", kMemberRole, ")");
     } else if (!zone || zone->size() > kZoneBytesMax) {
         *error = "metadata must be an object, and its zone a short string";
     } else if (!rack || rack->size() > kZoneBytesMax) {
@@ -185,7 +186,7 @@ std::optional<std::vector<pb::Member>> parse_peers(std::string_view text, std::s
     std::vector<pb::Member> members;
     const bool parsed = for_each_pair(text, error, [&](std::string_view id, std::string_view address) {
         if (!is_node_name(id)) {
-            *error = str_cat(quoted(id), " is not a node id (letters, digits, '-', '_', '.')");
+            *error = str_cat(in_quotes(id), " is not a node id (letters, digits, '-', '_', '.')");
             return false;
         }
         *error = address_problem(address);
@@ -220,11 +221,11 @@ bool set_labels(std::string_view text, std::string_view what, void (*set)(pb::Me
     return for_each_pair(text, error, [&](std::string_view id, std::string_view label) {
         const auto member = std::find_if(members->begin(), members->end(), [&](const auto& m) { return m.id() == id; });
         if (member == members->end()) {
-            *error = str_cat(quoted(id), " is not one of the nodes (", id_list(member_ids(*members)), ")");
+            *error = str_cat(in_quotes(id), " is not one of the nodes (", id_list(member_ids(*members)), ")");
             return false;
         }
         if (!is_domain_name(label)) {
-            *error = str_cat(quoted(label), " is not a ", what, " name (letters, digits, '-', '_', '.')");
+            *error = str_cat(in_quotes(label), " is not a ", what, " name (letters, digits, '-', '_', '.')");
             return false;
         }
         set(*member, std::string(label));

@@ -13,6 +13,7 @@
 #include "apps/terminal/units.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
+#include "runtime/version.h"
 
 DEFINE_string(clients, "1,16,64", "numbers of concurrent clients, comma separated; one run for each");
 DEFINE_string(groups, "",
@@ -162,6 +163,7 @@ int bench_command(int argc, char** argv) {
         return usage_error(spec, str_cat("unknown workload \"", name, "\": expected raft, kv, meta or io"));
     }
     const uint64_t duration_us = parse_duration_us(FLAGS_duration).value_or(0);
+    warn_if_unoptimized();
     Client client(client_options_from_flags());
     if (!FLAGS_json) std::fputs(bench_table_head().c_str(), stdout);
     std::vector<std::pair<size_t, size_t>> runs;  // Workload and clients.

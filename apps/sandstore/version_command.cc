@@ -16,7 +16,7 @@ namespace {
 const CommandSpec& spec() {
     static const CommandSpec kSpec = {
         .name = "version",
-        .summary = "Show the version and build configuration (docs/builds.md).",
+        .summary = "Show the version and build configuration (docs/reference/builds.md).",
         .usage = "sandstore version [flags]",
         .groups = {{"Output", {"json"}}},
     };
@@ -28,6 +28,7 @@ void print_json() {
     version["version"] = version_number();
     version["commit"] = version_commit();
     version["profile"] = build_profile();
+    version["build"] = build_optimization();
     version["modules"] = Json::objectValue;
     for (const auto& [option, value] : build_modules()) version["modules"][option] = value;
     Json::StreamWriterBuilder style;
@@ -46,6 +47,7 @@ int version_command(int argc, char** argv) {
     }
     std::printf("sandstore %s\nprofile %s\n", version_text().c_str(), build_profile().c_str());
     for (const auto& [option, value] : build_modules()) std::printf("  %s=%s\n", option.c_str(), value.c_str());
+    std::printf("build %s%s\n", build_optimization().c_str(), build_optimization() == "dev" ? " (unoptimized)" : "");
     return 0;
 }
 

@@ -7,7 +7,7 @@ add_link_options(-Wl,--gc-sections)
 add_compile_options(-ffile-prefix-map=${PROJECT_BINARY_DIR}=. -ffile-prefix-map=${PROJECT_SOURCE_DIR}=.)
 
 set(SANDSTORE_WARNINGS -Wall -Wextra)
-if(PROJECT_IS_TOP_LEVEL)
+if(SANDSTORE_WERROR)
     list(APPEND SANDSTORE_WARNINGS -Werror)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
@@ -20,6 +20,13 @@ elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # Else a compiler cache takes ea
     add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
     # In a unity build, one file's DECLARE of a gflag can follow another file's DEFINE.
     list(APPEND SANDSTORE_WARNINGS -Wno-ignored-attributes)
+    # Designated initializers leave out the members that keep their defaults.
+    list(APPEND SANDSTORE_WARNINGS -Wno-missing-field-initializers)
+    if(PROJECT_IS_TOP_LEVEL AND NOT SANDSTORE_STATIC)  # The tests link about 60 programs, and lld is much faster.
+        include(CheckLinkerFlag)
+        check_linker_flag(CXX -fuse-ld=lld has_lld)
+        add_link_options($<$<BOOL:${has_lld}>:-fuse-ld=lld>)
+    endif()
 endif()
 if(SANDSTORE_SANITIZE)
     # The checks that they add make g++ 12 doubt the standard library's own code (std::regex).
@@ -28,50 +35,23 @@ if(SANDSTORE_SANITIZE)
     add_link_options(-fsanitize=${SANDSTORE_SANITIZE})
 endif()
 
-# For code that is not on the path of a request. It is about a third smaller and compiles faster.
-set(SANDSTORE_COLD_OPTIONS $<$<CONFIG:Release>:-Os>)
+# Cold code is not on the path of a request. Without optimization it compiles about three times as fast; optimized for
+# size, it is about a third smaller than with -O2.
+if(SANDSTORE_BUILD STREQUAL "full")
+    set(SANDSTORE_COLD_OPTIONS $<$<CONFIG:Release>:-Os>)
+elseif(SANDSTORE_BUILD MATCHES "^(default|dev)$")
+    set(SANDSTORE_COLD_OPTIONS $<$<CONFIG:Release>:-O0>)
+else()
+    set(given ${SANDSTORE_BUILD})
+    unset(SANDSTORE_BUILD CACHE)
+    message(FATAL_ERROR "SANDSTORE_BUILD is \"${given}\"; expected default, dev or full")
+endif()
+if(SANDSTORE_BUILD STREQUAL "dev")
+    set(CMAKE_CXX_FLAGS_RELEASE "-O0 -DNDEBUG")
+    # The simulator's tests then need no second copy of the actors. Only a test can switch an injected bug on.
+    add_compile_definitions(SANDSTORE_PLANTED_FAULTS)
+endif()
 
 # For the layers that have coroutines. In a loop around co_await, g++ 12's vectorizer can combine values from the
 # previous iteration: a function that filled a std::vector returned it empty.
 set(SANDSTORE_COROUTINE_OPTIONS $<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize>)
-
-# sandstore_header_target(<name> [<definition>...]): a target that only precompiles the message headers.
-function(sandstore_header_target name)
-    set(source ${PROJECT_BINARY_DIR}/generated/${name}.cc)
-    file(CONFIGURE OUTPUT ${source} CONTENT "// A target needs a source file.\n")
-    add_library(${name} OBJECT ${source})
-    target_link_libraries(${name} PRIVATE sandstore_messages Threads::Threads)
-    target_precompile_headers(
-        ${name} PRIVATE <algorithm> <functional> <map> <memory> <optional> <string> <string_view> <vector>
-        ${PROJECT_BINARY_DIR}/generated/messages/envelope.pb.h)
-    target_compile_definitions(${name} PRIVATE ${ARGN})
-endfunction()
-
-# sandstore_precompile_headers(<name> [<definition>...]): precompiles the message headers once for all targets that the
-# current directory has so far. The definitions are those that some of the targets get from elsewhere, because the
-# compiler requires the same ones for the header and its users.
-function(sandstore_precompile_headers name)
-    get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
-    sandstore_header_target(${name} ${ARGN})
-    # A precompiled header imposes its own optimization level on g++, so cold targets need one of their own.
-    set(cold ${name}_cold)
-    foreach(target ${targets})
-        get_target_property(kind ${target} TYPE)
-        get_target_property(disabled ${target} DISABLE_PRECOMPILE_HEADERS)
-        get_target_property(other ${target} PRECOMPILE_HEADERS_REUSE_FROM)
-        if(kind MATCHES "^(STATIC_LIBRARY|OBJECT_LIBRARY|EXECUTABLE)$" AND NOT target STREQUAL "sandstore_messages"
-           AND NOT disabled AND NOT other)
-            get_target_property(options ${target} COMPILE_OPTIONS)
-            if(NOT SANDSTORE_COLD_OPTIONS IN_LIST options)
-                target_precompile_headers(${target} REUSE_FROM ${name})
-            else()
-                if(NOT TARGET ${cold})
-                    sandstore_header_target(${cold} ${ARGN})
-                    target_compile_options(${cold} PRIVATE ${SANDSTORE_COLD_OPTIONS} ${SANDSTORE_COROUTINE_OPTIONS})
-                endif()
-                target_precompile_headers(${target} REUSE_FROM ${cold})
-            endif()
-            target_compile_definitions(${target} PRIVATE ${ARGN})
-        endif()
-    endforeach()
-endfunction()

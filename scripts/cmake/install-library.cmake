@@ -6,23 +6,6 @@ endif()
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 
-# sandstore_with_dependencies(<variable> <target>...): the targets and all of our libraries that they use, in link
-# order.
-function(sandstore_with_dependencies variable)
-    get_property(libraries GLOBAL PROPERTY SANDSTORE_LIBRARIES)  # Each comes after those that it uses.
-    list(REVERSE libraries)
-    set(needed ${ARGN})
-    set(ordered)
-    foreach(library ${libraries})
-        if(library IN_LIST needed)
-            get_target_property(used ${library} LINK_LIBRARIES)
-            list(APPEND needed ${used})
-            list(APPEND ordered ${library})
-        endif()
-    endforeach()
-    set(${variable} ${ordered} sandstore_messages PARENT_SCOPE)
-endfunction()
-
 # sandstore_install_headers(<destination> <header>...): installs the headers and those of ours that they include.
 function(sandstore_install_headers destination)
     set(pending ${ARGN})

@@ -1,23 +1,11 @@
 # Turns folders into static libraries, compiled as unity builds.
 
-# Files in one unit. Larger units save time in a full build and cost time after an edit (docs/builds.md).
-set(SANDSTORE_UNIT_FILES_MAX 12)
-
-# sandstore_unity(<target> <group> <source>...): compiles the sources in as few units of equal length as the limit
-# allows. The target's other sources are compiled singly.
+# sandstore_unity(<target> <group> <source>...): compiles the sources as one unit, and the target's others singly.
 function(sandstore_unity target group)
-    list(LENGTH ARGN count)
-    if(NOT SANDSTORE_UNITY OR count LESS 2)
-        return()
+    if(SANDSTORE_UNITY AND ARGN)
+        set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+        set_source_files_properties(${ARGN} PROPERTIES UNITY_GROUP ${group})
     endif()
-    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
-    math(EXPR units "(${count} + ${SANDSTORE_UNIT_FILES_MAX} - 1) / ${SANDSTORE_UNIT_FILES_MAX}")
-    set(index 0)
-    foreach(source ${ARGN})
-        math(EXPR unit "${index} * ${units} / ${count}")
-        set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group}_${unit})
-        math(EXPR index "${index} + 1")
-    endforeach()
 endfunction()
 
 # sandstore_target_of(<variable> <folder>...): the folders' libraries, for example sandstore_actors_raft.
@@ -31,33 +19,77 @@ endfunction()
 #   USES <folder>...   our libraries that it depends on
 #   LINK <target>...   third-party libraries that it depends on
 #   NEEDS <part>       defines the library only in builds with curl, fuse, openssl or search
-#   COLD               optimizes for size, because the code is not on the path of a request
-#   UNIT_FILES <n>     lowers the limit of files in a unit, for a folder that is slow to compile
+#   COLD               the code is not on the path of a request: unoptimized, or in a full build optimized for size
+#   HOT <name>...      files of a cold folder that are on such a path, or loop over users' data
 #   ALONE <name>...    files that keep an object of their own, so that the linker can leave them out or replace them
 function(sandstore_library folder)
-    cmake_parse_arguments(ARG "COLD" "NEEDS;UNIT_FILES" "USES;LINK;ALONE" ${ARGN})
+    cmake_parse_arguments(ARG "COLD" "NEEDS" "USES;LINK;HOT;ALONE" ${ARGN})
     if(ARG_NEEDS AND NOT needs_${ARG_NEEDS})
         return()
     endif()
     sandstore_target_of(target ${folder})
     sandstore_target_of(used ${ARG_USES})
+    string(REPLACE "/" "_" group ${folder})
+    list(TRANSFORM ARG_HOT REPLACE ".+" "${PROJECT_SOURCE_DIR}/${folder}/\\0.cc")
+    list(TRANSFORM ARG_ALONE REPLACE ".+" "${PROJECT_SOURCE_DIR}/${folder}/\\0.cc")
     file(GLOB sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${folder}/*.cc)
-    list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
+    list(REMOVE_ITEM sources ${PROJECT_SOURCE_DIR}/${folder}/main.cc ${ARG_HOT})
+
     add_library(${target} STATIC ${sources})
     target_link_libraries(${target} PUBLIC ${used} ${ARG_LINK})
+    list(REMOVE_ITEM sources ${ARG_ALONE})
+    sandstore_unity(${target} ${group} ${sources})
     if(ARG_COLD)
         target_compile_options(${target} PRIVATE ${SANDSTORE_COLD_OPTIONS})
+    else()
+        set_target_properties(${target} PROPERTIES SANDSTORE_HOT_TARGET ${target})
+    endif()
+    set(targets ${target})
+    if(ARG_HOT)
+        add_library(${target}_hot OBJECT ${ARG_HOT})
+        target_link_libraries(${target}_hot PRIVATE ${used} ${ARG_LINK})
+        sandstore_unity(${target}_hot ${group}_hot ${ARG_HOT})
+        target_sources(${target} PRIVATE $<TARGET_OBJECTS:${target}_hot>)
+        set_target_properties(${target} PROPERTIES SANDSTORE_HOT_TARGET ${target}_hot)
+        list(APPEND targets ${target}_hot)
     endif()
     if(folder MATCHES "^(services/|apps/|net/http_stream)")
-        target_compile_options(${target} PRIVATE ${SANDSTORE_COROUTINE_OPTIONS})
+        set_property(TARGET ${targets} APPEND PROPERTY COMPILE_OPTIONS ${SANDSTORE_COROUTINE_OPTIONS})
     endif()
-    foreach(name ${ARG_ALONE})
-        list(REMOVE_ITEM sources ${PROJECT_SOURCE_DIR}/${folder}/${name}.cc)
-    endforeach()
-    if(ARG_UNIT_FILES)
-        set(SANDSTORE_UNIT_FILES_MAX ${ARG_UNIT_FILES})
-    endif()
-    string(REPLACE "/" "_" group ${folder})
-    sandstore_unity(${target} ${group} ${sources})
     set_property(GLOBAL APPEND PROPERTY SANDSTORE_LIBRARIES ${target})
+endfunction()
+
+# sandstore_with_dependencies(<variable> <target>...): our libraries that the targets are or use, in link order.
+function(sandstore_with_dependencies variable)
+    get_property(libraries GLOBAL PROPERTY SANDSTORE_LIBRARIES)  # Each comes after those that it uses.
+    list(REVERSE libraries)
+    set(needed ${ARGN})
+    foreach(target ${ARGN})
+        get_target_property(used ${target} LINK_LIBRARIES)
+        list(APPEND needed ${used})
+    endforeach()
+    set(ordered)
+    foreach(library ${libraries})
+        if(library IN_LIST needed)
+            get_target_property(used ${library} LINK_LIBRARIES)
+            list(APPEND needed ${used})
+            list(APPEND ordered ${library})
+        endif()
+    endforeach()
+    set(${variable} ${ordered} sandstore_messages PARENT_SCOPE)
+endfunction()
+
+# sandstore_hot_objects(<variable> <target>...): the optimized units of the libraries that the targets use. A program
+# lists them as its first sources, because the linker keeps the first copy of a template or an inline function, and
+# otherwise that would be a copy from cold code.
+function(sandstore_hot_objects variable)
+    sandstore_with_dependencies(libraries ${ARGN})
+    set(objects $<TARGET_OBJECTS:string_instances>)
+    foreach(library ${libraries})
+        get_target_property(hot ${library} SANDSTORE_HOT_TARGET)
+        if(hot)
+            list(APPEND objects "$<FILTER:$<TARGET_OBJECTS:${hot}>,INCLUDE,/Unity/|_hot_[0-9]>")
+        endif()
+    endforeach()
+    set(${variable} ${objects} PARENT_SCOPE)
 endfunction()

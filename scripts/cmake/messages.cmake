@@ -13,14 +13,30 @@ get_target_property(headers sandstore_messages SOURCES)
 list(FILTER headers INCLUDE REGEX "\\.pb\\.h$")
 add_custom_target(sandstore_message_headers DEPENDS ${headers})  # For the linter, which needs no objects.
 
-# The generated files cannot share a unit, because their file-local names clash. They share a precompiled header.
-target_precompile_headers(
-    sandstore_messages PRIVATE <google/protobuf/descriptor.h> <google/protobuf/extension_set.h>
-    <google/protobuf/generated_message_reflection.h> <google/protobuf/io/coded_stream.h> <google/protobuf/message.h>
-    <google/protobuf/reflection_ops.h> <google/protobuf/wire_format.h>)
-foreach(name access backup buckets cluster groups snapshot trace)  # The header would impose its optimization level.
-    set_source_files_properties(${generated}/messages/${name}.pb.cc PROPERTIES SKIP_PRECOMPILE_HEADERS ON
-                                COMPILE_OPTIONS "${SANDSTORE_COLD_OPTIONS}")
-endforeach()
+# sandstore_message_unit(<unit> <name>...): compiles the generated sources of these messages/<name>.proto as one unit.
+# Each of them defines the same two file-local names.
+function(sandstore_message_unit unit)
+    set(text)
+    foreach(name ${ARGN})
+        string(APPEND text "#define schemas schemas_${name}\n#define file_default_instances instances_${name}\n"
+               "#include \"messages/${name}.pb.cc\"\n#undef schemas\n#undef file_default_instances\n")
+        set_source_files_properties(${generated}/messages/${name}.pb.cc PROPERTIES HEADER_FILE_ONLY ON)
+    endforeach()
+    file(CONFIGURE OUTPUT ${generated}/${unit}.cc CONTENT "${text}")
+    target_sources(sandstore_messages PRIVATE ${generated}/${unit}.cc)
+endfunction()
+
+block()
+    list(TRANSFORM protos REPLACE "^.*/(.+)\\.proto$" "\\1" OUTPUT_VARIABLE hot)
+    set(cold access backup cluster)
+    set(large envelope fs)
+    list(REMOVE_ITEM hot ${cold} ${large})
+    sandstore_message_unit(messages_hot_1 ${hot})
+    sandstore_message_unit(messages_hot_2 ${large})
+    sandstore_message_unit(messages_cold ${cold})
+endblock()
+set_source_files_properties(${generated}/messages_cold.cc PROPERTIES COMPILE_OPTIONS "${SANDSTORE_COLD_OPTIONS}")
+set_target_properties(sandstore_messages PROPERTIES DISABLE_PRECOMPILE_HEADERS ON
+                      SANDSTORE_HOT_TARGET sandstore_messages)
 
 add_compile_options(${SANDSTORE_WARNINGS})  # For all targets from here on.

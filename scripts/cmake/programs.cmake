@@ -94,8 +94,9 @@ std::vector<std::pair<std::string, std::string>> build_modules() {
     target_link_libraries(build_facts${suffix} PRIVATE sandstore_messages)
     set_target_properties(build_facts${suffix} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 
-    add_executable(sandstore${suffix} $<TARGET_OBJECTS:string_instances> $<TARGET_OBJECTS:build_facts${suffix}>)
     sandstore_modules_of(modules ${prefix} ${SANDSTORE_MODULE_OPTIONS})
+    sandstore_hot_objects(hot_objects sandstore_main ${modules})
+    add_executable(sandstore${suffix} ${hot_objects} $<TARGET_OBJECTS:build_facts${suffix}>)
     target_link_libraries(sandstore${suffix} PRIVATE sandstore_main ${modules})
 
     add_executable(smoke${suffix} $<TARGET_OBJECTS:build_facts${suffix}>)

@@ -19,7 +19,7 @@ constexpr std::string_view kDocumentElements[] = {"Version", "Id", "Statement"};
 constexpr std::string_view kStatementElements[] = {"Sid",       "Effect",   "Principal",   "NotPrincipal", "Action",
                                                    "NotAction", "Resource", "NotResource", "Condition"};
 
-std::string quoted(std::string_view text) {
+std::string in_quotes(std::string_view text) {
     return str_cat("\"", one_line(text), "\"");
 }
 
@@ -29,7 +29,7 @@ std::string unknown_element(const Json::Value& object, std::span<const std::stri
         if (std::ranges::find(known, name) != known.end()) continue;
         std::string names;
         for (const std::string_view element : known) str_append(&names, names.empty() ? "" : ", ", element);
-        return str_cat("unknown element ", quoted(name), ": expected one of ", names);
+        return str_cat("unknown element ", in_quotes(name), ": expected one of ", names);
     }
     return "";
 }
@@ -43,18 +43,18 @@ std::string wrong_action(const std::string& action) {
                std::string_view(":*?-_").find(c) != std::string_view::npos;
     });
     if (action == "*" || (is_named && is_plain)) return "";
-    return str_cat(quoted(action), " is not a valid action; examples: s3:GetObject, s3:Get*, *");
+    return str_cat(in_quotes(action), " is not a valid action; examples: s3:GetObject, s3:Get*, *");
 }
 
 std::string wrong_resource(const std::string& resource, bool variables) {
     if (resource == "*") return "";
     const std::vector<std::string_view> parts = arn_parts(resource, variables);
     if (parts.size() != kArnParts || parts[0] != "arn" || parts.back().empty()) {
-        return str_cat(quoted(resource), " is not a valid resource; examples: arn:aws:s3:::photos/*, *");
+        return str_cat(in_quotes(resource), " is not a valid resource; examples: arn:aws:s3:::photos/*, *");
     }
     const size_t name_at = resource.size() - parts.back().size();
     if (!variables || resource.find("${") >= name_at) return "";
-    return str_cat(quoted(resource),
+    return str_cat(in_quotes(resource),
                    " has a variable before its fifth colon: variables are allowed only in the resource part of an ARN");
 }
 
@@ -131,7 +131,7 @@ class StatementReader {
         for (const std::string& text : texts) {
             statement_.principals.push_back(canonical_principal(text));
             if (!statement_.principals.back().empty()) continue;
-            return fail(str_cat(quoted(text),
+            return fail(str_cat(in_quotes(text),
                                 " is not a valid principal: expected an ARN like arn:aws:iam:::user/ada without ",
                                 "wildcards, or * for everyone"));
         }
@@ -161,12 +161,12 @@ class StatementReader {
         constexpr std::string_view kExpected = R"( must be an object like {"StringLike": {"s3:prefix": "home/*"}})";
         if (json_.isMember("Condition") && !json.isObject()) return fail(str_cat("Condition", kExpected));
         for (const std::string& name : json.getMemberNames()) {
-            if (!json[name].isObject()) return fail(str_cat(quoted(name), " in Condition", kExpected));
+            if (!json[name].isObject()) return fail(str_cat(in_quotes(name), " in Condition", kExpected));
             std::vector<std::string> keys;
             for (const std::string& key : json[name].getMemberNames()) {
                 if (std::ranges::find(keys, lower_case(key)) != keys.end()) {
                     return fail(
-                        str_cat(name, " has the key ", quoted(key), " twice (condition keys are case-insensitive)"));
+                        str_cat(name, " has the key ", in_quotes(key), " twice (condition keys are case-insensitive)"));
                 }
                 keys.push_back(lower_case(key));
                 std::optional<Condition> condition = Condition::parse(name, key, json[name][key], variables_, &error_);
@@ -209,7 +209,7 @@ bool has_principals(const Json::Value& statements) {
 }  // namespace
 
 std::string PolicyStatement::label() const {
-    return sid.empty() ? str_cat("statement ", number) : str_cat("statement ", number, " (", quoted(sid), ")");
+    return sid.empty() ? str_cat("statement ", number) : str_cat("statement ", number, " (", in_quotes(sid), ")");
 }
 
 std::optional<Policy> parse_policy(std::string_view text, PolicyKind kind, std::string* error) {

@@ -1,0 +1,20 @@
+# Prefers clang 16 or later, which compiles this project in about two thirds of g++'s time. Include it before project().
+# CXX, CMAKE_CXX_COMPILER, a toolchain file and an enclosing project all take precedence. Sanitizers stay with the
+# system's compiler, because clang's need another package; only libFuzzer requires clang.
+if(DEFINED ENV{CXX} OR CMAKE_CXX_COMPILER OR CMAKE_TOOLCHAIN_FILE
+   OR (SANDSTORE_SANITIZE AND NOT SANDSTORE_SANITIZE MATCHES "fuzzer")
+   OR NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
+    return()
+endif()
+
+function(sandstore_check_clang result program)
+    execute_process(COMMAND ${program} -dumpversion OUTPUT_VARIABLE version ERROR_QUIET)
+    if(NOT version VERSION_GREATER_EQUAL 16)
+        set(${result} FALSE PARENT_SCOPE)
+    endif()
+endfunction()
+
+find_program(clang NAMES clang++-16 clang++ VALIDATOR sandstore_check_clang NO_CACHE)
+if(clang)
+    set(CMAKE_CXX_COMPILER ${clang})
+endif()
