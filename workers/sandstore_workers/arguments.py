@@ -4,6 +4,11 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+REDUCERS_MAX = 1000
+SKIP_LINES_MAX = 1_000_000
+INPUT_FORMATS = ("text", "csv", "jsonl", "parquet")
+OUTPUT_FORMATS = ("tsv", "csv", "jsonl", "parquet")
+
 
 def integer(low: int, high: int) -> Callable[[str], int]:
     def parse(text: str) -> int:
@@ -27,6 +32,22 @@ def encoding(text: str) -> str:
     except (LookupError, ValueError):
         raise argparse.ArgumentTypeError(f"unknown text encoding {text!r}; try utf-8, utf-16 or cp1252") from None
     return text
+
+
+def one_of(choices: tuple[str, ...]) -> Callable[[str], str]:
+    def parse(text: str) -> str:
+        if text not in choices:
+            raise argparse.ArgumentTypeError(f"expected one of {', '.join(choices)}, got {text!r}")
+        return text
+
+    return parse
+
+
+def delimiter(text: str) -> str:
+    character = "\t" if text in ("tab", "\\t") else text
+    if len(character) != 1 or character in '"\r\n\0':
+        raise argparse.ArgumentTypeError(f"expected one character other than a quote, or `tab`, got {text!r}")
+    return character
 
 
 class _StoreOnce(argparse.Action):

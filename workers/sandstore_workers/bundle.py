@@ -2,6 +2,7 @@
 import ast
 import importlib.util
 import io
+import json
 import os
 import sys
 import zipfile
@@ -24,8 +25,16 @@ def _sources_of(root: Path, name: str) -> list[Path]:
                   if path.is_file() and not any(part.startswith(".") for part in path.relative_to(root).parts))
 
 
+def _statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Like ast.walk(), but skips expressions, which are most of a tree."""
+    for field in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for child in getattr(node, field, ()):
+            yield child
+            yield from _statements(child)
+
+
 def _imports_of(tree: ast.AST) -> Iterator[str]:
-    for node in ast.walk(tree):
+    for node in _statements(tree):
         if isinstance(node, ast.Import):
             yield from (alias.name.partition(".")[0] for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module and node.level == 0:
@@ -70,6 +79,10 @@ class Bundle:
                 content = file.read(BUNDLE_BYTES_MAX + 1)
         except OSError as error:
             raise UsageError(f"cannot read {path}: {error.strerror}") from None
+        return self.add_content(name, content, str(path))
+
+    def add_content(self, name: str, content: bytes, path: str) -> bool:
+        """Returns whether the file is new. `path` says where it comes from."""
         if name in self.files:
             if self.files[name] != content:
                 raise UsageError(f"the job has two different files named {name}; rename {path}")
@@ -87,7 +100,7 @@ class Bundle:
             self._roots.add(_absolute(root))
             if "/" in name and "." not in (stem := name.removesuffix(".py")):
                 self._package_modules[_absolute(path)] = stem.removesuffix("/__init__").replace("/", ".")
-            if not self._add(path, name) or not search:
+            if not self._add(path, name) or not search or path.is_relative_to(Path(__file__).parent):
                 continue
             try:
                 imports = set(_imports_of(ast.parse(self.files[name])))
@@ -100,7 +113,11 @@ class Bundle:
                         self._add_sources(directory, sources, search)
                         break
 
-    def _add_module(self, module: str) -> str | None:
+    def add_package(self, root: Path, top: str) -> None:
+        """Adds the top-level module or package `top` from `root`, and the local modules that it imports."""
+        self._add_sources(root, _sources_of(root, top), [root, *_local_roots()])
+
+    def add_module(self, module: str) -> str | None:
         """Returns the module's file name in the bundle, or None if the workers must have the module themselves."""
         top = module.partition(".")[0]
         candidates = [(root, _local_roots()) for root in _local_roots()]
@@ -131,7 +148,7 @@ class Bundle:
         elif "/" in source or not all(source.split(".")):
             raise UsageError(f"{source!r} is neither a module name nor a .py file")
         else:
-            name = self._add_module(source)
+            name = self.add_module(source)
             if name == f"{source}.py":
                 source = name  # Loading it as a file also works if a standard module has the same name.
         if name in self.files:
@@ -166,13 +183,14 @@ class Bundle:
                 self._add(path, _absolute(path).relative_to(root).as_posix())
 
 
-def task_archive(files: Mapping[str, bytes], ca_pem: str) -> bytes:
-    """Returns the ZIP archive that a task's process starts from: the task program, and the user's files in `code/`."""
+def task_archive(files: Mapping[str, bytes], job: Mapping[str, object]) -> bytes:
+    """Returns the ZIP archive that workers need: our code, the job's settings, and the user's files in `code/`."""
     buffer = io.BytesIO()
-    with zipfile.ZipFile(buffer, "w") as archive:
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
         for path in sorted((Path(__file__).parent / "task").glob("*.py")):
             archive.writestr(f"_sandstore_task/{path.name}", path.read_bytes())
-        archive.writestr("ca.pem", ca_pem)
+        archive.writestr("launcher", Path(__file__).with_name("launcher.py").read_bytes())
+        archive.writestr("job.json", json.dumps(job))
         archive.mkdir("code")
         for name, content in files.items():
             archive.writestr(f"code/{name}", content)

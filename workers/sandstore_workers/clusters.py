@@ -4,6 +4,7 @@ import contextlib
 import logging
 import tempfile
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import dask.config
@@ -27,7 +28,6 @@ SETTINGS: dict[str, Any] = {
     "distributed.admin.tick.interval": "500ms",
     "distributed.admin.system-monitor.interval": "5s",
     "distributed.admin.system-monitor.gil.enabled": False,
-    "distributed.worker.memory.monitor-interval": "1s",
 }
 
 
@@ -69,7 +69,8 @@ def checked_cluster(address: str) -> contextlib.AbstractContextManager[Client]:
     failed = f"cannot connect to the Dask scheduler at {address}"
     advice = "Check that it runs, and that this is its own port (usually 8786) and not its dashboard's (8787)."
     try:
-        kind = asyncio.run(asyncio.wait_for(_identify(address), CONNECT_TIMEOUT_S))
+        with ThreadPoolExecutor(1) as thread:  # In a notebook, this thread already runs an event loop.
+            kind = thread.submit(asyncio.run, asyncio.wait_for(_identify(address), CONNECT_TIMEOUT_S)).result()
     except ValueError as error:
         raise UsageError(f"{address!r} is not a Dask address such as tcp://HOST:8786: {error}") from None
     except TimeoutError:
@@ -87,7 +88,7 @@ def embedded_cluster() -> Iterator[Client]:
     inproc.global_manager._ip = "127.0.0.1"  # Otherwise Dask looks up the route to a public address.
     with (dask.config.set(SETTINGS), tempfile.TemporaryDirectory(prefix="sandstore-dask-") as directory,
           LocalCluster(n_workers=1, threads_per_worker=CPU_COUNT, processes=False, protocol="inproc://",
-                       name="local", local_directory=directory, silence_logs=logging.CRITICAL,
+                       name="local", memory_limit=0, local_directory=directory, silence_logs=logging.CRITICAL,
                        dashboard_address=None, scheduler_kwargs={"dashboard_address": HTTP_ADDRESS, "dashboard": False},
                        worker_dashboard_address=HTTP_ADDRESS) as cluster,
           Client(cluster, set_as_default=False) as client):

@@ -18,8 +18,9 @@ async def _run_worker(arguments: dict[str, Any]) -> None:
 
     from .clusters import HTTP_ADDRESS
 
+    # The worker's own process holds no data, so a memory limit could only make it pause for no gain.
     async with Worker(arguments["scheduler"], host=arguments["host"], port=arguments["port"], name=arguments["name"],
-                      nthreads=arguments["slots"], memory_limit="auto", dashboard=False, dashboard_address=HTTP_ADDRESS,
+                      nthreads=arguments["slots"], memory_limit=0, dashboard=False, dashboard_address=HTTP_ADDRESS,
                       death_timeout=3 * arguments["ttl_s"]) as worker:
         log.info("joined the scheduler at %s", arguments["scheduler"])
         await worker.finished()

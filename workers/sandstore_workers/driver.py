@@ -1,15 +1,17 @@
 """The driver takes a job from its recorded state to a final one. It runs beside the scheduler, or in the submitter."""
 import contextlib
+import functools
 import logging
 import secrets
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
-from .errors import JobError, SupersededError, UnavailableError, UsageError
+from .errors import JobError, OutageError, SupersededError, UnavailableError, UsageError
 from .manifest import Manifest
-from .output import Output, part_name
+from .outages import patience_s, wait_out
+from .output import Output
 from .records import JobRecord, JobTable, now
 from .storage import S3Error, S3Url, Storage
 
@@ -20,12 +22,15 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
+T = TypeVar("T")
 Connect = Callable[[], AbstractContextManager["Client"]]
 
-# Pauses before a step is repeated because S3, Dask or a task's process failed.
+# Pauses before a step is repeated because Dask failed, or an upload has disappeared.
 RETRY_DELAYS_S = (1.0, 3.0)
 # A job that crashes the scheduler's host must not take down one worker after another forever.
 TAKEOVERS_MAX = 20
+# A job that is being cancelled has nothing to lose, and `cancel` can repeat its cleanup.
+CLEANUP_PATIENCE_S = 15
 _POLL_INTERVAL_S = 0.05
 _PROGRESS_INTERVAL_S = 0.3
 
@@ -39,8 +44,8 @@ def clean_up(table: JobTable, storage: Callable[[], Storage], record: JobRecord)
     try:
         output = Output(storage(), S3Url.parse(record.output), record.id)
         if record.state != "succeeded" and record.reduces_done == record.reduces_total:
-            output.roll_back(record.parts)
-        output.release()
+            wait_out(lambda: output.roll_back(record.parts), min(CLEANUP_PATIENCE_S, patience_s()))
+        wait_out(output.release, min(CLEANUP_PATIENCE_S, patience_s()))
     except JobError as error:
         problem = str(error)
 
@@ -64,11 +69,20 @@ def cancel(table: JobTable, storage: Callable[[], Storage], job_id: str) -> JobR
     return clean_up(table, storage, record) if record.state == "aborting" or record.cleanup_error else record
 
 
+class _NoLongerRunning(Exception):
+    def __init__(self, record: JobRecord) -> None:
+        self.record = record
+
+
 class Driver:
-    """Runs one job. `on_progress` receives the record whenever the driver has read it."""
+    """Runs one job. `on_progress` receives the record whenever the driver has read it.
+
+    It waits `outage_s` for the table and for S3 during the commit; None means the configured time.
+    """
 
     def __init__(self, table: JobTable, storage: Callable[[], Storage], connect: Connect, job_id: str, name: str,
-                 on_progress: Callable[[JobRecord], None] = lambda record: None) -> None:
+                 on_progress: Callable[[JobRecord], None] = lambda record: None, outage_s: float | None = None) -> None:
+        self._outage_s = outage_s
         self._table = table
         self._storage = storage
         self._connect = connect
@@ -90,6 +104,9 @@ class Driver:
         self._on_progress(record)
         return record
 
+    def _patiently(self, step: Callable[[], T]) -> T:
+        return wait_out(step, self._outage_s)
+
     def _take_over(self, record: JobRecord) -> None:
         if not record.finished and record.owner != self._token:
             record.owner, record.driver = self._token, self._name
@@ -100,28 +117,33 @@ class Driver:
                 record.abort(f"the job was interrupted {TAKEOVERS_MAX} times; see the workers' logs")
 
     def run(self) -> JobRecord:
-        """Returns the final record. Raises SupersededError, or UnavailableError if the table is unreachable.
+        """Returns the final record. Raises SupersededError, or OutageError if an outage lasts too long.
 
         After an exception other than SupersededError the job is still ours, and run() may be called again.
         """
         if not self._is_owner:
-            self._table.update(self._job_id, self._take_over)
+            self._patiently(lambda: self._table.update(self._job_id, self._take_over))
             self._is_owner = True
         for delay_s in (*RETRY_DELAYS_S, None):
             # The record is read outside the `try`, because a table that is down is no reason to fail the job.
-            record = self._update(lambda _: None)
+            record = self._patiently(lambda: self._update(lambda _: None))
             try:
                 if record.state == "running":
                     record = self._compute(record)
                 if record.state == "committing":
-                    record = self._commit(record)
+                    record = self._patiently(functools.partial(self._commit, record))
                 break
             except SupersededError:
                 raise
+            except _NoLongerRunning as change:
+                record = change.record
+                break
             except JobError as error:
-                if delay_s is None or not isinstance(error, UnavailableError):
+                if isinstance(error, OutageError) and record.state == "committing":
+                    raise
+                if delay_s is None or isinstance(error, OutageError) or not isinstance(error, UnavailableError):
                     # The driver's S3 settings may differ from the submitter's.
-                    where = f"on {self._name}: " if isinstance(error, UsageError | S3Error) else ""
+                    where = f"on {self._name}: " if isinstance(error, UsageError | S3Error | OutageError) else ""
                     record = self._fail(f"{where}{error}")
                     break
                 log.warning("job %s: %s; retrying", self._job_id, error)
@@ -133,7 +155,19 @@ class Driver:
         return clean_up(self._table, self._storage, record) if record.state == "aborting" else record
 
     def _fail(self, message: str) -> JobRecord:
-        return self._update(lambda record: record.abort(message))
+        return self._patiently(lambda: self._update(lambda record: record.abort(message)))
+
+    def _wait_out(self, step: Callable[[], T]) -> T:
+        """Repeats a step during an outage, unless the job is cancelled in the meantime."""
+        def unless_cancelled() -> T:
+            try:
+                return step()
+            except OutageError:
+                if (record := self._update(lambda _: None)).state != "running":
+                    raise _NoLongerRunning(record) from None
+                raise
+
+        return wait_out(unless_cancelled)
 
     def _compute(self, record: JobRecord) -> JobRecord:
         """Runs the tasks for all files that no earlier attempt has uploaded, until the job leaves `running`."""
@@ -141,10 +175,10 @@ class Driver:
 
         storage = self._storage()
         output = Output(storage, S3Url.parse(record.output), record.id)
-        manifest = Manifest.decode(output.read_manifest(record.manifest_sha256))
-        missing = [name for name in map(part_name, range(manifest.reducers)) if name not in record.parts]
+        manifest = Manifest.decode(self._wait_out(lambda: output.read_manifest(record.manifest_sha256)))
+        missing = [name for name in manifest.part_names() if name not in record.parts]
         with self._connect() as client:
-            uploads = output.open_uploads(missing)
+            uploads = self._wait_out(lambda: output.open_uploads(missing))
             graph = None
             try:
                 graph = TaskGraph(client, storage, manifest, output, uploads)
@@ -177,11 +211,11 @@ class Driver:
             time.sleep(_POLL_INTERVAL_S)
 
     def _commit(self, record: JobRecord) -> JobRecord:
-        output = Output(self._storage(), S3Url.parse(record.output), record.id)
+        output = Output(self._storage(), S3Url.parse(record.output), record.id, record.overwrite)
         output.commit(record.parts)
         problem = ""
         try:
-            output.release()
+            self._patiently(output.release)
         except JobError as error:  # The result is complete, so this must not fail the job.
             problem = str(error)
 

@@ -13,5 +13,9 @@ class UnavailableError(JobError):
     """A service did not respond in time. A write may or may not have been applied."""
 
 
+class OutageError(UnavailableError):
+    """S3 or all gateways are down. Waiting may help, and is no reason to discard any work."""
+
+
 class SupersededError(JobError):
     """Another driver took over the job, or this scheduler lost its lease. The caller must leave the job alone."""

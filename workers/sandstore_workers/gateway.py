@@ -15,7 +15,7 @@ from etcd3gw.client import Etcd3Client
 from etcd3gw.exceptions import Etcd3Exception
 from etcd3gw.lease import Lease
 
-from .errors import JobError, UnavailableError, UsageError
+from .errors import JobError, OutageError, UnavailableError, UsageError
 
 T = TypeVar("T")
 
@@ -73,7 +73,7 @@ class Gateway:
     """JSON values under one key prefix. Thread-safe.
 
     A request moves to the next address when one fails or stays silent for `timeout_s`, so it may be applied twice.
-    It raises JobError if it is refused, and UnavailableError once all addresses have failed and `patience_s` is over.
+    It raises JobError if it is refused, and OutageError once all addresses have failed and `patience_s` is over.
     """
 
     def __init__(self, addresses: Sequence[str], *, prefix: str = "/mapreduce/", user: str = "", password: str = "",
@@ -129,6 +129,7 @@ class Gateway:
             self._current = 0
         while True:
             reasons = []
+            untrusted = 0
             first = self._current
             for index in (*range(first, len(self._clients)), *range(first)):
                 client = self._clients[index]
@@ -136,6 +137,8 @@ class Gateway:
                     return self._authenticated(client, request)
                 except (Etcd3Exception, OSError, KeyError, ValueError) as error:
                     code, reason = _describe(error)
+                if reason == "certificate verify failed":
+                    untrusted += 1
                 if code in _PERMANENT_CODES:
                     hint = ". Check ORCHESTRATOR_USER and ORCHESTRATOR_PASSWORD."
                     raise JobError(f"the gateway {client.base_url} refused a request: {reason}"
@@ -143,7 +146,8 @@ class Gateway:
                 reasons.append(f"{client.base_url}: {reason}")
                 self._current, self._failed_over_at = (index + 1) % len(self._clients), time.monotonic()
             if time.monotonic() >= deadline:
-                raise UnavailableError(f"no gateway in ORCHESTRATOR_ADDR is available ({'; '.join(reasons)})")
+                kind = UnavailableError if untrusted == len(reasons) else OutageError  # Waiting would not help.
+                raise kind(f"no gateway in ORCHESTRATOR_ADDR is available ({'; '.join(reasons)})")
             time.sleep(_RETRY_DELAY_S)
 
     def _range(self, **fields: object) -> tuple[list[Row], bool]:

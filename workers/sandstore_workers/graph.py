@@ -1,55 +1,73 @@
-"""One attempt at a job, as a graph of Dask tasks. Dask schedules them, and recomputes what a dead worker held."""
-import json
-import operator
+"""One attempt at a job on Dask, which schedules the tasks and recomputes those whose worker has died."""
+import functools
+import logging
+import pickle
 import secrets
+import time
+import zlib
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
-from distributed import Client
+from distributed import Client, Future
 
 from .bundle import task_archive
 from .errors import JobError, UnavailableError
-from .inputs import Split, plan_tasks
-from .launcher import make_launcher
+from .inputs import Split
+from .launcher import make_launch
 from .manifest import Manifest
-from .output import Output, part_name
+from .outages import patience_s, wait_out
+from .output import Output
 from .storage import S3Url, Storage
+from .task import TaskError
+from .task.columns import Schema, unify_schemas
+
+log = logging.getLogger(__name__)
+
+# How often a task may end with each outcome: its process was killed, or it could not fetch a map task's output.
+FAILURES_MAX = {"retry": 3, "lost": 20}
+_GATHER_TIMEOUT_S = 5
 
 
-def _map_request(storage: Storage, manifest: Manifest, splits: list[Split]) -> str:
-    described = []
-    for split in splits:
-        url = S3Url(split.source.bucket, split.source.key)
-        described.append({"name": str(url), "url": storage.presign("get_object", url), "etag": split.source.etag,
-                          "size": split.source.size, "start": split.start, "end": split.end})
-    return json.dumps({"map": manifest.map, "reduce": manifest.reduce, "combine": manifest.combine,
-                       "reducers": manifest.reducers, "encoding": manifest.encoding,
-                       "replace_invalid": manifest.replace_invalid, "splits": described})
+@dataclass
+class _Task:
+    index: int
+    future: Future | None = None  # None while the task waits to be submitted.
+    result: Any = None
+    outage_since: float | None = None
+
+    def __post_init__(self) -> None:
+        self.failures = dict.fromkeys(FAILURES_MAX, 0)
+
+    def restart(self) -> None:
+        self.future = self.result = None
+
+
+def _pack(value: object) -> bytes:
+    """The scheduler keeps every task's request, and presigned URLs are mostly alike."""
+    return zlib.compress(pickle.dumps(value, protocol=5))
 
 
 class TaskGraph:
-    """Submits all map tasks, and a reduce task for each file in `uploads`. Closing the client cancels them."""
+    """Runs all map tasks, and a reduce task for each file in `uploads`. Closing the client cancels them.
+
+    A task that may succeed at another attempt is repeated alone, with new presigned URLs.
+    """
 
     def __init__(self, client: Client, storage: Storage, manifest: Manifest, output: Output,
                  uploads: Mapping[str, str]) -> None:
-        self._client = client
+        self._client, self._storage, self._manifest, self._output = client, storage, manifest, output
         self._uploads = uploads
-        self.parts: dict[str, dict[str, Any]] = {}  # The files that are uploaded so far.
-        token = secrets.token_hex(8)  # Dask would reuse the results of an earlier attempt that had the same keys.
-        launch = make_launcher()
-        archive = client.submit(bytes, task_archive(manifest.files, storage.ca_pem()), key=f"code-{token}")
-        requests = [_map_request(storage, manifest, splits)
-                    for splits in plan_tasks(manifest.objects, manifest.split_bytes)]
-        numbers = range(len(requests))
-        self._maps = client.map(launch, requests, [archive] * len(requests), key=[f"map-{token}-{n}" for n in numbers])
-        self._reduces = {}
-        for index in range(manifest.reducers):
-            if (name := part_name(index)) in uploads:
-                runs = client.map(operator.itemgetter(index), self._maps,
-                                  key=[f"shuffle-{token}-{index}-{n}" for n in numbers])
-                request = json.dumps({"reduce": manifest.reduce, "name": str(output.prefix.child(name)),
-                                      "url": output.upload_url(name, uploads[name])})
-                self._reduces[name] = client.submit(launch, request, archive, *runs, key=f"reduce-{token}-{index}")
+        self._token = f"sandstore_{secrets.token_hex(8)}"
+        self._launch = make_launch()
+        job = {**manifest.task_settings(), **storage.trusted_cas()}
+        self._archive = client.submit(bytes, task_archive(manifest.files, job), key=self._new_key("code"))
+        self._splits = manifest.map_tasks()
+        self._maps = [_Task(index) for index in range(len(self._splits))]
+        self._names = manifest.part_names()
+        self._reduces = [_Task(index) for index, name in enumerate(self._names) if name in uploads]
+        self._schema: Schema | None = None  # The columns that all files of a table must have.
+        self.parts: dict[str, dict[str, Any]] = {}  # The files that are uploaded and final.
 
     @property
     def done(self) -> bool:
@@ -57,25 +75,111 @@ class TaskGraph:
 
     @property
     def maps_done(self) -> int:
-        return len(self._maps) if self.done else sum(future.status == "finished" for future in self._maps)
+        return sum(self.done or task.result is not None for task in self._maps)
+
+    @staticmethod
+    def _new_key(kind: str) -> str:
+        return f"{kind}-{secrets.token_hex(16)}"  # Dask would reuse the result of an earlier task with the same key.
+
+    def _describe(self, split: Split) -> dict[str, Any]:
+        url = S3Url(split.source.bucket, split.source.key)
+        return {"name": str(url), "url": wait_out(lambda: self._storage.presign("get_object", url)),
+                "etag": split.source.etag, "size": split.source.size, "start": split.start, "end": split.end}
+
+    def _reduce_request(self, task: _Task) -> dict[str, Any]:
+        name = self._names[task.index]
+        return {"reducer": task.index, "name": str(self._output.prefix.child(name)), "schema": self._schema,
+                "url": self._output.upload_url(name, self._uploads[name])}
+
+    def _submit(self, kind: str, tasks: list[_Task], requests: list[bytes], **arguments: object) -> None:
+        futures = self._client.map(self._launch, requests, key=[self._new_key(kind) for _ in tasks], token=self._token,
+                                   archive=self._archive, **arguments)
+        for task, future in zip(tasks, futures, strict=True):
+            task.future = future
+
+    def _submit_waiting(self) -> None:
+        if maps := [task for task in self._maps if task.future is None]:
+            self._submit("map", maps, [_pack({"splits": list(map(self._describe, self._splits[task.index]))})
+                                       for task in maps])
+        reduces = [task for task in self._reduces if task.future is None and task.result is None]
+        if reduces and all(task.result for task in self._maps):
+            places = self._client.submit(bytes, _pack([task.result for task in self._maps]),
+                                         key=self._new_key("places"))
+            self._submit("reduce", reduces, [_pack(self._reduce_request(task)) for task in reduces], places=places)
+
+    def _repeat_or_raise(self, task: _Task, outcome: str, message: Any) -> None:
+        if outcome == "lost":
+            message, outputs = message[0], set(message[1])
+            for other in self._maps:
+                if other.result and other.result[1] in outputs:
+                    other.restart()
+        if outcome == "outage":
+            task.outage_since = task.outage_since or time.monotonic()
+            exhausted = time.monotonic() - task.outage_since >= patience_s()
+        elif outcome in FAILURES_MAX:
+            task.failures[outcome] += 1
+            exhausted = task.failures[outcome] >= FAILURES_MAX[outcome]
+        if outcome == "failed" or exhausted:
+            raise JobError(message)
+        log.warning("job %s: %s; retrying", self._manifest.job, message)
+        task.restart()
+
+    def _finished_tasks(self) -> dict[str, _Task]:
+        finished = {}
+        for task in (*self._maps, *self._reduces):
+            if task.future is None:
+                continue
+            status = task.future.status
+            if status == "cancelled" or self._client.status != "running":
+                raise UnavailableError("lost the connection to the Dask scheduler")
+            if status == "error":
+                raise UnavailableError(f"Dask could not run a task: {task.future.exception()!r}")
+            if status != "finished":
+                task.result = None  # If a map task had one, it was lost with its worker, and Dask recomputes it.
+            elif task.result is None:
+                finished[str(task.future.key)] = task
+        return finished
+
+    def _collect(self) -> None:
+        if not (finished := self._finished_tasks()):
+            return
+        gather = functools.partial(self._client.gather, [task.future for task in finished.values()], errors="skip",
+                                   asynchronous=True)
+        try:
+            outcomes = self._client.sync(gather, callback_timeout=_GATHER_TIMEOUT_S)
+        except TimeoutError:
+            return  # A result's worker is unreachable. Dask recomputes the result once it notices.
+        except Exception as error:
+            raise UnavailableError(f"cannot fetch a result from Dask: {error!r}") from None
+        for key, (outcome, result) in outcomes:
+            task = finished[key]
+            if outcome != "done":
+                self._repeat_or_raise(task, outcome, result)
+                continue
+            task.result, task.outage_since = result, None
+            if key.startswith("reduce"):
+                task.future = None  # Its file is in S3, so Dask need not recompute it if its worker dies.
+
+    def _agree_on_schema(self) -> bool:
+        """Returns whether all files of a table have the same columns. It restarts the reducers of those that do not."""
+        if not all(task.result for task in self._reduces):
+            return False
+        try:
+            self._schema = functools.reduce(unify_schemas, (task.result["schema"] for task in self._reduces), None)
+        except TaskError as error:
+            raise JobError(f"cannot write the results as one table: {error}") from None
+        for task in self._reduces:
+            if task.result["schema"] != self._schema:
+                task.restart()
+        return all(task.result for task in self._reduces)
 
     def poll(self) -> None:
         """Updates `parts`. Raises JobError if a task failed, and UnavailableError if another attempt may succeed."""
-        for name, future in self._reduces.items():
-            if name not in self.parts and future.status == "finished":
-                try:
-                    self.parts[name] = {**future.result(timeout=2), "upload_id": self._uploads[name]}
-                except TimeoutError:
-                    break  # The result's worker is unreachable. Dask recomputes the result once it notices.
-                except Exception as error:
-                    raise UnavailableError(f"cannot fetch a result from Dask: {error!r}") from None
-        if self.done:
-            return
-        for future in (*self._maps, *self._reduces.values()):
-            if future.status == "error":
-                failure = future.exception()
-                if type(failure) is RuntimeError:
-                    raise JobError(str(failure))
-                raise UnavailableError(str(failure) if type(failure) is ConnectionError else repr(failure))
-            if future.status == "cancelled" or self._client.status != "running":
-                raise UnavailableError("lost the connection to the Dask scheduler")
+        self._collect()
+        if not self._manifest.writes_table or self._agree_on_schema():
+            for task in self._reduces:
+                if task.result and (name := self._names[task.index]) not in self.parts:
+                    part = {field: value for field, value in task.result.items() if field != "schema"}
+                    self.parts[name] = {**part, "upload_id": self._uploads[name]}
+        if not self.done:
+            self._submit_waiting()

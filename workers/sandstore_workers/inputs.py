@@ -20,7 +20,7 @@ _SIDE_FILE = re.compile(rf"{SUCCESS_NAME}|\..+\.crc|_(common_)?metadata|_(starte
 _SIDE_FOLDERS = frozenset(("_temporary", "_spark_metadata", "__MACOSX", ".ipynb_checkpoints"))
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, slots=True)
 class Split:
     """The byte range [start, end) of an object."""
 
@@ -83,15 +83,16 @@ def list_input(storage: Storage, urls: Iterable[S3Url], output: S3Url) -> list[S
     return list(objects.values())
 
 
-def plan_tasks(objects: list[StoredObject], split_bytes: int) -> list[list[Split]]:
-    """Returns the splits of each map task, in input order. Large objects are cut, and small ones share a task."""
+def plan_tasks(objects: list[StoredObject], split_bytes: int, cut: bool = True) -> list[list[Split]]:
+    """Returns the splits of each map task, in order. Small objects share a task, and `cut` divides large ones."""
     total_cost = sum(item.size + _OBJECT_COST_BYTES for item in objects)
     cost_max = min(split_bytes, total_cost // _TASKS_WANTED)
     tasks: list[list[Split]] = [[]]
     cost = 0
     for item in objects:
-        for start in range(0, item.size, split_bytes):
-            end = min(start + split_bytes, item.size)
+        step = split_bytes if cut else item.size + 1
+        for start in range(0, item.size, step):
+            end = min(start + step, item.size)
             split_cost = end - start + _OBJECT_COST_BYTES
             if tasks[-1] and cost + split_cost > cost_max:
                 if len(tasks) == MAP_TASKS_MAX:

@@ -1,30 +1,21 @@
 """The subcommands of `sandstore-job`. Each returns the exit status, or raises JobError."""
 import contextlib
 import dataclasses
-import functools
 import json
 import logging
-import os
 import signal
-import socket
 import sys
-import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator, Sequence
 
-from . import submission
-from .driver import Connect, Driver, cancel, clean_up
-from .errors import JobError, UnavailableError
-from .gateway import Gateway
+from .driver import cancel
+from .errors import JobError
 from .progress import ProgressBar, summary
-from .records import GatewayJobTable, JobRecord, JobTable, MemoryJobTable, new_job_id
-from .registry import WORKERS_FOLDER, describe_pool
+from .records import GatewayJobTable, JobRecord, JobTable
+from .registry import describe_pool
+from .runner import Placement, Runner, connect_gateway, follow
 from .storage import S3Url, Storage
-
-GATEWAY_PATIENCE_S = 10
-# How long a command that follows a job outlasts an outage of all gateways.
-OUTAGE_MAX_S = 300
-_POLL_INTERVAL_S = 0.25
+from .submission import JobRequest
 
 
 def _note(text: str) -> None:
@@ -44,10 +35,6 @@ def _print_table(rows: Sequence[Sequence[str]]) -> None:
         print("  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
 
 
-def _gateway() -> Gateway:
-    return Gateway.from_environment(GATEWAY_PATIENCE_S)
-
-
 def _report(record: JobRecord, options: Namespace) -> int:
     """Prints how a job ended."""
     if options.json:
@@ -64,30 +51,20 @@ def _report(record: JobRecord, options: Namespace) -> int:
 
 def _follow(table: JobTable, record: JobRecord) -> JobRecord:
     with contextlib.closing(ProgressBar(record)) as bar:
-        heard_at = time.monotonic()
-        while not record.finished:
-            bar.show(record)
-            time.sleep(_POLL_INTERVAL_S)
-            try:
-                record, heard_at = table.get(record.id), time.monotonic()
-            except UnavailableError as error:
-                if time.monotonic() - heard_at > OUTAGE_MAX_S:
-                    advice = f"The job may still finish: run `sandstore-job wait {record.id}`."
-                    raise UnavailableError(f"{error}. {advice}") from None
-        bar.show(record)
-    return record
+        return follow(table, record, bar.show)
 
 
-def _runs_on_workers(gateway: Gateway | None, options: Namespace) -> bool:
-    if options.local or options.scheduler:
-        return False
-    if gateway and next(gateway.scan(WORKERS_FOLDER), None):
-        return True
-    if options.workers or getattr(options, "detach", False):
-        _note("No worker is registered. The job waits until one is.")
-        return True
-    _note(f"{'No worker is registered' if gateway else 'ORCHESTRATOR_ADDR is not set'}, so the job runs locally.")
-    return False
+def _placement(options: Namespace) -> Placement:
+    if options.scheduler:
+        _silence_dask()
+    workers = options.workers or getattr(options, "detach", False)
+    return Placement(workers, options.local, options.scheduler, options.task_endpoint)
+
+
+def _silence_dask() -> None:
+    from . import clusters  # Importing Dask takes most of a second.
+
+    clusters.set_log_level(logging.CRITICAL)  # The job's own error says what went wrong.
 
 
 @contextlib.contextmanager
@@ -108,99 +85,68 @@ def _signals_interrupt() -> Iterator[None]:
             signal.signal(number, handler)
 
 
-@contextlib.contextmanager
-def _cluster(options: Namespace) -> Iterator[Connect]:
-    """Yields the way to the cluster that this process drives a job on. A wrong address fails at once.
-
-    Nothing else would continue such a job, so inside the block SIGTERM and SIGHUP cancel it.
-    """
-    from . import clusters  # Importing Dask takes most of a second.
-
-    clusters.set_log_level(logging.CRITICAL)  # The job's own error says what went wrong.
-    connect: Connect = clusters.embedded_cluster
-    if options.scheduler:
-        connect = functools.partial(clusters.checked_cluster, options.scheduler)
-        with connect() as client:
-            if not client.nthreads():
-                _note(f"The Dask cluster at {options.scheduler} has no workers. The job waits until it has one.")
-    with _signals_interrupt():
-        yield connect
+def _responsibility(runner: Runner) -> contextlib.AbstractContextManager[None]:
+    """Nothing else would continue a job that this process drives, so inside the block SIGTERM and SIGHUP cancel it."""
+    if runner.connect is None:
+        return contextlib.nullcontext()
+    _silence_dask()
+    return _signals_interrupt()
 
 
-def _drive(table: JobTable, storage: Storage, connect: Connect, record: JobRecord) -> JobRecord:
-    """Runs a job from this process."""
-    with contextlib.closing(ProgressBar(record)) as bar:
-        driver = Driver(table, lambda: storage, connect, record.id, f"{socket.gethostname()}:{os.getpid()}", bar.show)
-        try:
-            record = driver.run()
-        except KeyboardInterrupt:
-            if table.get(record.id).state != "committing":
-                raise
-            record = driver.run()
-        except UnavailableError as error:
-            raise UnavailableError(f"{error}. Run `sandstore-job resume {record.id}` to continue.") from None
-    if isinstance(table, GatewayJobTable):
-        with contextlib.suppress(JobError):
-            table.prune()
-    return record
-
-
-def _see_through(table: JobTable, storage: Storage, connect: Connect | None, record: JobRecord,
-                 options: Namespace) -> int:
-    """Follows a job on the workers, or drives it on the cluster `connect`. Ctrl-C cancels it."""
+def _see_through(runner: Runner, record: JobRecord, options: Namespace) -> int:
+    """Shows a job's progress until it ends. Ctrl-C cancels it."""
     try:
         _note(f"Job {record.id}: {record.maps_total} map and {record.reduces_total} reduce tasks")
-        record = _drive(table, storage, connect, record) if connect else _follow(table, record)
-        if record.cleanup_error and not connect:  # Our S3 settings may work where the worker's did not.
-            with contextlib.suppress(JobError):
-                record = clean_up(table, lambda: storage, record)
+        with contextlib.closing(ProgressBar(record)) as bar:
+            record = runner.finish(record, bar.show)
         return _report(record, options)
     except KeyboardInterrupt:
         _note(f"Cancelling job {record.id}")
-        record = cancel(table, lambda: storage, record.id)
+        record = runner.cancel(record.id)
+        if record.state == "committing" and runner.connect:
+            _note(f"It is too late to cancel: all tasks have finished. `sandstore-job resume {record.id}` commits "
+                  "their output.")
+            raise
         if record.state in ("committing", "succeeded"):
             _note("It is too late to cancel: all tasks have finished.")
-            return _report(_follow(table, record), options)
+            return _report(_follow(runner.table, record), options)
         _report(record, options)
         raise
 
 
 def submit_job(options: Namespace) -> int:
-    request = submission.JobRequest(
+    request = JobRequest(
         tuple(map(S3Url.parse, options.input)), S3Url.parse(options.output), options.map, options.reduce,
         options.combine, options.reducers, options.encoding, options.invalid_bytes == "replace", options.split_size,
-        tuple(options.include))
-    gateway = _gateway() if Gateway.configured() or options.workers or options.detach else None
-    table = GatewayJobTable(gateway) if gateway else MemoryJobTable()
-    storage = Storage(options.task_endpoint)
-    manifest = submission.prepare(storage, request, new_job_id())
-    on_workers = _runs_on_workers(gateway, options)
-    with contextlib.nullcontext() if on_workers else _cluster(options) as connect:
-        record = submission.submit(table, storage, request, manifest, on_workers)
+        tuple(options.include), options.input_format, options.output_format, options.delimiter, options.skip_lines,
+        options.decimal_comma, options.stream_values, options.overwrite)
+    runner, submit = Runner.prepare(request, _placement(options), _note)
+    with _responsibility(runner):
+        record = submit()
         if options.detach:
             print(json.dumps(dataclasses.asdict(record)) if options.json else record.id)
             return 0
-        return _see_through(table, storage, connect, record, options)
+        return _see_through(runner, record, options)
 
 
 def resume_job(options: Namespace) -> int:
-    gateway = _gateway()
+    gateway = connect_gateway()
     table = GatewayJobTable(gateway)
     if (record := table.get(options.id)).finished:
         return _report(record, options)
-    storage = Storage(options.task_endpoint)
-    on_workers = _runs_on_workers(gateway, options)
+    runner = Runner(table, Storage(options.task_endpoint), _placement(options).cluster(gateway, _note))
+    on_workers = runner.connect is None
 
     def reassign(current: JobRecord) -> None:
         if not current.finished and current.on_workers != on_workers:
             current.on_workers, current.owner, current.driver = on_workers, "", ""
 
-    with contextlib.nullcontext() if on_workers else _cluster(options) as connect:
-        return _see_through(table, storage, connect, table.update(record.id, reassign), options)
+    with _responsibility(runner):
+        return _see_through(runner, table.update(record.id, reassign), options)
 
 
 def wait_for_job(options: Namespace) -> int:
-    table = GatewayJobTable(_gateway())
+    table = GatewayJobTable(connect_gateway())
     record = table.get(options.id)
     if advice := _resume_advice(record):
         _note(advice)
@@ -208,7 +154,7 @@ def wait_for_job(options: Namespace) -> int:
 
 
 def cancel_job(options: Namespace) -> int:
-    table = GatewayJobTable(_gateway())
+    table = GatewayJobTable(connect_gateway())
     needed_cleanup = bool(table.get(options.id).cleanup_error)
     record = cancel(table, Storage, options.id)
     if record.state in ("committing", "succeeded") and not needed_cleanup:
@@ -218,7 +164,7 @@ def cancel_job(options: Namespace) -> int:
 
 
 def show_status(options: Namespace) -> int:
-    record = GatewayJobTable(_gateway()).get(options.id)
+    record = GatewayJobTable(connect_gateway()).get(options.id)
     if options.json:
         print(json.dumps(dataclasses.asdict(record)))
         return 0
@@ -230,7 +176,7 @@ def show_status(options: Namespace) -> int:
 
 
 def list_jobs(options: Namespace) -> int:
-    records = sorted(GatewayJobTable(_gateway()).all(), key=lambda record: record.submitted_at, reverse=True)
+    records = sorted(GatewayJobTable(connect_gateway()).all(), key=lambda record: record.submitted_at, reverse=True)
     if options.json:
         print(json.dumps({"jobs": [dataclasses.asdict(record) for record in records]}))
     else:
@@ -239,7 +185,7 @@ def list_jobs(options: Namespace) -> int:
 
 
 def list_workers(options: Namespace) -> int:
-    pool = describe_pool(_gateway())
+    pool = describe_pool(connect_gateway())
     if options.json:
         print(json.dumps(pool))
     else:

@@ -12,7 +12,6 @@ from pathlib import Path
 from . import arguments
 from .errors import JobError, UsageError
 
-REDUCERS_MAX = 1000
 INTERRUPTED = 130
 
 
@@ -33,12 +32,24 @@ def _add_job_flags(parser: argparse.ArgumentParser) -> None:
     add("--input", required=True, action="append", metavar="s3://BUCKET/PREFIX",
         help="folder, object or key prefix to read; repeatable")
     add("--output", required=True, metavar="s3://BUCKET/PREFIX", help="empty folder for the result")
-    add("--map", required=True, metavar="MODULE:FUNC", help="function from a line to (key, value) pairs; MODULE may "
-        "be a local FILE.py")
+    add("--overwrite", action="store_true", help="replace an earlier result in that folder once the new one is ready")
+    add("--map", required=True, metavar="MODULE:FUNC", help="function from a line or row to (key, value) pairs; MODULE "
+        "may be a local FILE.py")
     add("--reduce", required=True, metavar="MODULE:FUNC", help="function from a key and its values to a result")
     add("--combine", metavar="MODULE:FUNC", help="function that merges a key's values inside each map task")
-    add("--reducers", type=arguments.integer(1, REDUCERS_MAX), default=4, metavar="N",
+    add("--reducers", type=arguments.integer(1, arguments.REDUCERS_MAX), default=4, metavar="N",
         help="number of output files (default: 4)")
+    add("--stream-values", action="store_true",
+        help="give the reduce function an iterator instead of a list, so that a key's values need not fit in memory")
+    add("--input-format", choices=arguments.INPUT_FORMATS, default="text",
+        help="the map function receives lines, CSV or Parquet rows as dicts, or JSON values (default: text)")
+    add("--output-format", choices=arguments.OUTPUT_FORMATS, default="tsv",
+        help="format of the output files (default: tsv)")
+    add("--delimiter", type=arguments.delimiter, metavar="CHAR",
+        help="field separator of CSV input; `tab` is a tab (default: the one of , ; tab and | that the header uses)")
+    add("--skip-lines", type=arguments.integer(0, arguments.SKIP_LINES_MAX), default=0, metavar="N",
+        help="lines above the header of each CSV file (default: 0)")
+    add("--decimal-comma", action="store_true", help="rewrite CSV fields such as 1.234,5 as 1234.5")
     add("--include", type=Path, action="append", default=[], metavar="FILE",
         help="data file to put in each task's working directory; repeatable")
     add("--encoding", type=arguments.encoding, metavar="NAME",

@@ -4,6 +4,9 @@
 2. Each reducer sends its file to a multipart upload that the driver opened. Nothing is visible yet.
 3. The driver completes the uploads and writes `_SUCCESS`, all with `If-None-Match: *`, and deletes `_JOB`.
 
+With `overwrite`, the prefix may hold an earlier result, which stays untouched until step 3. That step then deletes its
+`_SUCCESS`, replaces its files and deletes those that remain. From that point on it is repeated, and never undone.
+
 A task that outlives its job cannot change the prefix, because its upload no longer exists. Every object carries the
 job's ID as metadata, so each step can be repeated, and no step touches another job's objects.
 """
@@ -11,11 +14,11 @@ import contextlib
 import hashlib
 import json
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, TypeVar
 
-from .errors import JobError, UnavailableError
+from .errors import JobError, OutageError, UnavailableError
 from .storage import S3Error, S3Url, Storage
 
 T = TypeVar("T")
@@ -24,10 +27,13 @@ CLAIM_NAME = "_JOB"
 SUCCESS_NAME = "_SUCCESS"
 _OWNER_METADATA = "sandstore-job"
 _PARALLEL_REQUESTS = 8
+_CONTENT_TYPES = {"": "text/tab-separated-values; charset=utf-8", "csv": "text/csv; charset=utf-8",
+                  "jsonl": "application/x-ndjson", "parquet": "application/vnd.apache.parquet"}
+_PART_NAME = re.compile(r"part-\d{5}(\.(csv|jsonl|parquet))?")
 
 
-def part_name(index: int) -> str:
-    return f"part-{index:05}"
+def part_name(index: int, output_format: str = "tsv") -> str:
+    return f"part-{index:05}" + ("" if output_format == "tsv" else f".{output_format}")
 
 
 def _for_each(function: Callable[[str], T], names: Iterable[str]) -> list[T]:
@@ -38,7 +44,8 @@ def _for_each(function: Callable[[str], T], names: Iterable[str]) -> list[T]:
 class Output:
     """One job's view of its output prefix, which ends with a slash or is a whole bucket."""
 
-    def __init__(self, storage: Storage, prefix: S3Url, job_id: str) -> None:
+    def __init__(self, storage: Storage, prefix: S3Url, job_id: str, overwrite: bool = False) -> None:
+        self._overwrite = overwrite
         self._storage = storage
         self.prefix = prefix
         self._job_id = job_id
@@ -63,8 +70,15 @@ class Output:
         return True
 
     def _delete_if_owned(self, name: str) -> None:
+        self._delete_if(name, lambda owner: owner == self._job_id)
+
+    def _delete_earlier(self, name: str) -> None:
+        # The claim is checked after the object was read, so the object cannot belong to a later job.
+        self._delete_if(name, lambda owner: owner != self._job_id and self._owns(CLAIM_NAME))
+
+    def _delete_if(self, name: str, condition: Callable[[str], bool]) -> None:
         found = self._storage.find("head_object", self.prefix.child(name))
-        if found and found.get("Metadata", {}).get(_OWNER_METADATA) == self._job_id:
+        if found and condition(found.get("Metadata", {}).get(_OWNER_METADATA, "")):
             try:
                 self._storage.find("delete_object", self.prefix.child(name), IfMatch=found["ETag"])
             except S3Error as error:
@@ -78,21 +92,30 @@ class Output:
                         f"`sandstore-job resume {owner or 'ID'}` continues it. If that job has no record and is not "
                         f"running, delete {self.prefix.child(CLAIM_NAME)}.")
 
-    def _require_empty(self, *allowed: str) -> None:
-        for item in self._storage.objects(self.prefix):
-            name = item.key.removeprefix(self.prefix.key)
-            if name == CLAIM_NAME and name not in allowed:
-                raise self._in_use()
-            if name not in allowed and not item.is_folder_marker:
+    def _names(self) -> Iterator[str]:
+        return (item.key.removeprefix(self.prefix.key) for item in self._storage.objects(self.prefix)
+                if not item.is_folder_marker)
+
+    def _require_free(self) -> None:
+        for name in self._names():
+            if name == CLAIM_NAME:
+                if not self._owns(CLAIM_NAME):
+                    raise self._in_use()
+            elif name != SUCCESS_NAME and not _PART_NAME.fullmatch(name):
+                limit = " --overwrite replaces only the files that jobs write." if self._overwrite else ""
+                raise JobError(f"the output {self.prefix} is not empty (it has {name!r}).{limit} Choose another "
+                               "prefix, or delete its objects.")
+            elif not self._overwrite:
                 state = "already holds a complete result" if name == SUCCESS_NAME else f"is not empty (it has {name!r})"
-                raise JobError(f"the output {self.prefix} {state}. Choose another prefix, or delete its objects.")
+                raise JobError(f"the output {self.prefix} {state}. Choose another prefix, or replace it with "
+                               "--overwrite.")
 
     def claim(self, manifest: bytes) -> None:
-        """Reserves the prefix, or raises JobError. After any failure the caller must call release()."""
-        self._require_empty()
+        """Reserves the prefix, or raises JobError. After a failure the caller must repeat it, or call release()."""
+        self._require_free()
         if not self._create(CLAIM_NAME, manifest):
             raise self._in_use()
-        self._require_empty(CLAIM_NAME)  # Another job may have run to completion since the first check.
+        self._require_free()  # Another job may have run to completion since the first check.
 
     def read_manifest(self, sha256: str) -> bytes:
         claim = self.prefix.child(CLAIM_NAME)
@@ -108,9 +131,9 @@ class Output:
     def open_uploads(self, names: list[str]) -> dict[str, str]:
         """Returns a new upload ID for each file."""
         def open_upload(name: str) -> str:
+            content_type = _CONTENT_TYPES[name.partition(".")[2]]
             return str(self._storage.request("create_multipart_upload", self.prefix.child(name),
-                                             Metadata=self._metadata,
-                                             ContentType="text/tab-separated-values; charset=utf-8")["UploadId"])
+                                             Metadata=self._metadata, ContentType=content_type)["UploadId"])
 
         return dict(zip(names, _for_each(open_upload, names), strict=True))
 
@@ -126,9 +149,12 @@ class Output:
     def _complete(self, name: str, part: Mapping[str, Any]) -> None:
         try:
             self._storage.request("complete_multipart_upload", self.prefix.child(name), UploadId=part["upload_id"],
-                                  MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part["etag"]}]}, IfNoneMatch="*")
+                                  MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part["etag"]}]},
+                                  **({} if self._overwrite else {"IfNoneMatch": "*"}))
         except S3Error as error:
             owner = self._owner_of(name)
+            if self._overwrite and owner != self._job_id:
+                owner = None
             if owner is None and error.code == "NoSuchUpload":  # The previous driver may be completing it right now.
                 raise UnavailableError(str(error)) from None
             if owner is None:
@@ -136,13 +162,40 @@ class Output:
             if owner != self._job_id:
                 raise self._conflict(name) from None
 
-    def commit(self, parts: Mapping[str, Mapping[str, Any]]) -> None:
-        """Makes the uploaded files visible, then marks the result as complete."""
-        if self._owns(SUCCESS_NAME):
-            return
-        _for_each(lambda name: self._complete(name, parts[name]), parts)
+    def _require_claim(self) -> None:
         if not self._owns(CLAIM_NAME) and not self._owns(SUCCESS_NAME):
             raise JobError(f"cannot commit: {self.prefix.child(CLAIM_NAME)} was deleted while the job ran")
+
+    def _require_upload(self, name: str, part: Mapping[str, Any]) -> None:
+        try:
+            listed = self._storage.find("list_parts", self.prefix.child(name), UploadId=part["upload_id"])
+        except S3Error:  # Listing parts needs a permission of its own.
+            return
+        etags = [item["ETag"].strip('"') for item in (listed or {}).get("Parts", [])]
+        if etags != [part["etag"].strip('"')] and not self._owns(name):
+            raise UnavailableError(f"cannot commit {self.prefix.child(name)}: its upload was aborted or changed")
+
+    def commit(self, parts: Mapping[str, Mapping[str, Any]]) -> None:
+        """Makes the uploaded files visible, then marks the result as complete. After OutageError, repeat it."""
+        if self._owns(SUCCESS_NAME):
+            return
+        if self._overwrite:
+            self._require_claim()
+            _for_each(lambda name: self._require_upload(name, parts[name]), parts)
+            self._delete_earlier(SUCCESS_NAME)
+        try:
+            _for_each(lambda name: self._complete(name, parts[name]), parts)
+            if self._overwrite:
+                _for_each(self._delete_earlier, [name for name in self._names()
+                                                 if name not in parts and _PART_NAME.fullmatch(name)])
+            self._mark_complete(parts)
+        except S3Error as error:
+            if self._overwrite:  # A rollback would now leave neither result.
+                raise OutageError(str(error)) from None
+            raise
+
+    def _mark_complete(self, parts: Mapping[str, Mapping[str, Any]]) -> None:
+        self._require_claim()
         files = [{"name": name, **{field: parts[name][field] for field in ("size", "lines", "sha256")}}
                  for name in sorted(parts)]
         if not self._create(SUCCESS_NAME, json.dumps({"files": files}, indent=1).encode() + b"\n"):
@@ -162,6 +215,6 @@ class Output:
         # The listing precedes this check, so it cannot contain uploads of a later job with the same output.
         if self._owns(CLAIM_NAME):
             for key, upload_id in uploads:
-                if re.fullmatch(r"part-\d{5}", name := key.removeprefix(self.prefix.key)):
+                if _PART_NAME.fullmatch(name := key.removeprefix(self.prefix.key)):
                     self.abort_upload(name, upload_id)
             self._delete_if_owned(CLAIM_NAME)

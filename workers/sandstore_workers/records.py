@@ -13,7 +13,7 @@ import secrets
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any, Literal, Protocol
 
 from .errors import JobError, SupersededError, UnavailableError
@@ -22,6 +22,9 @@ from .gateway import Gateway, Row
 State = Literal["queued", "running", "committing", "aborting", "succeeded", "failed", "cancelled"]
 
 FINISHED_RECORDS_MAX = 200
+# More are kept while they are recent, so that whoever submits many jobs can still read the outcome of each.
+RECENT = timedelta(hours=24)
+RECENT_RECORDS_MAX = 5000
 ERROR_CHARACTERS_MAX = 16_000
 _CONFLICTS_MAX = 50
 
@@ -55,6 +58,7 @@ class JobRecord:
     cleanup_error: str = ""
     submitted_at: str = field(default_factory=now)
     finished_at: str = ""
+    overwrite: bool = False  # The job may replace an earlier result.
 
     @property
     def finished(self) -> bool:
@@ -134,9 +138,13 @@ class GatewayJobTable:
         return [row.key.removeprefix("queue/") for row in rows]
 
     def prune(self) -> None:
-        """Deletes the oldest finished records beyond FINISHED_RECORDS_MAX."""
-        finished = [record.id for record in self.all() if record.finished]
-        for job_id in finished[:-FINISHED_RECORDS_MAX]:
+        """Deletes the records of the jobs that finished first. A job that has not freed its output keeps its own."""
+        finished = sorted((record.finished_at, record.id, record.cleanup_error) for record in self.all()
+                          if record.finished)
+        recent = (datetime.now(UTC) - RECENT).isoformat(timespec="milliseconds")
+        for index, (finished_at, job_id, cleanup_error) in enumerate(finished[:-FINISHED_RECORDS_MAX]):
+            if (finished_at >= recent or cleanup_error) and index >= len(finished) - RECENT_RECORDS_MAX:
+                continue
             self._gateway.change({}, {f"jobs/{job_id}": None})
 
 

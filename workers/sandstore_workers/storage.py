@@ -3,17 +3,20 @@ import contextlib
 import os
 import re
 import ssl
+import threading
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import boto3
+import botocore.session
 from botocore import exceptions
 from botocore.config import Config
+from botocore.httpsession import get_cert_path
 
-from .errors import JobError, UnavailableError, UsageError
-from .s3_settings import endpoint_from_environment, with_scheme
+from .errors import JobError, OutageError, UsageError
+from .s3_settings import configured_endpoint, with_scheme
 
 URL_VALIDITY_S = 7 * 24 * 3600  # The longest that Signature Version 4 allows.
 _CONFIG = Config(signature_version="s3v4", s3={"addressing_style": "path"}, connect_timeout=5, read_timeout=30,
@@ -48,7 +51,7 @@ class S3Url:
         return self.bucket == other.bucket and other.key.startswith(self.key)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, slots=True)
 class StoredObject:
     bucket: str
     key: str
@@ -70,21 +73,49 @@ class S3Error(JobError):
 
 
 class Storage:
-    """An S3 client. Thread-safe. Requests raise UnavailableError, S3Error or JobError.
+    """An S3 client. Thread-safe. Requests raise OutageError, S3Error or JobError.
 
     `task_endpoint` is the endpoint in presigned URLs, if tasks reach the store at another address.
     """
 
     def __init__(self, task_endpoint: str | None = None) -> None:
-        self.endpoint = endpoint_from_environment()
+        self.endpoint = configured_endpoint()
         os.environ.setdefault("AWS_EC2_METADATA_DISABLED", "true")
+        self._task_endpoint = with_scheme(task_endpoint) if task_endpoint else self.endpoint
+        self._lock = threading.Lock()
+        self._regions: dict[str, str] = {}  # By bucket: the region in which the server accepted a signature.
         try:
-            session = boto3.session.Session(region_name=os.environ.get("AWS_REGION") or None)
-            self._client = self._signer = session.client("s3", endpoint_url=self.endpoint, config=_CONFIG)
+            self._settings = botocore.session.Session()
+            self._session = boto3.session.Session(botocore_session=self._settings,
+                                                  region_name=os.environ.get("AWS_REGION") or None)
+            profile = self._settings.get_scoped_config().get("s3")
+            virtual = isinstance(profile, dict) and profile.get("addressing_style") == "virtual"
+            self._config = _CONFIG.merge(Config(s3={"addressing_style": "virtual"})) if virtual else _CONFIG
+            self._client = self._session.client("s3", endpoint_url=self.endpoint, config=self._config)
+            self._signers = {self._client.meta.region_name: self._client}  # By region.
             if task_endpoint:
-                self._signer = session.client("s3", endpoint_url=with_scheme(task_endpoint), config=_CONFIG)
+                self._signers.clear()
+                self._signer_for(self._client.meta.region_name)
         except (ValueError, exceptions.BotoCoreError) as error:
             raise UsageError(f"cannot set up the S3 client: {error}") from None
+        self._client.meta.events.register("before-parameter-build.s3", self._note_bucket)
+        self._client.meta.events.register("after-call.s3", self._note_region)
+
+    @staticmethod
+    def _note_bucket(params: dict[str, Any], context: dict[str, Any], **_: object) -> None:
+        context["sandstore_bucket"] = params.get("Bucket")
+
+    def _note_region(self, http_response: Any, context: dict[str, Any], **_: object) -> None:
+        """boto3 corrects a wrong region from the server's response, but presigns with the configured one."""
+        if http_response.status_code < 300 and (region := context.get("signing", {}).get("region")):
+            self._regions[context["sandstore_bucket"]] = region
+
+    def _signer_for(self, region: str) -> Any:
+        with self._lock:
+            if region not in self._signers:
+                self._signers[region] = self._session.client("s3", region_name=region, config=self._config,
+                                                             endpoint_url=self._task_endpoint)
+            return self._signers[region]
 
     @contextlib.contextmanager
     def _errors(self, action: str, url: S3Url) -> Iterator[None]:
@@ -95,22 +126,31 @@ class Storage:
             code = error.response.get("Error", {}).get("Code", "")
             status = error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
             message = f"{what}: {code} ({error.response.get('Error', {}).get('Message', '')})"
-            if (status >= 500 and status != 501) or status in (408, 409, 429):
-                raise UnavailableError(message) from None
+            if (status >= 500 and status != 501) or status in (408, 409, 429) or code == "RequestTimeout":
+                raise OutageError(message) from None
             raise S3Error(message, code, status) from None
         except exceptions.NoCredentialsError:
             raise UsageError(f"{what}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY") from None
         except (exceptions.ConnectionError, exceptions.HTTPClientError, exceptions.IncompleteReadError) as error:
-            raise UnavailableError(f"{what}: {error}") from None
+            if "CERTIFICATE_VERIFY_FAILED" in str(error):
+                raise JobError(f"{what}: {error}. Name the server's CA in AWS_CA_BUNDLE.") from None
+            if isinstance(error, exceptions.SSLError) and not re.search("EOF|reset|closed|timed out", str(error)):
+                raise JobError(f"{what}: {error}") from None
+            raise OutageError(f"{what}: {error}") from None
         except exceptions.BotoCoreError as error:
             raise JobError(f"{what}: {error}") from None
 
     def request(self, operation: str, url: S3Url, **parameters: object) -> dict[str, Any]:
-        """Calls a boto3 method on one object. A response's `Body` is returned as bytes."""
+        """Calls a boto3 method on one object. A response's `Body` is returned as bytes.
+
+        The names in its `Metadata` are in lower case, whatever a proxy has made of the headers.
+        """
         with self._errors(operation.replace("_", " "), url):
             response: dict[str, Any] = getattr(self._client, operation)(Bucket=url.bucket, Key=url.key, **parameters)
             if "Body" in response:
                 response["Body"] = response["Body"].read()
+            if "Metadata" in response:
+                response["Metadata"] = {name.lower(): value for name, value in response["Metadata"].items()}
             return response
 
     def find(self, operation: str, url: S3Url, **parameters: object) -> dict[str, Any] | None:
@@ -136,18 +176,25 @@ class Storage:
                 yield from ((item["Key"], item["UploadId"]) for item in page.get("Uploads", []))
 
     def presign(self, operation: str, url: S3Url, **parameters: object) -> str:
+        """Signs for the bucket's region. If that is not known yet, it reads the first byte of the object."""
+        if url.bucket not in self._regions:
+            with contextlib.suppress(S3Error):  # The task reports the error.
+                self.request("get_object", url, Range="bytes=0-0")
         with self._errors("sign a URL for", url):
-            return str(self._signer.generate_presigned_url(
+            signer = self._signer_for(self._regions.get(url.bucket, self._client.meta.region_name))
+            return str(signer.generate_presigned_url(
                 operation, Params={"Bucket": url.bucket, "Key": url.key, **parameters}, ExpiresIn=URL_VALIDITY_S))
 
-    def ca_pem(self) -> str:
-        """Returns the certificates of AWS_CA_BUNDLE if tasks need them, or an empty string."""
-        path = os.environ.get("AWS_CA_BUNDLE")
-        if not path or not self._signer.meta.endpoint_url.startswith("https:"):
-            return ""
+    def trusted_cas(self) -> dict[str, Any]:
+        """Returns the certificates that boto3 trusts if tasks need them, and whether tasks also trust their system."""
+        if not self._task_endpoint.lower().startswith("https:"):
+            return {"ca_pem": "", "system_cas": True}
+        configured = self._settings.get_config_variable("ca_bundle") or os.environ.get("REQUESTS_CA_BUNDLE")
+        path = configured or get_cert_path(True)
         try:
             text = Path(path).read_text(encoding="ascii", errors="ignore")
         except OSError as error:
-            raise UsageError(f"cannot read AWS_CA_BUNDLE ({path}): {error.strerror}") from None
+            raise UsageError(f"cannot read the CA bundle {path}: {error.strerror}") from None
         # The file may also hold a private key, which must stay here.
-        return "\n".join(re.findall(f"{ssl.PEM_HEADER}.*?{ssl.PEM_FOOTER}", text, re.DOTALL))
+        return {"ca_pem": "\n".join(re.findall(f"{ssl.PEM_HEADER}.*?{ssl.PEM_FOOTER}", text, re.DOTALL)),
+                "system_cas": not self._settings.get_config_variable("ca_bundle")}

@@ -1,6 +1,7 @@
 """Processes and data for the tests. Everything listens on loopback."""
 import collections
 import contextlib
+import io
 import json
 import os
 import re
@@ -9,12 +10,15 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 from pathlib import Path
 
 import boto3
 import psutil
 from harness import PATIENCE_S, SANDSTORE, claim_port, clean_environment, free_port, http_get, spawn, wait_until
+
+from sandstore_workers.task import mapper, reducer, shuffle, writers
 
 PACKAGE_DIR = Path(__file__).resolve().parents[1]
 WORD_COUNT = ["--map", "sandstore_workers.examples.word_count:map_lines",
@@ -124,6 +128,24 @@ class Bucket:
 
 def counts_of(text):
     return {word: str(count) for word, count in collections.Counter(text.split()).items()}
+
+
+def map_step(function, records, reducers=1, combine=None, output_format="tsv"):
+    """Returns the runs of each reducer, in a new folder of the working directory."""
+    path = Path(tempfile.mkdtemp(dir="."), "output").absolute()
+    step = mapper.Mapper(function, combine, reducers, writers.WRITERS[output_format], path)
+    step.feed("s3://b/k", enumerate(records, 1), "line {} of s3://b/k".format)
+    step.flush()
+    runs = [(str(path), *run) for run in shuffle._INDEX_ENTRY.iter_unpack(path.with_suffix(".index").read_bytes())]
+    return [runs[index::reducers] for index in range(reducers)]
+
+
+def reduce_step(function, runs, output_format="tsv", stream_values=False):
+    file = io.BytesIO()
+    writer = writers.WRITERS[output_format](file, Path.cwd())
+    reducer.reduce_groups(function, shuffle.merge_runs(runs, Path.cwd()), writer, stream_values)
+    writer.finish()
+    return file.getvalue()
 
 
 class Worker(Process):

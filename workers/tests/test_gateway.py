@@ -71,3 +71,12 @@ def test_only_the_oldest_finished_records_are_pruned(gateway, monkeypatch):
     table.prune()
     assert [item.id for item in table.all()] == ["a", "d", "e"]
     assert table.queued() == ["a"]
+
+
+def test_records_are_pruned_by_their_end_and_recent_ones_are_kept(gateway, monkeypatch):
+    monkeypatch.setattr(records, "FINISHED_RECORDS_MAX", 1)
+    table = GatewayJobTable(gateway)
+    for job_id, end in {"a": records.now(), "b": records.now(), "c": "2020-01-01T00:00:00.000+00:00"}.items():
+        table.create(JobRecord(job_id, "", "", "", False, 1, 1, state="succeeded", finished_at=end))
+    table.prune()
+    assert [item.id for item in table.all()] == ["a", "b"]

@@ -1,6 +1,8 @@
 """A task's process, started by a stand-in for the Dask worker."""
-import json
 import multiprocessing
+import pickle
+import re
+import zlib
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
@@ -17,16 +19,20 @@ from sandstore_workers.bundle import task_archive
 def task(monkeypatch, tmp_path):
     state = SimpleNamespace(state="executing")
     worker = SimpleNamespace(name="test", state=SimpleNamespace(tasks={"key": state}), get_current_task=lambda: "key",
-                             status=SimpleNamespace(name="running"))
-    monkeypatch.setattr(launcher, "get_worker", lambda: worker)
-    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    return state
+                             status=SimpleNamespace(name="running"), local_directory=tmp_path, handlers={},
+                             extensions={}, contact_address="here")
+    monkeypatch.setattr("distributed.get_worker", lambda: worker)
+    yield state
+    for extension in worker.extensions.values():
+        extension.close()
 
 
 def launch(source):
-    """Runs a map task without input, which only imports `source`."""
-    request = {"map": "job.py:f", "reduce": "job.py:f", "combine": None, "reducers": 1, "splits": []}
-    return launcher.make_launcher()(json.dumps(request), task_archive({"job.py": f"f = max\n{source}".encode()}, ""))
+    """Returns the outcome of a map task without input, which only imports `source`."""
+    job = {"map": "job.py:f", "reduce": "job.py:f", "combine": None, "reducers": 1, "output_format": "tsv",
+           "ca_pem": "", "system_cas": True}
+    archive = task_archive({"job.py": f"f = max\n{source}".encode()}, job)
+    return launcher.make_launch()(zlib.compress(pickle.dumps({"splits": []})), "token", archive)[1]
 
 
 def start_program(link, options=""):
@@ -46,7 +52,7 @@ def test_cancel_kills_a_program_in_another_session(task, tmp_path):
             program = await_program(tmp_path / "pid")
         finally:
             task.state = "cancelled"
-        assert isinstance(result.exception(), ConnectionError)
+        assert result.result()[0] == "retry"
     await_exit(program)
 
 
@@ -68,18 +74,18 @@ def test_programs_end_with_their_task(tmp_path):
         result = threads.submit(launch, start_program(tmp_path / "pid") + wait)
         program = await_program(tmp_path / "pid")
         (tmp_path / "pid").unlink()
-        assert result.result() == [[]]
+        assert result.result()[0] == "done"
     await_exit(program)
 
 
 def test_long_error_keeps_its_beginning_and_end():
-    with pytest.raises(RuntimeError, match=r"(?s)^cannot import job.py:\nTraceback.*x\n\[\.\.\.]\nx+end$") as caught:
-        launch("raise ValueError('x' * 12000 + 'end')")
-    assert len(str(caught.value)) <= 10_000
+    _, message = launch("raise ValueError('x' * 20000 + 'end')")
+    assert re.fullmatch(r"(?s)cannot import job.py:\nTraceback.*x\n\[\.\.\.]\nx+end", message)
+    assert len(message) <= 16_000
 
 
 @pytest.mark.parametrize(("source", "message"), [
     ("import os; os._exit(0)", "exited with status 0"), ("del f", "no function named f")])
 def test_code_that_gives_no_result_fails_the_task(source, message):
-    with pytest.raises(RuntimeError, match=message):
-        launch(source)
+    outcome, text = launch(source)
+    assert outcome == "failed" and message in text

@@ -99,3 +99,16 @@ def test_endless_line_is_refused(monkeypatch):
 def test_container_is_refused_even_if_invalid_bytes_are_accepted(data, kind):
     with pytest.raises(TaskError, match=f"{kind} files are not supported"):
         read(data, chunk=100, replace=True)
+
+
+@pytest.mark.parametrize("compress", [gzip.compress, bz2.compress, lzma.compress])
+def test_no_damaged_byte_or_truncation_loses_lines(compress):
+    stream = compress(CLEAN)
+    assert read(stream * 3 + bytes(8), chunk=7) == LINES * 3
+    for at in range(len(stream)):
+        damaged = stream[:at] + bytes([stream[at] ^ 0xFF]) + stream[at + 1:]
+        for data in (stream + damaged + stream, stream * 2 + damaged, stream * 2 + stream[:max(at, 1)]):
+            try:
+                assert read(data, replace=True) == LINES * 3
+            except TaskError as error:
+                assert "s3://b/k" in str(error)

@@ -3,9 +3,10 @@ import sys
 from pathlib import Path
 
 import pytest
+from kit import map_step, reduce_step
 
 from sandstore_workers.bundle import Bundle
-from sandstore_workers.task import steps, user_code
+from sandstore_workers.task import user_code
 
 MAPPER = """
 import enum, pathlib
@@ -28,12 +29,6 @@ def in_fresh_task(directory, entry_point, step):
                     del sys.modules[name]
 
 
-def map_step(function):
-    mapper = steps.Mapper(function, None, 1)
-    mapper.feed("s3://b/k", 0, ["x"])
-    return mapper.finish()[0]
-
-
 @pytest.mark.parametrize(("mapper", "imported"), [
     ("mapper.py", "mapper"), ("mapper.py", None), ("random.py", None), ("my.job-1.py", None),
     ("pkg/mapper.py", "mapper"), ("pkg/mapper.py", ".mapper"), ("pkg/mapper.py", "pkg.mapper"), ("pkg/mapper.py", None),
@@ -52,5 +47,5 @@ def test_reducer_receives_instances_of_the_mappers_classes(tmp_path, mapper, imp
     for name, content in bundle.files.items():
         (code / name).parent.mkdir(parents=True, exist_ok=True)
         (code / name).write_bytes(content)
-    runs = in_fresh_task(code, entry_points[0], map_step)
-    assert in_fresh_task(code, entry_points[1], lambda f: list(steps.reduce_runs(f, runs))) == [b"key\ttrue\n"]
+    runs = in_fresh_task(code, entry_points[0], lambda f: map_step(f, ["x"])[0])
+    assert in_fresh_task(code, entry_points[1], lambda f: reduce_step(f, runs)) == b"key\ttrue\n"

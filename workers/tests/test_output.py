@@ -7,9 +7,10 @@ import pytest
 
 from sandstore_workers import job_actions, submission
 from sandstore_workers.driver import Driver, cancel
-from sandstore_workers.errors import JobError, SupersededError
+from sandstore_workers.errors import JobError, OutageError, SupersededError
 from sandstore_workers.output import Output
 from sandstore_workers.records import MemoryJobTable
+from sandstore_workers.runner import Runner
 from sandstore_workers.storage import S3Url, Storage
 from sandstore_workers.task import TaskError
 from sandstore_workers.task.transfer import Transfers
@@ -27,10 +28,11 @@ class Jobs:
         self.bucket = bucket
         self.storage = Storage()
         self.table = MemoryJobTable()
+        self.overwrite = False
 
     def submit(self, job_id, prefix="out"):
         request = submission.JobRequest((S3Url(self.bucket.name, "in"),), S3Url(self.bucket.name, prefix), "m:f",
-                                        "m:f", reducers=len(NAMES))
+                                        "m:f", reducers=len(NAMES), overwrite=self.overwrite)
         submission.submit(self.table, self.storage, request, submission.prepare(self.storage, request, job_id), False)
         return Output(self.storage, request.output.as_folder(), job_id)
 
@@ -123,6 +125,30 @@ def test_worker_without_keys_is_named_and_the_submitter_frees_the_output(jobs, m
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
     monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
     record = Driver(jobs.table, Storage, None, "a", "worker-7").run()
-    assert job_actions._see_through(jobs.table, jobs.storage, None, record, SimpleNamespace(json=False)) == 1
+    assert job_actions._see_through(Runner(jobs.table, jobs.storage, None), record, SimpleNamespace(json=False)) == 1
     assert "failed: on worker-7: " in capsys.readouterr().err
     assert jobs.bucket.read("out/") == {}
+
+
+def test_overwrite_waits_out_an_outage_after_each_write(jobs, monkeypatch):
+    earlier = {"_SUCCESS": b"{}", "part-00000": b"old", "part-00007.csv": b"old"}
+    jobs.bucket.put({f"out/{name}": content for name, content in earlier.items()})
+    jobs.overwrite = True
+    request, seen = jobs.storage.request, set()
+
+    def lose_first_response(name, url, **parameters):
+        response = request(name, url, **parameters)
+        if name.startswith(("put", "complete", "delete")) and (name, url) not in seen:
+            seen.add((name, url))
+            raise OutageError("connection refused")
+        return response
+
+    monkeypatch.setattr(jobs.storage, "request", lose_first_response)
+    monkeypatch.setattr("sandstore_workers.outages._FIRST_DELAY_S", 0)
+    jobs.upload("a")
+    assert jobs.bucket.read("out/").items() >= earlier.items()
+    with pytest.raises(OutageError):
+        jobs.driver("a", outage_s=0).run()
+    assert jobs.table.get("a").state == "committing"
+    assert jobs.driver("a").run().state == "succeeded"
+    assert jobs.bucket.result("out/") == {"0": "1", "1": "1"}

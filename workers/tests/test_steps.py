@@ -1,19 +1,20 @@
 """Map, shuffle and reduce without a cluster."""
 import json
 import sys
+import threading
+import tracemalloc
 
 import pytest
+from kit import map_step, reduce_step
 
 from sandstore_workers.examples import log_stats, word_count
 from sandstore_workers.inputs import plan_tasks
 from sandstore_workers.storage import StoredObject
-from sandstore_workers.task import TaskError, steps
+from sandstore_workers.task import TaskError, mapper, shuffle
 
 
 def run(map_function, reduce_function, lines, reducers=1, combine=None):
-    mapper = steps.Mapper(map_function, combine, reducers)
-    mapper.feed("s3://b/k", 0, lines)
-    return [b"".join(steps.reduce_runs(reduce_function, runs)).decode() for runs in mapper.finish()]
+    return [reduce_step(reduce_function, runs).decode() for runs in map_step(map_function, lines, reducers, combine)]
 
 
 def test_output_does_not_depend_on_buffering_or_combiner(monkeypatch):
@@ -21,12 +22,12 @@ def test_output_does_not_depend_on_buffering_or_combiner(monkeypatch):
     job = word_count.map_lines, word_count.reduce_counts, lines, 3
     expected = run(*job)
     assert "common\t900\n" in "".join(expected) and all(expected)
-    monkeypatch.setattr(steps, "BUFFER_VALUES_MAX", 50)
+    monkeypatch.setattr(mapper, "BUFFER_BYTES_MAX", 9000)
     assert run(*job) == run(*job, combine=word_count.reduce_counts) == expected
 
 
 def test_values_arrive_in_input_order(monkeypatch):
-    monkeypatch.setattr(steps, "BUFFER_VALUES_MAX", 2)
+    monkeypatch.setattr(mapper, "BUFFER_BYTES_MAX", 400)
     assert run(lambda line: [("k", line)], lambda _, values: "".join(values), "zebras") == ["k\tzebras\n"]
 
 
@@ -53,7 +54,7 @@ def test_map_may_take_the_source_and_reduce_may_yield():
     (lambda line: ("ab", 1), max, r"must yield \(key, value\) pairs, but yielded 'ab'"),
     (lambda line: [({1}, 1)], max, r"cannot use \{1} as a key"),
     (lambda line: [(float("nan"), 1)], max, "cannot use nan as a key"),
-    (lambda line: [("k", lambda: 1)], max, "cannot be pickled"),
+    (lambda line: [("k", threading.Lock())], max, "cannot be pickled"),
     (lambda line: [("k", 1)], lambda key, values: {}[key], r"(?s)reduce function failed for the key 'k'.*KeyError"),
     (lambda line: [("k", 1)], lambda key, values: object(), "key 'k': object has no JSON form"),
     (lambda line: [("k", 1)], lambda key, values: {"mean": float("nan")}, "key 'k': nan has no JSON form"),
@@ -120,3 +121,41 @@ def test_every_function_yields_the_current_state_of_an_object():
 def test_result_may_have_keys_of_several_types():
     assert run(lambda _: [("k", 1)], lambda *_: [{"a": {2, 1}, 200: 1, None: 2}], ["x"]) == [
         'k\t[{"null":2,"200":1,"a":[1,2]}]\n']
+
+
+@pytest.mark.parametrize("kind", [tuple, list, set, frozenset])
+@pytest.mark.parametrize("value", ["ann", ("ann", 1)])
+def test_combiner_that_returns_its_values_in_a_collection_is_refused(kind, value):
+    with pytest.raises(TaskError, match="combine function failed for the key 'k'.*yield from"):
+        run(lambda _: [("k", value)] * 2, lambda _, values: len(values), ["x"], combine=lambda _, v: kind(set(v)))
+
+
+def test_combiner_may_return_a_record_like_its_values():
+    def add(_, values):
+        return tuple(map(sum, zip(*values, strict=True)))
+
+    assert run(lambda _: [("k", (4, 1))], add, "xy", combine=add) == ["k\t[8,2]\n"]
+
+
+def test_only_a_string_with_the_text_of_another_key_is_marked():
+    keys = [200, "200", "404", None, "null", ("a\tb",), '["a\tb"]']
+    lines = "".join(run(lambda _: [(key, 1) for key in keys], lambda *_: 0, ["x"], reducers=3)).splitlines()
+    assert {line[:-2] for line in lines} == {"200", r'\"200\"', "404", "null", r'\"null\"', r'["a\tb"]',
+                                             r'\"["a\tb"]\"'}
+
+
+@pytest.mark.parametrize("keys", [3, 1000])
+def test_memory_does_not_grow_with_the_input(monkeypatch, keys):
+    monkeypatch.setattr(mapper, "BUFFER_BYTES_MAX", 2_000_000)
+    monkeypatch.setattr(shuffle, "MERGE_BYTES_MAX", 2_000_000)
+
+    def peak_bytes(records):
+        tracemalloc.start()
+        [runs] = map_step(lambda number: [(number % keys, str(number).ljust(100_000))], range(records))
+        text = reduce_step(lambda _, values: sum(1 for _ in values), runs, stream_values=True)
+        peak = tracemalloc.get_traced_memory()[1]
+        tracemalloc.stop()
+        assert sum(map(int, text.split()[1::2])) == records
+        return peak
+
+    assert peak_bytes(1500) < 1.5 * peak_bytes(150)

@@ -9,6 +9,7 @@ import pytest
 from sandstore_workers import clusters, job_actions
 from sandstore_workers.errors import UnavailableError, UsageError
 from sandstore_workers.records import JobRecord, MemoryJobTable
+from sandstore_workers.runner import Runner
 
 
 def test_port_that_does_not_speak_dask_is_a_timeout(monkeypatch):
@@ -43,15 +44,16 @@ def test_closed_terminal_cancels_the_job(monkeypatch, hangup):
     table.create(record)
     assert "sandstore-job resume id" in job_actions._resume_advice(record)
     monkeypatch.setattr("sys.stderr", SimpleNamespace(write=fail))
-    monkeypatch.setattr(job_actions, "_drive", lambda *_: signal.raise_signal(signal.SIGHUP))
+    monkeypatch.setattr(Runner, "_drive", lambda *_: signal.raise_signal(signal.SIGHUP))
     monkeypatch.setattr("sandstore_workers.driver.clean_up", clean_up)
     options = SimpleNamespace(scheduler=None, json=False)
-    with pytest.raises(KeyboardInterrupt), job_actions._cluster(options) as connect:
-        job_actions._see_through(table, None, connect, record, options)
+    runner = Runner(table, None, clusters.embedded_cluster)
+    with pytest.raises(KeyboardInterrupt), job_actions._responsibility(runner):
+        job_actions._see_through(runner, record, options)
     assert table.get("id").state == "aborting"
 
 
 def test_nohup_is_respected(hangup):
     hangup(signal.SIG_IGN)
-    with job_actions._cluster(SimpleNamespace(scheduler=None)):
+    with job_actions._responsibility(Runner(None, None, clusters.embedded_cluster)):
         assert signal.getsignal(signal.SIGHUP) == signal.SIG_IGN

@@ -1,7 +1,7 @@
-"""The program that runs one map or reduce task in a process of its own.
+"""The program that runs map and reduce tasks, each in a process of its own.
 
 The driver sends this package to the Dask workers as source code, under another name. It therefore uses only the
-standard library and relative imports, and reaches S3 through presigned URLs.
+standard library, relative imports and, for Parquet, pyarrow. It reaches S3 through presigned URLs.
 """
 
 
@@ -10,4 +10,8 @@ class TaskError(Exception):
 
 
 class TransientError(Exception):
-    """The task failed, but another attempt may succeed."""
+    """S3 is unavailable. Another attempt may succeed."""
+
+
+class ExpiredError(Exception):
+    """A presigned URL has expired. An attempt with a new URL may succeed."""

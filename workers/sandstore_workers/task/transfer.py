@@ -1,6 +1,8 @@
 """Downloads and uploads through presigned URLs, with retries."""
 import base64
+import contextlib
 import hashlib
+import html
 import http.client
 import re
 import ssl
@@ -8,9 +10,9 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
-from typing import IO
+from typing import IO, Any
 
-from . import TaskError, TransientError
+from . import ExpiredError, TaskError, TransientError
 
 CHUNK_BYTES = 1 << 20
 TIMEOUT_S = 30
@@ -28,37 +30,75 @@ class _Retries:
     def wait_or_raise(self, error: Exception) -> None:
         reason = str(error)
         if isinstance(error, urllib.error.HTTPError):
-            reason = f"HTTP {error.code} {_error_code(error)}"
+            reason = f"HTTP {error.code} {_explanation(error)}"
+            if error.code in (400, 403) and "expired" in reason.lower():
+                raise ExpiredError(f"cannot {self._action}: {reason}")
             if error.code == 412 or "NoSuchKey" in reason:
                 raise TaskError(f"cannot {self._action}: the object was changed or deleted after the job was submitted")
             if error.code < 500 and error.code not in (408, 409, 429) and "RequestTimeout" not in reason:
                 raise TaskError(f"cannot {self._action}: {reason}")
+        elif isinstance(getattr(error, "reason", None), ssl.SSLCertVerificationError):
+            raise TaskError(f"cannot {self._action}: {reason}. Name the server's CA in AWS_CA_BUNDLE.")
         if self.failures == len(RETRY_DELAYS_S):
             raise TransientError(f"cannot {self._action}: {reason}")
         time.sleep(RETRY_DELAYS_S[self.failures])
         self.failures += 1
 
 
-def _error_code(error: urllib.error.HTTPError) -> str:
+def _explanation(error: urllib.error.HTTPError) -> str:
+    """Returns S3's error code and message. The rest of the body may repeat the signature."""
     try:
-        found = re.search(rb"<Code>(\w+)</Code>", error.read(4096))
+        found = re.findall(rb"<(?:Code|Message)>([^<]*)<", error.read(4096))
     except _NETWORK_ERRORS:
-        found = None
-    return found[1].decode() if found else str(error.reason)
+        found = []
+    return html.unescape(b": ".join(found).decode(errors="replace")) or str(error.reason)
+
+
+class _Connection(http.client.HTTPConnection):
+    """Reads the response even if the server closed during the request, as it does when it refuses an upload early."""
+
+    def request(self, *arguments: Any, **options: Any) -> None:
+        self.connect()
+        with contextlib.suppress(BrokenPipeError, ConnectionResetError, ssl.SSLEOFError):
+            super().request(*arguments, **options)
+
+
+class _SecureConnection(_Connection, http.client.HTTPSConnection):
+    pass
+
+
+class _Handler(urllib.request.HTTPHandler, urllib.request.HTTPSHandler):
+    def __init__(self, context: ssl.SSLContext | None) -> None:
+        urllib.request.AbstractHTTPHandler.__init__(self)
+        self._tls = context
+
+    def http_open(self, request: urllib.request.Request) -> http.client.HTTPResponse:
+        return self.do_open(_Connection, request, blocksize=CHUNK_BYTES)
+
+    def https_open(self, request: urllib.request.Request) -> http.client.HTTPResponse:
+        return self.do_open(_SecureConnection, request, context=self._tls, blocksize=CHUNK_BYTES)
+
+
+def _check_range(name: str, response: http.client.HTTPResponse, start: int, etag: str) -> None:
+    """A proxy may drop the headers Range and If-Match."""
+    if start > 0 and response.status != 206:
+        raise TaskError(f"cannot read {name}: the server does not support range requests")
+    if response.headers.get("ETag", etag).removeprefix("W/").strip('"') != etag.strip('"'):
+        raise TaskError(f"cannot read {name}: the object was changed or deleted after the job was submitted")
 
 
 class Transfers:
-    """An HTTP client for one task. `ca_pem` holds the trusted CA certificates; if empty, the system's are used."""
+    """An HTTP client. It trusts the CA certificates in `ca_pem`, and the system's if `system_cas` is set."""
 
-    def __init__(self, ca_pem: str = "") -> None:
-        self._ca_pem = ca_pem
-        self._opener: urllib.request.OpenerDirector | None = None
+    def __init__(self, ca_pem: str = "", system_cas: bool = True) -> None:
+        context = None
+        if ca_pem:
+            context = ssl.create_default_context(cadata=ca_pem)
+            if system_cas:
+                context.load_default_certs()
+        self._opener = urllib.request.build_opener(_Handler(context))
 
     def _open(self, request: urllib.request.Request) -> http.client.HTTPResponse:
-        if self._opener is None:
-            secure = request.type == "https" and self._ca_pem
-            context = ssl.create_default_context(cadata=self._ca_pem) if secure else None
-            self._opener = urllib.request.build_opener(urllib.request.HTTPSHandler(context=context))
         response: http.client.HTTPResponse = self._opener.open(request, timeout=TIMEOUT_S)
         return response
 
@@ -69,8 +109,7 @@ class Transfers:
             request = urllib.request.Request(url, headers={"Range": f"bytes={start}-{end - 1}", "If-Match": etag})
             try:
                 with self._open(request) as response:
-                    if start > 0 and response.status != 206:
-                        raise TaskError(f"cannot read {name}: the server does not support range requests")
+                    _check_range(name, response, start, etag)
                     while start < end:
                         chunk = response.read(min(CHUNK_BYTES, end - start))
                         if not chunk:
