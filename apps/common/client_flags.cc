@@ -46,7 +46,11 @@ uint64_t trash_us_from_flags() {
 }
 
 std::vector<std::string> servers_from_flags() {
-    std::vector<std::string> servers = split_servers(FLAGS_servers);
+    return servers_in(FLAGS_servers);
+}
+
+std::vector<std::string> servers_in(const std::string& list) {
+    std::vector<std::string> servers = split_servers(list);
     for (std::string& server : servers) {
         if (server.starts_with("http://")) server.erase(0, 7);
         if (server.ends_with('/')) server.pop_back();

@@ -18,7 +18,8 @@ FlagGroup with_security(FlagGroup group);  // Those of TLS alone, behind the oth
 
 // After parse_flags. Without --servers: where a node or the demo listens on this machine.
 std::vector<std::string> servers_from_flags();
-uint64_t trash_us_from_flags();  // How long what is removed is kept.
+std::vector<std::string> servers_in(const std::string& list);  // The same, for a value of --servers.
+uint64_t trash_us_from_flags();                                // How long what is removed is kept.
 ClientOptions client_options_from_flags();
 
 }  // namespace sandstore

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "runtime/flags.h"
 #include "runtime/input_text.h"
 #include "services/crypto/cluster_key.h"
 
@@ -23,5 +24,7 @@ std::optional<AccessKey> access_key_of(const std::string& id, const std::string&
                                        std::string_view prefix);
 // The key that this program authenticates with: its own, or root's from the cluster key.
 std::optional<AccessKey> access_key_from_flags();
+// The node's --root-access-key, for a command that runs in a node's environment, as with `docker compose exec`.
+std::optional<AccessKey> root_key_in(const Environment& environment);
 
 }  // namespace sandstore

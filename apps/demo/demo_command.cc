@@ -14,10 +14,10 @@
 #include <cstdio>
 #include <deque>
 #include <filesystem>
-#include <optional>
 
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
+#include "apps/common/demo_socket.h"
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
 #include "apps/demo/child_process.h"
@@ -32,6 +32,7 @@
 #include "runtime/private_files.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
+#include "services/status/readiness.h"
 
 DEFINE_uint32(nodes, 3, "number of nodes");
 DEFINE_uint32(port, 8081, "port of the first node; the other nodes use the following ports");
@@ -55,7 +56,7 @@ namespace {
 namespace fs = std::filesystem;
 using SteadyClock = std::chrono::steady_clock;
 
-constexpr auto kLeaderPatience = std::chrono::seconds(30);
+constexpr auto kReadyPatience = std::chrono::seconds(30);
 constexpr auto kStopPatience = std::chrono::seconds(3);
 constexpr int kPollMs = 50;
 constexpr uint64_t kStatusTimeoutUs = 400'000;
@@ -107,13 +108,15 @@ class Demo {
         uint32_t http_port;
         std::string colour;
         ChildProcess process;
-        uint32_t s3_port = 0;        // 0: this build has no S3.
-        uint32_t etcd_api_port = 0;  // Likewise, for the etcd gateway.
+        uint32_t s3_port = 0;                      // 0: this build has no S3.
+        uint32_t etcd_api_port = 0;                // Likewise, for the etcd gateway.
+        FileDescriptor socket = FileDescriptor();  // For `sandstore s3`. Closed with --secure.
     };
 
     std::string check_ports() const;
     std::string prepare_s3();
     std::string s3_settings(const DemoUser& user) const;
+    Environment s3_variables() const;
     std::string about_s3() const;
     std::string choose_etcd_api_ports();
     std::string etcd_api_settings(const DemoUser* user) const;
@@ -130,11 +133,11 @@ class Demo {
     std::string start_nodes();
     std::string peers() const;
     std::string servers() const;
-    bool wait_for_leader();
+    bool wait_until_ready();
+    std::string why_unready();
     std::string http_at(const NodeProcess& node) const {
         return str_cat(FLAGS_secure ? "https" : "http", "://127.0.0.1:", node.http_port);
     }
-    std::optional<std::string> ask_leader(const NodeProcess& node) const;
     void print_block() const;
     int relay();
     void stop_nodes();
@@ -159,6 +162,7 @@ class Demo {
     bool block_printed_ = false;
     bool output_gone_ = false;
     std::string leader_;
+    std::string unready_;  // Why the cluster was not ready at the last check.
     DemoSearch search_;
     DemoUser s3_user_;                    // Without --secure: the one key that S3 knows.
     std::vector<DemoUser> users_;         // With --secure, the administrator first.
@@ -187,12 +191,14 @@ int Demo::run() {
     if (const std::string problem = choose_etcd_api_ports(); !problem.empty()) return fail(problem);
     if (const std::string problem = choose_search_ports(); !problem.empty()) return fail(problem);
     if (const std::string problem = start_nodes(); !problem.empty()) return fail(problem);
-    if (!wait_for_leader()) {
+    if (!wait_until_ready()) {
         for (const std::string& line : held_lines_) std::fprintf(stderr, "%s\n", line.c_str());
         if (stop_signals_ > 0) return 0;
-        return fail(running() < nodes_.size() ? "a node exited before a leader was elected; see its log above"
-                                              : "no leader within 30 seconds; see the node logs above");
+        return fail(running() < nodes_.size()
+                        ? "a node exited before the cluster was ready; see its log above"
+                        : str_cat("not ready after 30 seconds (", unready_, "); see the node logs above"));
     }
+    take_root_directory(split_servers(servers()));
     if (FLAGS_secure) users_ = make_demo_users(split_servers(servers()));
     if (const std::string problem = write_settings(); !problem.empty()) return fail(problem);
     print_block();
@@ -246,7 +252,17 @@ std::string Demo::prepare_s3() {
     s3_user_ = {"root", "demo", to_hex(big_endian(random_seed_of_system()) + big_endian(random_seed_of_system()))};
     setenv("SANDSTORE_ROOT_ACCESS_KEY", s3_user_.access_key.c_str(), 1);
     setenv("SANDSTORE_ROOT_SECRET_KEY", s3_user_.secret.c_str(), 1);
+    for (NodeProcess& node : nodes_) node.socket = listen_on_demo_socket(str_cat("127.0.0.1:", node.port));
     return "";
+}
+
+// Names a running node, because the user is invited to kill one.
+Environment Demo::s3_variables() const {
+    const auto node = std::ranges::find_if(nodes_, [](const NodeProcess& each) { return each.process.running(); });
+    if (node == nodes_.end()) return {};
+    return {{"AWS_ENDPOINT_URL", str_cat("http://127.0.0.1:", node->s3_port)},
+            {"AWS_ACCESS_KEY_ID", s3_user_.access_key},
+            {"AWS_SECRET_ACCESS_KEY", s3_user_.secret}};
 }
 
 std::string Demo::s3_settings(const DemoUser& user) const {
@@ -430,27 +446,30 @@ std::string Demo::start_nodes() {
     return "";
 }
 
-// --- Until there is a leader ----------------------------------------------------------------------------------------
+// --- Until the cluster is ready -------------------------------------------------------------------------------------
 
-bool Demo::wait_for_leader() {
-    const auto deadline = SteadyClock::now() + kLeaderPatience;
+bool Demo::wait_until_ready() {
+    const auto deadline = SteadyClock::now() + kReadyPatience;
     while (SteadyClock::now() < deadline) {
         wait_for_output(kPollMs);
         if (stop_signals_ > 0 || running() < nodes_.size()) return false;
-        for (const NodeProcess& node : nodes_) {
-            const std::optional<std::string> leader = ask_leader(node);
-            if (!leader) continue;
-            leader_ = *leader;
-            return true;
-        }
+        unready_ = why_unready();
+        if (unready_.empty()) return true;
     }
     return false;
 }
 
-std::optional<std::string> Demo::ask_leader(const NodeProcess& node) const {
+// Also learns the leader.
+std::string Demo::why_unready() {
     std::string error;
-    const auto status = NodeCalls({str_cat("127.0.0.1:", node.port)}).cluster_status(false, kStatusTimeoutUs, &error);
-    return status && !status->leader_id().empty() ? std::optional(status->leader_id()) : std::nullopt;
+    const auto status = NodeCalls(split_servers(servers())).cluster_status(false, kStatusTimeoutUs, &error);
+    if (!status) return error;
+    leader_ = status->leader_id();
+    if (leader_.empty()) return "there is no leader";
+    for (const pb::NodeStatus& node : status->nodes()) {
+        if (const std::string why = not_ready(node); !why.empty()) return str_cat(node.id(), ": ", why);
+    }
+    return "";
 }
 
 void Demo::print_block() const {
@@ -532,12 +551,16 @@ void Demo::wait_for_output(int timeout_ms) {
     std::vector<pollfd> waiting = {{signals_, POLLIN, 0}};
     for (const NodeProcess& node : nodes_) {
         if (node.process.output() >= 0) waiting.push_back({node.process.output(), POLLIN, 0});
+        if (node.socket.open()) waiting.push_back({node.socket.number(), POLLIN, 0});
     }
     poll(waiting.data(), waiting.size(), timeout_ms);
     while (take_signal()) {
     }
     read_output();
     report_ended();
+    for (const NodeProcess& node : nodes_) {
+        if (node.socket.open()) answer_on_demo_socket(node.socket, s3_variables());
+    }
 }
 
 void Demo::read_output() {
@@ -588,6 +611,7 @@ int demo_command(int argc, char** argv) {
         }
     }
     if (FLAGS_secure && !tls_module().secure) return usage_error(spec(), "--secure needs TLS=on; this build has off");
+    warn_if_unoptimized();
     return Demo().run();
 }
 

@@ -1,5 +1,7 @@
 #include "apps/demo/demo_users.h"
 
+#include <unistd.h>
+
 #include <stdexcept>
 
 #include "apps/operator/access_call.h"
@@ -21,18 +23,32 @@ DemoUser make_user(const ClientOptions& options, const std::string& name, const 
     return {name, key["name"].asString(), key["secret"].asString()};
 }
 
+Result<pb::Attributes> change_owner(Client& client, const char* path, uint32_t uid, uint32_t gid) {
+    pb::SetAttributes owner;
+    owner.mutable_at()->set_path(path);
+    owner.set_uid(uid);
+    owner.set_gid(gid);
+    return client.set_attributes(owner);
+}
+
 void make_home(const ClientOptions& options) {
     Client client(options);
-    pb::SetAttributes owner;
-    owner.mutable_at()->set_path(kHome);
-    owner.set_uid(kUid);
-    owner.set_gid(kUid);
     Result<pb::Attributes> made = client.make_directory(kHome, true);
-    if (made.ok()) made = client.set_attributes(owner);
+    if (made.ok()) made = change_owner(client, kHome, kUid, kUid);
     if (!made.ok()) throw std::runtime_error(str_cat(kHome, ": ", made.text()));
 }
 
 }  // namespace
+
+void take_root_directory(const std::vector<std::string>& servers) {
+    if (geteuid() == 0) return;
+    ClientOptions options;
+    options.servers = servers;
+    Client client(options);
+    Result<pb::Attributes> root = client.stat("/");
+    if (root.ok() && root->uid() == 0) root = change_owner(client, "/", geteuid(), getegid());
+    if (!root.ok()) throw std::runtime_error(str_cat("cannot change the owner of /: ", root.text()));
+}
 
 std::vector<DemoUser> make_demo_users(const std::vector<std::string>& servers) {
     ClientOptions options;

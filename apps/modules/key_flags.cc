@@ -9,6 +9,7 @@
 #include <cstring>
 #include <stdexcept>
 
+#include "runtime/flag_environment.h"
 #include "runtime/text.h"
 
 DEFINE_string(access_key, "", "access key ID for authentication; create one with `sandstore key add`");
@@ -95,6 +96,13 @@ std::optional<AccessKey> access_key_from_flags() {
     if (auto own = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--")) return own;
     const std::optional<ClusterKey> cluster = cluster_key_from_flags();
     return cluster ? std::optional(cluster->root()) : std::nullopt;
+}
+
+std::optional<AccessKey> root_key_in(const Environment& environment) {
+    const auto secret = environment.find("SANDSTORE_ROOT_SECRET_KEY");
+    return access_key_of(plain_variable(environment, "SANDSTORE_ROOT_ACCESS_KEY"),
+                         secret == environment.end() ? "" : secret->second,
+                         plain_variable(environment, "SANDSTORE_ROOT_SECRET_KEY_FILE"), "--root-");
 }
 
 // Asked for when the first connection is near, after the flags are parsed.

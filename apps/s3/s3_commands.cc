@@ -8,6 +8,7 @@
 
 #include "apps/common/key_flags.h"
 #include "apps/common/subcommands.h"
+#include "apps/s3/local_service.h"
 #include "apps/terminal/units.h"
 #include "runtime/input_text.h"
 #include "runtime/one_line.h"
@@ -17,7 +18,7 @@ DECLARE_string(access_key);
 DECLARE_string(secret_key);
 DECLARE_string(secret_key_file);
 DECLARE_bool(s3_recursive);
-DEFINE_string(endpoint_url, "", "URL of the S3 service; empty: AWS_ENDPOINT_URL");
+DEFINE_string(endpoint_url, "", "URL of the S3 service; empty: AWS_ENDPOINT_URL, or else the local demo or node");
 DEFINE_string(region, "", "region for request signatures; empty: AWS_REGION, AWS_DEFAULT_REGION or us-east-1");
 DEFINE_string(ca_bundle, "", "PEM file of trusted CA certificates; empty: AWS_CA_BUNDLE");
 DEFINE_bool(no_sign_request, false, "send anonymous, unsigned requests");
@@ -225,20 +226,28 @@ Endpoint::Options endpoint_from_flags() {
         {"", "", first({FLAGS_region, aws["AWS_REGION"], aws["AWS_DEFAULT_REGION"], kFirstRegion})},
         "",
         first({FLAGS_ca_bundle, aws["AWS_CA_BUNDLE"]})};
-    if (options.url.empty()) throw std::invalid_argument("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL");
-    if (FLAGS_no_sign_request) return options;
-    AccessKey key{std::string(trim_blanks(aws["AWS_ACCESS_KEY_ID"])), aws["AWS_SECRET_ACCESS_KEY"]};
-    if (key.secret.ends_with('\r')) key.secret.pop_back();  // From an env file with CRLF line ends.
-    if (key.id.empty() || flag_source("access_key") == "command line") {
-        key = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
-    } else {
-        options.session_token = aws["AWS_SESSION_TOKEN"];
+    if (!FLAGS_no_sign_request) {
+        AccessKey key{std::string(trim_blanks(aws["AWS_ACCESS_KEY_ID"])), aws["AWS_SECRET_ACCESS_KEY"]};
+        if (key.secret.ends_with('\r')) key.secret.pop_back();  // From an env file with CRLF line ends.
+        if (key.id.empty() || flag_source("access_key") == "command line") {
+            key = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
+        } else {
+            options.session_token = aws["AWS_SESSION_TOKEN"];
+        }
+        options.who = {key.id, key.secret, options.who.region};
     }
-    if (key.secret.empty())
+    if (options.url.empty()) {
+        const std::optional<Endpoint::Options> local = local_service(options.who);
+        if (!local) throw std::invalid_argument("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL");
+        const Credential who = FLAGS_no_sign_request ? Credential() : local->who;
+        options = {local->url,
+                   {who.access_key, who.secret, options.who.region},
+                   "",
+                   first({FLAGS_ca_bundle, local->ca_file, options.ca_file})};
+    }
+    if (options.who.secret.empty() && !FLAGS_no_sign_request)
         throw std::invalid_argument(
             "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --no-sign-request");
-    options.who.access_key = key.id;
-    options.who.secret = key.secret;
     return options;
 }
 
@@ -287,6 +296,7 @@ void make_bucket(const Place& place) {
 int sandstore::s3_command(int argc, char** argv) {
     return run_subcommand(
         {"s3", "manage buckets and objects in Sandstore or any other S3 service.", "[arguments] [flags]",
-         "`sandstore demo --env-file=F` writes an endpoint and credentials to F; load them with `. F`."},
+         "Without an endpoint, the commands use your running `sandstore demo`, or the node in whose container they "
+         "run."},
         s3::kCommands, argc, argv);
 }

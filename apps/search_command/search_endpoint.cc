@@ -43,6 +43,10 @@ std::string search_url_of(const std::string& node_address, const std::string& se
     return str_cat(program_security() ? "https://" : "http://", address, search.empty() ? "/api/search" : "");
 }
 
+std::string bearer_of(const AccessKey& key) {
+    return str_cat("Bearer ", key.id, ":", key.secret);
+}
+
 std::string reason_in(const HttpAnswer& answer) {
     try {
         const search::Json response = search::Json::parse(answer.body);
@@ -64,14 +68,16 @@ FlagGroup search_endpoint_flags() {
 }
 
 SearchEndpoint::SearchEndpoint() {
-    if (const std::optional<AccessKey> key = access_key_from_flags())
-        authorization_ = str_cat("Bearer ", key->id, ":", key->secret);
+    if (const std::optional<AccessKey> key = access_key_from_flags()) authorization_ = bearer_of(*key);
     if (!FLAGS_search_url.empty()) {
         urls_.push_back(FLAGS_search_url.substr(0, FLAGS_search_url.find_last_not_of('/') + 1));
     } else if (!authorization_.empty()) {
         ask_for_own_endpoints();
     }
     if (urls_.empty()) find_in_status();
+    // Without authentication, a node that has an S3 root key requires that key for searches on its HTTP port.
+    if (!authorization_.empty() || !FLAGS_search_url.empty()) return;
+    if (const std::optional<AccessKey> root = root_key_in(process_environment())) authorization_ = bearer_of(*root);
 }
 
 // Unlike the cluster's status, this needs no permission.

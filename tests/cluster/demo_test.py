@@ -17,6 +17,11 @@ def children_of(pid):
         return [int(child) for child in file.read().split()]
 
 
+def command_of(pid):
+    with open(f"/proc/{pid}/cmdline", "rb") as file:
+        return file.read()
+
+
 class Demo(ClusterTest):
     def setUp(self):
         self.place = tempfile.TemporaryDirectory(prefix="sandstore-test-")
@@ -108,6 +113,28 @@ class Demo(ClusterTest):
 
         self.stop(demo)
         self.assertEqual(os.listdir(f"{self.place.name}/tmp"), [])
+
+    def test_s3_commands_find_the_demo_and_a_node_that_is_left(self):
+        if b"needs TLS=on" in run([SANDSTORE, "cert"]).stderr:
+            self.skipTest("this build has no TLS")
+
+        def s3(*arguments, port=self.port, **variables):
+            return run([SANDSTORE, "s3", *arguments],
+                       env=clean_environment(SANDSTORE_SERVERS=f"127.0.0.1:{port}", AWS_ENDPOINT_URL="",
+                                             AWS_ENDPOINT_URL_S3="", **variables))
+        demo = self.start()
+        self.await_block(demo)
+        # Keys for another service do not get in the way.
+        made = s3("mb", "s3://photos", AWS_ACCESS_KEY_ID="other", AWS_SECRET_ACCESS_KEY="x", AWS_SESSION_TOKEN="x")
+        self.assertEqual(made.returncode, 0, made.stderr)
+        self.assertIn(b"AccessDenied", s3("ls", "--no-sign-request", "s3://photos").stderr)
+        self.assertIn(b"no S3 endpoint", s3("ls", port=self.http_port).stderr)
+        os.kill(min(children_of(demo.child.pid), key=lambda pid: b"--node-id=node-1" not in command_of(pid)),
+                signal.SIGKILL)
+        wait_until("the demo has noticed", lambda: "node-1 exited" in demo.log())
+        self.assertIn(b"photos", s3("ls").stdout)
+        self.stop(demo, nodes=2)
+        self.assertIn(b"no S3 endpoint", s3("ls").stderr)
 
     def test_what_a_node_said_before_the_block_is_shown_although_it_says_nothing_more(self):
         demo = self.start("--nodes=1")
