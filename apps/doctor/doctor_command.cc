@@ -197,7 +197,12 @@ class Doctor {
 
     std::vector<pb::Member> known_members() {
         if (!FLAGS_peers.empty()) return members_in_peers();
-        if (FLAGS_masters.empty()) return members_in_etcd();
+        if (FLAGS_masters.empty()) {
+            // A node that is being set up would use the default etcd. A cluster that merely runs here may have none.
+            const bool is_etcd_meant = !FLAGS_node_id.empty() || flag_source("etcd_endpoints") != "default";
+            std::vector<pb::Member> members = is_etcd_meant ? std::vector<pb::Member>() : members_at_servers();
+            return members.empty() ? members_in_etcd() : members;
+        }
         std::vector<pb::Member> masters;
         for (const std::string& address : split_list(FLAGS_masters)) {
             pb::Member& master = masters.emplace_back();
@@ -205,6 +210,19 @@ class Doctor {
             master.set_address(address);
         }
         return masters;
+    }
+
+    static std::vector<pb::Member> members_at_servers() {
+        std::string error;
+        const auto status = NodeCalls(servers_from_flags()).cluster_status(false, kStatusTimeoutUs, &error);
+        std::vector<pb::Member> members;
+        if (!status) return members;
+        for (const pb::NodeStatus& node : status->nodes()) {
+            pb::Member& member = members.emplace_back();
+            member.set_id(node.id());
+            member.set_address(node.address());
+        }
+        return members;
     }
 
     std::vector<pb::Member> members_in_peers() {
@@ -413,13 +431,14 @@ int doctor_command(int argc, char** argv) {
                    {"Discovery", discovery_module().node_flags},
                    {"Replication", replicator_module().node_flags},
                    {"Output", {"json"}}};
-    spec.groups[1].names.insert(spec.groups[1].names.end(), {"peers", "roles", "masters"});
+    spec.groups[1].names.insert(spec.groups[1].names.end(), {"peers", "roles", "masters", "servers"});
     spec.absent = absent_node_flags();
     spec.read_config = read_config_file;
-    spec.not_in_config = {"json"};
+    spec.not_in_config = {"json", "servers"};
     spec.notes =
         "Use the same flags, environment or --config as the node. The check takes a few seconds and writes only an\n"
-        "unnamed temporary file in the data directory, to measure the disk.\n"
+        "unnamed temporary file in the data directory, to measure the disk. Without --node-id, --peers, --masters and\n"
+        "--etcd-endpoints, it checks the nodes of the cluster at --servers, if one responds.\n"
         "Exit status: 0 no check failed, 1 a check failed, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);

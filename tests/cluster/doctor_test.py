@@ -54,6 +54,11 @@ class Doctor(ClusterTest):
         self.assertIn("is the leader in term", found["cluster"][0]["text"])
         self.assertIn("fsync", found)
 
+        # Without a node's id or discovery flags, it asks the cluster, and no etcd.
+        found = self.examine(f"--servers={node.address}", *flags[2:], status=0)
+        self.assertEqual([line["health"] for line in found["peer"]], ["ok"] * 3)
+        self.assertNotIn("etcd", found)
+
         other = self.examine("--node-id=node-9", *flags[1:], status=1)
         self.assertIn("not to node-9", other["identity"][0]["text"])
         self.assertIn("held by the Sandstore node node-1", other["port"][0]["text"])
