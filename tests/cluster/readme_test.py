@@ -1,44 +1,36 @@
 """README.md as a reader follows it: every command in it is run, in its order, in one shell, against the cluster that
-`make run` starts; then the leader is killed, and what the reader did with the cluster is done again. The commands of
-docs/design/testing.md follow the README's. Commands of Docker are run by tests/containers. And every command in docs/
+`make run` starts, and must print what its comment says. Under root, the reader is the user nobody. The commands for
+Compose are run by tests/containers. The commands of docs/design/testing.md are run too, and every command in docs/
 names programs, flags and targets that exist."""
 import glob
 import os
 import re
+import shutil
 import signal
 import subprocess
 
 import harness
-from harness import (BINARY_DIR, PATIENCE_S, SANDSTORE, SOURCE_DIR, ClusterTest, clean_environment, free_port, run,
-                     spawn, wait_until)
+from demo_kit import consecutive_ports, gateway_port_flags
+from harness import (BINARY_DIR, PATIENCE_S, SANDSTORE, SMOKE, SOURCE_DIR, ClusterTest, free_port, run, spawn,
+                     wait_until)
 from readme_blocks import blocks_of
 
-# What is not run here, and why not.
-LEFT_OUT = [
-    (r"(\./)?\.ci/run\b|make (test|test-containers|test-long|asan|tsan|check|check-arm64|build|bench|chaos)\b|"
-     r"make (size|sbom|sim-\w+)\b|scripts/(clouds|test-storage\.sh)\b",
-     "it runs this test, takes long, or has a test of its own"),
-    (r"make run\b.*\bSETUP=|make$|make help", "it is `make run` again, or shows text"),
-    (r"(sudo )?(\w+=\S+ )*(make (setup|install|package)|scripts/setup)\b", "it changes the machine"),
-    (r"git clone|cd sandstore\b", "there is a clone already"),
-    (r"sandstore top\b", "it is for a terminal"),
-]
-if not os.access("/dev/fuse", os.R_OK | os.W_OK):
-    LEFT_OUT.append((r".*\bsandstore u?mount\b", "this machine has no /dev/fuse"))
+NOBODY = 65534
+AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "--pdeathsig=KILL"]
+# Other targets run this test, build something, change the machine, or have tests of their own.
+LEFT_OUT = (r"(sudo )?(\w+=\S+ )*(make(?! run$)|(\./)?\.ci/run|scripts/(setup|clouds|test-[\w.]+|release-program)|"
+            r"git clone|cd sandstore)\b")
 # What is run smaller than it is written.
 SMALLER = [(r"(tests/sim .*)--seeds \d+", r"\1--seeds 5"), (r"(sandstore bench .*)", r"\1 --duration=1s")]
-# What goes on until Ctrl-C, and what it says when it is ready.
-LASTING = [(r"make run\b|sandstore demo\b", "Press Ctrl-C to stop"), (r"sandstore node\b", "Became Leader")]
 
 
 class Shell:
     """One bash for all commands, so that `export` and `cd` last."""
 
-    def __init__(self, folder, env):
+    def __init__(self, folder, command, **options):
         self.output_path = f"{folder}/shell.output"
         with open(self.output_path, "wb") as output:
-            self.bash = spawn(["bash"], stdin=subprocess.PIPE, stdout=output, stderr=subprocess.STDOUT, env=env,
-                              cwd=SOURCE_DIR)
+            self.bash = spawn(command, stdin=subprocess.PIPE, stdout=output, stderr=subprocess.STDOUT, **options)
         self.count = 0
 
     def output(self):
@@ -62,101 +54,176 @@ class Shell:
         self.bash.wait()
 
 
-class Readme(ClusterTest):
+class Reader(ClusterTest):
+    """Follows a page in a shell that has no settings for Sandstore or AWS, other than `variables`."""
+
     def setUp(self):
-        self.cluster_folder = self.cluster(size=0).folder
-        first, http = self.ports_in_a_row(), self.ports_in_a_row()
-        servers = ",".join(f"127.0.0.1:{first + i}" for i in range(3))
-        # Its own ports instead of 8081 and so on, so that it runs beside anything.
-        env = clean_environment(SANDSTORE_PORT=str(first), SANDSTORE_HTTP_PORT=str(http), SANDSTORE_SERVERS=servers,
-                                TMPDIR=self.cluster_folder, SETUP="true")
-        self.env = env
-        self.lasting = []  # Running in the background, newest last: (command, process, output file).
-        self.shell = Shell(self.cluster_folder, env)
-        self.addCleanup(self.stop_all)
+        self.folder = self.cluster(size=0).folder
+
+    def open_shell(self, directory, user=(), **variables):
+        kept = {name: value for name, value in os.environ.items() if name == "PATH" or name.endswith("SAN_OPTIONS")}
+        self.user = list(user)
+        self.options = {"cwd": directory, "env": {**kept, "HOME": self.folder, "TMPDIR": self.folder, **variables}}
+        self.shell = Shell(self.folder, [*self.user, "bash"], **self.options)
         self.addCleanup(self.shell.close)
-        self.assertEqual(self.shell.run(f"export PATH={BINARY_DIR}:$PATH")[0], 0)
-
-    def ports_in_a_row(self):
-        while True:
-            first = free_port()
-            if all(harness.port_is_free(first + i) for i in range(1, 3)):
-                return first
-
-    def stop_all(self):
-        while self.lasting:
-            self.stop_last()
-
-    def stop_last(self):
-        command, process, _ = self.lasting.pop()
-        if process.poll() is None:
-            os.killpg(process.pid, signal.SIGINT)
-        status = process.wait(PATIENCE_S)
-        self.assertIn(status, (0, 130, -signal.SIGINT), command)
 
     def adapted(self, text):
-        """With nothing of its own in /tmp, no fixed ports, and no long measurements."""
-        text = text.strip().replace("/tmp/", f"{self.cluster_folder}/").replace("127.0.0.1:8080", self.lone_address())
+        """With nothing of its own in /tmp, and no long measurements."""
+        text = text.strip().replace("/tmp/", f"{self.folder}/")
         for pattern, smaller in SMALLER:
             text = re.sub(pattern, smaller, text)
         return text
 
-    def lone_address(self):
-        if not hasattr(self, "_lone_address"):
-            self._lone_address = f"127.0.0.1:{free_port()}"
-        return self._lone_address
-
     def start_lasting(self, command, ready):
-        path = f"{self.cluster_folder}/lasting-{len(os.listdir(self.cluster_folder))}.log"
-        env = {**self.env, "PATH": f"{BINARY_DIR}:{os.environ['PATH']}"}
-        if command.startswith("sandstore node"):
-            env.update(LISTEN_ADDR=self.lone_address(), HTTP_ADDR=f"127.0.0.1:{free_port()}")
-            del env["SANDSTORE_PORT"], env["SANDSTORE_HTTP_PORT"]
+        """Starts what goes on until Ctrl-C. Returns the process, and its output once that has the text `ready`."""
+        path = f"{self.folder}/lasting.log"
         with open(path, "wb") as output:
-            process = spawn(["bash", "-c", f"exec {command}"], stdout=output, stderr=subprocess.STDOUT, env=env,
-                            cwd=SOURCE_DIR, start_new_session=True)
-        self.lasting.append((command, process, path))
+            process = spawn([*self.user, "bash", "-c", f"exec {command}"], stdout=output, stderr=subprocess.STDOUT,
+                            start_new_session=True, **self.options)
+        self.addCleanup(self.interrupt, process)
 
-        def is_ready():
+        def output_when_ready():
             with open(path, errors="replace") as file:
                 text = file.read()
             self.assertIsNone(process.poll(), f"{command} ended:\n{text}")
-            return ready in text
-        wait_until(f"{command} is ready", is_ready, PATIENCE_S * 4)
+            return ready in text and text
+        return process, wait_until(f"{command} is ready", output_when_ready, PATIENCE_S * 2)
 
-    def follow(self, page, command):
-        for pattern, _ in LEFT_OUT:
-            if re.match(pattern, command.text):
-                return
-        text = self.adapted(command.text)
-        for pattern, ready in LASTING:
-            if re.match(pattern, text):
-                return self.start_lasting(text, ready)
-        if self.lasting and self.lasting[-1][0].startswith("sandstore node"):
-            self.stop_last()  # What follows looks at what it left.
+    def interrupt(self, process):
+        if process.poll() is None:
+            os.killpg(process.pid, signal.SIGINT)
+        self.assertIn(process.wait(PATIENCE_S), (0, 130, -signal.SIGINT), process.args)
+
+    def type_in(self, text, prints=""):
         status, output = self.shell.run(text)
-        self.assertEqual(status, 0, f"{page}:{command.line}: {text}\n{output}")
-        if text == "smoke":
-            self.assertEqual(output.strip().splitlines()[-1], "SMOKE OK")
+        self.assertEqual(status, 0, f"{text}\n{output}")
+        self.assertIn(prints, output, text)
+        return output
 
-    def test_every_command_does_what_it_says_and_again_without_the_leader(self):
-        followed = []
-        for page, expected in ("README.md", 10), ("docs/design/testing.md", 5):
-            commands = [command for block in blocks_of(f"{SOURCE_DIR}/{page}") if not block.not_run
-                        for command in block.commands if not command.is_docker()]
-            self.assertGreater(len(commands), expected, f"the blocks of {page} were not found")
+    def blocks_for_host(self, page):
+        return [commands for block in blocks_of(f"{SOURCE_DIR}/{page}") if (commands := [
+            command for command in block.commands_for("host") if not re.match(LEFT_OUT, command.text)])]
+
+
+class Readme(Reader):
+    def setUp(self):
+        super().setUp()
+        self.port = consecutive_ports()
+        self.open_shell(self.make_clone(), AS_NOBODY if os.geteuid() == 0 else (),
+                        SANDSTORE_SERVERS=",".join(f"127.0.0.1:{self.port + i}" for i in range(3)))
+        [first], *self.tour = self.blocks_for_host("README.md")
+        self.assertEqual(first.text, "make run")
+        self.settings = "true"  # The command that loads the demo's keys.
+
+    def make_clone(self):
+        """What the tour needs of a checkout that is built already. The real one may be closed to the reader."""
+        clone = f"{self.folder}/clone"
+        os.makedirs(f"{clone}/build/release")
+        shutil.copytree(f"{SOURCE_DIR}/docs", f"{clone}/docs")
+        shutil.copytree(f"{SOURCE_DIR}/scripts", f"{clone}/scripts")
+        for name in ("README.md", "Makefile"):
+            shutil.copy(f"{SOURCE_DIR}/{name}", clone)
+        for program in (SANDSTORE, SMOKE):
+            shutil.copy(program, f"{clone}/build/release")
+        if os.geteuid() == 0:
+            subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", self.folder], check=True)
+        return clone
+
+    def make_run(self, *flags):
+        """Returns what it prints. It builds nothing, and has ports of its own, so that it runs beside anything."""
+        flags = [f"--port={self.port}", f"--http-port={consecutive_ports()}", *gateway_port_flags(), *flags]
+        return self.start_lasting(f"make --assume-old=programs run ARGS='{' '.join(flags)}'", "Press Ctrl-C")[1]
+
+    def follow(self, command):
+        text = self.adapted(command.text)
+        if not text.startswith("sandstore doctor"):
+            return self.type_in(text, command.prints)
+        report = self.type_in(f"{text} --listen=127.0.0.1:{free_port()} --http-listen=127.0.0.1:{free_port()}",
+                              "is the leader")
+        self.assertNotIn("etcd", report)
+
+    def follow_with_mount(self, commands):
+        """Where only root may open /dev/fuse, as in many containers, root mounts for the reader, who still writes."""
+        may_mount = self.shell.run("test -r /dev/fuse -a -w /dev/fuse && command -v fusermount3")[0] == 0
+        if not may_mount and not (self.user and os.access("/dev/fuse", os.R_OK | os.W_OK)):
+            self.skipTest("needs /dev/fuse and fusermount3")
+        for command in commands:
+            if mounted := re.match(r"sandstore mount (\S+)", self.adapted(command.text)):
+                self.addCleanup(run, ["sh", "-c", 'fusermount3 -uz "$0" || umount -l "$0"', mounted[1]])
+            if may_mount or not re.match(r"sandstore u?mount ", command.text):
+                self.follow(command)
+                continue
+            text = self.adapted(command.text) + (" -o allow_other" if mounted else "")
+            done = run(["bash", "-c", f"{self.settings} && build/release/{text}"], **self.options)
+            self.assertEqual(done.returncode, 0, done.stderr.decode())
+
+    def take_tour(self):
+        """Returns the commands whose output was checked."""
+        checked = []
+        for commands in self.tour:
+            if any(command.text.startswith("sandstore mount") for command in commands):
+                with self.subTest("mount"):
+                    self.follow_with_mount(commands)
+                continue
             for command in commands:
-                self.follow(page, command)
-                followed.append((page, command))
+                self.follow(command)
+            checked += [command for command in commands if command.prints]
+        interfaces = {command.text.split()[1] for command in checked if command.text.startswith("sandstore ")}
+        self.assertLessEqual({"fs", "s3", "kv", "search"}, interfaces)
+        return checked
 
-        # "Kill the leader and do the same again."
-        demo = next(path for command, _, path in self.lasting if command.startswith("make run"))
-        with open(demo, errors="replace") as file:
-            kill = re.search(r"^  kill -9 (\d+) ", file.read(), re.MULTILINE)
-        os.kill(int(kill.group(1)), signal.SIGKILL)
-        for page, command in followed:
-            if re.match(r"(.*\| *)?(sandstore (fs|status|bench)|smoke)\b", command.text):
-                self.follow(page, command)
+    def test_tour_works_and_its_data_outlives_the_leader(self):
+        printed = self.make_run()
+        checked = self.take_tour()
+        self.type_in(re.search(r"^  (kill -9 \d+) ", printed, re.MULTILINE)[1])
+        for command in checked:
+            self.follow(command)
+
+    def test_tour_works_with_tls_and_authentication(self):
+        self.settings = re.search(r"^  (\. \S+) +# servers and keys", self.make_run("--secure"), re.MULTILINE)[1]
+        self.type_in(self.settings)
+        self.take_tour()
+
+
+class InNodeEnvironment(Reader):
+    """The part of the tour that Compose shares, with a node's variables, as `docker compose exec` provides them."""
+
+    def take_tour(self, **variables):
+        address = f"127.0.0.1:{free_port()}"
+        self.open_shell(SOURCE_DIR, PATH=f"{BINARY_DIR}:{os.environ['PATH']}", SANDSTORE_SERVERS=address,
+                        SANDSTORE_S3_LISTEN=f"127.0.0.1:{free_port()}", **variables)
+        self.start_lasting(f"sandstore node --node-id=node-1 --peers=node-1={address} --listen={address} "
+                           f"--http-listen=127.0.0.1:{free_port()} --data-dir={self.folder}/data", "Became Leader")
+        _, shared = (block for block in blocks_of(f"{SOURCE_DIR}/README.md") if not block.mark)
+        for command in shared.commands:
+            self.type_in(self.adapted(command.text), command.prints)
+
+    def test_with_a_root_key_for_s3_alone(self):
+        self.take_tour(SANDSTORE_ROOT_ACCESS_KEY="demo", SANDSTORE_ROOT_SECRET_KEY="everybody-knows-this")
+
+    def test_with_tls_and_a_cluster_key(self):
+        keys = f"{self.folder}/keys"
+        for command in (["cert", "cluster", f"--dir={keys}", "--nodes=node-1", "--client=root"],
+                        ["key", "cluster", f"{keys}/cluster.key"]):
+            self.assertEqual(run([SANDSTORE, *command]).returncode, 0)
+        self.take_tour(SANDSTORE_TLS="required", SANDSTORE_TLS_CA=f"{keys}/ca.crt",
+                       SANDSTORE_TLS_CERT=f"{keys}/node-1.crt", SANDSTORE_TLS_KEY=f"{keys}/node-1.key",
+                       SANDSTORE_CLUSTER_KEY_FILE=f"{keys}/cluster.key")
+
+
+class Testing(Reader):
+    def test_commands_of_the_page_work(self):
+        address = f"127.0.0.1:{free_port()}"
+        self.open_shell(SOURCE_DIR, PATH=f"{BINARY_DIR}:{os.environ['PATH']}", LISTEN_ADDR=address,
+                        HTTP_ADDR=f"127.0.0.1:{free_port()}")
+        commands = sum(self.blocks_for_host("docs/design/testing.md"), [])
+        self.assertGreater(len(commands), 3)
+        for command in commands:
+            text = self.adapted(command.text).replace("build/release", BINARY_DIR).replace("127.0.0.1:8080", address)
+            if text.startswith("sandstore node"):  # What follows looks at what it left.
+                self.interrupt(self.start_lasting(text, "Became Leader")[0])
+            else:
+                self.type_in(text, command.prints)
 
 
 class Docs(ClusterTest):
