@@ -144,6 +144,8 @@ std::optional<CallEnd> Calls::on_reply(Message reply, Context& context) {
         pause(id, call, uint64_t{status.retry_after_ms()} * 1000 + backoff_us(call.failures++, context), context);
         return std::nullopt;
     }
+    const bool is_unanswered = status.code() == pb::STATUS_UNAVAILABLE || status.code() == pb::STATUS_DEADLINE_EXCEEDED;
+    if (is_unanswered && !reply->request_failed().not_sent()) call.outcome_unknown = true;
     const Next next = judge(call, status, from_runtime, context);
     if (call.request.owner.kind == CallOwner::Kind::kSession) {
         session_error_ = status.code() == pb::STATUS_OK ? "" : call.last_error;
@@ -172,7 +174,6 @@ Calls::Next Calls::judge(Call& call, const pb::Status& status, bool from_runtime
     switch (status.code()) {
         case pb::STATUS_UNAVAILABLE:
         case pb::STATUS_DEADLINE_EXCEEDED:
-            call.outcome_unknown = true;
             call.any_index++;
             if (from_runtime) {
                 finder_.failed(call.server, now_us, call.last_error);

@@ -302,7 +302,10 @@ void Transport::undeliverable(const Message& message, std::string_view reason, p
     if (net_.host.logger().enabled(LogLevel::kDebug)) {
         net_.log(LogLevel::kDebug, "message not sent", {{"message", body_name(message.envelope())}, {"error", why}});
     }
-    if (message->request_id() != 0) net_.host.reply(reply_to(message), kSelf, request_failed(code, why));
+    if (message->request_id() == 0) return;
+    Message failure = request_failed(code, why);
+    failure->mutable_request_failed()->set_not_sent(true);
+    net_.host.reply(reply_to(message), kSelf, std::move(failure));
 }
 
 // --- Peers

@@ -53,7 +53,7 @@ class ShardReplica {
     static constexpr uint64_t kCopyWithoutSpaceRetryUs = 15'000'000;
     static constexpr uint64_t kRetryMinUs = 10'000;
     static constexpr uint64_t kRetryMaxUs = 1'000'000;
-    static constexpr uint64_t kLeaderWaitUs = 1'500'000;   // Longer than an election. Then calls fail.
+    static constexpr uint64_t kLeaderWaitUs = 1'500'000;   // Then calls fail, and ShardClient decides whether to retry.
     static constexpr uint64_t kMergeRetryUs = 60'000'000;  // A failed merge may have filled the disk for a while.
     static constexpr uint64_t kExpireEveryUs = 5'000'000;
     static constexpr uint64_t kTailGrowthDuringCopy = 8;

@@ -41,6 +41,7 @@ std::shared_ptr<IndexNamer> IndexNamer::attach(HttpServer& http, s3::Router& rou
 IndexNamer::IndexNamer(s3::Router& router, std::shared_ptr<WorkerPool> pool) : router_(router), pool_(std::move(pool)) {
     options_.run_job = std::bind_front(decode_on_worker, pool_.get());
     options_.read_patience_us = kNamesMajorityPatienceUs;
+    options_.waits_for_elections = false;
 }
 
 void IndexNamer::on_status(pb::ClusterStatus status, bool may_wait, StatusDone done) {

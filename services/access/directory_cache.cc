@@ -9,6 +9,7 @@ namespace {
 
 constexpr uint64_t kAskUs = 700'000;  // Less than a client waits for its hello's answer, or for a status.
 constexpr uint64_t kCutOffUs = 2'000'000;
+constexpr uint64_t kRenewalPauseUs = 50'000;
 
 const pb::Status& status_in(const Message& reply) {
     if (reply->has_query_result()) return reply->query_result().status();
@@ -41,9 +42,9 @@ bool DirectoryCache::is_cut_off() const {
     return dispatcher_.now_us() < cut_off_until_us_;
 }
 
-void DirectoryCache::renew(std::function<void(bool)> done) {
+void DirectoryCache::renew(uint64_t patience_us, std::function<void(bool)> done) {
     if (waiting_.size() >= kWaitingMax) return done(false);
-    waiting_.push_back(std::move(done));
+    waiting_.push_back({dispatcher_.now_us() + patience_us, std::move(done)});
     if (!asking_) ask();
 }
 
@@ -52,21 +53,34 @@ void DirectoryCache::ask() {
     pb::Query query;
     query.set_any_node(true);
     *query.mutable_read_identities() = directory_.question();
-    const auto on_answer = [this, asked_us = dispatcher_.now_us(), waiting = std::exchange(waiting_, {})](
-                               const pb::Status&, const Message& reply) {
-        const bool known = reply->query_result().has_identities();
-        cut_off_until_us_ = known ? 0 : dispatcher_.now_us() + kCutOffUs;
-        if (known) {
-            directory_.update(reply->query_result().identities());
-            fresh_until_us_ = asked_us + kFreshUs;
-        } else {
-            for (const auto& done : std::exchange(waiting_, {})) done(false);
-        }
-        for (const auto& done : waiting) done(known);
+    ask_first_group(dispatcher_, message_of(std::move(query)), kAskUs,
+                    [this, asked_us = dispatcher_.now_us(), covered = waiting_.size()](
+                        const pb::Status&, const Message& reply) { on_answer(reply, asked_us, covered); });
+}
+
+// A read covers only the waiters that came before it was sent.
+void DirectoryCache::on_answer(const Message& reply, uint64_t asked_us, size_t covered_waiters) {
+    const uint64_t now_us = dispatcher_.now_us();
+    const bool known = reply->query_result().has_identities();
+    cut_off_until_us_ = known ? 0 : now_us + kCutOffUs;
+    if (known) {
+        directory_.update(reply->query_result().identities());
+        fresh_until_us_ = asked_us + kFreshUs;
+    }
+    std::vector<Waiter> ended;
+    size_t position = 0;
+    for (Waiter& waiter : std::exchange(waiting_, {})) {
+        const bool ends = known ? position++ < covered_waiters : waiter.until_us <= now_us + kRenewalPauseUs;
+        (ends ? ended : waiting_).push_back(std::move(waiter));
+    }
+    for (const Waiter& waiter : ended) waiter.done(known);
+    if (waiting_.empty()) {
         asking_ = false;
-        if (!waiting_.empty()) ask();
-    };
-    ask_first_group(dispatcher_, message_of(std::move(query)), kAskUs, on_answer);
+    } else if (known) {
+        ask();
+    } else {
+        after_(kRenewalPauseUs, [this] { ask(); });
+    }
 }
 
 }  // namespace sandstore

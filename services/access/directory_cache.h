@@ -27,23 +27,34 @@ class DirectoryCache {
     static constexpr uint64_t kKnownEverywhereUs = kFreshUs + kFreshUs / 10;
     static constexpr size_t kWaitingMax = 8192;
 
-    explicit DirectoryCache(Dispatcher& dispatcher) : dispatcher_(dispatcher) {}
+    using Scheduler = std::function<void(uint64_t delay_us, std::function<void()> work)>;
+
+    // `after` must not run any work once the cache is destroyed.
+    DirectoryCache(Dispatcher& dispatcher, Scheduler after) : dispatcher_(dispatcher), after_(std::move(after)) {}
 
     const Directory& directory() const { return directory_; }
     bool is_fresh();          // Whether it may be believed now. Asking is what has it renewed.
     bool is_cut_off() const;  // Renewing has failed a moment ago.
-    // Calls `done` once, maybe at once: true when the directory has all that was committed before this call.
-    void renew(std::function<void(bool)> done);
+    // Calls `done` once, maybe at once: true when the directory has all that was committed before this call. A read that
+    // fails, as during an election, is retried for `patience_us`; 0 allows one attempt.
+    void renew(uint64_t patience_us, std::function<void(bool)> done);
 
  private:
+    struct Waiter {
+        uint64_t until_us = 0;
+        std::function<void(bool)> done;
+    };
+
     void ask();
+    void on_answer(const Message& reply, uint64_t asked_us, size_t covered_waiters);
 
     Dispatcher& dispatcher_;
+    const Scheduler after_;
     Directory directory_;
     uint64_t fresh_until_us_ = 0;
     uint64_t cut_off_until_us_ = 0;
-    bool asking_ = false;
-    std::vector<std::function<void(bool)>> waiting_;  // For the next question.
+    bool asking_ = false;          // A read is in flight, or its retry is scheduled.
+    std::vector<Waiter> waiting_;  // Oldest first.
 };
 
 }  // namespace sandstore

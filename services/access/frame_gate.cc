@@ -69,7 +69,7 @@ void FrameGate::log_in(uint64_t connection, Visitor visitor, std::function<void(
     const auto proof = [visitor = std::move(visitor)](const std::string& secret) {
         return credentials_of({visitor.access_key, secret})->verifies(visitor.transcript, visitor.proof);
     };
-    keeper_->log_in(guest, proof, [this, connection, done = std::move(done)](pb::Status status) {
+    keeper_->log_in(guest, proof, 0, [this, connection, done = std::move(done)](pb::Status status) {
         if (guests_.contains(connection)) done(std::move(status));
     });
 }
@@ -95,7 +95,7 @@ void FrameGate::take_request(uint64_t connection, Message request) {
         return refuse(reply_to(request), status);
     }
     if (request->has_access_call()) {
-        return keeper_->call(guest, request->access_call(), str_cat(request->request_id()),
+        return keeper_->call(guest, request->access_call(), str_cat(request->request_id()), 0,
                              [this, asker = reply_to(request)](const pb::Status& refusal, pb::AccessReply reply) {
                                  if (refusal.code() != pb::STATUS_OK) return refuse(asker, refusal);
                                  dispatcher_.reply(asker, kSelf, message_of(std::move(reply)));
@@ -111,7 +111,7 @@ void FrameGate::take_request(uint64_t connection, Message request) {
         return refuse(reply_to(request), make_status(pb::STATUS_RESOURCE_EXHAUSTED, "too many requests are queued"));
     waiting_bytes_ += bytes;
     keeper_->cache().renew(
-        [this, connection, group, bytes, kept = std::make_shared<Message>(std::move(request))](bool known) {
+        0, [this, connection, group, bytes, kept = std::make_shared<Message>(std::move(request))](bool known) {
             waiting_bytes_ -= bytes;
             if (!guests_.contains(connection)) return;
             const std::string* name = keeper_->cache().directory().table_of(group);

@@ -14,7 +14,6 @@ constexpr uint64_t kNotedMax = 10;  // In that time: strangers must not be able 
 constexpr uint32_t kNormalizedKeysLevel = 10;  // actors/raft/feature_level.h
 constexpr uint64_t kLevelCheckUs = 1'000'000;
 constexpr uint64_t kLevelUnknownRetryUs = 50'000;
-constexpr uint64_t kConfirmPauseUs = 100'000;
 constexpr size_t kDueMax = 4096;
 constexpr size_t kResourceBytesMax = 512;  // Longer than any that is there; matching takes time by the byte.
 
@@ -60,7 +59,7 @@ Gatekeeper::Gatekeeper(event_base* base, Dispatcher& dispatcher, GateOptions opt
       options_(std::move(options)),
       cluster_root_(options_.key.root()),
       uses_legacy_key_(options_.key.has_legacy()),
-      cache_(dispatcher),
+      cache_(dispatcher, std::bind_front(&Gatekeeper::after, this)),
       timer_(base, [this] { run_due(); }),
       failed_logins_(refusals(dispatcher, "login")),
       denied_(refusals(dispatcher, "rights")),
@@ -149,7 +148,7 @@ std::string Gatekeeper::problem_with_login(const Guest& guest, const Proof& proo
 }
 
 // What is old is good enough to let somebody in: each of their requests is looked at again.
-void Gatekeeper::log_in(const Guest& guest, Proof proof, std::function<void(pb::Status)> done) {
+void Gatekeeper::log_in(const Guest& guest, Proof proof, uint64_t patience_us, std::function<void(pb::Status)> done) {
     if (problem_with_login(guest, proof).empty()) return done({});
     const auto decide = [this, guest, proof = std::move(proof), done = std::move(done)](bool known) {
         const std::string problem = problem_with_login(guest, proof);
@@ -167,15 +166,26 @@ void Gatekeeper::log_in(const Guest& guest, Proof proof, std::function<void(pb::
     };
     const bool names_nobody = guest.access_key.empty() && guest.certified.empty();
     if (names_nobody || is_root(guest) || cache_.is_fresh()) return decide(true);
-    cache_.renew(decide);
+    cache_.renew(patience_us, decide);
 }
 
 // --- What they may do ------------------------------------------------------------------------------------------------
 
-// How the cluster is must be seen most of all when it is not well: that goes by what was known last.
+// The cluster's status matters most during an outage, so the last known permissions may grant it. A denial waits for
+// current ones.
+bool Gatekeeper::may_use_last_known(const Guest& guest, const Need& need) const {
+    return is_stranger(guest) || (need.only_looks_at_cluster() && recheck(guest, need).code() == pb::STATUS_OK);
+}
+
 bool Gatekeeper::can_decide(const Guest& guest, const Need& need) {
     if (is_root(guest) || (guest.access_key.empty() && guest.certified.empty()) || cache_.is_fresh()) return true;
-    return (need.only_looks_at_cluster() || is_stranger(guest)) && cache_.is_cut_off();
+    return cache_.is_cut_off() && may_use_last_known(guest, need);
+}
+
+void Gatekeeper::await_identities(const Guest& guest, const Need& need, uint64_t patience_us,
+                                  std::function<void(bool)> done) {
+    if (can_decide(guest, need)) return done(true);
+    cache_.renew(may_use_last_known(guest, need) ? 0 : patience_us, std::move(done));
 }
 
 Pass Gatekeeper::admit(const Guest& guest, const Need& need, uint64_t bytes, bool known) {
@@ -211,7 +221,7 @@ Pass Gatekeeper::admit(const Guest& guest, const Need& need, uint64_t bytes, boo
 }
 
 Pass Gatekeeper::admit_anonymous(const Guest& guest, const Need& need) {
-    if (!cache_.is_fresh() && !cache_.is_cut_off()) cache_.renew([](bool) {});  // For those who come next.
+    if (!cache_.is_fresh() && !cache_.is_cut_off()) cache_.renew(0, [](bool) {});  // For those who come next.
     Pass pass;
     pass.event.source = guest.remote;
     pass.event.route = guest.route;
@@ -231,13 +241,9 @@ pb::Status Gatekeeper::recheck(const Guest& guest, const Need& need) const {
 void Gatekeeper::confirm(const Guest& guest, const Need& need, uint64_t patience_us,
                          std::function<void(pb::Status)> done) {
     if (can_decide(guest, need)) return done(recheck(guest, need));
-    const uint64_t until_us = dispatcher_.now_us() + patience_us;
-    cache_.renew([this, guest, need, until_us, done = std::move(done)](bool known) {
-        if (known || need.only_looks_at_cluster() || is_stranger(guest)) return done(recheck(guest, need));
-        const uint64_t retry_us = dispatcher_.now_us() + kConfirmPauseUs;
-        if (retry_us >= until_us || due_.size() >= kDueMax) return done(make_status(pb::STATUS_UNAVAILABLE, kCutOff));
-        after(kConfirmPauseUs,
-              [this, guest, need, left_us = until_us - retry_us, done] { confirm(guest, need, left_us, done); });
+    await_identities(guest, need, patience_us, [this, guest, need, done = std::move(done)](bool known) {
+        const bool is_decided = known || need.only_looks_at_cluster() || is_stranger(guest);
+        done(is_decided ? recheck(guest, need) : make_status(pb::STATUS_UNAVAILABLE, kCutOff));
     });
 }
 
@@ -253,7 +259,7 @@ void Gatekeeper::apply_limits(const Guest& guest, const Need& need, uint64_t byt
 
 Limiter::Grant Gatekeeper::pace(std::string_view user, std::string_view source, std::string_view api, uint64_t bytes) {
     if (user == kRootUser) return {bytes, 0};
-    if (!cache_.is_fresh() && !cache_.is_cut_off()) cache_.renew([](bool) {});  // The limits may have changed.
+    if (!cache_.is_fresh() && !cache_.is_cut_off()) cache_.renew(0, [](bool) {});  // The limits may have changed.
     return limiter_.pace(cache_.directory(), user, source, api, bytes, dispatcher_.now_us());
 }
 

@@ -68,6 +68,10 @@ class Gatekeeper {
     using Proof = std::function<bool(const std::string& secret)>;  // Whether the guest has shown that they know it.
     using CallDone = std::function<void(const pb::Status& refusal, pb::AccessReply reply)>;
 
+    // A function with a `patience_us` waits that long for an election in the root group to end. This is the value for
+    // HTTP requests. The native protocol uses 0: its clients retry until their own deadline, and can try other nodes.
+    static constexpr uint64_t kPatienceUs = 10'000'000;
+
     // Throws std::runtime_error as AuditLog does.
     Gatekeeper(event_base* base, Dispatcher& dispatcher, GateOptions options);
 
@@ -76,7 +80,7 @@ class Gatekeeper {
     DirectoryCache& cache() { return cache_; }
 
     // `done` is called once, now or later: OK, EPERM or UNAVAILABLE.
-    void log_in(const Guest& guest, Proof proof, std::function<void(pb::Status)> done);
+    void log_in(const Guest& guest, Proof proof, uint64_t patience_us, std::function<void(pb::Status)> done);
 
     // Whether log_in() would succeed at once.
     bool accepts(const Guest& guest, const Proof& proof) const { return problem_with_login(guest, proof).empty(); }
@@ -88,9 +92,11 @@ class Gatekeeper {
     // Whether tickets and new secrets need ClusterKey::legacy(), because a member may run an earlier release.
     bool uses_legacy_key() const { return uses_legacy_key_; }
     bool is_root(const Guest& guest) const;  // Whose rights depend on no record.
-    // Whether admit() can be asked at once; if not, after cache().renew().
+    // Whether admit() can be asked at once; if not, after await_identities().
     bool can_decide(const Guest& guest, const Need& need);
-    // Of a guest who has logged in. `known`: can_decide(), or what renew() said. Refusals are finished, too.
+    // Renews the directory unless can_decide(). Calls `done` once, now or later, with admit()'s argument `known`.
+    void await_identities(const Guest& guest, const Need& need, uint64_t patience_us, std::function<void(bool)> done);
+    // Of a guest who has logged in. `known`: can_decide(), or what a renewal returned. Refusals are finished, too.
     Pass admit(const Guest& guest, const Need& need, uint64_t bytes, bool known);
     Pass admit_anonymous(const Guest& guest, const Need& need);  // The limits alone: all such are one user.
     // The second check of a request that was admitted and then waited: for a body, a watch or another node. It counts
@@ -108,7 +114,7 @@ class Gatekeeper {
     void note(const Guest& guest, AuditEvent event, const pb::Status& outcome);
 
     // A call of access_api.h, from admit() to finish(). A change is answered when it holds on every node.
-    void call(const Guest& guest, pb::AccessCall call, std::string request_id, CallDone done);
+    void call(const Guest& guest, pb::AccessCall call, std::string request_id, uint64_t patience_us, CallDone done);
 
     void after(uint64_t delay_us, std::function<void()> work);
 
@@ -116,6 +122,7 @@ class Gatekeeper {
     struct Call;
 
     bool is_stranger(const Guest& guest) const;
+    bool may_use_last_known(const Guest& guest, const Need& need) const;
     const AccessKey* root_key(const Guest& guest) const;
     std::string problem_with_login(const Guest& guest, const Proof& proof) const;
     pb::Status check_rights(const Guest& guest, const Account& account, const Need& need, AuditEvent* event) const;

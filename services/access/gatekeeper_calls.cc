@@ -51,13 +51,14 @@ struct Gatekeeper::Call {
     bool may_have_happened = false;
 };
 
-void Gatekeeper::call(const Guest& guest, pb::AccessCall asked, std::string request_id, CallDone done) {
+void Gatekeeper::call(const Guest& guest, pb::AccessCall asked, std::string request_id, uint64_t patience_us,
+                      CallDone done) {
     if (asked.ByteSizeLong() > kAccessCallBytesMax)
         return done({}, access_error(kCallBadRequest,
                                      str_cat("the request is too large (limit ", kAccessCallBytesMax, " bytes)")));
-    const auto call =
-        std::make_shared<Call>(Call{guest, std::move(asked), std::move(done), dispatcher_.now_us() + kCallUs});
-    cache_.renew([this, call, request_id = std::move(request_id)](bool known) {
+    const auto call = std::make_shared<Call>(Call{guest, std::move(asked), std::move(done)});
+    cache_.renew(patience_us, [this, call, request_id = std::move(request_id)](bool known) {
+        call->until_us = dispatcher_.now_us() + kCallUs;
         Pass& pass = call->pass;
         std::string ignored;
         const Need need = need_of(call->call, cache_.directory(), account_of(call->guest, &ignored));
@@ -134,7 +135,7 @@ void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
 
 void Gatekeeper::try_again(const std::shared_ptr<Call>& call, const pb::Status& why) {
     if (dispatcher_.now_us() < call->until_us) {
-        return after(kPauseUs, [this, call] { cache_.renew([this, call](bool known) { try_call(call, known); }); });
+        return after(kPauseUs, [this, call] { cache_.renew(0, [this, call](bool known) { try_call(call, known); }); });
     }
     if (!call->may_have_happened)
         return end_call(*call, make_status(pb::STATUS_EAGAIN, why.message()),

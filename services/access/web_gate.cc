@@ -121,7 +121,7 @@ void WebGate::log_in(const std::shared_ptr<Visit>& visit, AccessKey shown) {
     visit->guest.access_key = shown.id;
     const auto proof = [shown](const std::string& secret) { return same_secret(secret, shown.secret); };
     if (visit->request.is_crowded && !keeper_->accepts(visit->guest, proof)) return visit->done(crowded_answer());
-    keeper_->log_in(visit->guest, proof, [this, visit](const pb::Status& status) {
+    keeper_->log_in(visit->guest, proof, Gatekeeper::kPatienceUs, [this, visit](const pb::Status& status) {
         if (status.code() != pb::STATUS_OK) return visit->done(refusal_of(status));
         serve(visit);
     });
@@ -131,12 +131,12 @@ void WebGate::serve(const std::shared_ptr<Visit>& visit) {
     const WebRequest& request = visit->request;
     const std::string id = str_cat("http-", ++requests_);
     if (request.path.starts_with(kAccess)) {
-        return keeper_->call(
-            visit->guest, call_in(request), id, [visit](const pb::Status& refusal, pb::AccessReply reply) {
-                if (refusal.code() != pb::STATUS_OK) return visit->done(refusal_of(refusal));
-                visit->done(
-                    HttpAnswerText{static_cast<int>(reply.code()), kJsonType, std::move(*reply.mutable_json())});
-            });
+        return keeper_->call(visit->guest, call_in(request), id, Gatekeeper::kPatienceUs,
+                             [visit](const pb::Status& refusal, pb::AccessReply reply) {
+                                 if (refusal.code() != pb::STATUS_OK) return visit->done(refusal_of(refusal));
+                                 visit->done(HttpAnswerText{static_cast<int>(reply.code()), kJsonType,
+                                                            std::move(*reply.mutable_json())});
+                             });
     }
     const bool is_session = request.path == "/session";
     if (is_session && request.head.first == "DELETE") return visit->done(answer_session(*visit, ""));
@@ -162,8 +162,7 @@ void WebGate::serve(const std::shared_ptr<Visit>& visit) {
         if (status.code() != pb::STATUS_OK) return visit->done(refusal_of(status));
         visit->done(is_session ? std::optional(answer_session(*visit, user)) : std::nullopt);
     };
-    if (keeper_->can_decide(visit->guest, need)) return decide(true);
-    keeper_->cache().renew(decide);
+    keeper_->await_identities(visit->guest, need, is_session ? 0 : Gatekeeper::kPatienceUs, decide);
 }
 
 HttpAnswerText WebGate::answer_session(Visit& visit, const std::string& user) {

@@ -71,7 +71,7 @@ void check_change(const Route& route, const Call& call) {
 Task<> Permit::confirm() const {
     if (!keeper) co_return;
     const Awaited<pb::Status> confirmed;
-    keeper->confirm(guest, need, 0, confirmed.callback());
+    keeper->confirm(guest, need, Gatekeeper::kPatienceUs, confirmed.callback());
     const pb::Status status = co_await confirmed;
     if (status.code() == pb::STATUS_EPERM) s3::fail(s3::kAccessDenied, status.message());
     s3::demand(status);
@@ -110,7 +110,7 @@ Task<> ClusterApi::serve(const Route& route, Call call, WebDone done) {
         if (options.needs_tls && call.access_key.empty() && route.action != "cluster:GetStatus" &&
             route.run != presign) {
             s3::fail(s3::kAccessDenied,
-                     "with --tls=required this request requires an access key (docs/authentication.md)");
+                     "with --tls=required this request requires an access key (docs/operations/authentication.md)");
         }
         if (route.method != "GET") check_change(route, call);
         const Json::Value json = co_await route.run(call);

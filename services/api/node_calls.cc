@@ -35,7 +35,7 @@ Json::Value remaining_on(const pb::ClusterStatus& status, const pb::NodeStatus& 
 
 // With a leader, who knows the node as a member.
 Task<pb::ClusterStatus> look_at(s3::Router& router, std::string node) {
-    const pb::ClusterStatus status = co_await router.status(false);
+    const pb::ClusterStatus status = co_await router.status_with_leader();
     const pb::NodeStatus* leader = best_informed(status);
     if (leader == nullptr || leader->id() != status.leader_id())
         s3::fail(s3::kUnavailable, "the cluster has no leader");
@@ -44,19 +44,43 @@ Task<pb::ClusterStatus> look_at(s3::Router& router, std::string node) {
     co_return status;
 }
 
+bool is_applied(const pb::ClusterStatus& status, Change::Kind kind, const std::string& node) {
+    const pb::NodeStatus* leader = best_informed(status);
+    if (leader == nullptr || leader->id() != status.leader_id()) return false;
+    if (!members_of(leader->raft().configuration()).contains(node)) return kind == Change::REMOVE;
+    return kind != Change::REMOVE && is_leaving(*leader, node) == (kind == Change::LEAVE);
+}
+
+// Retries through an election. An attempt without a response may have succeeded, so the membership is read first.
 Task<> change(s3::Router& router, const Permit& permit, Change::Kind kind, std::string node) {
-    co_await permit.confirm();
-    Message request;
-    Change* step = request->mutable_change_membership()->add_changes();
-    step->set_kind(kind);
-    step->set_node_id(node);
-    const Message reply = co_await router.ask_node("", pb::ACTOR_STATUS, 0, std::move(request));
-    const pb::Status& status = s3::status_of(reply);
-    if (status.code() == pb::STATUS_OK) co_return;
-    const bool passes = reply->has_request_failed() || status.code() == pb::STATUS_EBUSY ||
-                        status.code() == pb::STATUS_NOT_LEADER || status.code() == pb::STATUS_UNAVAILABLE ||
-                        status.code() == pb::STATUS_DEADLINE_EXCEEDED;
-    s3::fail(passes ? s3::kUnavailable : kConflict, status.message());
+    const uint64_t until_us = router.now_us() + s3::kElectionWaitUs;
+    bool is_outcome_unknown = false;
+    while (true) {
+        co_await permit.confirm();
+        Message request;
+        Change* step = request->mutable_change_membership()->add_changes();
+        step->set_kind(kind);
+        step->set_node_id(node);
+        const Message reply = co_await router.ask_node("", pb::ACTOR_STATUS, 0, std::move(request));
+        const pb::Status& status = s3::status_of(reply);
+        if (status.code() == pb::STATUS_OK) co_return;
+        const bool is_unanswered = reply->has_request_failed() || status.code() == pb::STATUS_UNAVAILABLE ||
+                                   status.code() == pb::STATUS_DEADLINE_EXCEEDED;
+        is_outcome_unknown = is_outcome_unknown || is_unanswered;
+        const bool is_transient =
+            is_unanswered || status.code() == pb::STATUS_EBUSY || status.code() == pb::STATUS_NOT_LEADER;
+        if (is_transient) co_await router.world().sleep(s3::kElectionPollUs);
+        if (is_outcome_unknown) {
+            const pb::ClusterStatus current = co_await router.status_with_leader();
+            if (is_applied(current, kind, node)) co_return;
+        }
+        if (!is_transient) s3::fail(kConflict, status.message());
+        if (router.now_us() >= until_us) {
+            s3::fail(
+                s3::kUnavailable,
+                str_cat(is_outcome_unknown ? "the change may or may not have been applied: " : "", status.message()));
+        }
+    }
 }
 
 // A node that is down tells of no replicas: the first group knows.

@@ -11,7 +11,6 @@ namespace sandstore::console {
 namespace {
 
 constexpr size_t kRequestsPerCallerMax = 64;
-constexpr uint64_t kIdentitiesPatienceUs = 5'000'000;  // Waits out an election in the root group.
 constexpr uint64_t kWrongRootKeyDelayUs = 1'000'000;
 
 // The Gatekeeper's EPERM means that the caller is unknown; the file system's is a denial.
@@ -72,7 +71,7 @@ Task<> Call::authenticate() {
         guest.access_key = shown.id;
         if (keeper == nullptr) co_return co_await verify_root_key(*this, std::move(shown));
         const Awaited<pb::Status> decided;
-        keeper->log_in(guest, std::bind_front(same_secret, shown.secret), decided.callback());
+        keeper->log_in(guest, std::bind_front(same_secret, shown.secret), Gatekeeper::kPatienceUs, decided.callback());
         const pb::Status status = co_await decided;
         demand_admitted(status);
         co_return;
@@ -114,7 +113,7 @@ Obstacle Call::obstacle_to(Area area) const {
     if (has_key && (keeper != nullptr || area == Area::kBuckets)) return {};
     if (area == Area::kBuckets && options.sessions) return {"buckets require an access key: log in first", true};
     if (api.gateway.options().needs_tls) {
-        return {"with --tls=required, access to data on this port requires a user (docs/authentication.md)",
+        return {"with --tls=required, access to data on this port requires a user (docs/operations/authentication.md)",
                 keeper != nullptr};
     }
     if (options.listens_wider && !guest.source.starts_with("127.") && guest.source != "::1") {
@@ -154,7 +153,7 @@ void Call::admit(const Need& need, bool known) {
 Task<> Call::authorize(Need need) {
     if (keeper == nullptr) co_return exchange.welcome();
     const Awaited<pb::Status> confirmed;
-    keeper->confirm(guest, need, kIdentitiesPatienceUs, confirmed.callback());
+    keeper->confirm(guest, need, Gatekeeper::kPatienceUs, confirmed.callback());
     const pb::Status status = co_await confirmed;
     if (!pass_) co_return admit(need, status.code() != pb::STATUS_UNAVAILABLE);
     if (!need.rights.empty()) {

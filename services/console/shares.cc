@@ -104,7 +104,7 @@ Task<> get_shared(Call& call) {
     call.guest.access_key = next();
     if (call.keeper != nullptr && !call.keeper->can_decide(call.guest, Need())) {
         const Awaited<bool> renewed;
-        call.keeper->cache().renew(renewed.callback());
+        call.keeper->await_identities(call.guest, Need(), Gatekeeper::kPatienceUs, renewed.callback());
         const bool is_known = co_await renewed;
         if (!is_known) fail(s3::kUnavailable, "this node cannot reach a majority, so it cannot check permissions");
     }

@@ -111,7 +111,7 @@ Task<> get_me(Call& call) {
         is_current = call.keeper->can_decide(call.guest, need);
         if (!is_current && !call.keeper->cache().is_cut_off()) {
             const Awaited<bool> renewed;
-            call.keeper->cache().renew(renewed.callback());
+            call.keeper->cache().renew(0, renewed.callback());
             is_current = co_await renewed;
         }
         call.admit(need, true);

@@ -11,7 +11,6 @@ namespace sandstore::etcd {
 namespace {
 
 constexpr std::string_view kBearerPrefix = "Bearer ";
-constexpr uint64_t kIdentitiesRetryUs = 50'000;
 constexpr uint64_t kStreamBatchBytes = 64 << 10;  // A stream counts as one more request for every batch.
 constexpr uint64_t kStreamWaitMaxUs = 1'000'000;
 constexpr size_t kSubjectBytesMax = 1024;
@@ -85,23 +84,18 @@ Task<pb::Status> Call::log_in(std::string access_key, Gatekeeper::Proof proof) {
     guest_.access_key = std::move(access_key);
     co_await wait_for_identities();  // A key that was removed a moment ago must not get a token.
     const Awaited<pb::Status> decided;
-    keeper_->log_in(guest_, std::move(proof), decided.callback());
+    keeper_->log_in(guest_, std::move(proof), KeyspaceClient::kTimeoutUs, decided.callback());
     co_return co_await decided;
 }
 
 // Waits out an election in the root group, as a request waits out one in the keyspace's group.
 Task<> Call::wait_for_identities() {
-    const uint64_t until_us = shared.dispatcher.now_us() + KeyspaceClient::kTimeoutUs;
-    while (!keeper_->can_decide(guest_, need())) {
-        const Awaited<bool> renewed;
-        keeper_->cache().renew(renewed.callback());
-        const bool is_known = co_await renewed;
-        if (is_known) co_return;
-        if (shared.dispatcher.now_us() >= until_us) {
-            fail(Code::kUnavailable, kNoLeader, "this node cannot reach a majority, so it cannot check permissions");
-        }
-        co_await shared.keyspace.world().sleep(kIdentitiesRetryUs);
-    }
+    if (keeper_->can_decide(guest_, need())) co_return;
+    const Awaited<bool> renewed;
+    keeper_->await_identities(guest_, need(), KeyspaceClient::kTimeoutUs, renewed.callback());
+    const bool is_known = co_await renewed;
+    if (!is_known)
+        fail(Code::kUnavailable, kNoLeader, "this node cannot reach a majority, so it cannot check permissions");
 }
 
 Task<> Call::reauthorize() {

@@ -29,6 +29,7 @@ enum class Code : int {
 // Clients compare these texts, so they are etcd's, word for word.
 inline constexpr std::string_view kTimedOut = "etcdserver: request timed out";  // A write may have been applied.
 inline constexpr std::string_view kNoLeader = "etcdserver: no leader";
+inline constexpr std::string_view kNoSpace = "etcdserver: mvcc: database space exceeded";
 inline constexpr std::string_view kTooManyRequests = "etcdserver: too many requests";
 inline constexpr std::string_view kRequestTooLarge = "etcdserver: request is too large";
 inline constexpr std::string_view kInvalidToken = "etcdserver: invalid auth token";

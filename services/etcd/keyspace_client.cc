@@ -195,7 +195,7 @@ Task<Message> KeyspaceClient::ask_leader(Message request, uint32_t session_group
             co_return reply;
         }
         retries.last_error = str_cat(node, ": ", status.message());
-        retries.outcome_unknown |= is_unanswered && session_group != 0;
+        retries.outcome_unknown |= is_unanswered && session_group != 0 && !reply->request_failed().not_sent();
         if (!status.leader_id().empty() && leader_ == node) leader_ = status.leader_id();
         if (leader_ != node && ++redirects <= kRedirectsMax) continue;
         redirects = 0;
@@ -292,8 +292,9 @@ Task<> KeyspaceClient::find_route() {
         }
     } catch (const s3::Error& error) {
         if (error.code == s3::kUnavailable || error.code == s3::kSlowDown) co_return;
-        route_error_.emplace(Code::kFailedPrecondition,
-                             str_cat("cannot create the table ", keyspace::kTable, ": ", error.what()));
+        const std::string why = str_cat("cannot create the table ", keyspace::kTable, ": ", error.what());
+        route_error_ = error.code == s3::kInsufficientStorage ? Error(Code::kResourceExhausted, kNoSpace, why)
+                                                              : Error(Code::kFailedPrecondition, why);
     }
 }
 

@@ -8,7 +8,8 @@ namespace sandstore::etcd {
 namespace {
 
 constexpr uint64_t kMembersFreshUs = 1'000'000;
-constexpr uint64_t kMemberTimeoutUs = 700'000;
+constexpr uint64_t kMemberTimeoutUs = 700'000;       // Then the member's last known URL is listed.
+constexpr uint64_t kNewMemberTimeoutUs = 5'000'000;  // Then the member is left out.
 
 }  // namespace
 
@@ -41,7 +42,8 @@ Task<> MemberList::ask_member(std::string node, std::string address) {
     pb::ClusterStatusRequest request;
     request.set_local(true);
     const Awaited<Message> answer;
-    world_.dispatcher.ask(Address(node, pb::ACTOR_STATUS), message_of(std::move(request)), kMemberTimeoutUs,
+    const uint64_t timeout_us = urls_.contains(node) ? kMemberTimeoutUs : kNewMemberTimeoutUs;
+    world_.dispatcher.ask(Address(node, pb::ACTOR_STATUS), message_of(std::move(request)), timeout_us,
                           answer.callback());
     const Message reply = co_await answer;
     if (reply->cluster_status().nodes().empty()) co_return;

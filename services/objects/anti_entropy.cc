@@ -12,14 +12,20 @@ constexpr uint64_t kAgainUs = 60'000'000;
 constexpr int kPiecesMax = 512;          // Of two replicas in one comparison.
 constexpr size_t kDamagedKeysMax = 100;  // Of one replica; then the rest of its rows is not rehashed.
 
-// Linearizable, and answered by that node's own replica.
+// Linearizable, and answered by that node's own replica. Waits out an election, and the start of the replica.
 Task<pb::QueryResult> ask_replica(Router& router, std::string node, uint32_t group, Message question) {
     question->mutable_query()->set_any_node(true);
-    Message reply = co_await router.ask_node(node, pb::ACTOR_FILES, group, std::move(question));
-    if (status_of(reply).code() != pb::STATUS_OK) {
-        fail(kUnavailable, str_cat("The replica on ", node, " cannot be compared: ", status_of(reply).message()));
+    const uint64_t until_us = router.now_us() + kElectionWaitUs;
+    while (true) {
+        Message reply = co_await router.ask_node(node, pb::ACTOR_FILES, group, question.clone());
+        const pb::StatusCode code = status_of(reply).code();
+        if (code == pb::STATUS_OK) co_return std::move(*reply->mutable_query_result());
+        const bool is_transient = code == pb::STATUS_NOT_LEADER || code == pb::STATUS_UNAVAILABLE;
+        if (!is_transient || !router.reaches(node) || router.now_us() >= until_us) {
+            fail(kUnavailable, str_cat("The replica on ", node, " cannot be compared: ", status_of(reply).message()));
+        }
+        co_await router.world().sleep(kElectionPollUs);
     }
-    co_return std::move(*reply->mutable_query_result());
 }
 
 // Nodes of earlier releases ignore `rehash`: they return one key, no damage and no next page.

@@ -164,6 +164,39 @@ Task<pb::ClusterStatus> Router::status(bool local) {
     co_return std::move(*reply->mutable_cluster_status());
 }
 
+Task<pb::ClusterStatus> Router::status_with_leader() {
+    const uint64_t until_us = now_us() + kElectionWaitUs;
+    while (true) {
+        pb::ClusterStatus found = co_await status(false);
+        std::vector<std::string> voters;
+        for (const pb::NodeStatus& node : found.nodes()) {
+            if (node.up() && node.id() == found.leader_id()) co_return found;
+            if (voters.empty()) voters.assign(node.raft().voters().begin(), node.raft().voters().end());
+        }
+        if (!reaches_majority(voters) || now_us() >= until_us) co_return found;
+        co_await world_.sleep(kElectionPollUs);
+    }
+}
+
+bool Router::reaches(const std::string& node) const {
+    return node == world_.dispatcher.node_id() || (world_.is_connected && world_.is_connected(node));
+}
+
+bool Router::reaches_majority(const std::vector<std::string>& nodes) const {
+    return 2 * std::ranges::count_if(nodes, std::bind_front(&Router::reaches, this)) > std::ssize(nodes);
+}
+
+bool Router::reaches_majority_of_table(const std::string& table) const {
+    const auto found = tables_.find(table);
+    if (found != tables_.end() && !found->second.ranges.empty()) {
+        return reaches_majority(found->second.ranges.begin()->second.nodes);
+    }
+    std::vector<std::string> all;
+    all.reserve(world_.nodes.size());
+    for (const auto& [id, address] : world_.nodes) all.push_back(id);
+    return reaches_majority(all);
+}
+
 Task<std::string> Router::lost_partner() {
     if (world_.nodes.size() != 2 || !world_.is_connected) co_return "";
     const bool is_first = world_.nodes.begin()->first == world_.dispatcher.node_id();

@@ -19,6 +19,10 @@
 
 namespace sandstore::s3 {
 
+// How long a request waits for a group that can be expected to recover: to elect a leader, or to start a replica.
+inline constexpr uint64_t kElectionWaitUs = 10'000'000;
+inline constexpr uint64_t kElectionPollUs = 100'000;
+
 struct World {
     Dispatcher& dispatcher;
     const std::map<std::string, std::string>& nodes;  // Their addresses by id, as they are at any time.
@@ -65,6 +69,15 @@ class Router {
 
     Task<std::vector<pb::Group>> groups(std::string table, bool stale = false);  // No name: of all tables.
     Task<pb::ClusterStatus> status(bool local);
+    // Returns the status of all nodes, after waiting out an election in the root group. The result has no leader if this
+    // node reaches no majority, or after kElectionWaitUs.
+    Task<pb::ClusterStatus> status_with_leader();
+    // Whether `node` is this node or is known to be connected.
+    bool reaches(const std::string& node) const;
+    // Whether this node reaches more than half of `nodes`. A group of them that has no leader is about to elect one.
+    bool reaches_majority(const std::vector<std::string>& nodes) const;
+    // The same for the replicas of the first range of `table`, or for all nodes if those have never been looked up.
+    bool reaches_majority_of_table(const std::string& table) const;
     // Of two voters, the other one when it is out of reach: then nobody can change anything. Else empty.
     // Throws when this one cannot even read.
     Task<std::string> lost_partner();

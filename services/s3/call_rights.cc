@@ -36,7 +36,7 @@ Task<> Call::log_in(std::optional<Claim> claim) {
         guest_.access_key = claim_->access_key;
         if (keeper != nullptr && !keeper->can_decide(guest_, need)) {
             const Awaited<bool> renewed;
-            keeper->cache().renew(renewed.callback());
+            keeper->await_identities(guest_, need, store.router().world().timeout_us, renewed.callback());
             const bool is_known = co_await renewed;
             if (!is_known)
                 fail(kUnavailable,
@@ -150,7 +150,7 @@ uint64_t Call::user_epoch() const {
 Task<> Call::renew_users() {
     if (!options.keeper || options.keeper->cache().is_fresh()) co_return;
     const Awaited<bool> renewed;
-    options.keeper->cache().renew(renewed.callback());
+    options.keeper->cache().renew(Gatekeeper::kPatienceUs, renewed.callback());
     co_await renewed;
 }
 

@@ -282,6 +282,7 @@ Task<std::string> run_search(Call& call, const Metadata& metadata, std::string_v
     ShardCallOptions call_options;
     const int64_t timeout_ms = std::min(search.request.timeout_ms, kSearchTimeMsMax);
     call_options.timeout_us = std::max<uint64_t>(call_options.timeout_us, (timeout_ms + kFetchAllowanceMs) * 1000);
+    if (timeout_ms > 0) call_options.recovery_us = timeout_ms * 1000;
     if (const std::string* text = parameters.find("cancel_after_time_interval")) {
         const int64_t cancel_ms = parse_duration_ms(*text, "cancel_after_time_interval");
         if (cancel_ms > 0) call_options.timeout_us = std::min(cancel_ms, kSearchTimeMsMax) * 1000;

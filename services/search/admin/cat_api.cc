@@ -192,8 +192,7 @@ Task<> cat_allocation(Call& call) {
 
 Task<> cat_cluster_manager(Call& call) {
     CatTable table(call, kManagerColumns);
-    const ClusterView view = co_await load_cluster_view(call);
-    if (!call.bool_parameter("local", false)) view.demand_manager();
+    const ClusterView view = co_await load_managed_view(call, call.bool_parameter("local", false));
     if (const pb::NodeStatus* node = view.find_node(view.status.leader_id())) {
         table.add_row({node->id(), node_host(*node), node_host(*node), node->id()});
     } else {
@@ -204,8 +203,7 @@ Task<> cat_cluster_manager(Call& call) {
 
 Task<> cat_health(Call& call) {
     CatTable table(call, kHealthColumns);
-    ClusterView view = co_await load_cluster_view(call);
-    view.demand_manager();
+    ClusterView view = co_await load_managed_view(call, false);
     const Indices indices = co_await all_indices(call);
     co_await add_indices(call, indices, &view);
     const ShardCounts& counts = view.counts;

@@ -144,8 +144,7 @@ Task<> cluster_state(Call& call) {
     const std::vector<std::string> metrics = requested_metrics(call, "metric", kStateMetrics);
     const bool is_flat = call.bool_parameter("flat_settings", false);
     const bool has_templates = call.path_value("index").empty();
-    ClusterView view = co_await load_cluster_view(call);
-    if (!call.bool_parameter("local", false)) view.demand_manager();
+    ClusterView view = co_await load_managed_view(call, call.bool_parameter("local", false));
     ResolveOptions options = expanding_to("all");
     options.ignore_unavailable = true;
     const Selection selection = co_await select_indices(call, Permission::kViewIndex, options);

@@ -195,6 +195,15 @@ Task<ClusterView> load_cluster_view(Call& call) {
     co_return view;
 }
 
+Task<ClusterView> load_managed_view(Call& call, bool is_local) {
+    if (is_local) co_return co_await load_cluster_view(call);
+    ClusterView view;
+    view.self = call.shared.router.world().dispatcher.node_id();
+    view.status = co_await call.shared.router.status_with_leader();
+    view.demand_manager();
+    co_return view;
+}
+
 Task<ClusterView> load_cluster_view(Call& call, Indices indices) {
     ClusterView view = co_await load_cluster_view(call);
     co_await add_indices(call, std::move(indices), &view);

@@ -74,6 +74,8 @@ struct ClusterView {
 // Asks every node for its state. Works without a majority, but indices need at least one master.
 Task<ClusterView> load_cluster_view(Call& call, Indices indices);
 Task<ClusterView> load_cluster_view(Call& call);  // Without indices.
+// The same, but unless `is_local` it waits out an election, and then throws 503 if the root group has no leader.
+Task<ClusterView> load_managed_view(Call& call, bool is_local);
 Task<> add_indices(Call& call, Indices indices, ClusterView* view);
 
 // Paces a loop that waits for a change of the view.

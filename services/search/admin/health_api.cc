@@ -122,8 +122,7 @@ Json health_json(const ClusterView& view, bool has_timed_out, std::string_view l
 
 // Clears `*has_all` if a named index does not exist.
 Task<ClusterView> load_health(Call& call, bool is_local, bool* has_all) {
-    ClusterView view = co_await load_cluster_view(call);
-    if (!is_local) view.demand_manager();
+    ClusterView view = co_await load_managed_view(call, is_local);
     const MetadataPointer metadata = co_await call.shared.catalog.read();
     ResolveOptions options = resolve_options_of(call, expanding_to("all"));
     options.now_ms = wall_ms(call);

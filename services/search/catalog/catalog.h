@@ -25,7 +25,8 @@ class Catalog {
     struct Options {
         // Runs `job` on a worker thread and rethrows what it throws. The job owns all that it uses. Empty: inline.
         std::function<Task<>(std::function<void()> job)> run_job;
-        uint64_t read_patience_us = 2'000'000;     // How long read() waits for a majority.
+        uint64_t read_patience_us = 2'000'000;     // How long read() waits for a majority that is unreachable.
+        bool waits_for_elections = true;           // With a reachable majority it waits for s3::kElectionWaitUs.
         uint64_t repair_interval_us = 30'000'000;  // How often a node looks for work that another left unfinished.
     };
     // Changes a copy of the latest metadata, or throws. It runs on a worker thread, possibly several times and after

@@ -81,6 +81,10 @@ Task<> CatalogMirror::watch_progress() {
     while (is_refreshing_) {
         co_await router_.world().sleep(kProgressCheckUs);
         if (is_decoding_ || router_.now_us() < progress_us_ + options_.read_patience_us) continue;
+        // The last copy may lack acknowledged changes, so a mere election is no reason to use it.
+        const bool expects_leader =
+            options_.waits_for_elections && router_.reaches_majority_of_table(kSearchCatalogTable);
+        if (expects_leader && router_.now_us() < progress_us_ + s3::kElectionWaitUs) continue;
         std::vector<Reader> impatient;
         for (std::vector<Reader>* readers : {&current_readers_, &next_readers_}) {
             for (Reader& reader : std::exchange(*readers, {})) {

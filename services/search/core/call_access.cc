@@ -14,8 +14,6 @@ namespace {
 
 constexpr std::string_view kIndexArnPrefix = "arn:aws:search:::";
 constexpr std::string_view kSecurityException = "security_exception";
-constexpr uint64_t kIdentitiesPatienceUs = 5'000'000;
-constexpr uint64_t kIdentitiesPauseUs = 50'000;
 constexpr size_t kAuditedPathBytesMax = 256;
 constexpr size_t kAuditedSubjectBytesMax = 1024;
 constexpr size_t kAuditedReasonBytesMax = 1024;
@@ -151,25 +149,21 @@ Task<> CallAccess::authenticate() {
     guest_->access_key = credentials.substr(0, colon);
     co_await wait_for_identities();
     const Awaited<pb::Status> decided;
-    keeper.log_in(*guest_, std::bind_front(same_secret, credentials.substr(colon + 1)), decided.callback());
+    keeper.log_in(*guest_, std::bind_front(same_secret, credentials.substr(colon + 1)), Gatekeeper::kPatienceUs,
+                  decided.callback());
     const pb::Status status = co_await decided;
     demand_access(status);
 }
 
 // Waits out an election in the root group.
 Task<> CallAccess::wait_for_identities() {
-    const uint64_t until_us = shared_.router.now_us() + kIdentitiesPatienceUs;
-    while (!shared_.keeper->can_decide(*guest_, Need())) {
-        const Awaited<bool> renewed;
-        shared_.keeper->cache().renew(renewed.callback());
-        const bool is_known = co_await renewed;
-        if (is_known) co_return;
-        if (shared_.router.now_us() >= until_us) {
-            demand_access(make_status(pb::STATUS_UNAVAILABLE,
-                                      "this node cannot reach a majority, so it cannot check permissions"));
-        }
-        co_await shared_.router.world().sleep(kIdentitiesPauseUs);
-    }
+    if (shared_.keeper->can_decide(*guest_, Need())) co_return;
+    const Awaited<bool> renewed;
+    shared_.keeper->await_identities(*guest_, Need(), Gatekeeper::kPatienceUs, renewed.callback());
+    const bool is_known = co_await renewed;
+    if (is_known || shared_.keeper->can_decide(*guest_, Need())) co_return;
+    demand_access(
+        make_status(pb::STATUS_UNAVAILABLE, "this node cannot reach a majority, so it cannot check permissions"));
 }
 
 Task<> CallAccess::admit(const Route& route) {

@@ -19,7 +19,7 @@ constexpr uint64_t kShardPauseMaxUs = 200'000;
 constexpr uint64_t kWriteAttemptMinUs = 3'000'000;
 constexpr uint64_t kWriteAttemptMaxUs = 15'000'000;
 constexpr uint64_t kOverloadPatienceUs = 10'000'000;  // Waiting slows a fast writer down, which a 429 does less gently.
-constexpr uint64_t kGetRetryUs = 5'000'000;           // Outlasts an election.
+constexpr uint64_t kGetRetryUs = 5'000'000;
 constexpr uint64_t kReplicasKnownUs = 2'000'000;
 constexpr size_t kIdsPerGetMax = 1000;
 constexpr size_t kSentIdBytesMax = 1024;
@@ -48,10 +48,10 @@ bool is_shard_refusal(pb::StatusCode code) {
 // What the failed attempts of one request have shown.
 class ShardFailures {
  public:
-    void note(const std::string& node, const pb::Status& status) {
+    void note(const std::string& node, const pb::Status& status, bool was_sent) {
         const pb::StatusCode code = status.code();
         const bool is_refusal = is_shard_refusal(code);
-        if (!is_refusal && code != pb::STATUS_ENOENT) may_have_effect_ = true;
+        if (was_sent && !is_refusal && code != pb::STATUS_ENOENT) may_have_effect_ = true;
         // A replica that refuses says more than one that is down.
         if (refusal_ != pb::STATUS_OK && !is_refusal) return;
         refusal_ = is_refusal ? code : pb::STATUS_OK;
@@ -126,6 +126,8 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
     const std::string table = shard_table(index.uuid, delivery.shard);
     const uint64_t since_us = router_.now_us();
     const uint64_t until_us = since_us + options.retry_us;
+    const uint64_t recovery_us =
+        is_write ? 0 : std::min({options.recovery_us, options.timeout_us, s3::kElectionWaitUs});
     const ShardRequest request{delivery.kind, index.version, {}, delivery.body};
     pb::ShardCall call;
     const pb::ShardCall::Kind kind = shard_call_kind(delivery.kind, options.realtime);
@@ -140,7 +142,10 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
             call.set_group(location.group);
             failures.begin_round();
             if (location.nodes.empty() && delivery.guard) co_await delivery.guard(true);
-            // Replicas without a majority are asked again, for what they have, once no replica can do better.
+            const bool expects_recovery = location.can_recover && router_.now_us() < since_us + recovery_us;
+            bool lacks_leader = false;
+            // Replicas without a majority are asked again, for what they have, once no replica can do better. That may
+            // miss acknowledged writes, so an election is waited out instead.
             const size_t replicas = location.nodes.size();
             for (size_t attempt = 0; attempt < location.nodes.size(); ++attempt) {
                 const std::string node = location.nodes[attempt];
@@ -166,9 +171,11 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                     co_return answer;
                 }
                 if (!answer.error) answer.node = node;
-                failures.note(node, status);
+                failures.note(node, status, !reply->request_failed().not_sent());
                 const bool lacks_majority = status.message().find("no majority") != std::string::npos;
-                if (call.kind() == pb::ShardCall::SEARCH && lacks_majority) location.nodes.push_back(node);
+                lacks_leader = lacks_leader || lacks_majority;
+                if (call.kind() == pb::ShardCall::SEARCH && lacks_majority && !expects_recovery)
+                    location.nodes.push_back(node);
                 if (!is_shard_refusal(status.code())) directory_->note_failure(table, node);
                 if (!is_write && router_.now_us() >= since_us + options.timeout_us) break;
             }
@@ -176,7 +183,11 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
             const uint64_t now_us = router_.now_us();
             const bool is_refused = failures.refusal() == pb::STATUS_ENOSPC ||
                                     (failures.refusal() != pb::STATUS_OK && now_us >= since_us + kOverloadPatienceUs);
-            if (now_us + pause_us >= until_us || (is_refused && !(is_write && failures.may_have_effect()))) break;
+            // One particular replica may be gone, or may take long to catch up, while its shard is healthy.
+            const bool waits =
+                expects_recovery && failures.refusal() == pb::STATUS_OK && (options.node.empty() || lacks_leader);
+            if ((now_us + pause_us >= until_us && !waits) || (is_refused && !(is_write && failures.may_have_effect())))
+                break;
             co_await router_.world().sleep(pause_us);
         }
         answer.error = failures.error(index, delivery.shard, is_write);
@@ -243,11 +254,12 @@ Task<std::vector<std::optional<StoredDocument>>> ShardClient::get(IndexPointer i
 
 Task<std::vector<std::string>> ShardClient::data_replicas(IndexPointer index, uint32_t shard) {
     const std::string table = shard_table(index->uuid, shard);
-    const uint64_t until_us = router_.now_us() + kReplicasKnownUs;
+    const uint64_t since_us = router_.now_us();
     for (uint64_t pause_us = kShardPauseMinUs;; pause_us = std::min(2 * pause_us, kShardPauseMaxUs)) {
         ShardDirectory::Location location = co_await directory_->locate(table, ShardDirectory::Order::kStable);
         if (!location.nodes.empty()) co_return std::move(location.nodes);
-        if (router_.now_us() >= until_us) throw ShardFailures().error(*index, shard, false);
+        const uint64_t patience_us = location.can_recover ? s3::kElectionWaitUs : kReplicasKnownUs;
+        if (router_.now_us() >= since_us + patience_us) throw ShardFailures().error(*index, shard, false);
         co_await router_.world().sleep(pause_us);
     }
 }

@@ -54,7 +54,10 @@ void ShardDirectory::learn(const pb::Group& group, Entry* entry) {
     entry->group = group.id();
     entry->epoch = group.epoch();
     entry->replicas.clear();
+    entry->voters.clear();
+    entry->is_missing = false;
     for (const pb::GroupReplica& replica : group.replicas()) {
+        if (replica.phase() != pb::GroupReplica::COMES) entry->voters.push_back(replica.node());
         if (!replica.witness()) entry->replicas.push_back({replica.node(), replica.phase() == pb::GroupReplica::COMES});
     }
     // Rendezvous hashing spreads the shards over the nodes, and keeps a shard's first node when others come and go.
@@ -82,6 +85,8 @@ ShardDirectory::Location ShardDirectory::location_of(const Entry& entry, Order o
         if (is_down) rank = 5;
         ranked.emplace_back(order == Order::kStable ? 0 : rank, &replica.node);
     }
+    location.can_recover =
+        !entry.is_missing && (entry.group == 0 || (location.reachable > 0 && router_.reaches_majority(entry.voters)));
     std::ranges::stable_sort(ranked, {}, [](const auto& one) { return one.first; });
     for (const auto& [rank, node] : ranked) location.nodes.push_back(*node);
     return location;
@@ -112,6 +117,7 @@ void ShardDirectory::begin_lookup(const std::string& table) {
 Task<> ShardDirectory::look_up(std::string table) {
     try {
         const std::vector<pb::Group> groups = co_await router_.groups(table);
+        entries_[table].is_missing = groups.empty();
         if (!groups.empty()) learn(groups[0], &entries_[table]);
     } catch (const s3::Error&) {
         // Without a majority in the root group, the last known replicas stay in use.

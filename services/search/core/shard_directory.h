@@ -29,6 +29,8 @@ class ShardDirectory {
         uint32_t group = 0;
         std::vector<std::string> nodes;  // Empty: unknown so far.
         uint32_t reachable = 0;          // Of the nodes.
+        // A failure is likely to pass: a data replica and a majority are reachable, or the lookup has yet to end.
+        bool can_recover = false;
     };
 
     explicit ShardDirectory(s3::Router& router) : router_(router) {}
@@ -49,7 +51,9 @@ class ShardDirectory {
     struct Entry {
         uint32_t group = 0;
         uint64_t epoch = 0;
-        std::vector<Replica> replicas;  // In the stable order.
+        std::vector<Replica> replicas;    // In the stable order.
+        std::vector<std::string> voters;  // With the witnesses.
+        bool is_missing = false;          // The root group's leader knew no such shard at the last lookup.
         std::string leader;
         uint64_t read_us = 0;         // When this node's copy of the root group was last read.
         uint64_t next_lookup_us = 0;  // The root group's leader is not asked earlier.

@@ -266,6 +266,18 @@ TEST(ClientActor, a_full_disk_is_not_asked_until_the_deadline_and_the_outcome_st
     EXPECT_NE(status.message().find("No space left"), std::string::npos);
 }
 
+TEST(ClientActor, an_attempt_that_was_never_sent_leaves_the_outcome_known) {
+    auto kit = client_kit();
+    const uint64_t request = kit->request(make_directory("/d"), kProgram, 30 * kSecond);
+    open_session(*kit, 7);
+    Message failure = request_failed(pb::STATUS_UNAVAILABLE, "not connected");
+    failure->mutable_request_failed()->set_not_sent(true);
+    kit->answer(kit->take(pb::Envelope::kMutation), std::move(failure));
+    ASSERT_TRUE(kit->fire_next_timer());
+    kit->answer(kit->take(pb::Envelope::kMutation), mutation_result(pb::STATUS_ENOSPC));
+    EXPECT_EQ(kit->take_answer(request)->mutation_result().status().code(), pb::STATUS_ENOSPC);
+}
+
 TEST(ClientActor, other_refusals_are_answers) {
     auto kit = client_kit({"a:1"});
     for (const pb::StatusCode code : {pb::STATUS_ENOENT, pb::STATUS_INVALID_ARGUMENT, pb::STATUS_INTERNAL}) {
