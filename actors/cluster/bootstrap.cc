@@ -526,6 +526,7 @@ void Bootstrap::start_actors(Context& context) {
         raft->set_upgrade_founding(upgraded);
         held_[pb::Envelope::kStartStateMachine]->mutable_start_state_machine()->set_reads_level_0(true);
     }
+    if (node_.feature_level() != 0) raft->set_founded_level(level_to_reach(*identity_));
     raft->set_recover_founding(identity_->recover_founding());
     raft->set_storage(identity_->storage());
     *raft->mutable_starts() = identity_->starts();
@@ -561,6 +562,7 @@ void Bootstrap::start_groups(Context& context) {
     raft.clear_founding();
     raft.clear_recover_founding();
     raft.clear_upgrade_founding();
+    raft.clear_founded_level();
     raft.clear_join();
     *start.mutable_state_machine() = held_[pb::Envelope::kStartStateMachine]->start_state_machine();
     start.mutable_state_machine()->clear_reads_level_0();

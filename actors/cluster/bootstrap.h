@@ -138,7 +138,7 @@ class Bootstrap final : public Actor {
     void return_to(const pb::ClusterStatus& answer, Context& context);
     std::string no_common_founding(const pb::NodeStatus& other) const;
     void end_asking(Context& context);
-    void found(const std::map<std::string, uint64_t>& storages, const std::vector<std::string>& hosts,
+    void found(const std::map<std::string, uint64_t>& storages, const std::vector<std::string>& hosts, uint32_t level,
                Context& context);
     void take_storage(uint64_t storage);
     void add_start(Context& context);
@@ -188,6 +188,7 @@ class Bootstrap final : public Actor {
     std::string founder_answering_;                         // Whose answer is being handled.
     std::map<std::string, uint64_t> fresh_founders_;        // Storages of those who answered that they are fresh too.
     std::map<std::string, std::string> founders_problems_;  // Of the others, by node id.
+    uint32_t founders_level_ = 0;  // The lowest feature level among fresh_founders_. 0: one did not report it.
     std::string waiting_for_;
     uint64_t duplicate_since_us_ = 0;  // Since when a leader says that it hears another process of this name.
     TimerId duplicate_timer_ = 0;

@@ -60,6 +60,7 @@ pb::Founding Bootstrap::own_founding() const {
     founding.set_returned(identity_->returned());
     founding.set_founding(founding_in_force(*identity_));
     *founding.mutable_storages() = identity_->storages();
+    founding.set_feature_level(founding.fresh() ? node_.feature_level() : identity_->founded_level());
     if (founding.fresh() && !cluster_to_claim_.empty()) {
         founding.set_cluster_id(cluster_to_claim_);
         for (std::string& voter : first_voters()) founding.add_voters(std::move(voter));
@@ -84,6 +85,7 @@ void Bootstrap::ask_founders(Context& context) {
     step_ = Step::kAskingFounders;
     context.cancel_timer(ask_timer_);
     fresh_founders_ = {{node_.node_id(), identity_->storage()}};
+    founders_level_ = node_.feature_level();
     founders_problems_.clear();
     progress(waiting_for_.empty() ? "the other initial voters to confirm that the cluster is new" : waiting_for_,
              context);
@@ -137,6 +139,7 @@ void Bootstrap::consider_founder(const pb::ClusterStatus& answer, Context& conte
     if (const std::string problem = no_common_founding(other); !problem.empty())
         return founder_failed(problem, context);
     fresh_founders_[founder_answering_] = other.founding().storage();
+    founders_level_ = std::min(founders_level_, other.founding().feature_level());
     end_asking(context);
 }
 
@@ -176,7 +179,8 @@ bool Bootstrap::consider_running(const pb::ClusterStatus& answer, Context& conte
     if (storage_in(other.founding().storages(), node_.node_id()) == identity_->storage()) {
         std::map<std::string, uint64_t> storages;
         for (const pb::RaftStorage& known : other.founding().storages()) storages[known.id()] = known.storage();
-        found(storages, {other.founding().hosts().begin(), other.founding().hosts().end()}, context);
+        found(storages, {other.founding().hosts().begin(), other.founding().hosts().end()},
+              other.founding().feature_level(), context);
         return true;
     }
     for (const pb::RaftPeerStatus& peer : other.raft().peers()) {
@@ -240,7 +244,7 @@ void Bootstrap::end_asking(Context& context) {
         str_append(&problems, problems.empty() ? "" : "; ", voter, ": ",
                    known ? problem->second : "no address is known");
     }
-    if (missing.empty()) return found(fresh_founders_, first_hosts(), context);
+    if (missing.empty()) return found(fresh_founders_, first_hosts(), founders_level_, context);
     if (planted("founds-although-peers-silent")) return claim_directory(cluster_to_claim_, context);
     step_ = Step::kWaitingForMembers;
     wait_for(str_cat("a response from ", id_list(missing), " (", problems,
@@ -251,7 +255,8 @@ void Bootstrap::end_asking(Context& context) {
 }
 
 void Bootstrap::found(const std::map<std::string, uint64_t>& storages, const std::vector<std::string>& hosts,
-                      Context& context) {
+                      uint32_t level, Context& context) {
+    if (node_.feature_level() != 0) identity_->set_founded_level(feature_level_of(level));
     identity_->mutable_bootstrap_hosts()->Assign(hosts.begin(), hosts.end());
     for (const auto& [voter, storage] : storages) {
         identity_->add_bootstrap_voters(voter);

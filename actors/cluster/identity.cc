@@ -119,6 +119,9 @@ bool parse_members(const Json::Value& file, pb::Identity* identity) {
     identity->set_joined(joined);
     identity->set_begun(begun);
     identity->set_returned(returned);
+    const Json::Value& level = file["founded_level"];
+    if (!level.isNull() && !level.isUInt()) return false;
+    identity->set_founded_level(level.asUInt());
     if (!parse_recovery(file, identity)) return false;
     return joined ? file["bootstrap_voters"].isNull() : parse_voters(file, identity) && parse_hosts(file, identity);
 }
@@ -157,6 +160,7 @@ std::string identity_text(const pb::Identity& identity) {
     if (identity.cluster_id().empty()) return sealed(std::move(file));
     file["cluster_id"] = identity.cluster_id();
     if (!identity.founding().empty()) file["founding"] = identity.founding();
+    if (identity.founded_level() != 0) file["founded_level"] = identity.founded_level();
     if (identity.begun()) file["begun"] = true;
     if (identity.returned()) file["returned"] = true;
     if (identity.joined()) file["joined"] = true;
@@ -203,6 +207,14 @@ std::optional<pb::Identity> parse_identity(std::string_view text, std::string* e
 
 std::string upgraded_founding(const std::string& cluster_id) {
     return derived_cluster_id(kFoundingSource, {cluster_id, "format 1"});
+}
+
+uint32_t level_to_reach(const pb::Identity& identity) {
+    // The cluster may be an upgraded one, which must stay open to its previous release.
+    if (identity.founded_level() == 0) return 1;
+    // The founders could not agree, so the leader has to hear all of them.
+    if (identity.founded_level() == 1) return 0;
+    return identity.founded_level();
 }
 
 std::string founding_in_force(const pb::Identity& identity) {

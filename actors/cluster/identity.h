@@ -1,7 +1,7 @@
 // The file identity.json in the data directory: whose data this is. Written before anything else there.
 //   {"format":2,"node_id":"node-1","storage_id":"..."}: of no cluster yet.
 //   {"format":2,"cluster_id":"...","node_id":"node-1","storage_id":"...","bootstrap_voters":["node-1","node-2"],
-//    "storages":{"node-1":"...","node-2":"..."},"founding":"...","begun":true}: one of those who began a cluster.
+//    "storages":{"node-1":"...","node-2":"..."},"founding":"...","founded_level":11,"begun":true}: a founder.
 //   {"format":2,"cluster_id":"...","node_id":"node-4","storage_id":"...","joined":true}: it came to one that ran.
 // Storage ids are 16 hexadecimal digits. What `sandstore cluster recover` has changed has "recover_founding", until it
 // is in the log, and "recovered", the foundings before.
@@ -41,6 +41,9 @@ std::string founding_of(const pb::Identity& identity);
 
 // The incarnation of a cluster that was created with identity format 1. All nodes derive the same one.
 std::string upgraded_founding(const std::string& cluster_id);
+
+// Returns StartRaft.founded_level for a node with this identity.
+uint32_t level_to_reach(const pb::Identity& identity);
 
 // What connections to other nodes go by: the founding that the node is to go on under, where it was told one.
 std::string founding_in_force(const pb::Identity& identity);

@@ -58,6 +58,7 @@ class GroupHost final : public Actor {
     static constexpr uint64_t kConfirmTimeoutUs = 5'000'000;
     static constexpr uint64_t kRetryUs = 1'000'000;
     static constexpr uint64_t kBeatsInTimeout = 4;
+    static constexpr uint64_t kBeatMaxUs = 150'000;  // Earlier releases by default take 600 ms of silence for failure.
     static constexpr uint64_t kSpreadEveryUs = 1'000'000;    // So often groups are handed over,
     static constexpr size_t kSpreadAtOnce = 8;               // and at most so many.
     static constexpr uint64_t kElectionTimeoutUs = 300'000;  // Where none is set.

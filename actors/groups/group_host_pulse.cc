@@ -10,8 +10,9 @@ namespace sandstore {
 
 void GroupHost::beat(Context& context) {
     const uint64_t set_us = settings_->raft().election_timeout_max_ms() * 1000;
-    const uint64_t timeout_us = set_us == 0 ? kElectionTimeoutUs : set_us;
-    beat_ = running_.empty() ? 0 : context.arm_timer(timeout_us / kBeatsInTimeout, kBeatTimer);
+    const uint64_t beat_us = std::min((set_us == 0 ? kElectionTimeoutUs : set_us) / kBeatsInTimeout, kBeatMaxUs);
+    const uint64_t timeout_us = std::max(settings_->raft().election_timeout_min_ms() * 1000, kBeatsInTimeout * beat_us);
+    beat_ = running_.empty() ? 0 : context.arm_timer(beat_us, kBeatTimer);
     std::map<std::string, std::vector<uint32_t>> to_wake = watch_.next_to_wake(wanted_);
     for (const auto& [node, neighbour] : pulse_.neighbours()) {
         pb::GroupsAlive alive;

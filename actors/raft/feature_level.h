@@ -27,6 +27,7 @@
 //           The trash and reserved names are protected. Node profiles. Search tables, ChangeShardRows and PlaceShards.
 //           Search tables, with placements and witnesses. Node profiles (roles) in the configuration.
 //
+// A new cluster starts at the highest level that all its founders support (StartRaft.founded_level).
 // Table groups follow the root group's level (actors/groups/group_host_levels.cc).
 //
 // A new kind of record, a new operation, or a field that changes what an operation does: a line here, the constant one

@@ -42,7 +42,11 @@ RaftCore::RaftCore(RaftOptions options, const pb::LogRecovered& recovered, const
     }
     // Before the restart this node may have promised a leader not to elect another one for a while.
     if (options_.lease_reads && recovered.last_index() > 0) leader_contact_us_ = input.now_us;
-    reset_election_deadline();
+    if (leader_contact_us_ == 0) {
+        stand_soon();
+    } else {
+        reset_election_deadline();
+    }
     const bool begins = is_new || (snapshot != nullptr && recovered.last_index() == 0);  // With another group's rows.
     if (begins && stands_first()) election_deadline_us_ = input.now_us + kFirstElectionUs;
     // The only voter has no leader to wait for. With leases, one that has just left the voters may still hold one.
@@ -318,7 +322,8 @@ void RaftCore::on_peer_down(RaftInput input, std::string_view peer) {
     unreachable_.emplace(peer);
     auto found = peers_.find(peer);
     if (is_leader() && found != peers_.end()) probe_again(found->second);
-    if (asleep_ && leader_id_ == peer && !planted("sleeps-without-a-leader")) wake_without(peer);
+    const bool awaits_leader = asleep_ || (woken_at_us_ != 0 && follows());
+    if (awaits_leader && leader_id_ == peer && !planted("sleeps-without-a-leader")) wake_without(peer);
     finish_event();
 }
 
@@ -343,6 +348,8 @@ void RaftCore::advance_commit() {
         set_commit(index);
         admit_waiting_reads();
         finish_change();
+        // In the event that permits the first change of members, so that none can come before it.
+        if (is_leader() && options_.founded_level != 0) raise_features_of_new_log();
     }
 }
 

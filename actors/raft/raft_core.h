@@ -170,7 +170,7 @@ class RaftCore {
     const std::string& leader_id() const { return leader_id_; }
     bool follows() const { return role_ == pb::RoleChanged::FOLLOWER && !leader_id_.empty(); }
     const pb::Standing& standing() const { return standing_; }  // While it follows; empty: it was not told.
-    uint64_t leader_silent_us(uint64_t now_us) const { return now_us - leader_contact_us_; }
+    uint64_t leader_silent_us(uint64_t now_us) const { return now_us - std::max(leader_contact_us_, woken_at_us_); }
     uint64_t commit_index() const { return commit_index_; }
     uint64_t first_index() const { return terms_.first_index(); }
     uint64_t last_index() const { return terms_.last_index(); }
@@ -182,6 +182,8 @@ class RaftCore {
     const ConfigurationHistory& configurations() const { return configurations_; }
     bool is_configuration_committed() const { return configuration_index() <= commit_index_; }
     bool is_at_level_0() const;  // See feature_level.h.
+    // The level that the founders agreed on, until this node knows that it is committed; then 0.
+    uint32_t awaited_level() const;
     // No change of membership is on its way (any more).
     bool is_change_done() const { return is_configuration_committed() && !configuration().is_joint(); }
     bool is_removed() const;
@@ -243,7 +245,12 @@ class RaftCore {
     void start_election(bool transfer);
     void ask_for_votes(bool pre_vote, bool transfer);
     void count_vote(std::string_view from, bool pre_vote);
+    uint64_t election_spread_us() const { return options_.election_timeout_max_us - options_.election_timeout_min_us; }
+    uint64_t election_retry_us() const;
+    void set_election_deadline(uint64_t after_us, uint64_t spread_us);
     void reset_election_deadline();
+    void stand_soon();
+    void break_tie(std::string_view rival, const pb::RequestVote& request);
     void set_term(uint64_t term, std::string_view voted_for);
     void lose_leadership();
     bool has_live_leader() const;
@@ -396,6 +403,7 @@ class RaftCore {
     // Sleep
     bool asleep_ = false;         // A follower waits without a deadline, a leader sends nothing.
     uint64_t stirred_at_us_ = 0;  // The last work.
+    uint64_t woken_at_us_ = 0;    // A candidate woke this follower then, and the leader has not spoken since. Or 0.
     uint64_t sleep_round_ = 0;    // Of the first heartbeat that asked the followers to sleep. 0: they shall not.
     std::set<std::string, std::less<>> sleepers_;  // Those that do.
 

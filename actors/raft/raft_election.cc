@@ -19,12 +19,37 @@ void RaftCore::set_term(uint64_t term, std::string_view voted_for) {
 }
 
 // A node of low priority waits longer, so that others stand before it.
-void RaftCore::reset_election_deadline() {
-    const uint64_t spread = options_.election_timeout_max_us - options_.election_timeout_min_us;
+void RaftCore::set_election_deadline(uint64_t after_us, uint64_t spread_us) {
     const uint64_t short_of = kElectionPriorityDefault - std::min(options_.election_priority, kElectionPriorityDefault);
     const uint64_t patience_us = options_.election_timeout_max_us * short_of / kElectionPriorityDefault;
-    election_deadline_us_ =
-        input_.now_us + options_.election_timeout_min_us + input_.random % (spread + 1) + patience_us;
+    election_deadline_us_ = input_.now_us + after_us + input_.random % (spread_us + 1) + patience_us;
+}
+
+void RaftCore::reset_election_deadline() {
+    set_election_deadline(options_.election_timeout_min_us, election_spread_us());
+}
+
+uint64_t RaftCore::election_retry_us() const {
+    const uint64_t retry_us = std::max(election_spread_us(), 2 * options_.heartbeat_interval_us);
+    return std::min(retry_us, options_.election_timeout_min_us);
+}
+
+// The election timeout is long so that a leader survives a stall. A node that knows no leader need not wait for it:
+// its pre-vote changes no term, and the voters that hear a leader refuse it.
+void RaftCore::stand_soon() {
+    set_election_deadline(election_retry_us(), election_spread_us());
+}
+
+// Two candidates of one term may have split the vote. The one with the better log, or else the lower id, retries soon.
+// The other waits a whole timeout: if both retried, they could keep interrupting each other on slow disks.
+void RaftCore::break_tie(std::string_view rival, const pb::RequestVote& request) {
+    const LogEnd own{terms_.last_term(), terms_.last_index()};
+    const LogEnd other{request.last_log_term(), request.last_log_index()};
+    if (is_up_to(other, own) && (!is_up_to(own, other) || options_.node_id < rival)) {
+        stand_soon();
+    } else {
+        reset_election_deadline();
+    }
 }
 
 void RaftCore::become_follower(uint64_t term, std::string_view leader) {
@@ -62,6 +87,7 @@ void RaftCore::hear_leader(uint64_t term, std::string_view leader) {
     SANDSTORE_CHECK(!is_leader() || term > term_, "two leaders in term ", term_, ": ", leader);
     become_follower(term, leader);
     leader_contact_us_ = input_.now_us;
+    woken_at_us_ = 0;
     asleep_ = false;
     if (std::exchange(told_removed_at_, 0) != 0) effects_.role_changed = true;
     reset_election_deadline();
@@ -72,7 +98,8 @@ void RaftCore::hear_leader(uint64_t term, std::string_view leader) {
 bool RaftCore::has_live_leader() const {
     if (is_leader()) return true;
     if (planted("votes-despite-live-leader")) return false;
-    return leader_contact_us_ != 0 && input_.now_us - leader_contact_us_ < options_.election_timeout_min_us;
+    if (leader_contact_us_ == 0 && woken_at_us_ == 0) return false;
+    return leader_silent_us(input_.now_us) < options_.election_timeout_min_us;
 }
 
 // Also a node that its newest configuration leaves out stands, while that one may not be committed: it may be the only
@@ -99,7 +126,7 @@ void RaftCore::start_pre_vote() {
     leader_id_.clear();
     effects_.role_changed = true;
     votes_.clear();
-    reset_election_deadline();
+    stand_soon();
     if (planted("elections-without-pre-vote")) return start_election(false);
     ask_for_votes(true, false);
     count_vote(options_.node_id, true);
@@ -190,6 +217,7 @@ void RaftCore::on_request_vote(std::string_view from, const pb::RequestVote& req
     pb::VoteReply reply;
     reply.set_pre_vote(request.pre_vote());
     reply.set_not_member_at(not_member_at(from));
+    if (from == leader_id_) woken_at_us_ = 0;  // The leader has restarted, so it is not merely asleep.
     const bool disturbs = has_live_leader() && !request.transfer();
     if (request.pre_vote()) {
         // Nothing of ours changes: not our term, not our vote, not our patience.
@@ -208,6 +236,7 @@ void RaftCore::on_request_vote(std::string_view from, const pb::RequestVote& req
         return;
     }
     if (request.term() > term_) become_follower(request.term(), "");
+    if (role_ == pb::RoleChanged::CANDIDATE && request.term() == term_) break_tie(from, request);
     // Who follows the leader of this term knows that a majority has voted.
     const bool has_no_vote = voted_for_.empty() && leader_id_.empty();
     const bool free_to_vote = has_no_vote || voted_for_ == from || planted("second-vote");

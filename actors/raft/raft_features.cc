@@ -82,8 +82,9 @@ RaftCore::RequestOutcome RaftCore::raise_features(const pb::ChangeMembership& re
     }
     RequestOutcome outcome = RequestOutcome::kNotNow;
     *problem = who_does_not_know(level, &outcome);
-    // Of a table's group only the root group's level is asked for: a silent member has confirmed it there.
-    if (options_.may_sleep && outcome == RequestOutcome::kNotNow) problem->clear();
+    // A silent member has confirmed the level already: in the root group for a table's group, or as a founder.
+    const bool is_confirmed = options_.may_sleep || level <= options_.founded_level;
+    if (is_confirmed && outcome == RequestOutcome::kNotNow) problem->clear();
     if (problem->empty() && is_at_level_0()) *problem = "the cluster is completing an upgrade: try again in a moment";
     if (problem->empty()) *problem = why_not_committable(configuration());
     if (!problem->empty()) return outcome;
@@ -99,22 +100,30 @@ RaftCore::RequestOutcome RaftCore::raise_features(const pb::ChangeMembership& re
     return RequestOutcome::kAccepted;
 }
 
-// A leader writes the second configuration of any log with one of its first heartbeats: this one, or bind_starts's.
+// Without a founded level, a log is new while it has only its first configuration. A leader writes the second with one
+// of its first heartbeats: this one, or bind_starts's.
 bool RaftCore::gets_its_features() const {
-    if (options_.may_sleep) return false;  // A table group gets the root group's level from its GroupHost.
-    return configuration_index() == 1 && configuration().feature_level() < options_.feature_level && !is_at_level_0();
+    // A table group gets the root group's level from its GroupHost.
+    if (options_.may_sleep || is_at_level_0()) return false;
+    if (options_.founded_level != 0) return configuration().feature_level() < options_.founded_level;
+    return configuration_index() == 1 && configuration().feature_level() < options_.feature_level;
 }
 
-// The first voters all begin with the same entry, each by itself: it cannot say more than the oldest of their programs
-// knows. So a new log gets the level of its programs when a leader has heard what they know.
+// Each founder writes the same first entry by itself, so that entry cannot depend on their releases. The leader adds
+// the level that the founders agreed on. If they agreed on none, it waits until all members have reported their level.
 void RaftCore::raise_features_of_new_log() {
-    RequestOutcome unheard = RequestOutcome::kNotNow;
-    if (!gets_its_features() || !who_does_not_know(options_.feature_level, &unheard).empty()) return;
+    if (!gets_its_features()) return;
     pb::ChangeMembership request;
-    request.set_raise_feature_level(options_.feature_level);
+    request.set_raise_feature_level(options_.founded_level != 0 ? options_.founded_level : options_.feature_level);
     std::string problem;
     if (begin_change(request, &problem) != RequestOutcome::kAccepted) return;  // With the next heartbeat.
     effects_.notice.clear();
+}
+
+uint32_t RaftCore::awaited_level() const {
+    if (options_.founded_level <= 1 || configuration().empty()) return 0;
+    const uint32_t committed = configurations_.at(commit_index_).configuration.feature_level();
+    return committed < options_.founded_level ? options_.founded_level : 0;
 }
 
 bool RaftCore::is_at_level_0() const {

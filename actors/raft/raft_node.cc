@@ -43,6 +43,7 @@ RaftOptions options_of(const pb::StartRaft& start) {
     options.founding = start.founding();
     options.recover_founding = start.recover_founding();
     options.upgrade_founding = start.upgrade_founding();
+    options.founded_level = start.founded_level();
     options.ask_to_rejoin = start.ask_to_rejoin();
     options.election_timeout_min_us =
         or_default(start.election_timeout_min_ms() * 1000, options.election_timeout_min_us);

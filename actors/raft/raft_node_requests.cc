@@ -215,6 +215,7 @@ void RaftNode::on_status_request(const Message& message, Context& context) {
     status.set_forgot(core_->has_forgotten());
     status.set_ask_to_rejoin(core_->options().ask_to_rejoin);
     status.set_feature_level(core_->options().feature_level);
+    status.set_awaited_level(core_->awaited_level());
     if (core_->follows()) {
         if (core_->standing().ByteSizeLong() > 0) *status.mutable_standing() = core_->standing();
         status.set_leader_silent_us(core_->leader_silent_us(context.now_us()));

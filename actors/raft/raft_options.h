@@ -26,6 +26,7 @@ struct RaftOptions {
     std::string recover_founding;
     std::string upgrade_founding;  // Given to a log that leaves feature level 0. Empty: the log is never at that level.
     uint32_t feature_level = kFeatureLevel;
+    uint32_t founded_level = 0;  // See StartRaft.
     bool ask_to_rejoin = false;  // Should it have another storage than the log knows.
     bool join = false;           // An empty log stays empty until a leader writes to it.
     uint64_t election_timeout_min_us = 150'000;

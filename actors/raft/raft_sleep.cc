@@ -29,7 +29,7 @@ void RaftCore::stir() {
     asleep_ = false;
     if (!is_leader()) {
         // Whoever woke us may be wrong about the leader: it gets the time to show itself.
-        leader_contact_us_ = input_.now_us;
+        woken_at_us_ = input_.now_us;
         return reset_election_deadline();
     }
     // Nobody was to speak meanwhile.
@@ -50,16 +50,17 @@ void RaftCore::wake_leader() {
     send(leader_id_, message_of(std::move(reply)), Gate::kTerm);
 }
 
-// The leader's node is said to be gone, and with it hundreds of groups may have lost their leader: where all that are
-// left stood at the same time, some would split their votes again and again. So one stands first, when the others have
-// lost their patience with the old leader, too.
+// The leader's node has been silent for an election timeout, and hundreds of groups may have lost their leader. If all
+// remaining voters stood at the same time, some groups would split their votes. So one voter stands first, after a
+// pause in which the others notice the silence too.
 void RaftCore::wake_without(std::string_view lost) {
     stir();
-    const uint64_t latest_us = input_.now_us + options_.election_timeout_max_us;
+    woken_at_us_ = 0;
+    const uint64_t spread_us = election_spread_us();
     if (stands_first(lost)) {
-        election_deadline_us_ = (election_deadline_us_ + latest_us) / 2;
+        set_election_deadline(election_retry_us(), spread_us / 4);
     } else {
-        election_deadline_us_ += options_.election_timeout_max_us;
+        set_election_deadline(election_retry_us() + spread_us, spread_us / 2);
     }
 }
 

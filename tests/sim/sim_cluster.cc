@@ -220,7 +220,7 @@ void SimCluster::start(const std::string& id) {
     promises_.node_started(id);
     snapshot_conduct_.node_started(id);
     watch(dispatcher, id);
-    post_start_messages(dispatcher, id);
+    post_start_messages(dispatcher, id, level);
     if (options_.monitors_resources) {
         dispatcher.send(pb::ACTOR_RESOURCES, message_of(resource_limits_of(id, options_)));
     }
@@ -237,7 +237,7 @@ uint64_t SimCluster::own(const std::string& id, uint64_t size) const {
     return options_.varied ? size * (1 + mix64(runtime_.seed() ^ crc32c(id) ^ size) % 4) : size;
 }
 
-void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& id) {
+void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& id, uint32_t level) {
     pb::StartLog log;
     log.set_segment_bytes(own(id, options_.segment_bytes));
     log.set_disk_reserve_bytes(kDiskReserveBytes);
@@ -303,6 +303,7 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     pb::StartNode node;
     node.set_node_id(id);
     node.set_ask_members(true);
+    node.set_feature_level(level);
     node.set_rejoins_after_removal(options_.self_joining);
     node.set_voters(options_.voters);
     node.set_instance_id(str_cat(id, "-", runtime_.now_us()));

@@ -154,7 +154,7 @@ class SimCluster {
     void node_stopped(const std::string& id, const std::string& reason);
     void watch(Dispatcher& dispatcher, const std::string& id);
     Logger& logger_of(const std::string& id);
-    void post_start_messages(Dispatcher& dispatcher, const std::string& id);
+    void post_start_messages(Dispatcher& dispatcher, const std::string& id, uint32_t level);
 
     const SimOptions options_;
     std::map<std::string, std::unique_ptr<Logger>> loggers_;

@@ -81,6 +81,50 @@ TEST_F(FoundingTest, a_cluster_begins_when_all_first_voters_are_fresh_and_knows_
     EXPECT_EQ(raft.founding(), written.founding());
 }
 
+class FoundedLevelTest : public FoundingTest {
+ protected:
+    FoundedLevelTest() { node.set_feature_level(12); }
+
+    static Message with_level(pb::ClusterStatus answer, uint32_t level) {
+        answer.mutable_nodes(0)->mutable_founding()->set_feature_level(level);
+        return message_of(std::move(answer));
+    }
+    uint32_t level_given_to_raft() {
+        write_done();
+        begin_with_new_chunks();
+        EXPECT_EQ(kit.take(pb::Envelope::kStartGroups)->start_groups().raft().founded_level(), 0u);
+        return kit.take(pb::Envelope::kStartRaft)->start_raft().founded_level();
+    }
+};
+
+TEST_F(FoundedLevelTest, is_the_lowest_that_a_founder_supports) {
+    start_fresh();
+    kit.answer(asked("@b:2"), with_level(fresh("node-2", 22), 11));
+    kit.answer(asked("@c:3"), with_level(fresh("node-3", 33), 13));
+    EXPECT_EQ(take_identity_write().founded_level(), 11u);
+    EXPECT_EQ(level_given_to_raft(), 11u);
+}
+
+TEST_F(FoundedLevelTest, is_left_to_the_leader_if_a_founder_reports_none) {
+    start_fresh();
+    kit.answer(asked("@b:2"), with_level(fresh("node-2", 22), 12));
+    kit.answer(asked("@c:3"), message_of(fresh("node-3", 33)));
+    EXPECT_EQ(take_identity_write().founded_level(), 1u);
+    EXPECT_EQ(level_given_to_raft(), 0u);
+}
+
+TEST_F(FoundedLevelTest, is_taken_from_a_founder_that_has_begun) {
+    start_fresh();
+    kit.answer(asked("@b:2"), with_level(running("node-2", claimed.storage()), 11));
+    EXPECT_EQ(take_identity_write().founded_level(), 11u);
+}
+
+TEST_F(FoundedLevelTest, of_an_earlier_release_raises_nothing) {
+    start(identity("blue"));
+    EXPECT_EQ(take_identity_write().founded_level(), 0u);
+    EXPECT_EQ(level_given_to_raft(), 1u);
+}
+
 TEST_F(FoundingTest, silence_is_waited_for_and_says_of_whom) {
     start_fresh();
     kit.answer(asked("@b:2"), message_of(fresh("node-2", 22)));

@@ -108,6 +108,36 @@ TEST(NewLog, gets_the_level_of_its_programs_also_when_its_first_leader_went_at_o
         << cluster.describe();
 }
 
+TEST(NewLog, gets_the_founded_level_before_any_change_of_members_and_without_a_dead_founder) {
+    CoreCluster cluster(3, 29, {}, [](RaftOptions* options) {
+        options->feature_level = 4;
+        options->founded_level = 3;
+    });
+    cluster.crash("n3");
+    EXPECT_EQ(cluster.core("n1")->awaited_level(), 3u);
+    const auto is_removed = [&] {
+        const std::string leader = cluster.leader();
+        return !leader.empty() && cluster.change(leader, Change::REMOVE, "n3") == Outcome::kAccepted;
+    };
+    ASSERT_TRUE(cluster.run_until(is_removed, 5 * kSecond)) << cluster.refusal();
+    EXPECT_EQ(cluster.core(cluster.leader())->awaited_level(), 0u);
+    cluster.run_for(kSecond);
+    for (const char* name : {"n1", "n2"}) {
+        EXPECT_EQ(cluster.core(name)->configuration().feature_level(), 3u);
+        EXPECT_EQ(cluster.core(name)->awaited_level(), 0u);
+    }
+}
+
+TEST(NewLog, of_an_earlier_release_keeps_its_level_and_awaits_none) {
+    CoreCluster cluster(3, 29, {}, [](RaftOptions* options) {
+        options->feature_level = 3;
+        options->founded_level = 1;
+    });
+    cluster.run_for(3 * kSecond);
+    EXPECT_EQ(cluster.core(cluster.leader())->configuration().feature_level(), 1u);
+    EXPECT_EQ(cluster.core(cluster.leader())->awaited_level(), 0u);
+}
+
 // Each read sends heartbeats, and puts off the next ones.
 TEST(NewLog, gets_the_level_also_from_a_leader_that_is_asked_for_reads_all_the_time) {
     CoreCluster cluster(3, 31, {}, [](RaftOptions* options) { options->feature_level = 3; });
