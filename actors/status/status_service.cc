@@ -15,6 +15,7 @@ namespace {
 
 constexpr uint32_t kTagMetrics = 1;
 constexpr uint64_t kMetricsIntervalUs = 1'000'000;
+constexpr uint64_t kMetricsTimeoutUs = 300'000;
 constexpr uint64_t kRangeGaugesEverySeconds = 10;  // The leader asks all nodes for them.
 
 }  // namespace
@@ -206,13 +207,16 @@ void StatusService::on_timer_fired(Message message, Context& context) {
     if (message->timer_fired().tag() != kTagMetrics) return context.unexpected(message);
     if (booted()) {
         register_profile(context);
-        ask(pb::ACTOR_RAFT, message_of(pb::RaftStatusRequest()), kLocalTimeoutUs, {Question::kMetrics, 0, ""}, context);
+        ask(pb::ACTOR_RAFT, message_of(pb::RaftStatusRequest()), kMetricsTimeoutUs, {Question::kMetrics, 0, ""},
+            context);
     }
     if (last_raft_.role() != pb::RoleChanged::LEADER) {
         if (std::exchange(seconds_led_, 0) > 0) set_range_gauges({}, context);
     } else if (++seconds_led_ % kRangeGaugesEverySeconds == 0) {
         const auto is_own = [](const auto& gathering) { return !gathering.second.requester; };
-        if (std::ranges::none_of(gatherings_, is_own)) gather(std::nullopt, {}, context);
+        pb::ClusterStatusRequest request;
+        request.set_node_timeout_ms(config_.node_timeout_ms());
+        if (std::ranges::none_of(gatherings_, is_own)) gather(std::nullopt, request, context);
     }
     context.arm_timer(kMetricsIntervalUs, kTagMetrics);
 }

@@ -23,9 +23,10 @@
 //                            StatusService of each other member; then GroupsCensus to the leader's Balancer.
 //      ChangeMembership      to the leader's RaftNode, with this node's roles (profile_registrar.h).
 //
-// A node that does not answer in time is a line with up = false and the reason. Leader and term are those of the node
-// that says it leads in the highest term. Persists nothing, decides nothing. What the node did and what happened to it
-// is kept in memory, bounded (status_history.h, event_log.h), and given with the line where it is asked for.
+// A node that does not answer in time (status_timeouts.h) is a line with up = false and the reason, and `slow` if it is
+// still connected. Leader and term are those of the node that says it leads in the highest term. Persists nothing,
+// decides nothing. What the node did and what happened to it is kept in memory, bounded (status_history.h,
+// event_log.h), and given with the line where it is asked for.
 #pragma once
 
 #include <map>
@@ -39,6 +40,7 @@
 #include "actors/status/profile_registrar.h"
 #include "actors/status/raft_gauges.h"
 #include "actors/status/status_history.h"
+#include "actors/status/status_timeouts.h"
 #include "messages/cluster.pb.h"
 #include "runtime/actor.h"
 
@@ -46,9 +48,6 @@ namespace sandstore {
 
 class StatusService final : public Actor {
  public:
-    // Shorter than what others wait for this node: one with a busy Raft still answers.
-    static constexpr uint64_t kLocalTimeoutUs = 300'000;
-
     void receive(Message message, Context& context) override;
 
  private:
@@ -56,6 +55,7 @@ class StatusService final : public Actor {
     struct Gathering {
         std::optional<ReplyTo> requester;  // Nothing: it is for the leader's own gauges.
         bool local = false;
+        StatusTimeouts timeouts{};
         std::optional<pb::GroupsReport> groups;
         std::map<std::string, pb::NodeStatus> nodes;  // By id.
         size_t unanswered = 0;

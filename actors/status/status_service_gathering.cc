@@ -12,9 +12,6 @@ namespace sandstore {
 
 namespace {
 
-constexpr uint64_t kStateHashTimeoutUs = 2'000'000;  // Walks the whole state.
-constexpr uint64_t kNodeTimeoutUs = 500'000;
-constexpr uint64_t kGroupsTimeoutUs = 1'000'000;
 constexpr uint32_t kGroupsReportLevel = 10;  // A program that supports this feature level answers a GroupsCensus.
 constexpr size_t kGatheringsMax = 64;
 constexpr uint64_t kChunksSilentMaxUs = 15'000'000;  // It speaks every few seconds, if its disk answers.
@@ -29,7 +26,10 @@ void set_profile(const pb::NodeProfile& profile, pb::NodeStatus* line) {
 
 void StatusService::on_cluster_status_request(Message message, Context& context) {
     const ReplyTo requester = reply_to(message);
-    const pb::ClusterStatusRequest request = message->cluster_status_request();
+    pb::ClusterStatusRequest request = message->cluster_status_request();
+    if (request.node_timeout_ms() == 0 && message->from_node().empty()) {
+        request.set_node_timeout_ms(config_.node_timeout_ms());
+    }
     if (gatherings_.size() >= kGatheringsMax) {
         pb::ClusterStatus busy;
         *busy.mutable_status() =
@@ -45,6 +45,7 @@ void StatusService::gather(std::optional<ReplyTo> requester, const pb::ClusterSt
     Gathering& gathering = gatherings_[id];
     gathering.requester = std::move(requester);
     gathering.local = request.local();
+    gathering.timeouts = StatusTimeouts::of(request.node_timeout_ms(), request.state_hash());
     gathering.nodes[self_id()] = own_line(request, context);
     // Held until all are asked, so that it cannot finish half way.
     gathering.unanswered = 1;
@@ -102,26 +103,24 @@ pb::NodeStatus StatusService::line_of(const pb::Member& member) const {
 
 void StatusService::ask_self(uint64_t id, Gathering& gathering, bool state_hash, Context& context) {
     ++gathering.unanswered;
-    ask(pb::ACTOR_RAFT, message_of(pb::RaftStatusRequest()), kLocalTimeoutUs, {Question::kRaft, id, self_id()},
-        context);
+    ask(pb::ACTOR_RAFT, message_of(pb::RaftStatusRequest()), gathering.timeouts.raft_us,
+        {Question::kRaft, id, self_id()}, context);
     if (!state_hash) return;
     ++gathering.unanswered;
-    ask(pb::ACTOR_STATE_MACHINE, message_of(pb::StateHashRequest()), kStateHashTimeoutUs,
+    ask(pb::ACTOR_STATE_MACHINE, message_of(pb::StateHashRequest()), gathering.timeouts.state_hash_us,
         {Question::kStateHash, id, self_id()}, context);
 }
 
 void StatusService::ask_others(uint64_t id, Gathering& gathering, const pb::ClusterStatusRequest& wanted,
                                Context& context) {
-    const bool state_hash = wanted.state_hash();
     for (const auto& [member_id, member] : members_) {
         if (member_id == self_id()) continue;
         gathering.nodes[member_id] = line_of(member);
         pb::ClusterStatusRequest request = wanted;
         request.set_local(true);
         ++gathering.unanswered;
-        ask(Address(member_id, pb::ACTOR_STATUS), message_of(std::move(request)),
-            state_hash ? kNodeTimeoutUs + kStateHashTimeoutUs : kNodeTimeoutUs, {Question::kNode, id, member_id},
-            context);
+        ask(Address(member_id, pb::ACTOR_STATUS), message_of(std::move(request)), gathering.timeouts.node_us,
+            {Question::kNode, id, member_id}, context);
     }
 }
 
@@ -145,7 +144,7 @@ bool StatusService::ask_for_groups(uint64_t id, Gathering& gathering, Context& c
     gathering.groups.emplace();
     ++gathering.unanswered;
     ask(Address(leader->id() == self_id() ? "" : leader->id(), pb::ACTOR_BALANCER), message_of(std::move(census)),
-        kGroupsTimeoutUs, {Question::kGroups, id, leader->id()}, context);
+        gathering.timeouts.groups_us, {Question::kGroups, id, leader->id()}, context);
     return true;
 }
 
@@ -245,7 +244,9 @@ void StatusService::on_request_failed(Message message, Context& context) {
                                                                           : str_cat("no response: ", status.message());
     if (asked.question == Question::kNode) {
         line.set_up(false);
-        line.set_detail(why);
+        line.set_slow(status.code() == pb::STATUS_DEADLINE_EXCEEDED && peers_up_.contains(asked.node_id));
+        const uint64_t waited_ms = gatherings_[asked.gathering].timeouts.node_us / 1000;
+        line.set_detail(line.slow() ? str_cat("connected, but no response within ", waited_ms, " ms") : why);
     } else if (asked.question == Question::kGroups) {
         gatherings_[asked.gathering].groups->set_problem(
             str_cat("the state of tables and buckets is unknown: ", asked.node_id, ": ", why));

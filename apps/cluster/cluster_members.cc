@@ -104,7 +104,10 @@ void print_members(const pb::ClusterStatus& status) {
         const bool known = node.up() && node.has_raft();
         const bool seen = line.peer != nullptr;
         rows.push_back({node.id(), node.address(), std::string(standing_name(line.standing)),
-                        std::string(known ? role_name(node) : "-"), node.up() ? "yes" : "no",
+                        std::string(known ? role_name(node) : "-"),
+                        node.up()     ? "yes"
+                        : node.slow() ? "slow"
+                                      : "no",
                         seen ? str_cat(last - std::min(last, line.peer->match_index())) : "-",
                         seen ? progress_text(*line.peer) : "-", known ? str_cat(node.raft().election_priority()) : "-",
                         remark(status, node)});

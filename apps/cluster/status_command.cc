@@ -7,9 +7,11 @@
 #include <thread>
 #include <vector>
 
+#include "actors/status/status_timeouts.h"
 #include "apps/cluster/index_labels.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
+#include "apps/common/common_flags.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
 #include "apps/operator/http_call.h"
@@ -36,6 +38,8 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kHealthTimeoutMs = 2'000;
+// The node asks all the others first.
+constexpr uint64_t kMaintenanceTimeoutMs = StatusTimeouts::of(kStatusNodeTimeoutMaxMs, false).response_us() / 1000;
 constexpr uint64_t kHealthWaitMaxUs = 86'400'000'000;
 constexpr std::chrono::milliseconds kHealthRetryPause(250);
 
@@ -48,7 +52,7 @@ const CommandSpec& status_spec() {
         .name = "status",
         .summary = "Show the state of the cluster: leader, term and each node.",
         .usage = "sandstore status [flags]",
-        .groups = {cluster_flags(), {"Output", {"json", "state_hash"}}},
+        .groups = {cluster_flags(), {"Output", {"json", "state_hash", "status_timeout"}}},
         .notes = "Exit status: 0 if a node responded, 1 otherwise.",
     };
     return kSpec;
@@ -129,7 +133,7 @@ std::vector<std::string> row_of(const pb::NodeStatus& node, const pb::ClusterSta
     const bool known = node.up() && node.has_raft();
     const bool chunks = node.up() && node.has_chunks();
     const auto if_known = [](bool is_known, const auto& text) { return is_known ? str_cat(text) : "-"; };
-    std::vector<std::string> row = {node.id(), node.address(), node.up() ? std::string(role_name(node)) : "down"};
+    std::vector<std::string> row = {node.id(), node.address(), std::string(role_or_absence(node))};
     row.push_back(if_known(known, node.raft().term()));
     row.push_back(if_known(known, node.raft().commit_index()));
     row.push_back(if_known(known, node.raft().applied_index()));
@@ -203,13 +207,14 @@ void print_status(const pb::ClusterStatus& status) {
 HttpAnswer check_health(const std::string& address) {
     const char* question = FLAGS_maintenance ? "/health?maintenance" : "/readyz?verbose";
     const char* scheme = program_security() ? "https://" : "http://";
+    const uint64_t timeout_ms = FLAGS_maintenance ? kMaintenanceTimeoutMs : kHealthTimeoutMs;
     HttpAnswer answer;
     if (const std::string alias = http_address_alias(process_environment()); !alias.empty()) {
-        answer = http_call(str_cat(scheme, alias, question), "", kHealthTimeoutMs);
+        answer = http_call(str_cat(scheme, alias, question), "", timeout_ms);
     }
     // The node may have ignored the alias.
     if (answer.code != 200 && answer.code != 503) {
-        answer = http_call(str_cat(scheme, address, question), "", kHealthTimeoutMs);
+        answer = http_call(str_cat(scheme, address, question), "", timeout_ms);
     }
     return answer;
 }
@@ -222,7 +227,8 @@ int status_command(int argc, char** argv) {
     std::string error;
     std::optional<pb::ClusterStatus> status =
         NodeCalls(servers_from_flags())
-            .cluster_status(FLAGS_state_hash, client_options_from_flags().timeout_us, &error);
+            .cluster_status(FLAGS_state_hash, client_options_from_flags().timeout_us, &error,
+                            status_timeout_ms_from_flags());
     if (!status) {
         std::fprintf(stderr, "sandstore status: %s\n", why_no_status(error).c_str());
         return 1;

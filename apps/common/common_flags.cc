@@ -7,11 +7,15 @@
 
 #include <algorithm>
 
+#include "actors/status/status_timeouts.h"
+#include "apps/terminal/units.h"
 #include "runtime/flags.h"
 #include "runtime/input_text.h"
 
 DEFINE_string(log_level, "info", "minimum level of messages to log");
 DEFINE_string(log_format, "text", "log format: plain text, or one JSON object per line");
+DEFINE_string(status_timeout, "2s",
+              "how long a cluster status waits for each node before it reports that node as slow");
 
 namespace sandstore {
 
@@ -19,6 +23,8 @@ namespace {
 
 const FlagRule kLogLevelRule("log_level", one_of({"debug", "info", "warn", "warning", "error"}));
 const FlagRule kLogFormatRule("log_format", one_of({"text", "json"}));
+const FlagRule kStatusTimeoutRule("status_timeout",
+                                  duration_between(100'000, uint64_t{kStatusNodeTimeoutMaxMs} * 1000));
 
 }  // namespace
 
@@ -33,6 +39,10 @@ std::vector<std::string> split_list(const std::string& text) {
         start = comma + 1;
     }
     return parts;
+}
+
+uint32_t status_timeout_ms_from_flags() {
+    return static_cast<uint32_t>(parse_duration_us(FLAGS_status_timeout).value() / 1000);
 }
 
 std::string advertised_address(const std::string& listen) {

@@ -3,6 +3,7 @@
 
 #include <gflags/gflags_declare.h>
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -16,5 +17,8 @@ std::vector<std::string> split_list(const std::string& text);
 
 // Returns the listen address, with this machine's host name in place of a missing host or a wildcard.
 std::string advertised_address(const std::string& listen);
+
+// Returns --status-timeout in milliseconds.
+uint32_t status_timeout_ms_from_flags();
 
 }  // namespace sandstore

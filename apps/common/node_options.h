@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "actors/raft/election_timing.h"
+#include "actors/status/status_timeouts.h"
 #include "messages/chunk.pb.h"
 #include "messages/common.pb.h"
 
@@ -53,9 +55,11 @@ struct NodeOptions {
     bool open_metrics = true;             // They need no key.
     std::vector<std::string> http_hosts;  // Names with dots under which the HTTP port is reached.
 
-    uint64_t election_timeout_ms = 300;      // Of each election, drawn from here
-    uint64_t election_timeout_max_ms = 600;  // to here.
-    uint64_t heartbeat_interval_ms = 50;
+    uint32_t status_timeout_ms = kStatusNodeTimeoutDefaultMs;  // For each other node's part of a cluster status.
+
+    uint64_t election_timeout_ms = kElectionTimeoutDefaultMs;  // Of each election, drawn from here
+    uint64_t election_timeout_max_ms = longest_election_timeout_ms(kElectionTimeoutDefaultMs);  // to here.
+    uint64_t heartbeat_interval_ms = kHeartbeatIntervalDefaultMs;
     uint32_t election_priority = 50;  // 0: never leads.
     bool lease_reads = false;
     uint32_t append_window = 16;

@@ -3,6 +3,7 @@
 
 #include "actors/groups/group_actors.h"
 #include "actors/placement/placement_strategy.h"
+#include "actors/raft/election_timing.h"
 #include "actors/raft/noop_replicator.h"
 #include "actors/raft/raft_node.h"
 #include "apps/cluster/cluster_tools.h"
@@ -16,9 +17,11 @@ DEFINE_string(rejoin, "auto",
               "how a voter that lost its disk rejoins (as a learner until it has caught up); auto: automatically; ask: "
               "after `sandstore cluster rejoin`");
 DEFINE_string(
-    election_timeout, "300",
-    "election timeout in milliseconds; a follower starts an election after 1 to 2 times this without a heartbeat");
-DEFINE_string(heartbeat_interval, "50", "interval between the leader's heartbeats, in milliseconds");
+    election_timeout, std::to_string(sandstore::kElectionTimeoutDefaultMs),
+    "election timeout in milliseconds; a follower starts an election after this long without a heartbeat, plus a "
+    "short random delay");
+DEFINE_string(heartbeat_interval, std::to_string(sandstore::kHeartbeatIntervalDefaultMs),
+              "interval between the leader's heartbeats, in milliseconds");
 DEFINE_uint32(election_priority, 50,
               "election priority, 0 to 100; the eligible node with the highest value becomes leader; 0: never lead");
 DEFINE_bool(lease_reads, false,
@@ -50,7 +53,7 @@ void read_flags(NodeOptions* options) {
     options->join = FLAGS_join;
     options->ask_to_rejoin = FLAGS_rejoin == "ask";
     options->election_timeout_ms = parse_duration_ms(FLAGS_election_timeout).value();
-    options->election_timeout_max_ms = 2 * options->election_timeout_ms;
+    options->election_timeout_max_ms = longest_election_timeout_ms(options->election_timeout_ms);
     options->heartbeat_interval_ms = parse_duration_ms(FLAGS_heartbeat_interval).value();
     options->election_priority = FLAGS_election_priority;
     options->lease_reads = FLAGS_lease_reads;

@@ -2,6 +2,7 @@
 
 #include <event2/event.h>
 #include <signal.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -23,6 +24,7 @@
 #include "actors/log/log_store.h"
 #include "actors/log/snapshot_store.h"
 #include "actors/placement/mover.h"
+#include "actors/raft/feature_level.h"
 #include "actors/root/file_state_machine.h"
 #include "actors/status/status_service.h"
 #include "actors/stripe/coder.h"
@@ -52,11 +54,13 @@ namespace sandstore {
 
 namespace {
 
-constexpr int kLogDiskThreads = 1;                // Its requests take effect in the order sent.
-constexpr uint64_t kHandOverUs = 500'000;         // SIGTERM to exit: for another leader, at most,
-constexpr uint64_t kChunkDrainUs = 200'000;       // for chunks that are being stored, and their index,
-constexpr uint64_t kDrainUs = 300'000;            // and for what is queued.
-constexpr uint64_t kStatusTimeoutUs = 1'500'000;  // Of a question over HTTP; StatusService answers sooner.
+constexpr int kLogDiskThreads = 1;  // Its requests take effect in the order sent.
+
+// A graceful shutdown waits at most so long for each step. It must end within a second.
+constexpr uint64_t kHandOverUs = 400'000;    // For other nodes to take over as leaders.
+constexpr uint64_t kChunkDrainUs = 150'000;  // For chunks that are being stored, and their index.
+constexpr uint64_t kDrainUs = 100'000;       // For queued messages.
+constexpr uint64_t kExitUs = 750'000;        // For queued disk requests, counted from the signal.
 
 constexpr size_t kConnectionsKept = 128;  // At most, for operators and peers.
 
@@ -116,7 +120,9 @@ struct Node::Parts {
     std::future<std::string> key_change;  // While one is under way.
     EventPtr on_look;                     // At the data directory, and at a change of the key.
     bool stopping = false;
-    std::string problem;  // Not empty: why the node stops, though no actor asked for it.
+    uint64_t stopping_since_us = 0;
+    size_t hand_over_steps = 0;  // Requests that the shutdown still waits for.
+    std::string problem;         // Not empty: why the node stops, though no actor asked for it.
 };
 
 namespace {
@@ -245,6 +251,7 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options) {
     status.set_profile(build_profile());
     status.set_copies(options.copies);
     status.set_voters(options.voters);
+    status.set_node_timeout_ms(options.status_timeout_ms);
     send(status);
 }
 
@@ -256,6 +263,7 @@ void send_start(Dispatcher& dispatcher, const NodeOptions& options) {
     start.set_single_node(options.single_node);
     start.set_join(options.join);
     start.set_ask_members(true);
+    start.set_feature_level(kFeatureLevel);
     start.set_voters(options.voters);
     start.set_instance_id(str_format("%016llx", static_cast<unsigned long long>(random_seed_of_system())));
     for (const pb::Member& member : options.peers) {
@@ -301,9 +309,10 @@ std::string keep_closed(const NodeOptions& options) {
 }
 
 // HTTP's way to the StatusService.
-AskStatus ask_status(Dispatcher& dispatcher) {
-    return [&dispatcher](pb::ClusterStatusRequest request, StatusDone done) {
-        dispatcher.ask(pb::ACTOR_STATUS, message_of(std::move(request)), kStatusTimeoutUs,
+AskStatus ask_status(Dispatcher& dispatcher, uint32_t node_timeout_ms) {
+    const uint64_t timeout_us = StatusTimeouts::of(node_timeout_ms, false).response_us();
+    return [&dispatcher, timeout_us](pb::ClusterStatusRequest request, StatusDone done) {
+        dispatcher.ask(pb::ACTOR_STATUS, message_of(std::move(request)), timeout_us,
                        [done = std::move(done)](Message reply) {
                            if (!reply->has_cluster_status()) {
                                done(nullptr, reply->request_failed().status().message());
@@ -319,7 +328,24 @@ AskStatus ask_status(Dispatcher& dispatcher) {
 }  // namespace
 
 Node::Node(NodeOptions options, Logger& logger) : options_(std::move(options)), logger_(logger) {}
-Node::~Node() = default;
+
+// The disks' threads finish all their queued requests, which takes seconds on a stalled disk. Nothing in those queues
+// has been acknowledged, so the process may exit without them, as after a crash.
+Node::~Node() {
+    if (!parts_ || !parts_->stopping || !parts_->problem.empty() || parts_->runtime.dispatcher().stop_reason()) return;
+    const uint64_t left_us = time_left_us(kExitUs);
+    signal(SIGALRM, [](int) { _exit(0); });
+    itimerval timer{.it_value = {0, static_cast<suseconds_t>(left_us)}};
+    setitimer(ITIMER_REAL, &timer, nullptr);
+    parts_.reset();
+    timer = {};
+    setitimer(ITIMER_REAL, &timer, nullptr);
+}
+
+uint64_t Node::time_left_us(uint64_t limit_us) const {
+    const uint64_t passed_us = parts_->runtime.dispatcher().now_us() - parts_->stopping_since_us;
+    return limit_us - std::min(passed_us, limit_us - 1);
+}
 
 std::string Node::start() {
     if (std::optional<std::string> problem = lock_directory(options_.data_directory)) return *problem;
@@ -373,7 +399,8 @@ std::string Node::listen() {
     if (const std::string problem = parts_->transport->listen(options_.listen); !problem.empty()) {
         return str_cat(problem, " (use --listen to choose another address)");
     }
-    parts_->http = std::make_unique<HttpServer>(runtime.base(), dispatcher, options_.node_id, ask_status(dispatcher),
+    parts_->http = std::make_unique<HttpServer>(runtime.base(), dispatcher, options_.node_id,
+                                                ask_status(dispatcher, options_.status_timeout_ms),
                                                 HttpServerOptions{.connections_max = descriptors.http_connections,
                                                                   .accepted_below = descriptors.accepted_below,
                                                                   .guard = gates.http,
@@ -427,11 +454,32 @@ void Node::stop() {
     // The second signal does not wait.
     if (std::exchange(parts_->stopping, true)) return parts_->runtime.stop();
     logger_.write(LogLevel::kInfo, parts_->runtime.dispatcher().wall_us(), "main", "Stopping", {});
+    parts_->stopping_since_us = parts_->runtime.dispatcher().now_us();
     parts_->http->close_listener();
     if (options_.single_node) return drain();
-    // A node that does not lead says so at once; without another node that could lead the time runs out.
-    parts_->runtime.dispatcher().ask(pb::ACTOR_RAFT, message_of(pb::TransferLeadership()), kHandOverUs,
-                                     [this](Message) { drain(); });
+    Dispatcher& dispatcher = parts_->runtime.dispatcher();
+    pb::ClusterStatusRequest request;
+    request.set_local(true);
+    parts_->hand_over_steps = 1;
+    hand_over(0);
+    dispatcher.ask(pb::ACTOR_STATUS, message_of(request), kHandOverUs, [this](const Message& reply) {
+        for (const pb::NodeStatus& self : reply->cluster_status().nodes()) {
+            for (const uint32_t group : self.groups().led()) hand_over(group);
+        }
+        end_hand_over_step();
+    });
+}
+
+// Otherwise the group would be without a leader for an election timeout. A replica that does not lead refuses at once.
+void Node::hand_over(uint32_t group) {
+    Dispatcher& dispatcher = parts_->runtime.dispatcher();
+    ++parts_->hand_over_steps;
+    dispatcher.ask(Address(pb::ACTOR_RAFT, group), message_of(pb::TransferLeadership()), time_left_us(kHandOverUs),
+                   [this](const Message&) { end_hand_over_step(); });
+}
+
+void Node::end_hand_over_step() {
+    if (--parts_->hand_over_steps == 0) drain();
 }
 
 void Node::look_at_directory() {

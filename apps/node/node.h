@@ -1,6 +1,7 @@
 // A node, assembled: one event loop with its actors, ports and servers.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -13,7 +14,7 @@ namespace sandstore {
 class Node {
  public:
     Node(NodeOptions options, Logger& logger);
-    ~Node();
+    ~Node();  // After stop(), exits the process with status 0 if the disks would delay it beyond a second.
     Node(const Node&) = delete;
     Node& operator=(const Node&) = delete;
 
@@ -26,7 +27,10 @@ class Node {
 
  private:
     struct Parts;
-    std::string listen();  // On both ports. As start().
+    std::string listen();                            // On both ports. As start().
+    uint64_t time_left_us(uint64_t limit_us) const;  // Of `limit_us` since stop(); at least 1.
+    void hand_over(uint32_t group);
+    void end_hand_over_step();
     void drain();
     void reopen_log();
     void change_disk_key();

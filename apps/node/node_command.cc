@@ -156,7 +156,7 @@ const CommandSpec& spec() {
         .name = "node",
         .summary = "Run one node of a cluster.",
         .usage = "sandstore node --node-id=ID [flags]",
-        .groups = {{"Node", {"config", "node_id", "cluster_id", "data_dir", "listen", "http_listen"}},
+        .groups = {{"Node", {"config", "node_id", "cluster_id", "data_dir", "listen", "http_listen", "status_timeout"}},
                    {"Roles", {"roles", "storage_tier", "max_shards", "masters"}},
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
                    {"S3", tls_module().s3_flags},
@@ -188,6 +188,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.new_cluster_id = cluster_name_alias(process_environment());
     options.listen = FLAGS_listen;
     options.http_listen = FLAGS_http_listen;
+    options.status_timeout_ms = status_timeout_ms_from_flags();
     options.data_directory = FLAGS_data_dir;
     options.keeps_copy_on_write = FLAGS_keep_copy_on_write;
     options.debug_faults = FLAGS_debug_faults;
@@ -286,7 +287,7 @@ int node_command(int argc, char** argv) {
     if (options.open_to_all) {
         logger.write(LogLevel::kWarning, SystemClock().wall_us(), "main",
                      "Authentication is not required: anyone who can connect to this node can read and change all data "
-                     "(see docs/authentication.md, or confirm with --insecure)",
+                     "(see docs/operations/authentication.md, or confirm with --insecure)",
                      {});
     }
     keep_freed_memory();

@@ -13,7 +13,7 @@ namespace sandstore {
 
 namespace {
 constexpr std::string_view kDenied = "Permission denied: ";
-constexpr uint64_t kStatusAttemptUs = 4'000'000;  // A node asks the others for up to 2.5 seconds.
+constexpr uint64_t kStatusAttemptMinUs = 4'000'000;
 }  // namespace
 
 struct NodeCalls::Inside {
@@ -72,8 +72,10 @@ std::vector<Message> NodeCalls::ask_all(std::vector<Question> questions, uint64_
     return result;
 }
 
-std::optional<pb::ClusterStatus> NodeCalls::cluster_status(bool state_hash, uint64_t timeout_us, std::string* error) {
+std::optional<pb::ClusterStatus> NodeCalls::cluster_status(bool state_hash, uint64_t timeout_us, std::string* error,
+                                                           uint32_t node_timeout_ms) {
     pb::ClusterStatusRequest request;
+    request.set_node_timeout_ms(static_cast<uint32_t>(std::clamp<uint64_t>(timeout_us / 2'000, 1, node_timeout_ms)));
     request.set_state_hash(state_hash);
     return cluster_status(request, timeout_us, error);
 }
@@ -81,12 +83,14 @@ std::optional<pb::ClusterStatus> NodeCalls::cluster_status(bool state_hash, uint
 std::optional<pb::ClusterStatus> NodeCalls::cluster_status(const pb::ClusterStatusRequest& request, uint64_t timeout_us,
                                                            std::string* error) {
     const uint64_t deadline_us = now_us() + timeout_us;
+    const uint64_t attempt_us = std::max(
+        kStatusAttemptMinUs, StatusTimeouts::of(request.node_timeout_ms(), request.state_hash()).response_us());
     error->clear();
     for (size_t tried = 0; tried < servers_.size(); ++tried) {
         const uint64_t started_us = now_us();
         if (started_us >= deadline_us) break;
         Message reply =
-            ask(message_of(pb::ClusterStatusRequest(request)), std::min(kStatusAttemptUs, deadline_us - started_us));
+            ask(message_of(pb::ClusterStatusRequest(request)), std::min(attempt_us, deadline_us - started_us));
         const pb::Status& status =
             reply->has_cluster_status() ? reply->cluster_status().status() : reply->request_failed().status();
         if (reply->has_cluster_status() && status.code() == pb::STATUS_OK) {

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/status/status_timeouts.h"
 #include "messages/envelope.pb.h"
 #include "runtime/message.h"
 
@@ -29,7 +30,9 @@ class NodeCalls {
     // said.
     std::optional<pb::ClusterStatus> cluster_status(const pb::ClusterStatusRequest& request, uint64_t timeout_us,
                                                     std::string* error);
-    std::optional<pb::ClusterStatus> cluster_status(bool state_hash, uint64_t timeout_us, std::string* error);
+    // The server waits `node_timeout_ms` for each other node, but at most half of `timeout_us`.
+    std::optional<pb::ClusterStatus> cluster_status(bool state_hash, uint64_t timeout_us, std::string* error,
+                                                    uint32_t node_timeout_ms = kStatusNodeTimeoutDefaultMs);
     // Of the server that answered last: its reply, or RequestFailed.
     Message ask(Message request, uint64_t timeout_us);
     // Of actors of any nodes, all at once; the answers in the order of the questions.

@@ -136,8 +136,7 @@ const std::vector<Column>& columns() {
     using Status = pb::ClusterStatus;
     static const std::vector<Column> kColumns = {
         {"NODE", 10, false, 0, [](const Node& n, const Status&) { return harmless(n.id()); }},
-        {"ROLE", 9, false, 0,
-         [](const Node& n, const Status&) { return std::string(n.up() ? role_name(n) : std::string_view("down")); }},
+        {"ROLE", 9, false, 0, [](const Node& n, const Status&) { return std::string(role_or_absence(n)); }},
         {"TERM", 5, true, 0, [](const Node& n, const Status&) { return str_cat(n.raft().term()); }},
         {"COMMITTED", 10, true, 0, [](const Node& n, const Status&) { return str_cat(n.raft().commit_index()); }},
         {"LAG", 6, true, 0, [](const Node& n, const Status& s) { return short_count(lag_of(s, n).value_or(0)); }},

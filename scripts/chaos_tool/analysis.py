@@ -6,7 +6,7 @@ import dataclasses
 WRITES = {"create", "write", "append", "remove", "rename", "note", "make"}
 PAUSE_S = 0.5         # No write acknowledged for longer than this counts as unavailable.
 ELECTION_WITHIN_S = 15  # Of a fault that takes the leader away; a later one has another reason.
-ELECTION_AFTER_S = 1    # Of the end of any fault.
+ELECTION_AFTER_S = 2    # Of the end of any fault.
 
 
 @dataclasses.dataclass

@@ -90,8 +90,10 @@ HttpAnswerText health(const pb::ClusterStatus& status, const std::string& self, 
     if (query.contains("maintenance")) return verdict_answer(may_be_stopped(status, self), status, kPreconditionFailed);
     HttpAnswerText answer = verdict_answer(cluster_health(status), status, kServiceUnavailable);
     for (const std::string& node : members_down(status)) {
-        str_append(&answer.body, "warning: ", node,
-                   " is down; check /health?maintenance before you stop another node\n");
+        const auto line = std::ranges::find(status.nodes(), node, &pb::NodeStatus::id);
+        const bool is_slow = line != status.nodes().end() && line->slow();
+        str_append(&answer.body, "warning: ", node, is_slow ? " is not responding in time" : " is down",
+                   "; check /health?maintenance before you stop another node\n");
     }
     return answer;
 }

@@ -65,6 +65,7 @@ std::string out_of_memory(const LedCluster& cluster) {
 Verdict may_be_stopped(const pb::ClusterStatus& status, std::string_view node_id) {
     const pb::NodeStatus* node = find(status, node_id);
     if (node == nullptr) return {false, str_cat(node_id, " is not a node of this cluster")};
+    if (node->slow()) return {false, str_cat(node_id, " is not responding in time, but may still be serving")};
     if (!node->up()) return {true, str_cat(node_id, " is not serving, so it may be stopped")};
     const pb::NodeStatus* leader = leader_of(status);
     if (leader == nullptr) return {false, "the cluster has no leader: do not stop another node"};

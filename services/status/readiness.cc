@@ -51,6 +51,8 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
     std::string unheard = started ? unacknowledged(node.id(), raft) : waits;
     if (unheard.empty()) unheard = unrecorded_roles(node, raft.configuration());
     const bool caught_up = started && raft.applied_index() + kEntriesBehindMax >= raft.commit_index();
+    const std::string applied = str_cat("applied ", raft.applied_index(), " of ", raft.commit_index(), " committed");
+    const std::string level = led ? missing_feature_level(node) : "";
     std::string disk;
     if (!started) disk = waits;
     const pb::ReplicasHere& replicas = node.groups().replicas();
@@ -67,7 +69,7 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
         {"started", started, started ? "ok" : waits},
         {"leader", led, led ? raft.leader_id() : leaderless},
         check("acknowledged", unheard, raft.role() == pb::RoleChanged::LEADER ? "this node is the leader" : "ok"),
-        {"applied", caught_up, str_cat("applied ", raft.applied_index(), " of ", raft.commit_index(), " committed")},
+        {"applied", caught_up && level.empty(), level.empty() ? applied : level},
         check("disk", disk, "ok"),
         check("chunks", chunks, "ok"),
         {"deletions", true, brake ? node.repair().problem() : "ok", brake},
@@ -91,6 +93,11 @@ std::string unrecorded_roles(const pb::NodeStatus& node, const pb::RaftConfigura
                        "; start all initial members, or run `sandstore cluster raise-features`");
     }
     return "the cluster has not recorded the node's roles yet";
+}
+
+std::string missing_feature_level(const pb::NodeStatus& node) {
+    const uint32_t level = node.raft().awaited_level();
+    return level == 0 ? "" : str_cat("the node is waiting for the cluster's initial feature level, ", level);
 }
 
 std::string memory_problem(const pb::NodeStatus& node) {

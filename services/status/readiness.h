@@ -37,6 +37,9 @@ std::string not_ready_remark(const pb::NodeStatus& node);
 // Why the flags that a running node was started with differ from its profile in `members`. Empty: they do not.
 std::string unrecorded_roles(const pb::NodeStatus& node, const pb::RaftConfiguration& members);
 
+// Empty unless the node belongs to a new cluster and lacks the feature level that buckets, tables and search need.
+std::string missing_feature_level(const pb::NodeStatus& node);
+
 // Empty unless the node is at its memory limit. Such a node stays ready, because it serves reads and deletes.
 std::string memory_problem(const pb::NodeStatus& node);
 

@@ -49,7 +49,7 @@ std::string out_of_sync(const LedCluster& cluster, const pb::NodeStatus& node) {
 // Why this voter would not acknowledge a write soon; empty when it would.
 std::string hindrance(const LedCluster& cluster, const std::string& id) {
     const pb::NodeStatus* node = cluster.find(id);
-    if (node == nullptr || !node->up()) return str_cat(id, " is down");
+    if (node == nullptr || (!node->up() && !node->slow())) return str_cat(id, " is down");
     if (!node->has_raft()) return str_cat(id, " is not responding");
     if (node->raft().disk_full()) return str_cat("the disk of ", id, " is full");
     if (node->raft().disk_slow()) return str_cat("the disk of ", id, " is not responding");
@@ -189,6 +189,7 @@ class RootGroupData final : public ReplicatedData {
             if (node == nullptr) continue;
             // It responds, and it is not known yet whether it has kept its data.
             if (!node->up() && node->has_founding()) return str_cat(id, " is starting");
+            if (const std::string why = missing_feature_level(*node); !why.empty()) return str_cat(id, ": ", why);
             if (const std::string why = unrecorded_roles(*node, members); !why.empty()) return str_cat(id, ": ", why);
             const bool should_vote =
                 std::ranges::count(members.voters(), id) + std::ranges::count(members.rejoining(), id) > 0;

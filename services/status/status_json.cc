@@ -207,6 +207,7 @@ Json::Value node_json(const pb::NodeStatus& node) {
     json["witnesses"] = node.groups().witnesses();
     json["role"] = std::string(role_name(node));
     json["up"] = node.up();
+    json["slow"] = node.slow();
     json["term"] = number(node.raft().term());
     json["commit_index"] = number(node.raft().commit_index());
     json["applied_index"] = number(node.raft().applied_index());
@@ -279,6 +280,11 @@ std::string_view role_name(const pb::NodeStatus& node) {
         default:
             return "unknown";
     }
+}
+
+std::string_view role_or_absence(const pb::NodeStatus& node) {
+    if (node.up()) return role_name(node);
+    return node.slow() ? "slow" : "down";
 }
 
 const pb::NodeStatus* best_informed(const pb::ClusterStatus& status) {

@@ -18,6 +18,8 @@ std::string status_json_text(const pb::ClusterStatus& status);  // Indented, wit
 // What of it is about the copies of chunks.
 std::string repair_json_text(const pb::ClusterStatus& status);
 
+// As role_name(), but "slow" or "down" for a node that is not up.
+std::string_view role_or_absence(const pb::NodeStatus& node);
 std::string_view role_name(const pb::NodeStatus& node);  // "leader", "follower", "learner", "pre-candidate",
                                                          // "candidate", "removed", "waiting" (to be added), "unknown".
 

@@ -11,7 +11,7 @@ import time
 
 from harness import Cluster
 
-ELECTION_TIMEOUT_MS = 300  # The default.
+ELECTION_TIMEOUT_MS = 1000  # The default.
 
 
 def main():

@@ -215,7 +215,7 @@ class Node(Process):
     def status(self):
         """GET /status, or None while the node does not answer it."""
         try:
-            code, body = http_get(f"http://127.0.0.1:{self.http_port}/status")
+            code, body = self.get("/status")
         except (OSError, http.client.HTTPException):
             return None
         return json.loads(body) if code == 200 else None
@@ -293,6 +293,12 @@ class Cluster:
     def await_leader(self, besides=None, seconds=None):
         return wait_until("all running nodes agree on a leader", lambda: self.leader(besides), seconds)
 
+    def await_ready(self):
+        """Until all running nodes are ready, which includes a new cluster's feature level. Returns the leader."""
+        for node in self.running():
+            wait_until(f"{node.node_id} is ready", node.ready)
+        return self.await_leader()
+
     def sandstore(self, *arguments, input=b"", **options):
         """The command line against this cluster; gives the CompletedProcess."""
         env = clean_environment(SANDSTORE_SERVERS=self.servers())
@@ -335,7 +341,7 @@ class Cluster:
         wait_until("every node has applied what is committed", caught_up, seconds)
 
     def await_feature_level(self, level):
-        """A new cluster has the level of its programs when its first leader has heard all of them."""
+        """For benchmarks that also run earlier releases, which were ready before they had their level."""
         wait_until(f"the log is of feature level {level}",
                    lambda: self.status()["configuration"]["feature_level"] >= level)
 

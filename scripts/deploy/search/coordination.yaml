@@ -4,7 +4,6 @@ listen: ":9300"
 http-listen: ":9400"
 search-listen: ":9200"
 data-dir: /var/lib/sandstore
-election-timeout: 500
 
 # No TLS and no authentication: by default the ports are published on 127.0.0.1 only.
 insecure: true

@@ -165,6 +165,27 @@ TEST_F(StatusServiceTest, a_member_without_an_answer_is_a_line_with_the_reason) 
     EXPECT_EQ(status.nodes(2).detail(), "no response: connection refused");
 }
 
+TEST_F(StatusServiceTest, a_request_sets_the_timeout_and_a_connected_node_that_misses_it_is_slow) {
+    progress("");
+    pb::PeerUp up;
+    up.set_node_id("node-2");
+    kit.deliver(message_of(up));
+    pb::ClusterStatusRequest request;
+    request.set_node_timeout_ms(3'000);
+    const uint64_t id = kit.request(message_of(request), Address("~3", pb::ACTOR_CLIENT));
+    for (const auto& effect : kit.effects()) {
+        if (effect.message->has_cluster_status_request()) EXPECT_EQ(effect.timeout_us, 3'000'000u);
+    }
+    answer_raft(raft_status(pb::RoleChanged::LEADER, 4, "node-1"));
+    for (const char* node : {"node-2", "node-3"}) {
+        kit.fail(kit.take_to(pb::Envelope::kClusterStatusRequest, node), pb::STATUS_DEADLINE_EXCEEDED);
+    }
+    const pb::ClusterStatus status = take(id);
+    EXPECT_TRUE(status.nodes(1).slow());
+    EXPECT_EQ(status.nodes(1).detail(), "connected, but no response within 3000 ms");
+    EXPECT_FALSE(status.nodes(2).slow());
+}
+
 TEST_F(StatusServiceTest, a_raft_that_does_not_answer_is_said_in_the_line) {
     progress("");
     const uint64_t id = request(true);

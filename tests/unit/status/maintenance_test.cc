@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "runtime/text.h"
+#include "services/status/readiness.h"
 #include "services/status/rollout.h"
 
 namespace sandstore {
@@ -65,6 +66,24 @@ TEST(Maintenance, any_one_of_three_healthy_nodes_may_be_stopped) {
     EXPECT_NE(leader.why.find("it is the leader"), std::string::npos) << leader.why;
     EXPECT_NE(leader.why.find("sandstore cluster transfer"), std::string::npos);
     EXPECT_EQ(cluster_serves(status).why, "the cluster is available; node-1 is the leader in term 4");
+}
+
+TEST(Maintenance, a_slow_node_may_be_serving_and_is_not_counted_on) {
+    pb::ClusterStatus status = cluster_of(3);
+    take_down(status, 3);
+    status.mutable_nodes(2)->set_slow(true);
+    EXPECT_FALSE(may_be_stopped(status, "node-3").yes);
+    const Verdict other = may_be_stopped(status, "node-2");
+    EXPECT_FALSE(other.yes);
+    EXPECT_NE(other.why.find("node-3 is not responding"), std::string::npos) << other.why;
+}
+
+TEST(Maintenance, a_node_without_the_initial_feature_level_is_neither_ready_nor_healthy) {
+    pb::ClusterStatus status = cluster_of(3);
+    ASSERT_TRUE(cluster_health(status).yes);
+    status.mutable_nodes(1)->mutable_raft()->set_awaited_level(11);
+    EXPECT_EQ(not_ready(status.nodes(1)), "the node is waiting for the cluster's initial feature level, 11");
+    EXPECT_FALSE(cluster_health(status).yes);
 }
 
 TEST(Maintenance, with_one_of_three_down_the_others_are_needed) {
