@@ -2,8 +2,8 @@
 """The public surface of a program: commands, flags, environment variables, routes, JSON fields and metrics, with what
 surface_services.py and surface_sources.py add.
 
-A surface maps a section, such as "flags of fs put", to a set of names. `surface.py RELEASE` adds a new release's surface
-to surface.txt, and compat_test.py checks that the current program still has all of it.
+A surface maps a section, such as "flags of fs put", to a set of names. `surface.py RELEASE` adds a new release's
+surface to surface.txt, and compat_test.py checks that the current program still has all of it.
 """
 import collections
 import json

@@ -29,10 +29,10 @@ def declared_names(header):
         elif line in (" public:", " private:"):
             is_public = line == " public:"
         elif is_public and re.match(r" {4}\S" if scope else r"(?!namespace|class|struct)\w", line):
-            line = line.strip().replace("(*", "")
-            while re.search(r"<[^<>]*>", line):
-                line = re.sub(r"<[^<>]*>", " ", line)
-            named = re.match(r"[\w:&*~ ]*?(operator[^(]+|~?\w+) *[()=;]", line)
+            declaration = line.strip().replace("(*", "")
+            while re.search(r"<[^<>]*>", declaration):
+                declaration = re.sub(r"<[^<>]*>", " ", declaration)
+            named = re.match(r"[\w:&*~ ]*?(operator[^(]+|~?\w+) *[()=;]", declaration)
             if named and named[1] != "requires":
                 yield scope + named[1]
 
