@@ -161,12 +161,14 @@ FileService::Origin FileService::origin_of(const Message& request, const Context
     return {Kind::kAllocation, kAllocateOperation, reply_to(request), context.now_us()};
 }
 
+uint32_t FileService::usable_level() const {
+    return std::max(feature_level_, settings_.feature_level());
+}
+
 std::string FileService::command(pb::Command command, const Context& context) const {
     command.set_time_us(context.wall_us());
     command.set_clock_us(cluster_clock_us(context));
-    // A new table's log gets its level a moment after its first leader is elected.
-    const uint32_t level = std::max(feature_level_, settings_.feature_level());
-    if (level >= kPosixLevel) command.set_level(level);
+    if (usable_level() >= kPosixLevel) command.set_level(usable_level());
     return command.SerializeAsString();
 }
 
@@ -211,7 +213,7 @@ Outcome FileService::check(const pb::Query& query) const {
 // What the log may not hold yet (actors/raft/feature_level.h).
 Outcome FileService::check_level(const pb::Mutation& mutation) const {
     if (level_0_ && !fits_level_0(mutation)) return {pb::STATUS_INVALID_ARGUMENT, kNotAtLevel0};
-    if (std::max(feature_level_, settings_.feature_level()) >= level_needed(mutation)) return {};
+    if (usable_level() >= level_needed(mutation)) return {};
     if (log_is_new_) {
         return {pb::STATUS_UNAVAILABLE,
                 "the cluster is new, and its leader does not yet know the feature levels of all initial members; start "
@@ -280,7 +282,7 @@ void FileService::on_mutation(Message message, Context& context, bool is_placed)
     const bool earlier_chunks = names_earlier_chunks(mutation);
     pb::Command made;
     *made.mutable_mutation() = std::move(mutation);
-    const Admission::Claim claim = admission_.add_limits(feature_level_, &made);
+    const Admission::Claim claim = admission_.add_limits(usable_level(), &made);
     std::string bytes = command(std::move(made), context);
     if (bytes.size() > kCommandBytesMax) {
         admission_.release(claim);

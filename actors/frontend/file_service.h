@@ -131,6 +131,8 @@ class FileService final : public Actor {
     void ask_who_goes_on(Message message, Context& context);
     void on_survivor_chosen(const Message& answer, Context& context);
     Outcome check_level(const pb::Mutation& mutation) const;
+    // The feature level that commands may use. A new table's log gets its level only after its first writes.
+    uint32_t usable_level() const;
     Outcome check_allocated(const pb::Mutation& mutation) const;
     bool names_earlier_chunks(const pb::Mutation& mutation) const;
     void members_changed() { earlier_ = {allocation_term_, next_number_}; }

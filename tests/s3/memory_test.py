@@ -32,26 +32,6 @@ class MemoryLimit(S3Test):
         self.assertEqual(done.returncode, 0, done.stderr.decode())
         return done.stdout.decode()
 
-    def s3_refusal(self, s3, path):
-        """A follower that stalls counts as down, and does not limit writes. A write that gets through is undone."""
-        def refused():
-            answer = s3.ask("PUT", path)
-            if answer.status != 200:
-                return answer
-            s3.ok("DELETE", path)
-            return None
-        return self.expect("507 InsufficientStorage", wait_until(f"{path} is refused", refused)).one("Message")
-
-    def fs_refusal(self, cluster, *words):
-        """Like s3_refusal(). The last word is the path that the command creates."""
-        def refused():
-            done = cluster.sandstore("fs", *words)
-            if done.returncode != 0:
-                return done
-            cluster.fs("rm", "-r", words[-1])
-            return None
-        return wait_until(f"fs {words} is refused", refused).stderr.decode()
-
     def test_a_small_follower_stops_growth_and_deletes_make_room(self):
         cluster = self.cluster()
         small = cluster.nodes[2]
@@ -66,9 +46,9 @@ class MemoryLimit(S3Test):
         self.assertRegex(self.fill(cluster), reason)
         self.assertEqual(gauge(small, "full"), 1)
         for path in ("bucket/new", "other"):
-            self.assertRegex(self.s3_refusal(s3, path), reason)
+            self.assertRegex(self.expect("507 InsufficientStorage", s3.ask("PUT", path)).one("Message"), reason)
         for command in (["mkdir", "/new"], ["put", "-", "/new"]):
-            self.assertRegex(self.fs_refusal(cluster, *command), reason)
+            self.assertRegex(cluster.sandstore("fs", *command).stderr.decode(), reason)
 
         self.assertEqual(cluster.sandstore("cluster", "snapshot", small.node_id).returncode, 0)
         small.kill()
@@ -78,7 +58,7 @@ class MemoryLimit(S3Test):
         cluster.fs("rm", "/old")
         s3.ok("DELETE", "bucket/old")
         s3.ok("DELETE", "bucket")
-        self.kv(cluster, "del", "row", "row9999")  # All rows: a follower that stalled is far over its limit.
+        self.kv(cluster, "del", "row", "row9999")
         wait_until("it has room", lambda: gauge(small, "full") == 0)
         wait_until("writes resume", lambda: cluster.sandstore("kv", "put", "again", VALUE).returncode == 0)
         self.assertEqual(gauge(small, "full"), 0)
