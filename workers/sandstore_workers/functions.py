@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-import cloudpickle
+import cloudpickle  # type: ignore[import-untyped]
 
 from .bundle import Bundle
 from .errors import UsageError
@@ -67,7 +67,7 @@ def _local_root(top: str) -> Path | None:
         spec = importlib.util.find_spec(top) if top.isidentifier() and top != "__main__" else None
     except ValueError:
         return None
-    place = spec and next(iter(spec.submodule_search_locations or [spec.origin]), None)
+    place = spec and next(iter(spec.submodule_search_locations or [spec.origin or ""]), None)
     if not place or top in sys.stdlib_module_names or not Path(place).exists():
         return None
     root = Path(place).parent

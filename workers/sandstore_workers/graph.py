@@ -32,7 +32,7 @@ _GATHER_TIMEOUT_S = 5
 @dataclass
 class _Task:
     index: int
-    future: Future | None = None  # None while the task waits to be submitted.
+    future: "Future[Any] | None" = None  # None while the task waits to be submitted.
     result: Any = None
     outage_since: float | None = None
 
@@ -91,7 +91,7 @@ class TaskGraph:
         return {"reducer": task.index, "name": str(self._output.prefix.child(name)), "schema": self._schema,
                 "url": self._output.upload_url(name, self._uploads[name])}
 
-    def _submit(self, kind: str, tasks: list[_Task], requests: list[bytes], **arguments: object) -> None:
+    def _submit(self, kind: str, tasks: list[_Task], requests: list[bytes], **arguments: Any) -> None:
         futures = self._client.map(self._launch, requests, key=[self._new_key(kind) for _ in tasks], token=self._token,
                                    archive=self._archive, **arguments)
         for task, future in zip(tasks, futures, strict=True):

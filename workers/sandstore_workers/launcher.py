@@ -122,7 +122,7 @@ class Launcher:
         shutil.rmtree(self._directory, ignore_errors=True)
 
     def _locate(self, outputs: list[str], reducer: int) -> list[tuple[str, int, int, int]]:
-        runs = []
+        runs: list[Any] = []
         for output in outputs:
             entries = list(_INDEX_ENTRY.iter_unpack(self._path_of(output).with_suffix(".index").read_bytes()))
             runs += [(output, *entry) for entry in entries[reducer::self._reducers] if entry[1]]
