@@ -331,8 +331,7 @@ class Backup(ClusterTest):
         self.backup(cluster, "verify", self.directory)
         stream = self.backup(cluster, "create", "-").stdout
 
-        fresh.await_leader()
-        fresh.await_feature_level(5)
+        fresh.await_ready()
         self.kv(fresh, "put", "--table=settings", "colour", "mine")
         refused = self.backup(fresh, "restore", self.directory, status=1).stderr.decode()
         self.assertIn("table settings already exists", refused)
@@ -397,8 +396,7 @@ class Backup(ClusterTest):
 
     def test_settings_of_files_and_directories_are_restored_or_reported(self):
         cluster, fresh = self.cluster(size=1, copies=2).start(), self.cluster().start()
-        cluster.await_leader()
-        cluster.await_feature_level(5)
+        cluster.await_ready()
         cluster.fs("mkdir", "/single", "/coded", "/coded/plain")
         cluster.fs("setcopies", "2", "/")
         cluster.fs("setcopies", "1", "/single")
@@ -418,8 +416,7 @@ class Backup(ClusterTest):
             found = [re.findall(rb"(?:Copies|Coding): .*", of.fs("stat", path)) for path in paths]
             return found, of.fs("getfattr", f"{root}/single"), of.fs("getfattr", f"{root}/two")
 
-        fresh.await_leader()
-        fresh.await_feature_level(5)
+        fresh.await_ready()
         said = self.backup(fresh, "restore", self.directory).stderr.decode()
         self.assertIn("not included in the backup: 1 directory snapshots", said)
         self.assertIn("(--copies) was 2 in the backed-up cluster and is 3 here", said)
@@ -438,8 +435,7 @@ class Backup(ClusterTest):
 
     def test_an_unreadable_file_is_reported_and_left_out(self):
         cluster = self.cluster(size=1).start()
-        cluster.await_leader()
-        cluster.await_feature_level(5)
+        cluster.await_ready()
         cluster.put("/kept", b"k" * 50_000)
         complete = self.create(cluster)["backup"]
         cluster.put("/lost", b"LOST" * 20_000)

@@ -13,8 +13,7 @@ class Coding(ClusterTest):
 
     def test_files_at_rest_become_parts_and_survive_what_copies_would(self):
         cluster = self.cluster(size=4, **{"code-after": "0s", "repair-delay": "2s"}).start()
-        cluster.await_leader()
-        cluster.await_feature_level(4)
+        cluster.await_ready()
         cluster.fs("mkdir", "/cold", "/warm")
         cluster.fs("setcoding", "2+2", "/cold")
         self.assertIn(b"Coding: 2+2 (set here)", cluster.fs("stat", "/cold"))
@@ -51,8 +50,7 @@ class Coding(ClusterTest):
         zones = {"node-1": "a", "node-2": "a", "node-3": "b", "node-4": "c"}
         cluster = self.cluster(size=4, voters=3, placement="ring", zones=",".join(f"{n}={z}" for n, z in zones.items()),
                                **{"code-after": "0s", "repair-interval": "200ms"}).start()
-        cluster.await_leader()
-        cluster.await_feature_level(4)
+        cluster.await_ready()
         cluster.fs("mkdir", "/cold")
 
         def setcoding(scheme):

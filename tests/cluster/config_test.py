@@ -88,8 +88,7 @@ class ConfigFile(ClusterTest):
         Process.start(data)
         for node in cluster.nodes:
             wait_until("the node is ready", lambda node=node: run([SANDSTORE, "health"], env=node.env).returncode == 0)
-        status = wait_until("both nodes respond", lambda: (seen := cluster.status()) and all(
-            node["up"] for node in seen["nodes"]) and seen)
+        status = cluster.status()
         self.assertEqual(status["cluster_id"], "by-variables")
         self.assertEqual([(node["roles"], node["state_memory_limit_bytes"] >> 20) for node in status["nodes"]],
                          [("master", 1), ("data", 384)])

@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(
 from s3_kit import KEY, S3, SECRET, start_with_s3
 from search_kit import Search, serve_search
 
-FLAGS = {"election-timeout": "600", "code-after": "0s", "repair-delay": "10m"}
+FLAGS = {"code-after": "0s", "repair-delay": "10m"}
 LONG_S = 4 * PATIENCE_S
 
 
@@ -26,8 +26,7 @@ def succeed(cluster, *arguments):
 
 
 def start_with_gateways(cluster):
-    start_with_s3(serve_search(cluster)).await_feature_level(11)
-    return cluster
+    return start_with_s3(serve_search(cluster))
 
 
 def s3_of(cluster):

@@ -19,8 +19,7 @@ class Copies(ClusterTest):
 
     def test_a_directory_says_how_many_copies_there_are_also_of_what_is_written_already(self):
         cluster = self.cluster(size=4).start()
-        cluster.await_leader()
-        cluster.await_feature_level(4)
+        cluster.await_ready()
         cluster.fs("mkdir", "/a", "/a/b", "/usual")
         files = {"/a/short": os.urandom(100 * KIB), "/a/b/long": os.urandom(20 * MIB), "/usual/f": os.urandom(MIB)}
         for path, content in files.items():

@@ -50,8 +50,7 @@ class Encryption(ClusterTest):
 
     def filled_under_load(self):
         cluster = self.encrypted_cluster().start()
-        cluster.await_leader()
-        cluster.await_feature_level(5)
+        cluster.await_ready()
         self.fill(cluster)
         load = Load(cluster, writers=4).start()
         self.addCleanup(load.kill)
@@ -98,8 +97,7 @@ class Encryption(ClusterTest):
 
     def test_a_lost_or_wrong_key_is_refused_and_a_new_one_taken(self):
         cluster = self.encrypted_cluster(size=1).start()
-        cluster.await_leader()
-        cluster.await_feature_level(5)
+        cluster.await_ready()
         self.fill(cluster)
         node = cluster.nodes[0]
         self.assertEqual(node.terminate()[0], 0)
@@ -127,7 +125,6 @@ class Encryption(ClusterTest):
         cluster.await_leader()
         self.check(cluster)
 
-    @harness.long_running
     def test_the_key_changes_under_load_though_each_node_is_killed_at_it(self):
         cluster, load = self.filled_under_load()
         other = self.write_key(cluster, "second", "another key of enough length")
@@ -164,8 +161,7 @@ class Encryption(ClusterTest):
 
     def test_it_is_turned_on_node_by_node_and_costs_no_client_an_operation(self):
         cluster = self.cluster().start()
-        cluster.await_leader()
-        cluster.await_feature_level(5)
+        cluster.await_ready()
         self.fill(cluster)
         load = Load(cluster, writers=4).start()
         self.addCleanup(load.kill)

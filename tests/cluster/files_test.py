@@ -16,7 +16,7 @@ MIB = 1 << 20
 class Files(ClusterTest):
     def setUp(self):
         self.nodes = self.cluster().start()
-        self.nodes.await_leader()
+        self.nodes.await_ready()
 
     def begin(self, *arguments):
         return self.begin_sandstore(self.nodes, "fs", *arguments)
@@ -39,7 +39,6 @@ class Files(ClusterTest):
 
     def test_links_attributes_and_owners(self):
         cluster = self.nodes
-        cluster.await_feature_level(4)
         cluster.fs("mkdir", "-p", "/d/below")
         cluster.put("/d/file", b"content")
         cluster.fs("ln", "/d/file", "/other")
@@ -79,7 +78,6 @@ class Files(ClusterTest):
 
     def test_quotas_are_set_shown_and_kept(self):
         cluster = self.nodes
-        cluster.await_feature_level(5)
         cluster.fs("mkdir", "-p", "/people/ada")
         quota = lambda *arguments: cluster.sandstore("quota", *arguments)
         self.assertEqual(quota("set", "--bytes=1MiB", "--inodes=3", "/people").returncode, 0)
@@ -99,7 +97,6 @@ class Files(ClusterTest):
 
     def test_directories_are_kept_copied_and_brought_back(self):
         cluster = self.nodes
-        cluster.await_feature_level(5)
         cluster.fs("mkdir", "-p", "/site/pages")
         cluster.put("/site/pages/one", b"first")
         cluster.put("/site/large", os.urandom(3 * MIB))
@@ -131,7 +128,6 @@ class Files(ClusterTest):
 
     def test_directories_are_made_like_others_in_and_out(self):
         cluster = self.nodes
-        cluster.await_feature_level(4)
         source, copy = os.path.join(cluster.folder, "source"), os.path.join(cluster.folder, "copy")
         os.makedirs(f"{source}/d/empty")
         for name, size in (("small", 10), ("d/large", 3_000_000), ("d/nothing", 0)):
@@ -171,7 +167,6 @@ class Files(ClusterTest):
 
     def test_files_and_directories_are_copied_within_the_cluster(self):
         cluster = self.nodes
-        cluster.await_feature_level(4)
         content = os.urandom(9_000_000)
         cluster.fs("mkdir", "-p", "/a/below/empty")
         cluster.put("/a/below/large", content)
@@ -193,7 +188,6 @@ class Files(ClusterTest):
 
     def test_what_is_below_a_directory_is_found_and_counted(self):
         cluster = self.nodes
-        cluster.await_feature_level(4)
         cluster.fs("mkdir", "-p", "/a/b")
         cluster.put("/a/one.log", b"x" * 5000)
         cluster.put("/a/b/two.txt", b"x" * 300)
@@ -230,7 +224,6 @@ class Files(ClusterTest):
         wait_until("nothing is left of the upload", lambda: self.counts() == empty)
 
     def test_what_a_refused_put_has_stored_is_collected_at_once(self):
-        self.nodes.await_feature_level(2)
         before = self.chunk_files()
         refused = self.nodes.sandstore("fs", "put", "-", "/no-such-directory/f", input=b"x" * MIB)
         self.assertEqual(refused.returncode, 1)

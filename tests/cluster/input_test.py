@@ -121,8 +121,7 @@ class Input(AccessTest):
 
     def test_durations_take_days(self):
         cluster = self.cluster(size=1, **{"code-after": "2w", "election-timeout": "0.3s"}).start()
-        cluster.await_leader()
-        cluster.await_feature_level(10)
+        cluster.await_ready()
         cluster.fs("mkdir", "-p", "/projects/old")
         cluster.fs("rm", "-r", "--trash=7d", "/projects/old")
         cluster.fs("restore", "/projects/old")

@@ -43,8 +43,7 @@ class Joining(ClusterTest):
         later["data-1"].flags["roles"] = "data"
         cluster.nodes += later.values()
         for node, zone in zip(cluster.nodes, "aaabcaa", strict=True):
-            node.flags.update({"peers": founders, "zone": zone, "rack": "r1", "election-timeout": "600",
-                               "repair-interval": "1s"})
+            node.flags.update({"peers": founders, "zone": zone, "rack": "r1", "repair-interval": "1s"})
             node.env = clean_environment(**LINKS)
         third = cluster.nodes[2]
         third.flags["rejoin-removed"] = "true"

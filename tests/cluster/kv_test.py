@@ -13,8 +13,7 @@ from harness import SANDSTORE, ClusterTest, clean_environment, wait_until
 class Tables(ClusterTest):
     def tables(self, **flags):
         cluster = self.cluster(**flags).start()
-        cluster.await_leader()
-        cluster.await_feature_level(5)
+        cluster.await_ready()
         return cluster
 
     def kv(self, cluster, *words, code=0):

@@ -12,8 +12,7 @@ NO_LOCK = 125
 class Lock(ClusterTest):
     def setUp(self):
         self.nodes = self.cluster().start()
-        self.nodes.await_leader()
-        self.nodes.await_feature_level(4)
+        self.nodes.await_ready()
 
     def begin(self, *arguments):
         return self.begin_sandstore(self.nodes, "lock", *arguments)

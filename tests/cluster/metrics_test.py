@@ -1,5 +1,5 @@
-"""GET /metrics of real nodes: well-formed, as docs/metrics.md says, and enough for every dashboard and alert. The last
-is asked of a real Prometheus, which reads our configuration and rules and scrapes the nodes."""
+"""GET /metrics of real nodes: well-formed, as docs/reference/metrics.md says, and enough for every dashboard and alert.
+The last is asked of a real Prometheus, which reads our configuration and rules and scrapes the nodes."""
 import json
 import re
 import shutil
@@ -70,8 +70,7 @@ class Metrics(ClusterTest):
         done = cluster.sandstore("cluster", "init", f"--etcd-endpoints={cluster.etcd.endpoint}", f"--nodes={nodes}")
         self.assertEqual(done.returncode, 0, done.stderr)
         cluster.start()
-        cluster.await_leader()
-        cluster.await_feature_level(5)
+        cluster.await_ready()
         self.assertEqual(cluster.sandstore("kv", "put", "colour", "green").returncode, 0)
         self.use(cluster)
         for node in cluster.nodes:
@@ -123,7 +122,7 @@ class Metrics(ClusterTest):
             families, faults = exposition.parse(text)
             self.assertEqual(faults, [], node.node_id)
             self.check_promtool(text)
-            self.assertEqual(sorted(set(families) - set(documented)), [], "docs/metrics.md lacks them")
+            self.assertEqual(sorted(set(families) - set(documented)), [], "docs/reference/metrics.md lacks them")
             seen |= set(families)
             for name, family in families.items():
                 kind, labels = documented[name]

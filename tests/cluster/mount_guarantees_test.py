@@ -1,5 +1,5 @@
-"""The guarantees of docs/mount.md under a real kernel: write errors, mappings, coherence and locks. Stalls of a minute
-and missed changes are tested in the simulator (tests/sim/mounts)."""
+"""The guarantees of docs/guides/mount.md under a real kernel: write errors, mappings, coherence and locks. Stalls of a
+minute and missed changes are tested in the simulator (tests/sim/mounts)."""
 import contextlib
 import ctypes
 import errno
@@ -43,10 +43,8 @@ class Guarantees(MountTest):
     """One cluster serves all checks of a test, because starting it takes longer than they do."""
 
     def setUp(self):
-        # No node fails here, and an election would disturb the checks that count requests.
-        self.nodes = self.cluster(**{"election-timeout": "1500"}).start()
-        self.nodes.await_leader()
-        self.nodes.await_feature_level(11)
+        self.nodes = self.cluster().start()
+        self.nodes.await_ready()
         os.chmod(self.nodes.folder, 0o755)
         self.port = free_port()
         self.one = self.mount(self.nodes, "one", "--timeout=60s")

@@ -90,8 +90,7 @@ class MountTest(ClusterTest):
 
     def mounted_cluster(self, **flags):
         cluster = self.cluster(**flags).start()
-        cluster.await_leader()
-        cluster.await_feature_level(4)
+        cluster.await_ready()
         return cluster, self.mount(cluster)
 
 
@@ -190,8 +189,8 @@ class Programs(MountTest):
         tree = os.path.join(cluster.folder, "tree")
         shutil.copytree(os.path.join(SOURCE_DIR, "docs"), tree)
         os.symlink("images/nowhere", os.path.join(tree, "link"))
-        os.link(os.path.join(tree, "mount.md"), os.path.join(tree, "other name"))
-        os.chmod(os.path.join(tree, "mount.md"), 0o640)
+        os.link(os.path.join(tree, "guides", "mount.md"), os.path.join(tree, "other name"))
+        os.chmod(os.path.join(tree, "guides", "mount.md"), 0o640)
         archive = os.path.join(mounted, "tree.tar")
         unpacked = os.path.join(mounted, "unpacked")
         os.makedirs(unpacked)
@@ -201,7 +200,7 @@ class Programs(MountTest):
         synced = os.path.join(mounted, "synced")
         checked("rsync", "-aHX", tree + "/", synced)
         self.assertEqual(digests(tree), digests(synced))
-        self.assertEqual(os.stat(os.path.join(synced, "mount.md")).st_nlink, 2)
+        self.assertEqual(os.stat(os.path.join(synced, "guides", "mount.md")).st_nlink, 2)
         self.assertEqual(checked("rsync", "-aHXi", "--checksum", tree + "/", synced), b"", "nothing is left to be done")
 
     def test_written_blocks_are_read_back(self):
@@ -391,8 +390,7 @@ class Trouble(MountTest):
 
     def test_without_a_cluster_programs_are_told_and_later_go_on(self):
         cluster = self.cluster().start()
-        cluster.await_leader()
-        cluster.await_feature_level(4)
+        cluster.await_ready()
         mounted = self.mount(cluster, "mnt", "--timeout=2s")
         path = os.path.join(mounted, "file")
         with open(path, "wb") as file:
@@ -413,8 +411,7 @@ class Trouble(MountTest):
 
     def test_whoever_waits_for_a_cluster_that_is_away_can_be_stopped(self):
         cluster = self.cluster().start()
-        cluster.await_leader()
-        cluster.await_feature_level(4)
+        cluster.await_ready()
         mounted = self.mount(cluster, "mnt", "--timeout=10m", "--cache-time=0")
         for node in cluster.nodes:
             node.kill()
@@ -434,8 +431,7 @@ class Trouble(MountTest):
 
     def test_snapshots_and_trash_are_directories_that_lists_do_not_show(self):
         cluster = self.cluster().start()
-        cluster.await_leader()
-        cluster.await_feature_level(5)
+        cluster.await_ready()
         port = free_port()
         mounted = self.mount(cluster, "mnt", "--trash=1h", f"--http-listen=127.0.0.1:{port}")
         site = os.path.join(mounted, "site")

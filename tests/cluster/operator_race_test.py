@@ -41,8 +41,7 @@ class Relay:
 class Overtaken(ClusterTest):
     def test_a_change_that_another_operator_has_just_made_is_a_success(self):
         cluster = self.cluster().start()
-        leader = cluster.await_leader()
-        cluster.await_feature_level(11)
+        leader = cluster.await_ready()
         other = next(node for node in cluster.nodes if node is not leader)
         for words in (["demote", other.node_id], ["promote", other.node_id],
                       ["add", "node-4", f"127.0.0.1:{free_port()}", "--learner"], ["remove", "node-4"],

@@ -15,8 +15,7 @@ SCREENSHOTS = os.environ.get("SANDSTORE_SCREENSHOTS")
 
 class Page(ClusterTest):
     def setUp(self):
-        # The tests expect the leader to stay while the browser and the load compete with it for the CPUs.
-        self.nodes = self.cluster(size=3, **{"election-timeout": "1500"}).start()
+        self.nodes = self.cluster(size=3).start()
         self.browser = Browser()
         self.addCleanup(self.browser.close)
         self.leader = self.nodes.await_leader()

@@ -53,8 +53,7 @@ class Preserved(unittest.TestCase):
     def setUpClass(cls):
         cls.nodes = Cluster(size=1).start()
         cls.addClassCleanup(cls.nodes.close)
-        cls.nodes.await_leader()
-        cls.nodes.await_feature_level(5)
+        cls.nodes.await_ready()
         cls.mnt = Path(cls.nodes.folder, "mnt")
         cls.mnt.mkdir()
         done = cls.nodes.sandstore("mount", cls.mnt, "--cache-time=0")
@@ -200,8 +199,7 @@ class Preserved(unittest.TestCase):
         nodes, restored = Cluster(size=1).start(), Cluster(size=1).start()
         for cluster in (nodes, restored):
             self.addCleanup(cluster.close)
-        nodes.await_leader()
-        nodes.await_feature_level(5)
+        nodes.await_ready()
         nodes.fs("sync", str(self.local), ":/old")
         shown = run([SANDSTORE, "fs", "stat", "/old/scan"],
                     env=clean_environment(SANDSTORE_SERVERS=nodes.servers(), TZ="UTC"))
@@ -212,8 +210,7 @@ class Preserved(unittest.TestCase):
         stream = nodes.sandstore("backup", "create", "-").stdout
         subprocess.run(["tar", "x", "--warning=none", "-C", self.local], input=stream, check=True)
         self.assertEqual((self.local / "old/scan").stat().st_mtime_ns, YEAR_1965_NS)
-        restored.await_leader()
-        restored.await_feature_level(5)
+        restored.await_ready()
         done = restored.sandstore("backup", "restore", "-", input=stream)
         self.assertEqual(done.returncode, 0, done.stderr.decode())
         restored.fs("sync", ":/old", str(self.local / "restored"))

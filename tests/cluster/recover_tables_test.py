@@ -30,8 +30,7 @@ class RecoverTables(ClusterTest):
 
     def test_a_table_that_had_two_of_three_nodes_on_lost_ones_goes_on(self):
         cluster = self.cluster(size=5, **{"repair-delay": "5m"}).start()
-        cluster.await_leader()
-        cluster.await_feature_level(6)
+        cluster.await_ready()
         for table in self.TABLES:
             self.kv(cluster, "put", f"--table={table}", "colour", f"green {table}")
         self.assertEqual(self.recover(cluster), {})
@@ -74,8 +73,7 @@ class RecoverTables(ClusterTest):
     def first_group_recovered(self):
         """Three nodes with a table, of which node-1 goes on alone; gives the founding, too."""
         cluster = self.cluster().start()
-        cluster.await_leader()
-        cluster.await_feature_level(6)
+        cluster.await_ready()
         self.kv(cluster, "put", "colour", "green")
         for node in cluster.nodes:
             node.kill()
@@ -107,8 +105,7 @@ class RecoverTables(ClusterTest):
 
     def test_ranges_and_tables_from_after_the_end_of_the_log_are_adopted(self):
         cluster = self.cluster(**{"range-rows": 8, "repair-delay": "5m"}).start()
-        cluster.await_leader()
-        cluster.await_feature_level(6)
+        cluster.await_ready()
         keys = [f"key-{i:02}" for i in range(10)]
         self.kv(cluster, "put", "--table=split", keys[0], "x")
         self.kv(cluster, "put", "--table=recreated", "colour", "red")
@@ -147,8 +144,7 @@ class RecoverTables(ClusterTest):
 
     def test_a_table_is_found_dead_although_its_nodes_are_up(self):
         cluster = self.cluster(size=5).start()
-        cluster.await_leader()
-        cluster.await_feature_level(6)
+        cluster.await_ready()
         self.kv(cluster, "put", "colour", "green")
         survivor, *emptied = [cluster.node(name) for name in sorted(self.groups(cluster)["default"])]
         emptied[0].kill()

@@ -31,7 +31,7 @@ class Roles(ClusterTest):
         wait_until("the cluster is healthy", lambda: node.get("/health")[0] == 200, 2 * PATIENCE_S)
 
     def test_three_masters_one_coordination_node_and_two_data_nodes(self):
-        cluster = self.cluster(size=3, roles="master", **{"election-timeout": "600"})
+        cluster = self.cluster(size=3, roles="master")
         masters, first = list(cluster.nodes), cluster.nodes[0]
         for master in masters:
             master.flags["peers"] = cluster.peers()

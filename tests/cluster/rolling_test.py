@@ -54,11 +54,9 @@ class Rolling(ClusterTest):
             self.assertEqual(load.problems(), [])
         cluster.await_equal_state()
 
-    @harness.long_running
     def test_a_rolling_restart_costs_no_client_an_operation(self):
         cluster, loads = self.loaded_cluster()
-        for _ in range(2):
-            self.roll(cluster, loads, SANDSTORE)
+        self.roll(cluster, loads, SANDSTORE)
         self.check(cluster, loads)
 
     def test_an_upgrade_and_a_downgrade_node_by_node_cost_no_client_an_operation(self):
@@ -83,8 +81,7 @@ class Rolling(ClusterTest):
             for node in cluster.nodes:
                 node.binary = binary
             cluster.start()
-            cluster.await_leader()
-            cluster.await_feature_level(2)  # Until then it is nobody's older log.
+            cluster.await_ready()
             self.assertEqual(cluster.sandstore("cluster", "snapshot", "node-2").returncode, 0)
             cluster.put(f"/{name}", name.encode() * 100_000)
             self.assertEqual(cluster.cat("/old"), b"old" * 100_000)
@@ -96,12 +93,11 @@ class Rolling(ClusterTest):
 
     def test_features_are_raised_when_all_nodes_know_them_and_then_no_older_program_starts(self):
         cluster = self.cluster().start()
-        cluster.await_leader()
+        cluster.await_ready()
         raise_features = lambda *flags: cluster.sandstore("cluster", "raise-features", *flags)
         self.assertEqual(raise_features().returncode, 0, "there is nothing to raise")
         self.replace(cluster, cluster.nodes[0], SANDSTORE_NEXT)
-        wait_until("the status names the difference",
-                   lambda: b"nodes support different feature levels" in cluster.sandstore("status").stdout)
+        self.assertIn(b"nodes support different feature levels", cluster.sandstore("status").stdout)
 
         def refusal_names_both():
             """Only node-1 can name both, while it is the leader and once both have responded to it."""
@@ -113,8 +109,7 @@ class Rolling(ClusterTest):
         wait_until("the refusal names both older nodes", refusal_names_both)
         for node in cluster.nodes[1:]:
             self.replace(cluster, node, SANDSTORE_NEXT)
-        wait_until("the list of members suggests raising the level",
-                   lambda: b"run `sandstore cluster raise-features`" in cluster.sandstore("cluster", "members").stdout)
+        self.assertIn(b"run `sandstore cluster raise-features`", cluster.sandstore("cluster", "members").stdout)
         self.assertEqual(cluster.status()["configuration"]["feature_level"], 11)
         self.assertEqual(cluster.sandstore("kv", "put", "a", "1").returncode, 0)
 

@@ -7,7 +7,7 @@ from harness import PATIENCE_S, ClusterTest, Node, main, wait_until
 
 class ScaleDown(ClusterTest):
     def test_the_highest_nodes_leave_and_a_restarted_node_holds_the_rollout(self):
-        flags = {"voters": "3", "election-timeout": "600", "repair-interval": "500ms"}
+        flags = {"voters": "3", "repair-interval": "500ms"}
         cluster = self.cluster(size=0)
         founders = [Node(cluster, name, **flags) for name in ("set-0", "set-3", "set-10")]
         cluster.nodes = founders

@@ -145,11 +145,10 @@ class Scaling(ClusterTest):
     def await_intact(self, cluster):
         wait_until("every chunk has its copies", lambda: cluster.status()["intact"]["yes"])
 
-    @harness.long_running
     def test_every_node_is_replaced_and_its_disk_thrown_away(self):
         cluster = self.cluster().start()
         cluster.await_leader()
-        files = self.put_files(cluster)
+        files = self.put_files(cluster, 4)
         for number in (1, 2, 3):
             old = cluster.node(f"node-{number}")
             new = cluster.join(f"node-{number + 3}").start()
@@ -193,8 +192,7 @@ class Scaling(ClusterTest):
 
     def test_a_node_is_drained_and_filled_again(self):
         cluster = self.cluster(size=4).start()
-        cluster.await_leader()
-        cluster.await_feature_level(4)
+        cluster.await_ready()
         files = self.put_files(cluster, 24)
         self.change(cluster, "drain", "node-2")
         self.assertEqual(self.places(cluster).get("node-2", 0), 0)

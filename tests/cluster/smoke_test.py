@@ -45,32 +45,23 @@ class Smoke(ClusterTest):
 
     def test_sigterm_ends_every_node_within_a_second(self):
         cluster = self.cluster().start()
-        cluster.await_leader()
+        leader = cluster.await_ready()
         cluster.put("/kept", b"kept")
-        # A shutdown that waits for a timer is slow in every round, but one that lacks a CPU or the disk is not.
-        rounds = []
-        while len(rounds) < 4 and not any(max(seconds) < 1.0 for seconds in rounds):
-            leader = cluster.await_leader()
-            rounds.append([])
-            for node in [leader, *(node for node in cluster.nodes if node is not leader)]:
-                status, took = node.terminate()
-                self.assertEqual(status, 0, node.log())
-                rounds[-1].append(took)
-            cluster.start()
-            cluster.await_leader()
-            self.assertEqual(cluster.cat("/kept"), b"kept")
-        self.assertLess(max(rounds[-1]), 1.0, f"seconds per node, the leader first: {rounds}")
+        self.assertEqual(cluster.sandstore("kv", "put", "key", "kept").returncode, 0)
+        for node in [leader, *(node for node in cluster.nodes if node is not leader)]:
+            status, took = node.terminate()
+            self.assertEqual(status, 0, node.log())
+            self.assertLess(took, 1.0, f"{node.name} took {took:.2f} s")
+        cluster.start()
+        self.assertEqual(cluster.cat("/kept"), b"kept")
 
     def test_status_names_the_leader_and_every_node(self):
         cluster = self.cluster().start()
-        cluster.await_leader()
+        leader = cluster.await_leader()
         cluster.put("/kept", b"kept")
         cluster.await_caught_up()
-
-        def leader_and_status():
-            leader, status = cluster.await_leader(), cluster.status()
-            return status["leader"] == leader.node_id and (leader, status)
-        leader, status = harness.wait_until("status names the leader that the nodes agree on", leader_and_status)
+        status = cluster.status()
+        self.assertEqual(status["leader"], leader.node_id)
         self.assertGreaterEqual(status["term"], 1)
         self.assertTrue(status["cluster_id"])
         self.assertEqual(sorted(node["id"] for node in status["nodes"]), ["node-1", "node-2", "node-3"])

@@ -112,8 +112,8 @@ class Terminal:
 class Top(ClusterTest):
     @classmethod
     def setUpClass(cls):
-        # All tests expect one leader, so only node-1 may be elected, and a stall must not depose it.
-        cls.nodes = harness.Cluster(size=3, **{"election-timeout": "1500"})
+        # All tests expect one leader, so only node-1 may be elected.
+        cls.nodes = harness.Cluster(size=3)
         cls.addClassCleanup(cls.nodes.close)
         for node in cls.nodes.nodes[1:]:
             node.flags["election-priority"] = "0"
