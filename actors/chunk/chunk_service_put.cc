@@ -130,18 +130,24 @@ void ChunkService::settle_forward(uint64_t forward_number, Context& context) {
         answer.mutable_stored_on()->Assign(forward.stored_on.begin(), forward.stored_on.end());
         if (!enough) {
             // One code for all failures says more than UNAVAILABLE: an id used twice. So does a cluster that is full:
-            // the put would fail even if all others were there.
+            // as in Placement::choose(), enough nodes are up, but too few of those have room.
             pb::StatusCode code = forward.failures.front().second.code();
             size_t full = 0;
+            size_t down = 0;
             std::string why = str_cat("chunk ", to_string(forward.key), " was stored on only ", stored, " of ",
                                       forward.needed, " required nodes");
             for (const auto& [node_id, status] : forward.failures) {
                 if (status.code() != code) code = pb::STATUS_UNAVAILABLE;
-                full += status.code() == pb::STATUS_ENOSPC;
+                if (status.code() == pb::STATUS_ENOSPC) {
+                    ++full;
+                } else if (node_id != node_id_ && !peers_up_.contains(node_id)) {
+                    ++down;
+                }
                 str_append(&why, "; ", node_id, ": ", code_name(status.code()), " ", status.message());
             }
             if (code != pb::STATUS_EEXIST) code = pb::STATUS_UNAVAILABLE;
-            if (full > forward.replicas - forward.needed) code = pb::STATUS_ENOSPC;
+            const size_t spare = forward.replicas - forward.needed;
+            if (down <= spare && full + down > spare) code = pb::STATUS_ENOSPC;
             *answer.mutable_status() = status_of(code, std::move(why));
         }
         forward.answered = true;

@@ -29,11 +29,12 @@ void RaftCore::on_disk_space(RaftInput input, bool full, bool exhausted) {
 
 void RaftCore::on_resources(RaftInput input, const pb::NodeResources& resources) {
     start_event(input);
-    const bool was_full = resources_.memory_full;
+    const ReplicaResources before = resources_;
     node_resources_ = resources;
     resources_ = ReplicaResources::of(resources);
     // Near the limit, the writes of one heartbeat interval may be more than what is left.
-    if (resources_.memory_full != was_full || (resources_.is_memory_low() && !asleep_)) wake_leader();
+    const bool is_urgent = resources_.is_memory_low() || resources_.inline_room_bytes != before.inline_room_bytes;
+    if (resources_.memory_full != before.memory_full || (is_urgent && !asleep_)) wake_leader();
     finish_event();
 }
 
@@ -45,9 +46,12 @@ std::string RaftCore::why_no_room() const {
         const auto peer = peers_.find(voter);
         const bool is_full = is_self(voter) ? disk_full_ : peer != peers_.end() && peer->second.health.disk_full;
         if (is_full) str_append(&full, full.empty() ? "" : ", ", voter);
-        return !is_full;
+        // A voter that is down cannot stand in for a full one. A sleeping leader expects to hear nobody.
+        const bool is_down = peer != peers_.end() && !asleep_ &&
+                             input_.now_us - peer->second.last_contact_us() >= options_.election_timeout_max_us;
+        return !is_full && !is_down;
     };
-    if (configuration().is_quorum(has_room)) return "";
+    if (configuration().is_quorum(has_room) || full.empty()) return "";
     return str_cat("the disks of ", full,
                    " have no space for the Raft log, so no majority can accept writes; delete data or add space");
 }

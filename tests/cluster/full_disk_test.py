@@ -2,14 +2,21 @@
 node has a small disk of its own (tmpfs), which needs the right to mount one."""
 import errno
 import glob
+import http.client
 import os
 import subprocess
+import sys
 import time
 import unittest
 
 import harness
 import volumes
-from harness import ClusterTest, wait_until
+from etcd_kit import Gateway, b64, serve_etcd_api
+from harness import PATIENCE_S, ClusterTest, wait_until
+
+sys.path += [os.path.join(harness.SOURCE_DIR, "tests", name) for name in ("s3", "search")]
+from s3_kit import S3, start_with_s3  # noqa: E402
+from search_kit import Search, serve_search  # noqa: E402
 
 DISK_MIB = 120
 FILE_BYTES = 6_000_000
@@ -20,17 +27,17 @@ def may_mount():
     return os.geteuid() == 0 and harness.run(["unshare", "-m", "true"]).returncode == 0
 
 
-@unittest.skipUnless(may_mount(), "needs the right to mount a tmpfs")
+@unittest.skipUnless(may_mount(), "needs root, to mount a tmpfs")
 class FullDisk(ClusterTest):
-    def small_disks(self, which=(0, 1, 2), disk_mib=DISK_MIB):
-        cluster = self.cluster()
+    def small_disks(self, which=(0, 1, 2), disk_mib=DISK_MIB, cluster=None):
+        cluster = cluster or self.cluster()
         small = [cluster.nodes[i] for i in which]
         for node in small:
             os.mkdir(node.data_dir)
             subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={disk_mib}m", "tmpfs", node.data_dir], check=True)
         # Runs before the cluster's folder is removed.
         self.addCleanup(self.unmount, cluster, small)
-        cluster.start().await_leader()
+        start_with_s3(cluster)
         # The log takes its own share first: what it lacks it would take of what is removed later.
         wait_until("the log's segments are made in advance", lambda: all(
             self.has_its_segments(node) for node in cluster.nodes))
@@ -81,14 +88,13 @@ class FullDisk(ClusterTest):
     def test_a_put_that_cannot_succeed_fills_nobody_elses_disk(self):
         """One disk of three is full, and another node is away: what is stored on the third one is of no use."""
         cluster = self.small_disks(which=[1])
-        cluster.await_feature_level(2)  # What is abandoned is told through the log.
         healthy, full, away = cluster.nodes
         away.kill()
         stored = lambda: len(volumes.chunks(healthy.data_dir))
-        most = timeouts = 0
+        most = 0
         for i in range(100):
             before = stored()
-            child = harness.spawn([harness.SANDSTORE, "fs", "put", "--timeout=10s", "-", f"/f{i}"], stdin=-1, stderr=-1,
+            child = harness.spawn([harness.SANDSTORE, "fs", "put", "-", f"/f{i}"], stdin=-1, stderr=-1,
                                   env=harness.clean_environment(SANDSTORE_SERVERS=cluster.servers()))
             self.addCleanup(child.stderr.close)
             child.stdin.write(os.urandom(FILE_BYTES))
@@ -97,12 +103,9 @@ class FullDisk(ClusterTest):
                 most = max(most, stored() - before)
                 time.sleep(0.01)  # Between looks at what comes and goes.
             said = child.stderr.read()
-            # On a busy machine, the timeout can end a put before the full node has refused it.
-            if b"no response before the deadline" in said and timeouts < 3:
-                timeouts += 1
-            elif child.returncode != 0:
+            if child.returncode != 0:
                 break
-        self.assertTrue(b"No space left" in said or b"is full" in said, said)
+        self.assertIn(b"No space left", said)
         self.assertLessEqual(most, 2)
         wait_until("what it had stored is gone", lambda: stored() <= before)
 
@@ -144,7 +147,6 @@ class FullDisk(ClusterTest):
 
     def test_rows_and_tables_can_be_deleted_from_a_full_disk_and_their_space_returns(self):
         cluster = self.small_disks(disk_mib=126)
-        cluster.await_feature_level(10)
 
         def kv(*words):
             return cluster.sandstore("kv", *words)
@@ -159,6 +161,56 @@ class FullDisk(ClusterTest):
         wait_until("no disk is full", lambda: not any(node["disk_full"] for node in cluster.status()["nodes"]))
         wait_until("writes resume", lambda: kv("put", "again", value).returncode == 0)
         self.assertEqual(kv("get", f"row{rows - 1:03}").stdout.decode().strip(), value)
+
+    def test_every_interface_reports_one_full_disk_while_another_node_is_down(self):
+        """The nodes that are up are a majority, and those with free space are too, but no write can reach one."""
+        cluster = self.small_disks(which=[1], cluster=serve_search(serve_etcd_api(self.cluster())))
+        healthy, _, away = cluster.nodes
+        s3, search, etcd = S3(healthy.s3_port), Search(healthy.search_port), Gateway(healthy.etcd_port)
+        console = http.client.HTTPConnection("127.0.0.1", healthy.http_port, timeout=PATIENCE_S)
+        for client in (search, etcd, console):
+            self.addCleanup(client.close)
+        s3.put("bucket")
+        search.ok("PUT", "/logs", {"settings": {"number_of_replicas": 2}, "mappings": {"enabled": False}})
+        search.await_green("logs")
+        etcd.put("first", "value")
+        self.assertEqual(cluster.sandstore("kv", "put", "first", "value").returncode, 0)
+        away.kill()
+        content, value = os.urandom(FILE_BYTES), os.urandom(60_000).hex()
+
+        def command(*words, **options):
+            done = cluster.sandstore(*words, **options)
+            return done.returncode != 0 and done.stderr.decode()
+
+        def refusal(status, body):
+            return status >= 300 and f"{status} {body}"
+
+        def put_object(name, data):
+            answer = s3.ask("PUT", f"bucket/{name}", None, data)
+            return refusal(answer.status, answer.body)
+
+        def upload(name):
+            console.request("PUT", f"/api/files/content?path=/uploaded-{name}", content)
+            response = console.getresponse()
+            return refusal(response.status, response.read())
+
+        # Chunks are refused first. Rows then use up what was kept free for the logs.
+        for interface, write, expected in (
+            ("file", lambda name: command("fs", "put", "-", f"/{name}", input=content), "No space left"),
+            ("object", lambda name: put_object(name, content), "^507 .*InsufficientStorage"),
+            ("console", upload, "^507 "),
+            ("search", lambda name: refusal(*search.request("PUT", f"/logs/_doc/{name}", {"text": value * 4})[:2]),
+             "^429 .*cluster_block_exception"),
+            ("table", lambda name: command("kv", "put", name, value), "No space left"),
+            ("etcd", lambda name: refusal(*etcd.post("kv/put", {"key": b64(name), "value": b64(value)})),
+             "^429 .*database space exceeded"),
+            ("inline object", lambda name: put_object(name, content[:4000]), "^507 .*InsufficientStorage"),
+        ):
+            with self.subTest(interface):
+                said = next(filter(None, (write(str(number)) for number in range(1000))), "no write was refused")
+                self.assertRegex(said.replace("\n", " "), expected)
+        self.assertFalse(command("kv", "del", "first"))
+        self.assertFalse(command("fs", "rm", "/0"))
 
     def test_nodes_start_again_on_full_disks(self):
         cluster = self.small_disks()

@@ -145,6 +145,23 @@ TEST_F(ChunkPutTest, full_disks_everywhere_are_reported_as_such) {
     EXPECT_EQ(put_answer(id).status().code(), pb::STATUS_ENOSPC);
 }
 
+TEST_F(ChunkPutTest, one_full_disk_is_reported_if_the_other_node_is_down) {
+    pb::ChunkPutReply full;
+    full.mutable_status()->set_code(pb::STATUS_ENOSPC);
+    const auto outcome = [&] {
+        const uint64_t id = forwarded_put(sample_bytes(100));
+        kit->answer(from_peer_2, message_of(full));
+        kit->fail(from_peer_3, pb::STATUS_UNAVAILABLE, "no response");
+        run_disk();
+        return put_answer(id).status().code();
+    };
+    EXPECT_EQ(outcome(), pb::STATUS_ENOSPC);
+    pb::PeerUp up;
+    up.set_node_id("node-3");
+    kit->deliver(message_of(up), pb::PORT_TRANSPORT);
+    EXPECT_EQ(outcome(), pb::STATUS_UNAVAILABLE) << "a retry may succeed";
+}
+
 // So that it can tell in time which of them are silent.
 TEST_F(ChunkPutTest, waits_for_other_nodes_less_long_than_the_client_does) {
     const std::string data = sample_bytes(10);

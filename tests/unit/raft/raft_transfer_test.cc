@@ -165,6 +165,17 @@ TEST_F(Transfer, writes_go_on_while_a_majority_of_disks_has_room) {
     EXPECT_EQ(core(leader).why_no_room(), "");
 }
 
+TEST_F(Transfer, a_voter_that_is_down_does_not_make_up_for_a_full_disk) {
+    cluster.crash(second);
+    cluster.run_for(2 * kSecond);
+    EXPECT_EQ(core(leader).why_no_room(), "");
+    cluster.fill_disk(first, true, false);
+    cluster.run_for(kSecond);
+    EXPECT_NE(core(leader).why_no_room().find(first), std::string::npos);
+    cluster.restart(second);
+    EXPECT_TRUE(cluster.run_until([&] { return core(leader).why_no_room().empty(); }, 2 * kSecond));
+}
+
 TEST(Priorities, the_node_of_the_highest_priority_leads_in_the_end) {
     CoreCluster cluster(3, 5, {}, [](RaftOptions* options) {
         options->election_priority = options->node_id == "n2" ? 90 : options->node_id == "n1" ? 0 : 10;
