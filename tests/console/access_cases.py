@@ -102,7 +102,6 @@ class Access(ConsoleTest):
                                    "root-secret-key": ROOT_KEY[1]})
         self.addCleanup(nodes.close)
         wait_until("the node is ready", nodes.start().nodes[0].ready)
-        nodes.await_feature_level(8)
         self.origins.append(f"http://127.0.0.1:{nodes.nodes[0].http_port}")
         self.open(self.origins[-1])
         page.sees("anyone who can connect")

@@ -73,9 +73,6 @@ class Store:
         self.nodes.start()
         for node in self.nodes.nodes:
             wait_until(f"{node.node_id} is ready", node.ready)
-        # A new cluster is ready at feature level 1, until its first leader has heard from every node.
-        wait_until("the feature level is raised",
-                   lambda: json.loads(self.ok("GET", "/cluster/status"))["configuration"]["feature_level"] > 1)
         self.has_search = json.loads(self.ok("GET", "/api/me"))["areas"]["search"] == "yes"
         self.ok("PUT", "/access/policies/ada", {"document": ADA_POLICY})
         in_parallel(lambda user: self.add_user(*user), USERS.items())
@@ -99,20 +96,17 @@ class Store:
         assert done.returncode == 0, done.stderr.decode()
 
     def request(self, method, path, body=None, key=ROOT_KEY, headers=()):
-        """Returns the status and the body. Retries after 503, as clients should."""
+        """Returns the status and the body."""
         headers = dict(headers, **({"Authorization": f"Bearer {key[0]}:{key[1]}"} if key else {}))
         if isinstance(body, dict):
             body, headers["Content-Type"] = json.dumps(body), "application/json"
-
-        def answered():
-            connection = http.client.HTTPConnection("127.0.0.1", self.node.http_port, timeout=2 * PATIENCE_S)
-            try:
-                connection.request(method, path, body.encode() if isinstance(body, str) else body, headers)
-                response = connection.getresponse()
-                return response.status != 503 and (response.status, response.read())
-            finally:
-                connection.close()
-        return wait_until(f"{method} {path} is served", answered)
+        connection = http.client.HTTPConnection("127.0.0.1", self.node.http_port, timeout=2 * PATIENCE_S)
+        try:
+            connection.request(method, path, body.encode() if isinstance(body, str) else body, headers)
+            response = connection.getresponse()
+            return response.status, response.read()
+        finally:
+            connection.close()
 
     def ok(self, *request, **options):
         status, body = self.request(*request, **options)

@@ -35,8 +35,7 @@ class Nodes(ConsoleTest):
         # At this rate each job needs a minute or more, so it is still running when the test stops it.
         nodes = Cluster(**{"copies": 1, "chunk-size": "64KiB", "repair-rate": "32KiB", "repair-interval": "1s"})
         self.addCleanup(nodes.close)
-        nodes.start().await_leader()
-        nodes.await_feature_level(3)  # A drain that came first would keep the cluster at level 1.
+        nodes.start().await_ready()
         page = self.page
         self.origins.append(f"http://127.0.0.1:{nodes.nodes[0].http_port}")
         self.open(self.origins[-1])

@@ -75,7 +75,7 @@ class Tables(ConsoleTest):
 class Search(ConsoleTest):
     def setUp(self):
         if not self.store.has_search:
-            self.skipTest("this build has no search")
+            self.skipTest("needs a program that is built with SEARCH=on")
         super().setUp()
 
     def finds(self, words, *names):

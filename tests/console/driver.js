@@ -11,54 +11,6 @@ addEventListener("DOMContentLoaded", () => {
   if (toast) new MutationObserver(() => announced.add(toast.textContent)).observe(toast, { childList: true });
 });
 
-const RESEND_DELAY_MS = 100;
-const RESENDS_MAX = 200;
-
-// During an election a node refuses requests with 503, and the console leaves it to the user to repeat a change. This
-// class does so for the test, if the request had no effect or is one of the idempotent calls under /cluster/.
-window.XMLHttpRequest = class extends XMLHttpRequest {
-  #method = "";
-  #url = "";
-  /** @type {[string, string][]} */
-  #headers = [];
-  /** @type {Document | XMLHttpRequestBodyInit | null | undefined} */
-  #body;
-  #resends = 0;
-
-  constructor() {
-    super();
-    this.addEventListener("loadend", (event) => {
-      if (this.status !== 503 || this.#resends++ === RESENDS_MAX) return;
-      if (!this.#url.startsWith("/cluster/") && !this.responseText.includes("cannot check permissions")) return;
-      event.stopImmediatePropagation();
-      setTimeout(() => {
-        super.open(this.#method, this.#url);
-        for (const [name, value] of this.#headers) super.setRequestHeader(name, value);
-        super.send(this.#body);
-      }, RESEND_DELAY_MS);
-    });
-  }
-
-  /** @param {string} method @param {string} url */
-  open(method, url) {
-    this.#method = method;
-    this.#url = url;
-    super.open(method, url);
-  }
-
-  /** @param {string} name @param {string} value */
-  setRequestHeader(name, value) {
-    this.#headers.push([name, value]);
-    super.setRequestHeader(name, value);
-  }
-
-  /** @param {Document | XMLHttpRequestBodyInit | null} [body] */
-  send(body) {
-    this.#body = body;
-    super.send(body);
-  }
-};
-
 /** @param {Element} element */
 const isShown = (element) => element.checkVisibility();
 

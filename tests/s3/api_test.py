@@ -21,7 +21,7 @@ class WithApi(AccessTest):
         self.s3 = S3(self.node.s3_port)
         self.s3.put("photos")
 
-    def call(self, line, wanted=200, body=None, who=None, again=(503,), **headers):
+    def call(self, line, wanted=200, body=None, who=None, again=(), **headers):
         """Repeats the request while its status is in `again`."""
         method, path = line.split()
 
@@ -120,7 +120,7 @@ class Api(WithApi):
         self.call(f"POST {path}/drain", 202)
         self.assertEqual(self.await_field(f"GET {path}", "state", "drained")["remaining"], {"chunks": 0, "ranges": 0})
         self.assertEqual(self.await_remedies("drained"), [path, f"{path}/drain"])
-        self.call(f"DELETE {path}", again=(409, 503))  # A new leader must first count the node's chunks itself.
+        self.call(f"DELETE {path}", again=(409,))  # A new leader must first count the node's chunks itself.
         self.call(f"POST /cluster/nodes/{leader.node_id}/decommission", 202)
         wait_until("two are left", lambda: len(self.call("GET /cluster/status")["configuration"]["voters"]) == 2)
         other.kill()

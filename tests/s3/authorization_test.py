@@ -116,18 +116,23 @@ class Authorization(S3Test, AccessTest):
 
     def test_a_watch_shows_nothing_after_its_permission_is_gone(self):
         who, _ = self.new_user("watcher", statement("Allow", "kv:Read", "arn:aws:kv:::watched"))
-        # Any other change begins with a session, which makes the watch send a new request. A lease's expiry does not.
-        lease = self.ok(self.root, "kv", "lease", "--table=watched", "--ttl=1500ms").decode().strip()
-        if self.ask(self.root, "kv", "put", "--table=watched", f"--lease={lease}", "first", "1").returncode != 0:
-            self.skipTest("the machine is too slow for the lease")
+
+        def change(path, body=None):
+            """In the node's own session. A command would open a new one, which makes the watch send a new request."""
+            status, text, _ = self.web(self.node, "PUT", f"/api/tables/watched{path}", self.root, body)
+            self.assertLess(status, 300, text)
+
+        change("")
+        change("/row?key=first", 1)
         with subprocess.Popen([harness.SANDSTORE, "kv", "watch", "--table=watched", "--since=1"],
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=self.environment(who)) as watch:
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=self.environment(who),
+                              bufsize=0) as watch:
             self.addCleanup(watch.kill)
             self.assertIn(b"PUT first", watch.stdout.readline())
             self.access("PATCH", "users/watcher", {"policies": None})
-            is_in_time = self.ask(self.root, "kv", "get", "--table=watched", "first").returncode == 0
+            change("/row?key=second", 2)
             output = watch.communicate(timeout=harness.PATIENCE_S)[0]
-        self.assertFalse(is_in_time and b"DELETE" in output, output)
+        self.assertNotIn(b"second", output)
         self.assertIn(b"denied", output)
 
     def test_a_long_body_is_refused_before_it_is_read(self):

@@ -23,11 +23,7 @@ def places_of(content, node):
 
 class Levels(S3Test):
     def read_at_all(self, path):
-        """This level returns 503 while a replica is starting or its group holds an election."""
-        def answered():
-            answer = self.s3.ask("GET", path, **ALL)
-            return (answer.status != 503 or b" differ in group " in answer.body) and answer
-        return self.expect("200", wait_until(f"every replica of {path} responds", answered))
+        return self.expect("200", self.s3.ask("GET", path, **ALL))
 
     def start(self, **flags):
         """With an object that every node has all of."""

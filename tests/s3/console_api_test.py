@@ -8,7 +8,7 @@ import ssl
 
 from console_kit import Console
 from openapi import OpenApi
-from s3_kit import KEY, MIB, SECRET, await_first_raise, quote, start_with_s3, xml
+from s3_kit import KEY, MIB, SECRET, quote, start_with_s3, xml
 
 # isort: split
 import harness
@@ -52,7 +52,6 @@ class ConsoleApi(AccessTest):
         self.start(size=2)
         self.open()
         root_key = self.root["SANDSTORE_ACCESS_KEY"], self.root["SANDSTORE_SECRET_KEY"]
-        await_first_raise(self.node, *root_key)
         self.admin = Console(self.node, self.api).log_in(*root_key)
         self.admin.call("POST /api/files/mkdir", path="/users/ada", parents=1)
         self.ok(self.root, "fs", "chown", "1000:1000", "/users/ada")

@@ -6,7 +6,7 @@ import urllib.parse
 import s3_kit  # noqa: F401 (it makes the harness importable)
 
 # isort: split
-from harness import PATIENCE_S, wait_until
+from harness import PATIENCE_S
 
 ISOLATION = {"X-Content-Type-Options": "nosniff", "Cross-Origin-Resource-Policy": "same-origin",
              "Content-Security-Policy": "sandbox; default-src 'none'; frame-ancestors 'none'",
@@ -45,11 +45,8 @@ class Console:
             connection.close()
 
     def call(self, line, wanted=200, body=None, headers=None, **query):
-        """Retries after 503. Returns parsed JSON, or bytes."""
-        def answered():
-            status, content = self.send(line, body, headers, **query)
-            return status != 503 and (status, content)
-        status, content = wait_until(line, answered)
+        """Returns parsed JSON, or bytes."""
+        status, content = self.send(line, body, headers, **query)
         assert status == wanted, f"{line} {query}: {status} instead of {wanted}: {content[:500]}"
         method, path = line.split()
         if path.startswith("/api/"):

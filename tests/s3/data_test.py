@@ -48,11 +48,6 @@ def copy_part(s3, path, upload, number, source, span=None):
 class Quotas(OnOneCluster):
     FLAGS = {"range-rows": 40}
 
-    @classmethod
-    def setUpClass(cls):
-        super().setUpClass()
-        cls.nodes.await_feature_level(11)
-
     def command(self, *words):
         done = self.nodes.sandstore("s3", *words, f"--endpoint-url=http://127.0.0.1:{self.s3.port}",
                                     f"--access-key={KEY}", f"--secret-key={SECRET}")
@@ -128,7 +123,6 @@ class Quotas(OnOneCluster):
 class Copies(S3Test):
     def test_copies_share_chunks_and_outlive_their_source(self):
         cluster = start_with_s3(self.cluster(size=1, **{"s3-reclaim-delay": "1s"}))
-        cluster.await_feature_level(11)
         s3, content = S3(cluster.nodes[0].s3_port), os.urandom(6 * MIB)
         for bucket in "one", "two":
             s3.put(bucket)
@@ -206,7 +200,6 @@ class Copies(S3Test):
 class LongOperations(S3Test):
     def test_an_early_200_is_followed_by_the_result_or_the_error(self):
         cluster = start_with_s3(self.cluster(size=1, **{"debug-faults": "true"}))
-        cluster.await_feature_level(11)
         node = cluster.nodes[0]
         s3 = S3(node.s3_port)
         for bucket in "plain", "versions":

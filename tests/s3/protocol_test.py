@@ -155,7 +155,7 @@ class Http(OnOneCluster):
     def test_two_thousand_connections_are_idle_and_five_hundred_busy(self):
         most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         if most < 6000:
-            self.skipTest("this machine allows too few open files")
+            self.skipTest(f"needs the privilege to open 6000 files (the hard limit of `ulimit -n` is {most})")
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
         with contextlib.ExitStack() as open_ones:
             connections = [open_ones.enter_context(self.s3.connect()) for _ in range(2500)]

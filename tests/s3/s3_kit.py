@@ -120,22 +120,6 @@ class S3:
         return target, headers
 
     def send(self, method, target, headers=None, body=b""):
-        """Repeats only a request that was refused, without any effect, because the node could not check its key.
-        That happens to all users but root during an election."""
-        deadline = time.monotonic() + PATIENCE_S
-        while True:
-            answer = self.send_once(method, target, headers, body)
-            if answer.status != 503 or time.monotonic() > deadline:
-                return answer
-            if method == "HEAD":  # No body gives the reason.
-                is_unchecked = self.key not in (KEY, None) and "retry-after" not in answer.headers
-            else:
-                is_unchecked = b"This node cannot reach a majority, so it cannot check permissions" in answer.body
-            if not is_unchecked:
-                return answer
-            time.sleep(0.1)
-
-    def send_once(self, method, target, headers, body):
         if time.monotonic() - self.used_at > IDLE_MAX_S:
             self.connection.close()
         self.used_at = time.monotonic()
@@ -210,15 +194,6 @@ class S3:
         return self.ask("POST", bucket, "delete", body, content_md5=b64(hashlib.md5(body).digest()))
 
 
-def await_first_raise(node, key=KEY, secret=SECRET):
-    """A new cluster is ready at feature level 1, which has no buckets. Its first leader raises the level in one step,
-    once it has heard from every node."""
-    def is_raised():
-        answer = S3(node.http_port, key=None).send("GET", "/status", {"Authorization": f"Bearer {key}:{secret}"})
-        return answer.status == 200 and (json.loads(answer.body).get("configuration") or {}).get("feature_level", 0) > 1
-    wait_until("the feature level is raised", is_raised)
-
-
 def start_with_s3(cluster):
     for node in cluster.nodes:
         node.s3_port = free_port()
@@ -226,7 +201,6 @@ def start_with_s3(cluster):
     cluster.start()
     for node in cluster.nodes:
         wait_until(f"{node.node_id} is ready", node.ready)
-    await_first_raise(cluster.nodes[0])
     return cluster
 
 

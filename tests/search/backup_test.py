@@ -71,7 +71,7 @@ class Backups(ClusterTest):
         self.command(source, "verify", folder, key)
         AccessTest.assertNowhere(self, folder, b"kept as is", b"strict")
 
-        target.await_feature_level(11)
+        target.await_ready()
         self.command(target, "restore", folder, key, says="index logs restored: 50 documents")
         self.command(target, "restore", folder, key, status=1, says="index logs already exists")
         self.assertIn(b"4 shards of 3 indices, no problems", target.sandstore("fsck").stdout)

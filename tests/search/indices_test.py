@@ -21,7 +21,7 @@ class Indices(SearchTest):
         self.assertEqual(self.search.ok("GET", "/")["version"]["distribution"], "opensearch")
         self.assertEqual(self.search.request("HEAD", "/").status, 200)
         self.assertEqual(self.search.ok("GET", "/_cluster/health?wait_for_nodes=3")["status"], "green")
-        unmet = self.search.request_when_available("GET", "/_cluster/health?wait_for_nodes=gt(3)&timeout=1ms")
+        unmet = self.search.request("GET", "/_cluster/health?wait_for_nodes=gt(3)&timeout=1ms")
         self.assertEqual(unmet.status, 408)
 
         def addresses():

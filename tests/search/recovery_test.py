@@ -12,7 +12,7 @@ from search_kit import Search, serve_search  # isort: skip
 from access_kit import AccessTest
 from harness import PATIENCE_S, ClusterTest, main, wait_until
 
-FLAGS = {"election-timeout": "400", "repair-interval": "1s", "repair-delay": "10m", "scrub-rate": "0"}
+FLAGS = {"repair-interval": "1s", "repair-delay": "10m", "scrub-rate": "0"}
 
 
 def lines(first, count=20):

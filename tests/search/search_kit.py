@@ -4,9 +4,7 @@ import collections
 import http.client
 import json
 import os
-import re
 import sys
-import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
 from harness import PATIENCE_S, Cluster, ClusterTest, free_port, wait_until  # noqa: E402
@@ -22,12 +20,6 @@ def ndjson(*lines):
 
 def basic(key, secret):
     return "Basic " + base64.b64encode(f"{key}:{secret}".encode()).decode()
-
-
-def is_repeatable_read(method, path):
-    """Scrolls are not repeatable: each request opens or advances a search context."""
-    is_query = method == "POST" and re.search(r"/_(search|msearch|count|mget|explain/[^/?]+)(\?|$)", path)
-    return bool(method == "GET" or is_query) and "scroll" not in path
 
 
 def await_equal(what, probe, expected):
@@ -84,29 +76,15 @@ class Search:
         is_json = raw and response.headers.get("Content-Type", "").startswith("application/json")
         return Response(response.status, json.loads(raw) if is_json else raw.decode(), response.headers, raw)
 
-    def request_when_available(self, method, path, body=None, **headers):
-        """Repeats a read that was unavailable, wholly or for some shards. Other requests are sent once.
-
-        A node gives up on a search after 2 s, and an election or the start of a shard can take longer.
-        """
-        deadline = time.monotonic() + PATIENCE_S
-        while True:
-            response = self.request(method, path, body, **headers)
-            is_unavailable = response.status == 503 or b"unavailable_shards_exception" in response.raw
-            if not is_unavailable or not is_repeatable_read(method, path) or time.monotonic() > deadline:
-                return response
-            time.sleep(0.1)
-
     def ok(self, method, path, body=None, **headers):
         """Returns the body of a response that must be 200 or 201."""
-        response = self.request_when_available(method, path, body, **headers)
+        response = self.request(method, path, body, **headers)
         assert response.status in (200, 201), f"{method} {path}: {response.status} {response.raw[:2000]}"
         return response.body
 
     def refused(self, status, error_type, method, path, body=None, **headers):
         """Returns the reason of an error that must have this status, and this type itself or as its root cause."""
-        send = self.request if status == 503 else self.request_when_available
-        response = send(method, path, body, **headers)
+        response = self.request(method, path, body, **headers)
         seen = f"{method} {path}: {response.status} {response.raw[:2000]}"
         assert response.status == status == response.body.get("status"), seen
         for error in (response.body["error"], *response.body["error"]["root_cause"]):
@@ -130,7 +108,7 @@ class Search:
                    lambda: self.request("POST", f"/{index}/_flush").body.get("_shards", {}).get("failed") == 0)
 
     def await_ready(self):
-        """Waits until the cluster's feature level allows search and the catalog can be changed."""
+        """Waits until a node that is starting, possibly of an earlier release, accepts changes to the catalog."""
         def ready():
             return self.request("PUT", "/_template/ready", {"index_patterns": ["ready"]}).status == 200
         wait_until("the search API accepts changes", ready)
@@ -147,10 +125,9 @@ class SearchTest(ClusterTest):
     def setUpClass(cls):
         cls.nodes = serve_search(Cluster(size=cls.SIZE, **{"repair-interval": "1s", **cls.FLAGS}))
         cls.addClassCleanup(cls.nodes.close)
-        cls.nodes.start().await_leader()
+        cls.nodes.start().await_ready()
         cls.search = Search(cls.nodes.nodes[0].search_port)
         cls.addClassCleanup(cls.search.close)
-        cls.search.await_ready()
 
     def tearDown(self):
         if self._failed():

@@ -10,7 +10,7 @@ from s3_kit import S3, xml  # noqa: E402, F401
 
 def documents(client, index):
     """All documents by id, or None if the index cannot be searched now."""
-    response = client.request_when_available("GET", f"/{index}/_search?size=10000&allow_partial_search_results=false")
+    response = client.request("GET", f"/{index}/_search?size=10000&allow_partial_search_results=false")
     return {hit["_id"]: hit["_source"] for hit in response.body["hits"]["hits"]} if response.status == 200 else None
 
 
