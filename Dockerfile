@@ -18,7 +18,8 @@ ARG SEARCH
 RUN set -- "PROFILE=$PROFILE" "COMMUNICATOR=$COMMUNICATOR" "DISCOVERY=$DISCOVERY" "REPLICATOR=$REPLICATOR" \
         "CHUNK_STORE=$CHUNK_STORE" "TRACE=$TRACE" "TOOLS=$TOOLS" "MOUNT=$MOUNT" "TLS=$TLS" "SEARCH=$SEARCH" \
     && /source/scripts/build-profile "$@" \
-    && printf '%s\n' "$@" | sed 's/^/-DSANDSTORE_/' >/selection
+    && printf '%s\n' "$@" | sed 's/^/-DSANDSTORE_/' >/selection \
+    && sed -n '/^-DSANDSTORE_PROFILE=lean$/p' /selection >/compilation
 
 # --- Build: what changes least comes first, so that a changed source compiles and does nothing more -------------------
 FROM --platform=${BUILDPLATFORM:-linux/amd64} debian:bookworm-slim AS build
@@ -43,8 +44,9 @@ COPY scripts/build-profile scripts/build-profile.awk scripts/build-profile.cmake
     scripts/static-libraries.cmake /source/scripts/
 COPY scripts/cmake /source/scripts/cmake
 # First everything that depends neither on the profile nor on the commit: with another one of these, the program is
-# linked anew, and that is all.
-RUN cmake --toolchain /libraries/toolchain.cmake -S /source -B /build -G Ninja \
+# linked anew, and that is all. Only the lean profile compiles differently, for link-time optimization.
+COPY --from=selection /compilation /compilation
+RUN xargs -a /compilation cmake --toolchain /libraries/toolchain.cmake -S /source -B /build -G Ninja \
         -DCMAKE_BUILD_TYPE=Release -DSANDSTORE_STATIC=ON -DSANDSTORE_TESTS=OFF -DSANDSTORE_COMMIT=unknown \
     && cmake --build /build --target sandstore_apps_sandstore sandstore_apps_search
 COPY scripts/image-root scripts/sbom scripts/sbom.awk /source/scripts/
@@ -72,7 +74,7 @@ ARG MOUNT
 ARG TLS
 ARG SEARCH
 ARG SANDSTORE_COMMIT=unknown
-ARG SANDSTORE_VERSION=0.1.0
+ARG SANDSTORE_VERSION=0.4.0
 ARG CREATED=1970-01-01T00:00:00Z
 LABEL org.opencontainers.image.title="Sandstore" \
       org.opencontainers.image.description="A distributed store for files, S3 objects, key-value tables and search" \

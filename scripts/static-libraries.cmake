@@ -50,5 +50,12 @@ target_compile_definitions(spdlog::spdlog INTERFACE SPDLOG_FMT_EXTERNAL FMT_HEAD
 # Warnings are for the ordinary build: with precompiled headers g++ 12 also doubts the system's.
 add_compile_options(-w)
 add_link_options(${SANDSTORE_STATIC_LINK_OPTIONS})
+# The lean profile is optimized as a whole program, which also folds identical functions of different folders. Code is
+# then inlined across layers, so none of it may meet g++ 12's vectorizer (SANDSTORE_COROUTINE_OPTIONS).
+if(SELECTED_PROFILE STREQUAL "lean")
+    set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
+    add_compile_options($<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize>)
+    add_link_options("$<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize;-fipa-icf>" -ffunction-sections -fdata-sections)
+endif()
 # What the linker took, and from where: scripts/sbom reads it.
 add_link_options(-Wl,-Map=$<TARGET_PROPERTY:NAME>.map)

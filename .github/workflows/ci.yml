@@ -1,5 +1,5 @@
-# Runs the gate on every change, and publishes the image for a version tag. docs/operations/install.md lists the
-# settings.
+# Runs the gate on every change, and publishes the packages and the image for a version tag.
+# docs/operations/install.md lists the settings.
 name: CI
 
 on:
@@ -21,11 +21,50 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          fetch-depth: 0 # The linter compares with earlier commits.
       - name: Build, lint and test on Debian 12
         run: .ci/in-container
+
+  packages:
+    if: github.event_name == 'push' && github.ref_type == 'tag'
+    needs: gate
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - name: Build the packages on Debian 12
+        run: |
+          mkdir dist
+          docker run --rm --volume "$PWD:/checkout:ro" --volume "$PWD/dist:/dist" debian:bookworm sh -ec '
+            cp -R /checkout /sandstore
+            cd /sandstore
+            scripts/setup --build-only
+            make package
+            cp build/release/*.deb build/release/*.tar.gz /dist'
+      - name: Test the static packages on each system
+        env:
+          SANDSTORE_TEST_NEEDS_TOOLS: "1"
+        run: tests/containers/package --static dist debian:bookworm-slim debian:trixie-slim ubuntu:24.04
+      - name: Attach them to the release
+        working-directory: dist
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          if [ ! -e "sandstore-${GITHUB_REF_NAME#v}-linux-amd64.tar.gz" ]; then
+            echo "::error::The tag is $GITHUB_REF_NAME, but CMakeLists.txt has another version."
+            exit 1
+          fi
+          sha256sum -- *.deb *.tar.gz >SHA256SUMS
+          gh release view "$GITHUB_REF_NAME" >/dev/null ||
+            gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes
+          gh release upload "$GITHUB_REF_NAME" --clobber ./*
 
   image:
     if: github.event_name == 'push' && github.ref_type == 'tag'
@@ -35,7 +74,7 @@ jobs:
     env:
       IMAGE: ${{ vars.IMAGE }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Check the tag and the settings
@@ -56,14 +95,14 @@ jobs:
             echo "commit=$(git rev-parse --short=12 HEAD)"
             echo "created=$(TZ=UTC git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd)"
           } >>"$GITHUB_OUTPUT"
-      - uses: docker/login-action@v3
+      - uses: docker/login-action@v4
         with:
           registry: ${{ steps.release.outputs.registry }}
           username: ${{ secrets.REGISTRY_USERNAME }}
           password: ${{ secrets.REGISTRY_PASSWORD }}
       # The Dockerfile cross-compiles and runs nothing of the target architecture, so there is no emulator to set up.
-      - uses: docker/setup-buildx-action@v3
-      - uses: docker/build-push-action@v6
+      - uses: docker/setup-buildx-action@v4
+      - uses: docker/build-push-action@v7
         with:
           context: .
           platforms: linux/amd64,linux/arm64

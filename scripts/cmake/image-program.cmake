@@ -1,11 +1,13 @@
-# sandstore_image: the static program of the container image, linked from the objects of this build, so that the gate
-# compiles the product once. `scripts/image link` puts the static libraries into libraries/ and builds this target.
+# sandstore_image: the static program for packages and for the tests' image, linked from the objects of this build.
+# scripts/static-program puts the static libraries into libraries/ and builds this target.
 set(libraries ${PROJECT_BINARY_DIR}/libraries)
 
-# These two files depend on which build of spdlog and ISA-L they are linked with. They replace the libraries' objects.
 sandstore_modules_of(modules SELECTED ${SANDSTORE_MODULE_OPTIONS})
-add_executable(sandstore_image EXCLUDE_FROM_ALL runtime/logging.cc actors/stripe/erasure_code.cc)
-foreach(objects string_instances sandstore_main build_facts ${modules})
+sandstore_hot_objects(hot_objects sandstore_main ${modules})
+add_executable(sandstore_image EXCLUDE_FROM_ALL ${hot_objects} apps/modules/static_name_lookup.cc)
+# These two files depend on which build of spdlog and ISA-L they are linked with. They replace the libraries' objects.
+target_sources(sandstore_image PRIVATE runtime/logging.cc actors/stripe/erasure_code.cc)
+foreach(objects sandstore_main build_facts ${modules})
     target_sources(sandstore_image PRIVATE $<TARGET_OBJECTS:${objects}>)
 endforeach()
 target_include_directories(sandstore_image SYSTEM PRIVATE ${libraries}/include)
@@ -22,15 +24,17 @@ list(TRANSFORM ours REPLACE ".+" "$<TARGET_FILE:\\0>")
 set(theirs ${libraries}/lib/libjsoncpp.a ${libraries}/lib/libisal.a ${libraries}/lib/libyaml-cpp.a -lprotobuf
            -lgflags -levent -lz)
 if(SELECTED_PARTS MATCHES "search")
-    list(APPEND theirs -lre2 -lstemmer -lutf8proc -lzstd)
+    pkg_check_modules(RE2 QUIET re2)  # Newer versions need Abseil.
+    list(APPEND theirs -lre2 ${RE2_STATIC_LIBRARIES} -lstemmer -lutf8proc -lzstd)
 endif()
 if(SELECTED_PARTS MATCHES "fuse")
     list(APPEND theirs -lfuse3)
 endif()
 if(SELECTED_PARTS MATCHES "openssl")
-    list(APPEND theirs ${libraries}/lib/libcurl.a ${libraries}/lib/libpugixml.a -levent_openssl -lssl -lcrypto)
+    list(APPEND theirs ${libraries}/lib/libcurl.a ${libraries}/lib/libpugixml.a ${OPENSSL_STATIC_LIBRARIES})
 else()
     list(APPEND theirs ${libraries}/lib/libcurl-plain.a)
 endif()
 target_link_libraries(sandstore_image PRIVATE -Wl,--start-group ${ours} ${theirs} -Wl,--end-group)
-target_link_options(sandstore_image PRIVATE ${SANDSTORE_STATIC_LINK_OPTIONS} -Wl,-Map=image/sandstore.map)
+# scripts/sbom reads the map in the format of GNU ld.
+target_link_options(sandstore_image PRIVATE ${SANDSTORE_STATIC_LINK_OPTIONS} -fuse-ld=bfd -Wl,-Map=image/sandstore.map)

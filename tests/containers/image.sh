@@ -31,7 +31,8 @@ check_image() {
     for name in title description licenses version revision created; do
         [ -n "$(label "org.opencontainers.image.$name")" ] || fail "the image has no label for its $name"
     done
-    is "$SANDSTORE_COMMIT" label org.opencontainers.image.revision || [ -n "${SANDSTORE_TEST_IMAGE:-}" ] ||
+    # Any other image has the commit of its program, which built_image_test.py compares with the label.
+    is "$SANDSTORE_COMMIT" label org.opencontainers.image.revision || ! builds_image ||
         fail "the label of the revision is $(label org.opencontainers.image.revision)"
     [ -n "$(label sandstore.profile)" ] || fail "the image does not say which profile it was built from"
     ok "image: user, signal, health check, labels"
@@ -49,7 +50,6 @@ check_image() {
     if docker run --rm --entrypoint sh "$SANDSTORE_IMAGE" -c true 2>/dev/null; then fail "the image runs a shell"; fi
     size=$(of_image '{{.Size}}')
     layers=$(of_image '{{len .RootFS.Layers}}')
-    ((size <= 25 * 1000 * 1000)) || fail "the image takes $size bytes, more than 25 MB"
     ((layers <= 4)) || fail "the image has $layers layers"
     ok "image: $((size / 1000)) kB in $layers layers, no shell, no libraries"
     quietly "the content of the image" python3 tests/images/built_image_test.py "$SANDSTORE_IMAGE"

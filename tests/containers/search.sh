@@ -1,14 +1,10 @@
 # shellcheck shell=bash disable=SC2154  # The variables are shared with lib.sh and run.
 # The search cluster of scripts/deploy/search.yaml, through its make targets.
 
-# Like OpenSearch's clients, curl repeats a request after a timeout and after the statuses 408, 429 and 503.
 search_api() { # search_api METHOD PATH [BODY]
-    curl -sS --fail-with-body --noproxy '*' --max-time 30 --retry 4 -X "$1" "http://localhost:$SEARCH_PORT$2" \
+    curl -sS --fail-with-body --noproxy '*' --max-time 30 -X "$1" "http://localhost:$SEARCH_PORT$2" \
         ${3:+-H 'Content-Type: application/json' -d "$3"}
 }
-
-# An attempt that failed with 503 may have created the index, and the next one then fails with 400.
-create_search_index() { search_api PUT "/$1" || search_api GET "/$1"; }
 
 search_prints() { # search_prints PATTERN METHOD PATH [BODY]
     search_api "${@:2}" | tee /dev/stderr | grep -c "$1"
@@ -21,7 +17,15 @@ check_search() {
     for name in SEARCH_PORT MASTER_{1,2,3}_{,API_,HTTP_}PORT DATA_{1,2}_PORT; do
         export "$name=${ports[number++]}"
     done
+    if builds_image; then
+        local -x SANDSTORE_IMAGE=sandstore:test-search-$$
+        images+=("$SANDSTORE_IMAGE")
+    fi
     quietly "make search-up" env PATIENCE=120 make search-up
+    if builds_image; then
+        is lean label sandstore.profile || fail "make search-up built the profile $(label sandstore.profile)"
+        check_image
+    fi
     await 60 "make health" make health
     for node in master-1 coordination-1 data-1; do
         is 10001:10001 inspect "$node" '{{.Config.User}}' || fail "$node does not run as 10001"
@@ -30,8 +34,7 @@ check_search() {
     quietly "GET /" search_prints '"cluster_name" *: *"sandstore-search"' GET /
     ok "search: six nodes are healthy"
 
-    # Healthy nodes may still be raising the feature level that search needs.
-    await 60 "create an index" create_search_index test-index
+    quietly "create an index" search_api PUT /test-index
     quietly "index a document" search_api PUT '/test-index/_doc/1?refresh' '{"title": "first light"}'
     quietly "search" search_prints '"_id":"1"' GET '/test-index/_search?q=light'
     quietly "green" search_prints '"status":"green"' GET '/_cluster/health?wait_for_status=green&timeout=20s'

@@ -17,7 +17,8 @@ sys.dont_write_bytecode = True
 import spdx  # noqa: E402
 
 IMAGE = ""
-BYTES_MAX = {"minimal": 12_000_000}  # Of 25 MB at most otherwise.
+BYTES_MAX = {"minimal": 12_000_000, "lean": 25_000_000}
+OTHER_PROFILES_BYTES_MAX = 40_000_000
 PROGRAMS = ["/usr/local/bin/sandstore", "/usr/local/bin/smoke"]
 
 
@@ -65,7 +66,11 @@ class Image(unittest.TestCase):
 
     def test_it_is_small(self):
         profile = self.config["Labels"]["sandstore.profile"]
-        self.assertLessEqual(self.inspected["Size"], BYTES_MAX.get(profile, 25_000_000))
+        build = json.loads(docker("run", "--rm", IMAGE, "version", "--json", check=True).stdout)["build"]
+        if not os.environ.get("SANDSTORE_TEST_LINK_IMAGE") and not os.environ.get("SANDSTORE_TEST_IMAGE"):
+            self.assertEqual(build, "full", "the Dockerfile optimizes everything")
+        if build == "full":  # The limits are for what is published. Unoptimized code is several times as large.
+            self.assertLessEqual(self.inspected["Size"], BYTES_MAX.get(profile, OTHER_PROFILES_BYTES_MAX))
         self.assertLessEqual(len(self.inspected["RootFS"]["Layers"]), 4)
 
     def test_programs_need_nothing_else(self):

@@ -60,6 +60,15 @@ class Dockerfile(unittest.TestCase):
             self.assertEqual(instructions().count(f"ARG {name}"), 2, f"{name}: once to build with, once for the label")
             self.assertIn(f'"{name}=${name}"', selection)
 
+    def test_only_the_lean_profile_compiles_differently(self):
+        command = next(line for line in instructions() if line.startswith("RUN set --"))[len("RUN "):]
+        for profile, expected in (("", ""), ("static", ""), ("lean", "-DSANDSTORE_PROFILE=lean\n")):
+            with tempfile.TemporaryDirectory(prefix="sandstore-test-") as folder:
+                local = re.sub(r"/(selection|compilation)", r"\1", command.replace("/source/", f"{SOURCE_DIR}/"))
+                subprocess.run(["sh", "-c", local], cwd=folder, check=True, capture_output=True,
+                               env={"PATH": os.environ["PATH"], "PROFILE": profile, "CHUNK_STORE": "memory"})
+                self.assertEqual(text_of(f"{folder}/compilation"), expected)
+
     def test_every_file_it_needs_is_in_the_context(self):
         allowed = {line[1:] for line in text_of(".dockerignore").splitlines() if line.startswith("!")}
         needed = set(re.findall(r"(?<![\w/])(?:/source/)?(scripts/[\w.-]+)", "\n".join(instructions())))

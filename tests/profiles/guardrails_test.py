@@ -8,7 +8,7 @@ import unittest
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 TOOL = os.path.join(ROOT, "scripts", "build-profile")
-PROFILES = ["default-etcd", "production-raft", "static", "single-node", "http-etcd", "minimal"]
+PROFILES = ["default-etcd", "production-raft", "static", "single-node", "http-etcd", "lean", "minimal"]
 OPTIONS = ["COMMUNICATOR", "DISCOVERY", "REPLICATOR", "CHUNK_STORE", "TRACE", "TOOLS", "MOUNT", "TLS", "SEARCH"]
 CLEAN = {name: value for name, value in os.environ.items()
          if name not in OPTIONS + ["PROFILE", "DEPLOY", "MAKEFLAGS", "MAKELEVEL", "MFLAGS"]}
