@@ -52,6 +52,12 @@ if(SANDSTORE_BUILD STREQUAL "dev")
     add_compile_definitions(SANDSTORE_PLANTED_FAULTS)
 endif()
 
+# Outside the search engine's inner loops, clang's default inlining costs a sixth of the compile time and adds code, while
+# a request's time goes to system calls, checksums and copies.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_BUILD_TYPE STREQUAL "Release")
+    set(SANDSTORE_INLINING_OPTIONS "SHELL:-mllvm -inline-threshold=60" "SHELL:-mllvm -inlinehint-threshold=100")
+endif()
+
 # For the layers that have coroutines. In a loop around co_await, g++ 12's vectorizer can combine values from the
 # previous iteration: a function that filled a std::vector returned it empty.
 set(SANDSTORE_COROUTINE_OPTIONS $<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize>)
