@@ -7,7 +7,7 @@ SEEDS ?= 20000
 PREFIX ?= /usr/local
 
 .DEFAULT_GOAL := help
-.PHONY: help run setup build test test-containers asan tsan image up logs smoke down clean format tidy profiles check \
+.PHONY: help run setup build test test-all test-containers asan tsan image up logs smoke down clean format tidy profiles check \
         bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients s3-up s3-health s3-down \
         programs install package lint reference sim-up sim-down sim-status sim-test test-clouds \
         search-up search-down health shell-master shell-coordination shell-data scan test-search-clients \
@@ -15,7 +15,7 @@ PREFIX ?= /usr/local
 
 # --- The selection: checked before anything runs, whatever the target -------------------------------------------------
 # Variables that are no build options. A name that stands neither here nor in scripts/profiles.txt is refused.
-SETTINGS := SETUP JOBS ARGS COMPOSE DEPLOY SEEDS PREFIX DESTDIR SCANNER
+SETTINGS := SETUP JOBS ARGS COMPOSE DEPLOY SEEDS PREFIX DESTDIR SCANNER BUILD WERROR PART CXX
 # The settings of the simulated clouds, which scripts/clouds validates.
 ifneq ($(filter sim-% test-clouds,$(MAKECMDGOALS)),)
     SETTINGS += $(shell grep -ohE '[{][A-Z0-9_]+:-' scripts/deploy/clouds/*.yaml | tr -d '{:-')
@@ -38,13 +38,28 @@ ifneq ($(shell scripts/build-profile $(SELECTION) >/dev/null || echo refused),)
 endif
 SELECTED := $(shell scripts/build-profile --selection $(SELECTION) 2>/dev/null)
 
-CHOICES = $(foreach name,$(OPTIONS),-DSANDSTORE_$(name)=$(call quoted,$($(name))))
+# --- How much is optimized (docs/reference/builds.md) -----------------------------------------------------------------
+# The default and the full build share a folder, because only cold code differs. A folder that is full stays so.
+ifeq ($(origin BUILD),environment)  # Other tools, such as conda, use this name for the platform.
+    BUILD := $(filter default dev full,$(BUILD))
+endif
+ifneq ($(filter-out default dev full,$(BUILD)),)
+    $(error BUILD=$(BUILD): expected default, dev or full. Nothing was done)
+endif
+IS_FULL := $(shell grep -sx 'SANDSTORE_BUILD:.*=full' build/release/CMakeCache.txt)
+OPTIMIZED := $(or $(BUILD),$(if $(IS_FULL)$(filter install package,$(MAKECMDGOALS)),full,default))
+PRESET := $(if $(filter dev,$(OPTIMIZED)),dev,release)
+
+CHOICES = $(foreach name,$(OPTIONS),-DSANDSTORE_$(name)=$(call quoted,$($(name)))) \
+    $(if $(WERROR),-DSANDSTORE_WERROR=$(WERROR))
 configure = mkdir -p build && \
     { cmake --preset $(1) $(CHOICES) $(2) >build/configure.log || { cat build/configure.log; exit 1; }; }
-CONFIGURE = $(call configure,release)
-# The tests need more packages, so they stay out of the configuration until a target that needs them has run.
-CONFIGURE_PROGRAMS = $(call configure,release,-DSANDSTORE_TESTS=$$( \
-    grep -sqx 'SANDSTORE_TESTS:.*=ON' build/release/CMakeCache.txt && echo ON || echo OFF))
+CONFIGURE = $(call configure,$(PRESET),-DSANDSTORE_BUILD=$(OPTIMIZED) $(1))
+# The tests stay out of the configuration until a target that needs them has run.
+CONFIGURE_PROGRAMS = $(call CONFIGURE,-DSANDSTORE_TESTS=$$( \
+    grep -sqx 'SANDSTORE_TESTS:.*=ON' build/$(PRESET)/CMakeCache.txt && echo ON || echo OFF))
+# Huge pages for the heap save the compiler page faults.
+COMPILE = GLIBC_TUNABLES=glibc.malloc.hugetlb=1 cmake --build build/$(PRESET) --parallel $(JOBS)
 # $(call needs,FILE,COMMAND): runs the command, or says in a line what is missing.
 needs = [ -e $(1) ] || { echo "make $@: $(1) is not here" >&2; exit 1; }; $(2)
 
@@ -52,28 +67,28 @@ help: ## show this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /  make \1	/p' $(MAKEFILE_LIST) | expand -t 24
 	@echo
 	@echo "  PROFILE=... and single options ($(filter-out PROFILE,$(OPTIONS))) apply to every target."
+	@echo "  BUILD=dev compiles without optimization, in build/dev; BUILD=full also optimizes cold code."
 
 profiles: ## list the build profiles, options and their values
 	@scripts/build-profile --profiles
 
 run: programs ## build, then run a three-node cluster on this machine until Ctrl-C
-	@exec build/release/sandstore demo $(ARGS)
+	@exec build/$(PRESET)/sandstore demo $(ARGS)
 
 programs: ## install the build dependencies and build the programs in build/release
 	@scripts/build-profile $(SELECTION)
 	@$(SETUP) --build-only
 	@$(CONFIGURE_PROGRAMS)
-	@[ -x build/release/sandstore ] || \
-	    echo "build: compiling with $(JOBS) jobs. The first build takes about 15 minutes on 2 cores."
-	@cmake --build --preset release --parallel $(JOBS) --target sandstore smoke
+	@[ -x build/$(PRESET)/sandstore ] || echo "build: compiling with $(JOBS) jobs. The first build takes several minutes."
+	@$(COMPILE) --target sandstore smoke
 
-install: programs ## install the program, man pages, systemd unit and client library under PREFIX (/usr/local)
+install: programs ## install the fully optimized program, man pages, systemd unit and client library under PREFIX
 	@$(SETUP) --package
-	@cmake --install build/release --prefix $(PREFIX)
+	@cmake --install build/$(PRESET) --prefix $(PREFIX)
 
-package: programs ## build the Debian packages in build/release
+package: programs ## build the Debian packages and a tarball, fully optimized, in build/release
 	@$(SETUP) --package
-	@cd build/release && cpack
+	@scripts/package build/$(PRESET)
 
 setup: ## install the Debian packages that the build and the tests need
 	@scripts/build-profile $(SELECTION)
@@ -81,7 +96,7 @@ setup: ## install the Debian packages that the build and the tests need
 
 build: setup ## build everything, tests included, in build/release
 	@$(CONFIGURE)
-	@cmake --build --preset release --parallel $(JOBS)
+	@$(COMPILE)
 
 check: ## check the selection, the rules of scripts/tidy and the CMake configuration; compiles nothing
 	@scripts/build-profile $(SELECTION)
@@ -93,41 +108,23 @@ check: ## check the selection, the rules of scripts/tidy and the CMake configura
 lint: setup ## run clang-tidy, ruff, mypy, shellcheck, ESLint and tsc on the files that are not exempt
 	@$(call configure,release,-B build/lint/cmake)
 	@cmake --build build/lint/cmake --parallel $(JOBS) --target sandstore_message_headers >/dev/null
-	@scripts/lint --jobs $(JOBS)
+	@scripts/lint --jobs $(JOBS) $(ARGS)
 
-reference: programs ## regenerate docs/commands.md from the program's help
+reference: programs ## regenerate docs/reference/commands.md from the program's help
 	@scripts/reference
 
-test: setup ## build and run all tests that need no Docker
+test: ## run the quick tests: units, replay, short simulations, and all four interfaces on real processes
+	@scripts/build-profile $(SELECTION)
+	@$(SETUP) --test
 	@$(CONFIGURE)
-	@cmake --build --preset release --parallel $(JOBS) --target programs
-	@JOBS=$(JOBS) scripts/run-tests release --build
+	@$(COMPILE) --target quick_tests
+	@JOBS=$(JOBS) scripts/run-tests $(PRESET) -L quick
 
-test-long: build ## run the long tests (hours): other builds, upgrades, SEEDS=20000 simulations, injected bugs, chaos
-	@$(call configure,non-unity)
-	@cmake --build --preset non-unity --parallel $(JOBS) --target all header_check
-	@python3 -B tests/library/fetch_content_test.py
-	@JOBS=$(JOBS) python3 -B tests/compat/upgrade_test.py
-	@scripts/test-workers -m slow
-	@tests/containers/run image compose variations old
-	@SANDSTORE_TEST_LONG=1 SANDSTORE_TEST_OPERATIONS=100000 SANDSTORE_TEST_ROUNDS=20 \
-	    scripts/run-tests release -R '^cluster_(mount|differential|encryption|rolling|scaling)$$'
-	@SANDSTORE_TEST_ROUNDS=300 scripts/run-tests release -R '^cluster_mount_guarantees$$'
-	@SANDSTORE_TEST_OPERATIONS=30000 scripts/run-tests release -R '^cluster_etcd_differential$$'
-	@build/release/tests/sim --seeds $(SEEDS) --from $$(date +%s) --jobs $(JOBS)
-	@build/release/tests/sim_planted --all --jobs $(JOBS)
-	@SANDSTORE_POSIX_OPERATIONS=1000000 build/release/tests/sim_test --gtest_filter='SimPosix*'
-	@SANDSTORE_JOIN_SEEDS=2000 build/release/tests/sim_test --gtest_filter='SimJoining*'
-	@SANDSTORE_OBJECT_SEEDS=500 build/release/tests/sim_objects_test
-	@SANDSTORE_MOUNT_SEEDS=2000 build/release/tests/sim_mounts_test
-	@SANDSTORE_KEYSPACE_SEEDS=500 build/release/tests/sim_keyspace_test
-	@SANDSTORE_OPERATOR_SEEDS=2000 build/release/tests/sim_operator_test
-	@scripts/test-search-long
-	@scripts/chaos --duration 600s
-	@scripts/chaos --duration 600s --load=s3
-	@scripts/chaos --duration 600s --load=search
-	@$(MAKE) --no-print-directory test-clouds
-	@$(MAKE) --no-print-directory test-kubernetes
+test-all: build ## run the other tests that need no Docker; some need root, PyPI or npm
+	@JOBS=$(JOBS) scripts/run-tests $(PRESET) -LE quick
+
+test-long: ## run the long tests (hours), or one PART=... of them; `scripts/test-long --list` names the parts
+	@JOBS=$(JOBS) SEEDS=$(SEEDS) SETUP=$(SETUP) scripts/test-long $(PART)
 
 test-clouds: build ## lose workers and whole clouds under MapReduce jobs and under scripts/chaos; needs Docker
 	@$(SETUP) --static
@@ -160,9 +157,10 @@ test-search-clients: build ## test search with opensearch-py, opensearch-js, Lan
 	@build/clients/bin/python3 -B tests/search/clients_test.py
 	@build/clients/bin/python3 -B tests/search/task_clients_test.py
 
-test-containers: package ## run the tests that need Docker: the image, docker-compose.yaml and the Debian package
-	@$(SETUP) --static
-	@SANDSTORE_TEST_LINK_IMAGE=1 tests/containers/run
+test-containers: programs ## run the tests that need Docker: the image, docker-compose.yaml and the packages
+	@$(SETUP) --package
+	@scripts/package build/$(PRESET)
+	@SANDSTORE_TEST_LINK_IMAGE=1 tests/containers/run $(ARGS)
 	@tests/containers/package
 
 # The README's commands build and run the release program, whatever the preset: they are left to `make test`.
@@ -183,7 +181,7 @@ fuzz: setup ## fuzz the parsers with libFuzzer; ARGS="--target=frame --seconds=6
 
 bench: setup ## run a short benchmark: three nodes on this machine, then microbenchmarks
 	@$(CONFIGURE)
-	@cmake --build --preset release --parallel $(JOBS) --target sandstore dispatch_bench log_write_bench
+	@$(COMPILE) --target sandstore dispatch_bench log_write_bench
 	@$(call needs,scripts/bench,scripts/bench $(ARGS))
 
 chaos: ## inject faults into a running cluster and check that nothing is lost; ARGS="--seed 7 --dry-run"
@@ -221,7 +219,6 @@ s3-down: ## stop the two S3 nodes and keep their data
 	@DEPLOY=s3-two-nodes scripts/compose down
 
 search-up: ## start a search cluster at http://localhost:9200: 3 masters, 1 coordination node and 2 data nodes
-	@$(if $(SELECTION),$(call needs,scripts/image,scripts/image build))
 	@scripts/search-cluster up
 
 search-down: ## stop the search cluster and keep its data; ARGS=--volumes deletes it
@@ -266,7 +263,7 @@ smoke: ## run the smoke check against the running containers again
 down: ## stop the containers, keep their data
 	@scripts/compose down
 
-size: ## show the image's size and contents
+size: ## show the size and contents of the default image and the search cluster's lean one
 	@$(call needs,scripts/image,scripts/image size)
 
 sbom: ## write the image's software bill of materials as SPDX JSON

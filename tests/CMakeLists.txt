@@ -1,37 +1,26 @@
 find_package(GTest REQUIRED)
 # The code under test is optimised, the tests themselves need not be: they compile twice as fast.
 add_compile_options(-O0)
-set(SANDSTORE_UNIT_FILES_MAX 16)
+include(suites.cmake)
+
 # sandstore_optimize(<target>): for code that runs by the hundred thousand.
 function(sandstore_optimize target)
-    target_compile_options(${target} PRIVATE -O1)
-    target_precompile_headers(${target} REUSE_FROM sandstore_precompiled)
+    string(TOUPPER "CMAKE_CXX_FLAGS_${CMAKE_BUILD_TYPE}" flags)
+    if("${${flags}}" MATCHES "-O[1-3]")  # Otherwise the product's precompiled header would not fit.
+        target_compile_options(${target} PRIVATE -O1)
+        sandstore_reuse_headers(${target} sandstore_precompiled)
+    endif()
 endfunction()
 
 file(GLOB KIT_SOURCES CONFIGURE_DEPENDS kit/*.cc)
 add_library(sandstore_test_kit STATIC ${KIT_SOURCES})
+sandstore_unity(sandstore_test_kit test_kit ${KIT_SOURCES})
 target_link_libraries(sandstore_test_kit PUBLIC sandstore_runtime_sim sandstore_runtime_disk GTest::gtest)
 
 # The simulated disk: for the simulator and for tests of actors that use the disk.
 add_library(sandstore_sim_disk STATIC sim/sim_disk.cc)
 sandstore_optimize(sandstore_sim_disk)
 target_link_libraries(sandstore_sim_disk PUBLIC sandstore_runtime_sim sandstore_runtime_disk)
-
-# sandstore_test(<name> <folder> <labels> LINK ...): one binary from all *_test.cc of a folder, one ctest entry.
-function(sandstore_test name folder label)
-    cmake_parse_arguments(ARG "" "" "LINK" ${ARGN})
-    file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
-    if(NOT sources)
-        return()
-    endif()
-    add_executable(${name} ${sources})
-    sandstore_unity(${name} ${name} ${sources})
-    target_link_libraries(${name} PRIVATE ${ARG_LINK} sandstore_test_kit GTest::gtest GTest::gtest_main)
-    add_test(NAME ${name} COMMAND ${name})
-    set_tests_properties(${name} PROPERTIES
-                         LABELS ${label} TIMEOUT 300 ENVIRONMENT
-                         "SANDSTORE_SOURCE_DIR=${CMAKE_SOURCE_DIR};SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR}")
-endfunction()
 
 # Quick ones first: each actor through its messages.
 sandstore_test(runtime_test unit/runtime unit LINK sandstore_runtime)
@@ -45,8 +34,8 @@ target_link_libraries(net_http_test PRIVATE sandstore_net_http sandstore_test_ki
 # Left out: those that speak frames through a socket of their own.
 set(frame_tests *bears_our_own_name:*may_not_answer_anything:*more_clients_than_allowed*:*does_not_read*)
 string(APPEND frame_tests :*idle_for_longest*:*find_room_when_clients*)
-add_test(NAME net_http_test COMMAND net_http_test --gtest_filter=-${frame_tests})
-set_tests_properties(net_http_test PROPERTIES LABELS unit TIMEOUT 300)
+sandstore_suite(net_http_test unit COMMAND $<TARGET_FILE:net_http_test> --gtest_filter=-${frame_tests}
+                USES net_http_test)
 sandstore_test(status_test unit/status unit LINK sandstore_services_status)
 target_sources(status_test PRIVATE unit/net/net_kit.cc)
 sandstore_test(log_test unit/log unit LINK sandstore_actors_log sandstore_sim_disk)
@@ -91,9 +80,13 @@ get_property(libraries GLOBAL PROPERTY SANDSTORE_LIBRARIES)
 list(FILTER libraries INCLUDE REGEX "^sandstore_(actors_.*|services_.*|client)$")
 set(candidates)
 foreach(library ${libraries})
-    get_target_property(sources ${library} SOURCES)
-    list(FILTER sources EXCLUDE REGEX "/generated/")
-    list(APPEND candidates ${sources})
+    foreach(target ${library} ${library}_hot)
+        if(TARGET ${target})
+            get_target_property(sources ${target} SOURCES)
+            list(FILTER sources EXCLUDE REGEX "/generated/|TARGET_OBJECTS")
+            list(APPEND candidates ${sources})
+        endif()
+    endforeach()
 endforeach()
 set(planted_units)
 foreach(source ${candidates})
@@ -110,14 +103,19 @@ foreach(source ${candidates})
     endif()
 endforeach()
 list(REMOVE_DUPLICATES planted_units)
-add_library(sandstore_planted OBJECT)
-foreach(unit ${planted_units})
-    target_sources(sandstore_planted PRIVATE ${sources_of_${unit}})
-endforeach()
-set_target_properties(sandstore_planted PROPERTIES UNITY_BUILD ${SANDSTORE_UNITY} UNITY_BUILD_MODE GROUP)
-sandstore_optimize(sandstore_planted)
-target_compile_definitions(sandstore_planted PUBLIC SANDSTORE_PLANTED_FAULTS)
-target_link_libraries(sandstore_planted PUBLIC sandstore_sim sandstore_services_policy)
+if(SANDSTORE_BUILD STREQUAL "dev")  # Its libraries have the injected bugs already.
+    add_library(sandstore_planted INTERFACE)
+    target_link_libraries(sandstore_planted INTERFACE sandstore_sim sandstore_services_policy)
+else()
+    add_library(sandstore_planted OBJECT)
+    foreach(unit ${planted_units})
+        target_sources(sandstore_planted PRIVATE ${sources_of_${unit}})
+    endforeach()
+    set_target_properties(sandstore_planted PROPERTIES UNITY_BUILD ${SANDSTORE_UNITY} UNITY_BUILD_MODE GROUP)
+    sandstore_optimize(sandstore_planted)
+    target_compile_definitions(sandstore_planted PUBLIC SANDSTORE_PLANTED_FAULTS)
+    target_link_libraries(sandstore_planted PUBLIC sandstore_sim sandstore_services_policy)
+endif()
 # Otherwise the linker may take a function of std::string from a replaced unit, and with it the unit's other symbols.
 target_sources(sandstore_planted INTERFACE $<TARGET_OBJECTS:string_instances>)
 
@@ -147,13 +145,10 @@ foreach(binary sim sim_planted)
     target_compile_definitions(${binary} PRIVATE
                                SANDSTORE_PLANTED_LIST="${CMAKE_CURRENT_SOURCE_DIR}/sim/planted_faults.txt")
 endforeach()
-# The seeds depend on the commit, so that every commit tries others; a failure names its seed.
-add_test(NAME sim COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/run_seeds.sh $<TARGET_FILE:sim> 40)
-add_test(NAME planted_faults COMMAND sim_planted --quick --jobs 2)
-set_tests_properties(sim planted_faults PROPERTIES LABELS sim TIMEOUT 1200 PROCESSORS 2)
-if(SANDSTORE_SANITIZE)
-    set_tests_properties(planted_faults PROPERTIES TIMEOUT 3600)
-endif()
+# The seeds are fixed, so that an old bug cannot fail an unrelated change. `make test-long` tries fresh ones.
+sandstore_suite(sim_short sim COMMAND $<TARGET_FILE:sim> --seeds 8 --from 1 --jobs 1 --trace-dir sim-traces USES sim)
+sandstore_suite(sim sim COMMAND $<TARGET_FILE:sim> --seeds 72 --from 9 --jobs 1 --trace-dir sim-traces)
+sandstore_suite(planted_faults sim COMMAND $<TARGET_FILE:sim_planted> --quick --jobs 1 TIMEOUT 1200)
 
 # Scenarios that are written out (tests/scenarios/README.md), and the proof that each needs the line that protects it.
 file(GLOB scenario_sources CONFIGURE_DEPENDS scenarios/runner/*.cc)
@@ -163,9 +158,9 @@ target_link_libraries(scenarios PRIVATE sandstore_sim)
 add_executable(scenarios_planted ${scenario_sources})
 sandstore_unity(scenarios_planted scenarios ${scenario_sources})
 target_link_libraries(scenarios_planted PRIVATE sandstore_planted)
-add_test(NAME scenarios COMMAND scenarios ${CMAKE_CURRENT_SOURCE_DIR}/scenarios)
-add_test(NAME scenarios_protected COMMAND scenarios_planted --protected ${CMAKE_CURRENT_SOURCE_DIR}/scenarios)
-set_tests_properties(scenarios scenarios_protected PROPERTIES LABELS sim TIMEOUT 300)
+sandstore_suite(scenarios sim COMMAND $<TARGET_FILE:scenarios> ${CMAKE_CURRENT_SOURCE_DIR}/scenarios USES scenarios)
+sandstore_suite(scenarios_protected sim
+                COMMAND $<TARGET_FILE:scenarios_planted> --protected ${CMAKE_CURRENT_SOURCE_DIR}/scenarios)
 
 # What clients of a real cluster were told, judged by the simulator's means: for scripts/chaos.
 add_library(sandstore_history STATIC history/history.cc history/history_check.cc)
@@ -229,8 +224,7 @@ std::span<const sandstore::ReplayedTarget> sandstore::replayed_targets() {
     sandstore_unity(fuzz_test fuzz ${renamed_targets})
     target_compile_definitions(fuzz_test PRIVATE SANDSTORE_FUZZ_CORPUS="${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus")
     target_link_libraries(fuzz_test PRIVATE sandstore_fuzz_kit)
-    add_test(NAME fuzz_test COMMAND fuzz_test)
-    set_tests_properties(fuzz_test PROPERTIES LABELS unit TIMEOUT 300)
+    sandstore_suite(fuzz_test unit COMMAND $<TARGET_FILE:fuzz_test> USES fuzz_test)
     file(GLOB seed_sources CONFIGURE_DEPENDS fuzz/seeds/*.cc)
     add_executable(fuzz_seeds ${seed_sources})
     sandstore_unity(fuzz_seeds fuzz_seeds ${seed_sources})
@@ -243,16 +237,14 @@ sandstore_test(etcd_test etcd cluster LINK sandstore_net_curl sandstore_actors_e
 
 # The rules of the house that a program can check, and their second half: a header that has no .cc to prove that it is
 # self-sufficient is compiled alone, by `make test-long`.
-add_test(NAME tidy COMMAND ${CMAKE_SOURCE_DIR}/scripts/tidy)
-add_test(NAME guardrails COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/profiles/guardrails_test.py)
-add_test(NAME tidy_rules COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/docs/tidy_test.py)
-add_test(NAME s3_table COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/s3/conformance.py)
-set_tests_properties(tidy tidy_rules guardrails s3_table PROPERTIES LABELS tidy TIMEOUT 600
-                     ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
-add_test(NAME reference COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/docs/reference_test.py)
-add_test(NAME lint_rules COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint/lint_test.py)
-set_tests_properties(reference lint_rules PROPERTIES LABELS tidy TIMEOUT 300
-                     ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+sandstore_suite(tidy tidy COMMAND ${CMAKE_SOURCE_DIR}/scripts/tidy)
+sandstore_script_test(guardrails tidy profiles/guardrails_test.py)
+sandstore_script_test(tidy_rules tidy docs/tidy_test.py)
+sandstore_script_test(s3_table tidy s3/conformance.py)
+sandstore_script_test(reference tidy docs/reference_test.py)
+sandstore_script_test(lint_rules tidy lint/lint_test.py)
+sandstore_script_test(setup tidy setup/setup_test.py)
+sandstore_script_test(test_report tidy lint/report_test.py)
 
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/runtime/*.h
      ${CMAKE_SOURCE_DIR}/net/*.h ${CMAKE_SOURCE_DIR}/actors/*.h ${CMAKE_SOURCE_DIR}/client/*.h
@@ -289,24 +281,7 @@ foreach(name default-etcd static single-node http-etcd minimal memory no-search)
                               RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/profiles/${name})
     endforeach()
 endforeach()
-add_test(NAME profiles COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/profiles/profiles_test.py)
-set_tests_properties(profiles PROPERTIES LABELS cluster TIMEOUT 300 ENVIRONMENT
-                     "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
-
-# What the tests labelled `processes` run. They mostly wait, so `make test` compiles all else meanwhile.
-add_custom_target(programs DEPENDS sandstore smoke)
-
-# sandstore_process_test(<name> <script>): a Python test that runs the programs. It uses ports and folders of its own.
-# Tests of the gateways keep their clusters in memory. On a disk that is shared with compilers, an fsync can outlast an
-# election timeout, and these tests do not retry the writes that then fail.
-function(sandstore_process_test name script)
-    add_test(NAME ${name} COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/${script})
-    set(environment SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR} PYTHONDONTWRITEBYTECODE=1)
-    if(script MATCHES "^(s3|search|console)/")
-        list(APPEND environment SANDSTORE_TEST_DATA_DIR=/dev/shm)
-    endif()
-    set_tests_properties(${name} PROPERTIES LABELS "cluster;processes" TIMEOUT 900 ENVIRONMENT "${environment}")
-endfunction()
+sandstore_script_test(profiles cluster profiles/profiles_test.py)
 
 # Clusters of real processes on loopback. They need the modules of the default build, with either communicator.
 if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELECTED_TRACE} ${SELECTED_TOOLS}"
@@ -318,21 +293,20 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     endif()
     # The program once more, as if it were another release, which knows a higher feature level: rolling_test.py runs
     # both in one cluster. The two files come first, so nothing asks the libraries for the other ones.
-    add_executable(sandstore_next $<TARGET_OBJECTS:build_facts> ${CMAKE_SOURCE_DIR}/runtime/version.cc
+    sandstore_modules_of(selected_modules SELECTED ${SANDSTORE_MODULE_OPTIONS})
+    sandstore_hot_objects(hot_objects sandstore_main ${selected_modules})
+    add_executable(sandstore_next ${hot_objects} $<TARGET_OBJECTS:build_facts> ${CMAKE_SOURCE_DIR}/runtime/version.cc
                                   ${CMAKE_SOURCE_DIR}/actors/raft/feature_level.cc)
     set_source_files_properties(${CMAKE_SOURCE_DIR}/actors/raft/feature_level.cc PROPERTIES COMPILE_DEFINITIONS
                                 "SANDSTORE_FEATURE_LEVEL=99")
     set_source_files_properties(${CMAKE_SOURCE_DIR}/runtime/version.cc PROPERTIES COMPILE_DEFINITIONS
-                                "SANDSTORE_VERSION=\"99.0.0\";SANDSTORE_COMMIT=\"next\"")
-    sandstore_modules_of(selected_modules SELECTED ${SANDSTORE_MODULE_OPTIONS})
+                                "SANDSTORE_VERSION=\"99.0.0\";SANDSTORE_COMMIT=\"next\";SANDSTORE_BUILD=\"next\"")
     target_link_libraries(sandstore_next PRIVATE sandstore_main ${selected_modules})
-    add_test(NAME trace_command COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/replay/trace_command_test.py)
-    set_tests_properties(trace_command PROPERTIES LABELS sim TIMEOUT 300
-                         ENVIRONMENT "SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
-    add_dependencies(programs sandstore_next cluster_load chaos_load chaos_check)
+    sandstore_script_test(trace_command sim replay/trace_command_test.py)
+    add_dependencies(quick_tests cluster_load)
     sandstore_process_test(library library/library_test.py)
     # Programs that were written against the releases' client library, unchanged: their sources are in the fixtures.
-    foreach(program f1eee8d/load fd27732/load fd27732/row_load)
+    foreach(program f1eee8d/load fd27732/load fd27732/row_load 584177c6/example 584177c6/checks)
         cmake_path(GET program PARENT_PATH release)
         cmake_path(GET program FILENAME name)
         set(unpacked ${CMAKE_BINARY_DIR}/generated/releases/${release})
@@ -340,7 +314,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
              DESTINATION ${unpacked} PATTERNS programs/${name}.cc)
         add_executable(${release}_${name} ${unpacked}/programs/${name}.cc)
         target_link_libraries(${release}_${name} PRIVATE sandstore_communicator_${communicator} sandstore_apps_common)
-        add_dependencies(programs ${release}_${name})
+        add_dependencies(quick_tests ${release}_${name})
     endforeach()
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
@@ -354,52 +328,37 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             foreach(name ${search_process_tests})
                 sandstore_process_test(search_${name} search/${name}_test.py)
             endforeach()
+            sandstore_process_test(cluster_election cluster/election_test.py)
         endif()
         sandstore_process_test(console console/console_test.py)
-        sandstore_process_test(s3_origins s3/origins_test.py)
+        sandstore_process_test(s3_origins s3/origins_test.py USES sandstore_http-etcd)
         sandstore_process_test(s3_console_api s3/console_api_test.py)
         sandstore_process_test(s3_records s3/records_test.py)
-        add_dependencies(programs sandstore_http-etcd)  # For origins_test.py.
         sandstore_process_test(s3_model s3/model_test.py)
         sandstore_process_test(s3_requests s3/requests_test.py)
-        add_test(NAME workers COMMAND ${CMAKE_SOURCE_DIR}/scripts/test-workers)
-        set_tests_properties(workers PROPERTIES LABELS "cluster;processes" TIMEOUT 900 COST 150
-                             ENVIRONMENT SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR})
+        sandstore_suite(workers "cluster;processes" COMMAND ${CMAKE_SOURCE_DIR}/scripts/test-workers)
     endif()
     foreach(name backup btrfs chaos coding commands config copies demo differential discovery disks doctor durability
             events files full_disk fuzz joining kv limits lock metrics mount operator_race page readme recover
-            recover_tables rolling scaling scale_down scrub smoke mount_guarantees preserve top transfer volumes
+            recover_tables rolling scaling scale_down scrub smoke mount_guarantees preserve timing top transfer volumes
             ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()
-    # It runs `make run`, which may relink the programs, and the simulator, which `programs` lacks.
-    set_tests_properties(cluster_readme PROPERTIES LABELS cluster RUN_SERIAL ON)
-    # The longest tests start first.
-    set_tests_properties(cluster_mount cluster_files PROPERTIES COST 200)
-    set_tests_properties(cluster_scaling cluster_differential cluster_lock PROPERTIES COST 100)
+    # It runs `make run`, which may relink the programs.
+    set_tests_properties(cluster_readme PROPERTIES RUN_SERIAL ON)
     set_tests_properties(cluster_demo cluster_smoke PROPERTIES RUN_SERIAL ON)  # They time start-up and shutdown.
 endif()
 
 # Alert rules, dashboards and the page of all metrics, without any node.
-add_test(NAME monitoring COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/monitoring/monitoring_test.py)
-set_tests_properties(monitoring PROPERTIES LABELS unit TIMEOUT 300 ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
+sandstore_script_test(monitoring unit monitoring/monitoring_test.py)
 
 # The files that the container image is made from; the image itself is tested in tests/containers/.
-add_test(NAME image_files COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/images/image_files_test.py)
-set_tests_properties(image_files PROPERTIES LABELS tidy TIMEOUT 60)
+sandstore_script_test(image_files tidy images/image_files_test.py)
 
 # The simulated clouds' settings and link model; the containers are tested in tests/containers/.
-add_test(NAME clouds_settings COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/clouds/settings_test.py)
-set_tests_properties(clouds_settings PROPERTIES LABELS unit TIMEOUT 120)
+sandstore_script_test(clouds_settings unit clouds/settings_test.py)
 
 # The Helm chart as text; `make test-kubernetes` runs it.
-add_test(NAME helm_chart COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/kubernetes/chart_test.py)
-set_tests_properties(helm_chart PROPERTIES LABELS tidy TIMEOUT 300 SKIP_REGULAR_EXPRESSION "skipped: helm is not")
+sandstore_script_test(helm_chart tidy kubernetes/chart_test.py)
 
-set_tests_properties(sim sim_test tidy PROPERTIES COST 50)  # The longest of the tests that start no cluster.
-if(SANDSTORE_SANITIZE)  # Instrumented tests are slower, so each takes a whole core (scripts/run-tests).
-    get_property(all_tests DIRECTORY PROPERTY TESTS)
-    set_tests_properties(${all_tests} PROPERTIES PROCESSORS 2)
-endif()
-
-sandstore_precompile_headers(sandstore_precompiled_tests GTEST_HAS_PTHREAD=1)
+sandstore_precompile_headers(sandstore_precompiled_tests HEADERS <gtest/gtest.h> DEFINE GTEST_HAS_PTHREAD=1)

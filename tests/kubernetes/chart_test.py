@@ -18,9 +18,8 @@ def helm(*arguments):
 
 def setUpModule():
     done = helm("version")
-    if done.returncode == NO_HELM:  # Also in the gate, because scripts/setup has no Debian package to install.
-        print(f"skipped: {done.stderr}", end="")
-        raise unittest.SkipTest(done.stderr)
+    if done.returncode == NO_HELM:
+        raise unittest.SkipTest("needs helm, or micromamba to install it")
     assert done.returncode == 0, done.stderr
 
 

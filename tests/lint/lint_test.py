@@ -101,6 +101,20 @@ class LintTest(unittest.TestCase):
         self.write("untracked.sh", UNQUOTED)
         self.assertIn("untracked.sh", self.lint(1))
 
+    def test_since_checks_changed_files_and_the_includers_of_changed_code(self):
+        self.write("runtime/low.h", "#pragma once\nconstexpr int kLow = 1;\n")
+        self.write("runtime/high.h", '#pragma once\n#include "runtime/low.h"\n')
+        self.write("apps/user.cc", '#include "runtime/high.h"\n' + NULL_AS_ZERO)
+        git = ["git", "-C", self.root, "-c", "user.name=test", "-c", "user.email=test@localhost"]
+        for command in (["init", "--quiet"], ["add", "."], ["commit", "--quiet", "--message=base"]):
+            subprocess.run([*git, *command], check=True)
+        self.assertIn("clang-tidy 0", self.lint(0, "--since=HEAD"))
+        self.assertIn("apps/user.cc", self.lint(1, "--since=unknown"))
+        self.write("runtime/low.h", "#pragma once\n// A comment.\nconstexpr int kLow = 1;\n")
+        self.assertIn("clang-tidy 1", self.lint(0, "--since=HEAD"))
+        self.write("runtime/low.h", "#pragma once\nconstexpr int kLow = 2;\n")
+        self.assertIn("apps/user.cc", self.lint(1, "--since=HEAD"))
+
     def test_paths_limit_the_check(self):
         self.write("scripts/faulty.sh", UNQUOTED)
         self.write("tests/clean.sh", "#!/bin/sh\ntrue\n")

@@ -1,0 +1,68 @@
+"""Runs one ctest suite, and records its cases and its CPU time for scripts/test-report.
+
+    run_suite.py RESULTS SCRIPT.py [ARGUMENT...]     a unittest script
+    run_suite.py RESULTS PROGRAM [ARGUMENT...]       GoogleTest, pytest, or a program that counts as one case
+
+The cases go to RESULTS.xml in JUnit's format, which GoogleTest and pytest write themselves, and the CPU seconds to
+RESULTS.cpu."""
+import os
+import runpy
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+from xml.etree import ElementTree
+
+CASES = ElementTree.Element("testsuite")
+
+
+class RecordedResult(unittest.TextTestResult):
+    def record(self, test, outcome=None, message=""):
+        case = ElementTree.SubElement(CASES, "testcase", name=test.id().replace("__main__.", ""))
+        if outcome:
+            ElementTree.SubElement(case, outcome, message=message)
+
+    def addSuccess(self, test):
+        super().addSuccess(test)
+        self.record(test)
+
+    def addSkip(self, test, reason):
+        super().addSkip(test, reason)
+        self.record(test, "skipped", reason)
+
+    def stopTestRun(self):
+        super().stopTestRun()
+        for test, _ in self.errors + self.failures:
+            self.record(test, "failure")
+
+
+def run_script(results, command):
+    unittest.TextTestRunner.resultclass = RecordedResult
+    sys.argv = command
+    sys.path[0] = os.path.dirname(command[0])
+    try:
+        runpy.run_path(command[0], run_name="__main__")
+    except SystemExit as ended:
+        return ended.code
+    finally:
+        if len(CASES):
+            ElementTree.ElementTree(CASES).write(f"{results}.xml")
+    return 0
+
+
+def run_program(results, command):
+    environment = {**os.environ, "GTEST_OUTPUT": f"xml:{results}.xml", "PYTEST_ADDOPTS": f"--junitxml='{results}.xml'"}
+    status = subprocess.call(command, env=environment)
+    return status if status >= 0 else f"{command[0]} was ended by signal {-status}"
+
+
+def main(results, *command):
+    Path(results).parent.mkdir(parents=True, exist_ok=True)
+    Path(f"{results}.xml").unlink(missing_ok=True)
+    status = (run_script if command[0].endswith(".py") else run_program)(results, list(command))
+    Path(f"{results}.cpu").write_text(f"{sum(os.times()[:4]):.1f}\n")
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
