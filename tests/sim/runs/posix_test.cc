@@ -245,6 +245,7 @@ class Posix {
         const std::string mount = random_.below(2) == 0 ? "client-1" : "client-2";
         pb::KernelCall open;
         open.mutable_open()->set_inode(found->kernel_reply().attributes().inode());
+        open.mutable_open()->set_write(true);  // Only a writer's close waits for buffered data.
         const Message opened = cluster_.call_mount(mount, std::move(open));
         expect(pb::STATUS_OK, opened, "open");
         const uint64_t handle = opened->kernel_reply().handle();
