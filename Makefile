@@ -7,7 +7,8 @@ SEEDS ?= 20000
 PREFIX ?= /usr/local
 
 .DEFAULT_GOAL := help
-.PHONY: help run setup build test test-all test-containers asan tsan image up logs smoke down clean format tidy profiles check \
+.PHONY: help run setup build test test-all test-containers asan tsan image up logs smoke down clean format tidy \
+        profiles check \
         bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients s3-up s3-health s3-down \
         programs install package lint reference sim-up sim-down sim-status sim-test test-clouds \
         search-up search-down health shell-master shell-coordination shell-data scan test-search-clients \

@@ -52,8 +52,8 @@ if(SANDSTORE_BUILD STREQUAL "dev")
     add_compile_definitions(SANDSTORE_PLANTED_FAULTS)
 endif()
 
-# Outside the search engine's inner loops, clang's default inlining costs a sixth of the compile time and adds code, while
-# a request's time goes to system calls, checksums and copies.
+# Outside the search engine's inner loops, clang's default inlining costs a sixth of the compile time and adds code,
+# while a request's time goes to system calls, checksums and copies.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_BUILD_TYPE STREQUAL "Release")
     set(SANDSTORE_INLINING_OPTIONS "SHELL:-mllvm -inline-threshold=60" "SHELL:-mllvm -inlinehint-threshold=100")
 endif()

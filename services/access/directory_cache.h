@@ -35,8 +35,8 @@ class DirectoryCache {
     const Directory& directory() const { return directory_; }
     bool is_fresh();          // Whether it may be believed now. Asking is what has it renewed.
     bool is_cut_off() const;  // Renewing has failed a moment ago.
-    // Calls `done` once, maybe at once: true when the directory has all that was committed before this call. A read that
-    // fails, as during an election, is retried for `patience_us`; 0 allows one attempt.
+    // Calls `done` once, maybe at once: true when the directory has all that was committed before this call. A read
+    // that fails, as during an election, is retried for `patience_us`; 0 allows one attempt.
     void renew(uint64_t patience_us, std::function<void(bool)> done);
 
  private:

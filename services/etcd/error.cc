@@ -9,7 +9,6 @@
 namespace sandstore::etcd {
 namespace {
 
-
 // The mapping of etcd 3.4's gateway.
 int http_status_of(Code code) {
     switch (code) {

@@ -69,8 +69,8 @@ class Router {
 
     Task<std::vector<pb::Group>> groups(std::string table, bool stale = false);  // No name: of all tables.
     Task<pb::ClusterStatus> status(bool local);
-    // Returns the status of all nodes, after waiting out an election in the root group. The result has no leader if this
-    // node reaches no majority, or after kElectionWaitUs.
+    // Returns the status of all nodes, after waiting out an election in the root group. The result has no leader if
+    // this node reaches no majority, or after kElectionWaitUs.
     Task<pb::ClusterStatus> status_with_leader();
     // Whether `node` is this node or is known to be connected.
     bool reaches(const std::string& node) const;

@@ -17,7 +17,7 @@ BLOB = os.urandom(100_000)
 
 
 class Election(AccessTest):
-    """Each row gets a node and an unused name. Its write succeeds only once, so applying it twice would fail the row."""
+    """Each row gets a node and an unused name. Its write succeeds only once, so applying it twice fails the row."""
 
     def s3(self, node):
         return S3(node.s3_port, *self.key)
@@ -127,7 +127,8 @@ class Election(AccessTest):
         rows = {name: getattr(self, name) for name in dir(self) if name.startswith("row_")}
 
         # Every node is killed once, whichever groups it leads.
-        for number, self.victim in enumerate(self.nodes.nodes):
+        for number, victim in enumerate(self.nodes.nodes):
+            self.victim = victim
             self.change_search_data(self.victim, number)
             busy, idle = (node for node in self.nodes.nodes if node is not self.victim)
             with concurrent.futures.ThreadPoolExecutor(2 * len(rows)) as pool:

@@ -1,6 +1,8 @@
 """Shared by the tests of the client library: projects outside the checkout, and demo clusters to run them against."""
+import json
 import os
 import re
+import shlex
 import shutil
 import sys
 import tempfile
@@ -27,6 +29,11 @@ def cache_value(name, build=BINARY_DIR):
     return found.group(1) if found else ""
 
 
+def compiler():
+    """The build's compiler. CMake's cache does not list one that the project chose."""
+    return shlex.split(json.loads(read(f"{BINARY_DIR}/compile_commands.json"))[0]["command"])[0]
+
+
 def output_of(*command):
     done = run(command, timeout=BUILD_TIMEOUT_S, text=True)
     assert done.returncode == 0, f"{' '.join(command)}: status {done.returncode}\n{done.stdout}{done.stderr}"
@@ -45,7 +52,7 @@ class LibraryTest(unittest.TestCase):
         project = f"{cls.folder}/{os.path.basename(path)}"
         shutil.copytree(f"{SOURCE_DIR}/{path}", project, dirs_exist_ok=True)
         output_of("cmake", "-S", project, "-B", f"{project}/build", "-G", "Ninja",
-                  f"-DCMAKE_CXX_COMPILER={cache_value('CMAKE_CXX_COMPILER')}", *options)
+                  f"-DCMAKE_CXX_COMPILER={compiler()}", *options)
         output_of("cmake", "--build", f"{project}/build", "--parallel", os.environ.get("JOBS", "2"))
         return f"{project}/build"
 

@@ -31,7 +31,7 @@ struct ShardCallOptions {
     std::string node = {};             // Only this node's replica. Empty: any data replica, the local one first.
     uint64_t timeout_us = 60'000'000;  // For a replica to do the work.
     uint64_t retry_us = 2'000'000;     // How long to keep trying while no replica is available.
-    // Of reads: how long to wait instead for a shard that is electing a leader or starting. At most s3::kElectionWaitUs.
+    // How long a read waits instead for a shard that is electing a leader or starting. At most s3::kElectionWaitUs.
     uint64_t recovery_us = UINT64_MAX;
     bool realtime = true;  // Of kGet: as in its GetRequest.
 };
