@@ -140,10 +140,10 @@ def map_step(function, records, reducers=1, combine=None, output_format="tsv"):
     return [runs[index::reducers] for index in range(reducers)]
 
 
-def reduce_step(function, runs, output_format="tsv", stream_values=False):
+def reduce_step(function, runs, output_format="tsv", stream_values=False, combine=None):
     file = io.BytesIO()
     writer = writers.WRITERS[output_format](file, Path.cwd())
-    reducer.reduce_groups(function, shuffle.merge_runs(runs, Path.cwd()), writer, stream_values)
+    reducer.reduce_groups(function, shuffle.merge_runs(runs, Path.cwd()), writer, stream_values, combine)
     writer.finish()
     return file.getvalue()
 

@@ -44,6 +44,6 @@ def test_random_job_equals_the_job_in_memory(monkeypatch, seeds):
         outputs = [map_step(lambda pair: [(pair[0][0], pair[1][0])], task, reducers, combine, "jsonl")
                    for task in tasks]
         files = [reduce_step(lambda _, items: list(items), [run for output in outputs for run in output[index]],
-                             "jsonl", draw.random() < 0.5) for index in range(reducers)]
+                             "jsonl", draw.random() < 0.5, combine) for index in range(reducers)]
         rows = [json.loads(line, parse_float=Decimal) for line in b"".join(files).splitlines()]
         assert sorted(rows, key=repr) == sorted(expected.values(), key=repr), seed

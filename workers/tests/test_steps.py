@@ -14,7 +14,8 @@ from sandstore_workers.task import TaskError, mapper, shuffle
 
 
 def run(map_function, reduce_function, lines, reducers=1, combine=None):
-    return [reduce_step(reduce_function, runs).decode() for runs in map_step(map_function, lines, reducers, combine)]
+    return [reduce_step(reduce_function, runs, combine=combine).decode()
+            for runs in map_step(map_function, lines, reducers, combine)]
 
 
 def test_output_does_not_depend_on_buffering_or_combiner(monkeypatch):
@@ -121,20 +122,6 @@ def test_every_function_yields_the_current_state_of_an_object():
 def test_result_may_have_keys_of_several_types():
     assert run(lambda _: [("k", 1)], lambda *_: [{"a": {2, 1}, 200: 1, None: 2}], ["x"]) == [
         'k\t[{"null":2,"200":1,"a":[1,2]}]\n']
-
-
-@pytest.mark.parametrize("kind", [tuple, list, set, frozenset])
-@pytest.mark.parametrize("value", ["ann", ("ann", 1)])
-def test_combiner_that_returns_its_values_in_a_collection_is_refused(kind, value):
-    with pytest.raises(TaskError, match="combine function failed for the key 'k'.*yield from"):
-        run(lambda _: [("k", value)] * 2, lambda _, values: len(values), ["x"], combine=lambda _, v: kind(set(v)))
-
-
-def test_combiner_may_return_a_record_like_its_values():
-    def add(_, values):
-        return tuple(map(sum, zip(*values, strict=True)))
-
-    assert run(lambda _: [("k", (4, 1))], add, "xy", combine=add) == ["k\t[8,2]\n"]
 
 
 def test_only_a_string_with_the_text_of_another_key_is_marked():

@@ -44,7 +44,8 @@ def _map(job: dict[str, Any], request: dict[str, Any], transfers: Transfers) -> 
 def _reduce(job: dict[str, Any], request: dict[str, Any], transfers: Transfers, scratch: Path) -> dict[str, Any]:
     with tempfile.TemporaryFile(dir=scratch) as file:
         writer = WRITERS[job["output_format"]](file, scratch, request["schema"])
-        reduce_groups(load(job["reduce"]), merge_runs(request["runs"], scratch), writer, job["stream_values"])
+        reduce_groups(load(job["reduce"]), merge_runs(request["runs"], scratch), writer, job["stream_values"],
+                      load(job["combine"]) if job["combine"] else None)
         writer.finish()
         if (size := file.tell()) > PART_BYTES_MAX:
             raise TaskError(f"{request['name']} would be larger than 5 GiB; raise --reducers")

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from . import TaskError
+from .combiner import checked_groups
 from .keys import STRING, SortKey
 from .shuffle import Group, position_of
 from .snapshots import thaw, thaw_all
@@ -44,8 +45,11 @@ class _ValueStream:
             raise
 
 
-def reduce_groups(function: Callable[..., Any], merged: Iterable[Group], writer: Writer, stream_values: bool) -> None:
+def reduce_groups(function: Callable[..., Any], merged: Iterable[Group], writer: Writer, stream_values: bool,
+                  combiner: Callable[..., Any] | None = None) -> None:
     """Calls the function for each key, and gives its results to `writer`. A generator has any number of results."""
+    if combiner:
+        merged = checked_groups(function, combiner, merged, stream_values)
     labelled: dict[str, Any] = {}
     for (rank, _, is_data), groups in itertools.groupby(merged, position_of):
         if not is_data:  # Labels come right before the string that they may be confused with.
