@@ -102,7 +102,9 @@ void replace_with_encrypted(const fs::path& path, const Source& source, DiskCiph
         std::string bytes = source.read(offset);
         const bool is_last = offset + bytes.size() == source.length();
         // What takes no room now takes none then.
-        const bool is_hole = std::ranges::all_of(bytes, [](char byte) { return byte == 0; });
+        // Every byte equals the next. memcmp is fast even where this file is compiled without optimization.
+        const bool is_hole =
+            bytes.empty() || (bytes[0] == 0 && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0);
         if (is_last || !is_hole) check(sealed->write(offset, bytes), temporary);
     }
     check(sync_descriptor(file.number()), temporary);
