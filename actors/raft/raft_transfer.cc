@@ -46,7 +46,7 @@ std::string RaftCore::why_no_room() const {
         const auto peer = peers_.find(voter);
         const bool is_full = is_self(voter) ? disk_full_ : peer != peers_.end() && peer->second.health.disk_full;
         if (is_full) str_append(&full, full.empty() ? "" : ", ", voter);
-        // A voter that is down cannot stand in for a full one. A sleeping leader expects to hear nobody.
+        // A voter that is down cannot replace a full one in the quorum. A sleeping leader expects no responses.
         const bool is_down = peer != peers_.end() && !asleep_ &&
                              input_.now_us - peer->second.last_contact_us() >= options_.election_timeout_max_us;
         return !is_full && !is_down;
