@@ -208,6 +208,7 @@ void MountActor::on_kernel_call(Message message, Context& context) {
             return write_back_pages(call, context);
         case pb::KernelCall::kInterrupt:
         case pb::KernelCall::kReleaseInodes:
+        case pb::KernelCall::kTraits:
         case pb::KernelCall::OPERATION_NOT_SET:
             calls_.erase(call.number);
             return context.unexpected(message);
