@@ -26,6 +26,7 @@
 //           and the reserved table that it changes. Objects: quota checks, named versions, SHA-512 and MD5 checksums.
 //           The trash and reserved names are protected. Node profiles. Search tables, ChangeShardRows and PlaceShards.
 //           Search tables, with placements and witnesses. Node profiles (roles) in the configuration.
+//      12   Guarded mutations cannot change /.objects or the tables of S3 and etcd (actors/root/storage_guard.h).
 //
 // A new cluster starts at the highest level that all its founders support (StartRaft.founded_level).
 // Table groups follow the root group's level (actors/groups/group_host_levels.cc).
