@@ -95,6 +95,9 @@ Client::~Client() {
 }
 
 void Client::submit(Message request, std::function<void(Message)> done, uint64_t timeout_us) {
+    if (options_.changes_service_storage && request->has_mutation()) {
+        request->mutable_mutation()->set_storage_access(pb::STORAGE_ACCESS_FORCED);
+    }
     const bool is_for_view = inside_->has_view && place_in_view(request.envelope());
     inside_->runtime.dispatcher().ask({pb::ACTOR_CLIENT, is_for_view ? kViewAddress.instance : 0}, std::move(request),
                                       timeout_us == 0 ? options_.timeout_us : timeout_us, std::move(done));

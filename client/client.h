@@ -60,6 +60,9 @@ struct ClientOptions {
     // every call fails at once: with EINVAL, or with EOPNOTSUPP if the library was built or linked without TLS.
     ClientTls tls = {};
     ClientCredentials credentials = {};
+    // Lets this client remove files in /.objects and change or drop the tables of S3 and etcd, which otherwise fails
+    // with EPERM. That can destroy objects, including locked ones, and etcd keys. It grants no permission.
+    bool changes_service_storage = false;
 };
 
 // Fills the buffer from the source: the number of bytes, 0 at the end, or a negated errno. -EAGAIN: nothing within a

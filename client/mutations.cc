@@ -94,7 +94,9 @@ void Mutations::send(uint64_t id, Calls& calls, Context& context) {
     CallRequest request;
     request.owner = {CallOwner::Kind::kMutation, id, 0};
     request.message = message_of(pending.mutation);
-    pending.beyond_level_0 = level_0_ && !fits_level_0(pending.mutation);
+    request.message->set_storage_access(pending.mutation.storage_access());
+    request.message->mutable_mutation()->clear_storage_access();
+    pending.beyond_level_0 = level_0_ && !fits_level_0(request.message->mutation());
     if (pending.beyond_level_0) request.message->mutable_mutation()->clear_operation();
     request.until_us = pending.until_us;
     calls.begin(std::move(request), context);

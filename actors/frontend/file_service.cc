@@ -251,7 +251,8 @@ void FileService::on_mutation(Message message, Context& context, bool is_placed)
     }
     // Root needs no record, and must be able to work before the log knows of callers. Rows do not depend on them.
     if (feature_level_ < kIdentitiesLevel && (mutation.caller().unchecked() || !has_files())) mutation.clear_caller();
-    mutation.clear_ticket();  // Of another node's gate, while this one has none yet.
+    mutation.clear_storage_access();  // Only the envelope counts.
+    mutation.clear_ticket();          // Of another node's gate, while this one has none yet.
     outcome = check_level(mutation);
     // A node that has yet to hear of the log knows nothing of its level.
     if (!outcome.ok() && !is_leader()) return refuse(origin, not_leader(""), context);
@@ -277,6 +278,7 @@ void FileService::on_mutation(Message message, Context& context, bool is_placed)
     if (mutation.has_replace_extents()) {
         mutation.mutable_replace_extents()->mutable_extent()->mutable_chunk()->clear_addresses();
     }
+    if (is_guarded(message)) mutation.set_storage_access(pb::STORAGE_ACCESS_GUARDED);
     pb::Propose propose;
     propose.set_on_full_disk(may_go_on_full_disk(mutation, from_node));
     const bool earlier_chunks = names_earlier_chunks(mutation);

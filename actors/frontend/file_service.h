@@ -126,6 +126,7 @@ class FileService final : public Actor {
     Outcome check(const pb::Query& query) const;
     void choose_replicas(pb::MakeTable* table) const;
     Outcome check_search_access(const Message& request) const;
+    bool is_guarded(const Message& request) const;
     bool is_placed_by_balancer(const pb::MakeTable& table) const;
     static bool is_for_balancer(const pb::Mutation& mutation);
     void ask_who_goes_on(Message message, Context& context);

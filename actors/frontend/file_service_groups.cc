@@ -5,6 +5,7 @@
 
 #include "actors/frontend/file_service.h"
 #include "actors/placement/group_plan.h"
+#include "actors/root/service_tables.h"
 #include "actors/state/state_hasher.h"
 #include "actors/table/search_maintenance.h"
 #include "actors/table/search_tables.h"
@@ -68,6 +69,13 @@ Outcome FileService::check_search_access(const Message& request) const {
                                  is_search_table(mutation.remove_table().name());
     if (!from_client || !is_about_search || mutation.filler() == kSearchMaintenanceMark) return {};
     return {pb::STATUS_EPERM, "tables whose names begin with \"search:\" can be changed only through the search API"};
+}
+
+// Whether the state machine keeps the mutation away from the storage of S3 and etcd (actors/root/storage_guard.h).
+bool FileService::is_guarded(const Message& request) const {
+    if (usable_level() < kStorageGuardLevel || (!has_files() && !settings_.is_service_table())) return false;
+    if (request->storage_access() == pb::STORAGE_ACCESS_FORCED) return false;
+    return request->from_node().starts_with('~') || request->storage_access() == pb::STORAGE_ACCESS_GUARDED;
 }
 
 // Other tables begin on the root group's voters. Those are masters, which is where the search catalog belongs.

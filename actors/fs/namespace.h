@@ -64,6 +64,10 @@ class Namespace {
     // A copy or a ContentMove is not complete yet: nothing else may change, nor the whole be looked at, before it is.
     bool is_copying() const { return copying_.has_value() || moving_.has_value(); }
     void go_on_copying();
+    // Right after copy_tree() or snapshot_directory(): the directory that is being copied, or 0 for a file, and an entry
+    // of it that the copy leaves out.
+    uint64_t copied_directory() const;
+    void leave_out_of_copy(uint64_t inode);
     // Takes at most so many names out of trees that were removed.
     void take_removed_apart(size_t names_max);
     void empty_trash(size_t names_max);  // Of what was kept for long enough.
@@ -183,7 +187,8 @@ class Namespace {
  private:
     friend class FileStateWriter;  // Snapshots hold everything that is here.
     friend class FileStateRestorer;
-    friend class Permissions;  // It finds things exactly as the operations will.
+    friend class Permissions;   // It finds things exactly as the operations will.
+    friend class StorageGuard;  // Likewise.
 
     // Where a path leads. Its last part may be missing.
     struct Located {

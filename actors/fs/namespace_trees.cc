@@ -196,6 +196,14 @@ void Namespace::begin_copy(TreeCopy copy, uint64_t from, const Occasion& when, p
     fill_attributes(copying_->top, result->mutable_attributes());
 }
 
+uint64_t Namespace::copied_directory() const {
+    return copying_ && !copying_->directories.empty() ? copying_->directories.front().from : 0;
+}
+
+void Namespace::leave_out_of_copy(uint64_t inode) {
+    if (copying_) copying_->left_out = inode;
+}
+
 // Without names, entries and extents: these follow.
 uint64_t Namespace::copy_inode(uint64_t from, uint64_t parent) {
     TreeCopy& copy = *copying_;
@@ -254,7 +262,7 @@ void Namespace::copy_some_extents() {
 void Namespace::copy_entry(const std::string& name, uint64_t from) {
     TreeCopy& copy = *copying_;
     const Inode& inode = inodes_.at(from);
-    if (inode.is_apart()) return;
+    if (inode.is_apart() || from == copy.left_out) return;
     const uint64_t directory = copy.directories[copy.next].to;
     const bool has_names = !inode.is_directory() && inode.links > 1;
     copy.directories_in += inode.is_directory();

@@ -19,9 +19,10 @@ struct TreeCopy {
     // Where it will be, when it is complete.
     uint64_t parent = 0;
     std::string name;
-    uint64_t top = 0;      // Its inode.
-    uint64_t time_us = 0;  // Of the change to the directory; 0: that is to be none.
-    bool frozen = false;   // Nobody shall change it.
+    uint64_t top = 0;       // Its inode.
+    uint64_t time_us = 0;   // Of the change to the directory; 0: that is to be none.
+    bool frozen = false;    // Nobody shall change it.
+    uint64_t left_out = 0;  // An inode that is not copied.
 
     // In the order in which they are made, which is that in which their entries are copied: so the first directory that
     // gets a name for a file is the one that was made first (tree_usage.h).

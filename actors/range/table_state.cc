@@ -5,6 +5,7 @@
 
 #include "actors/keyspace/keyspace.h"
 #include "actors/objects/object_rows.h"
+#include "actors/range/row_guard.h"
 #include "actors/range/table_snapshot.h"
 #include "actors/state/state_hasher.h"
 #include "actors/table/shard_changes.h"
@@ -51,11 +52,13 @@ uint64_t TableState::work_due_us() const {
 }
 
 Outcome TableState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
-    if (mutation.has_change_keyspace()) {
+    const bool is_guarded = mutation.storage_access() == pb::STORAGE_ACCESS_GUARDED;
+    if (mutation.has_change_keyspace() && !is_guarded) {
         work_ += keyspace::change(mutation.change_keyspace(), when, &rows_, result->mutable_keyspace());
         return {};
     }
     if (keyspace::is_open(rows_)) return {pb::STATUS_EINVAL, "this table is written only through the etcd gateway"};
+    if (Outcome outcome = is_guarded ? check_guarded_rows(mutation, rows_) : Outcome(); !outcome.ok()) return outcome;
     if (when.history_bytes_max != 0) rows_.trim_history(when.history_bytes_max);
     if (mutation.has_change_object()) {
         const Outcome outcome = change_object(mutation.change_object(), when, &rows_, result->mutable_object());

@@ -5,6 +5,7 @@
 #include "actors/fs/permissions.h"
 #include "actors/root/file_state_restorer.h"
 #include "actors/root/file_state_writer.h"
+#include "actors/root/storage_guard.h"
 #include "actors/root/validate.h"
 #include "actors/state/change_feed.h"
 #include "runtime/check.h"
@@ -106,16 +107,27 @@ Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, p
     if (mutation.fenced() && !planted("lost-lock-not-fenced")) {
         if (Outcome outcome = namespace_.check_registered(when.session); !outcome.ok()) return outcome;
     }
-    if (!is_checked(mutation)) return perform_allowed(mutation, when, result);
+    if (!is_checked(mutation)) return perform_guarded(mutation, when, result);
     Occasion as_caller = when;
     Permissions permissions(namespace_, mutation.caller(), when.session);
     Outcome outcome = permissions.check(mutation, &as_caller);
-    if (outcome.ok()) outcome = perform_allowed(mutation, as_caller, result);
+    if (outcome.ok()) outcome = perform_guarded(mutation, as_caller, result);
     if (!outcome.ok() || permissions.loses_set_id() == 0) return outcome;
     pb::SetAttributes drop;
     drop.mutable_at()->set_inode(permissions.loses_set_id());
     drop.set_drop_set_id(true);
     return namespace_.set_attributes(drop, as_caller, result);
+}
+
+Outcome FileState::perform_guarded(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (mutation.storage_access() != pb::STORAGE_ACCESS_GUARDED) return perform_allowed(mutation, when, result);
+    const StorageGuard guard(namespace_, groups_);
+    if (Outcome outcome = guard.check(mutation); !outcome.ok()) return outcome;
+    const Outcome outcome = perform_allowed(mutation, when, result);
+    if (const uint64_t copied = namespace_.copied_directory(); copied != 0) {
+        namespace_.leave_out_of_copy(guard.hidden_in(copied));
+    }
+    return outcome;
 }
 
 Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
@@ -212,10 +224,10 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
     if (outcome.ok()) {
         switch (query.operation_case()) {
             case pb::Query::kStat:
-                outcome = namespace_.stat(query.stat(), result);
+                outcome = StorageGuard(namespace_, groups_).stat(query.stat(), result);
                 break;
             case pb::Query::kListDirectory:
-                outcome = namespace_.list_directory(query.list_directory(), result);
+                outcome = StorageGuard(namespace_, groups_).list_directory(query.list_directory(), result);
                 break;
             case pb::Query::kReadExtents:
                 outcome = namespace_.read_extents(query.read_extents(), result);

@@ -65,6 +65,7 @@ class FileState final : public SessionedState {
     Outcome check(const pb::Mutation& mutation) const override;
     bool perform_for_cluster(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
     Outcome perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
+    Outcome perform_guarded(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
     Outcome perform_allowed(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
     void read_identities(const pb::ReadIdentities& known, pb::Identities* identities) const;
     void end_session(uint64_t session) override;

@@ -60,6 +60,19 @@ std::vector<uint32_t> GroupTable::ids_of(const std::string& table) const {
     return ids;
 }
 
+bool GroupTable::has_table(std::string_view name) const {
+    const auto at = names_.lower_bound(Named{std::string(name), 0});
+    return at.valid() && at.key().name == name;
+}
+
+bool GroupTable::has_table_with_prefix(std::string_view prefix, bool (*matches)(std::string_view)) const {
+    auto at = names_.lower_bound(Named{std::string(prefix), 0});
+    for (; at.valid() && at.key().name.starts_with(prefix); at.next()) {
+        if (matches(at.key().name)) return true;
+    }
+    return false;
+}
+
 Outcome GroupTable::make_table(const pb::MakeTable& request, uint64_t index, pb::MutationResult* result) {
     if (!is_name(request.name())) {
         return {pb::STATUS_EINVAL, "a table name must consist of 1 to 128 letters, digits, '-', '_' and '.'"};

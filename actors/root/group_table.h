@@ -80,6 +80,9 @@ class GroupTable {
     uint64_t work_due_us() const { return gone_.empty() ? 0 : gone_.begin().key().at_us; }  // 0: there is none.
 
     Outcome list(const pb::ListGroups& query, pb::QueryResult* result) const;
+    bool has_table(std::string_view name) const;
+    // Whether `matches` accepts the name of a table that begins with `prefix`.
+    bool has_table_with_prefix(std::string_view prefix, bool (*matches)(std::string_view)) const;
     // Of all groups, in the order of their numbers.
     void fill(google::protobuf::RepeatedPtrField<pb::Group>* groups) const;
 

@@ -213,6 +213,7 @@ Task<Message> Call::ask(Message request, pb::StatusCode tolerated, const pb::Gro
     }
     describe();
     name_caller(need, request);
+    if (request->has_mutation()) request->mutable_mutation()->set_storage_access(pb::STORAGE_ACCESS_GUARDED);
     Message reply = co_await router.ask_group(group, std::move(request));
     const pb::Status& status = s3::status_of(reply);
     const bool is_denied =

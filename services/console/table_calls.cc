@@ -29,6 +29,8 @@ bool is_internal_table(std::string_view table) {
 Need table_need(const Call& call, const char* action) {
     if (is_internal_table(call.name))
         fail(s3::kAccessDenied, "the tables of buckets and indices are not accessible through this API");
+    if (call.name == keyspace::kTable && std::string_view(action) != "kv:Read")
+        fail(s3::kAccessDenied, "the table of the etcd gateway can be changed only through the etcd API");
     Need need;
     need.rights.push_back({action, "arn:aws:kv:::" + call.name});
     return need;
