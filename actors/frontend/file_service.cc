@@ -6,6 +6,7 @@
 
 #include "actors/frontend/file_operations.h"
 #include "actors/fs/limits.h"
+#include "actors/fs/protection.h"
 #include "actors/raft/feature_level.h"
 #include "actors/root/group_table.h"
 #include "actors/root/validate.h"
@@ -169,6 +170,7 @@ std::string FileService::command(pb::Command command, const Context& context) co
     command.set_time_us(context.wall_us());
     command.set_clock_us(cluster_clock_us(context));
     if (usable_level() >= kPosixLevel) command.set_level(usable_level());
+    if (has_files() && usable_level() >= kProtectionLevel) command.set_default_copies(settings_.copies());
     return command.SerializeAsString();
 }
 
@@ -277,6 +279,7 @@ void FileService::on_mutation(Message message, Context& context, bool is_placed)
     }
     if (mutation.has_replace_extents()) {
         mutation.mutable_replace_extents()->mutable_extent()->mutable_chunk()->clear_addresses();
+        if (usable_level() < kProtectionLevel) mutation.mutable_replace_extents()->clear_other_owners();
     }
     if (is_guarded(message)) mutation.set_storage_access(pb::STORAGE_ACCESS_GUARDED);
     pb::Propose propose;
@@ -342,6 +345,10 @@ void FileService::on_query(Message message, Context& context) {
     pending.origin = origin;
     pending.query = std::move(*message->mutable_query());
     pending.query.clear_clock_only();
+    if (pending.query.has_copies_at() || pending.query.read_extents().mismatches() ||
+        pending.query.chunks_of_node().has_mismatches_from()) {
+        pending.query.set_default_copies(settings_.copies());
+    }
     // Not for clients: rights that were taken from them would still count.
     if (pending.query.stale() && !message->from_node().starts_with('~'))
         return on_stale_query(std::move(pending), context);
@@ -407,7 +414,8 @@ void FileService::on_propose_reply(Message message, Context& context) {
     logged_term_ = role_.term();  // Raft fails all proposals before it announces another term.
     if (pending.origin.kind == Kind::kHousekeeping) return on_housekeeping_ended(pb::Status(), context);
     const pb::StatusCode code = reply->mutation_result().status().code();
-    const bool is_news = pending.origin.earlier_chunks && !planted("earlier-chunks-not-counted");
+    const bool is_news = (pending.origin.earlier_chunks || reply->mutation_result().raises_copies()) &&
+                         !planted("earlier-chunks-not-counted");
     if (is_news && code == pb::STATUS_OK) context.send(pb::ACTOR_MOVER, message_of(pb::EarlierChunks()));
     answer(pending.origin, code, std::move(reply), context);
 }

@@ -41,6 +41,7 @@ void FileService::on_allocate_chunks(Message message, Context& context) {
     pb::Query query;
     query.mutable_copies_at()->mutable_at()->set_inode(request.inode());
     query.mutable_copies_at()->mutable_at()->set_path(request.path());
+    query.set_default_copies(settings_.copies());
     ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), std::move(pending), context);
 }
 

@@ -386,12 +386,16 @@ Outcome Namespace::rename(const pb::Rename& request, const Occasion& when, pb::M
     Located to;
     if (Outcome outcome = locate(request.to(), &to); !outcome.ok()) return outcome;
     if (Outcome outcome = check_rename(from, to, request); !outcome.ok()) return outcome;
+    std::optional<Protection> before;
+    std::optional<Protection> other_before;
     if (to.inode != from.inode) {
         if (Outcome outcome = check_takes_names(to.parent, when); !outcome.ok()) return outcome;
         if (Outcome outcome = check_takes_names(request.exchange() ? from.parent : 0, when); !outcome.ok())
             return outcome;
         if (Outcome room = check_room_to_move(from, to, request.exchange(), when); !room.ok()) return room;
+        before = protection_before_move(from.inode, when);
         if (request.exchange()) {
+            other_before = protection_before_move(to.inode, when);
             exchange(from, to, when);
         } else {
             if (to.inode != 0) remove_for_good(to.parent, to.name, to.inode, when);
@@ -403,6 +407,8 @@ Outcome Namespace::rename(const pb::Rename& request, const Occasion& when, pb::M
         if (edit->is_directory()) edit->parent = to.parent;
     }
     if (to.inode != from.inode) drop_if_empty(from.parent);
+    protect_moved(from.inode, before, result);
+    protect_moved(to.inode, other_before, result);
     if (when.level >= kFencingLevel) tell_directory(to.parent, when, result);
     fill_attributes(from.inode, result->mutable_attributes());
     return {};

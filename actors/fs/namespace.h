@@ -23,6 +23,7 @@
 #include "actors/fs/limits.h"
 #include "actors/fs/lock_table.h"
 #include "actors/fs/open_files.h"
+#include "actors/fs/protection.h"
 #include "actors/fs/trash.h"
 #include "actors/fs/tree_copy.h"
 #include "actors/fs/tree_usage.h"
@@ -61,8 +62,8 @@ class Namespace {
     Outcome remove_tree(const pb::RemoveTree& request, const Occasion& when);
     Outcome copy_tree(const pb::CopyTree& request, const Occasion& when, pb::MutationResult* result);
     Outcome snapshot_directory(const pb::SnapshotDirectory& request, const Occasion& when, pb::MutationResult* result);
-    // A copy or a ContentMove is not complete yet: nothing else may change, nor the whole be looked at, before it is.
-    bool is_copying() const { return copying_.has_value() || moving_.has_value(); }
+    // A copy, ContentMove or ProtectionWalk is incomplete: until then nothing else may change or look at the whole.
+    bool is_copying() const { return copying_.has_value() || moving_.has_value() || !raising_.stack.empty(); }
     void go_on_copying();
     // Right after copy_tree() or snapshot_directory(): the directory that is being copied, or 0 for a file, and an entry
     // of it that the copy leaves out.
@@ -83,7 +84,8 @@ class Namespace {
     // Chunks are on other nodes from now on: those that are still where the request says. Counts them.
     void move_chunks(const pb::MoveChunks& request, pb::MutationResult* result);
     // The bytes stay as they are.
-    Outcome replace_extents(const pb::ReplaceExtents& request, const Occasion& when);
+    Outcome replace_extents(const pb::ReplaceExtents& request, const Occasion& when,
+                            pb::MutationResult* result = nullptr);
     Outcome code_range(const pb::CodeRange& request, const Occasion& when);
 
     // Chunks that no commit will name are collected, and from now on none can.
@@ -143,11 +145,14 @@ class Namespace {
     // Of Changes what stands in the state: removed and waiting, and the index.
     void watch_changes(const pb::WatchChanges& query, uint64_t applied_index, pb::QueryResult* result) const;
     // How many copies the chunks of a file at this place shall have, there or not. 0: as many as of each chunk.
-    uint32_t copies_at(const pb::At& at) const;
+    // With `default_copies` (pb::Command), all names of an existing file count.
+    uint32_t copies_at(const pb::At& at, uint32_t default_copies = 0) const;
+    // Fills in one page of pb::Mismatches for a ReadExtents or ChunksOfNode query (namespace_protection.cc).
+    Outcome find_mismatches(const pb::Query& query, pb::QueryResult* result) const;
     bool has_own_copies() const { return !inodes_.wishes().empty(); }
     void chunks_of_node(const pb::ChunksOfNode& query, pb::QueryResult* result) const;
     // What directories want coded, and is not yet. Looks at no more than a short turn allows.
-    void ranges_to_code(const pb::RangesToCode& query, pb::QueryResult* result) const;
+    void ranges_to_code(const pb::RangesToCode& query, uint32_t default_copies, pb::QueryResult* result) const;
 
     // --- The tables, to be read
     const InodeTable& inodes() const { return inodes_; }
@@ -291,6 +296,24 @@ class Namespace {
     void copy_some_entries();
     void copy_some_extents();
 
+    // The protection of chunks with several owners (namespace_protection.cc).
+    bool has_protection_settings(uint32_t default_copies) const;
+    Protection protection_in(uint64_t directory, uint32_t own_copies, uint32_t default_copies) const;
+    std::optional<Protection> protection_of(uint64_t id, uint32_t default_copies) const;
+    uint32_t factor_for(const ChunkKey& key, const Protection& wanted) const;
+    bool raise_chunk(const ChunkKey& key, const Protection& wanted);
+    bool protect_extents(uint64_t id, const google::protobuf::RepeatedPtrField<pb::Extent>& extents,
+                         const Occasion& when);
+    uint32_t agreed_factor(uint64_t id, const pb::ReplaceExtents& request, uint32_t default_copies) const;
+    std::optional<Protection> protection_before_move(uint64_t id, const Occasion& when) const;
+    void protect_moved(uint64_t id, const std::optional<Protection>& before, pb::MutationResult* result);
+    void protect_clone(uint64_t from, uint64_t clone, uint64_t parent, const Occasion& when,
+                       pb::MutationResult* result);
+    void protect_tree(uint64_t id, uint32_t default_copies);
+    void raise_some_chunks();
+    bool add_mismatches(uint64_t id, const pb::Query& query, uint64_t* offset, uint32_t* looked_at,
+                        pb::Mismatches* page) const;
+
     // What trees take, and may take (namespace_usage.cc).
     TreeAmount amount_at(uint64_t id, uint64_t directory) const;
     void count_above(uint64_t directory, TreeAmount more);
@@ -357,8 +380,8 @@ class Namespace {
     void tell_directory(uint64_t id, const Occasion& when, pb::MutationResult* result) const;
     uint32_t copies_of_first_chunk(const Inode& file) const;
     FileCoding coding_at(uint64_t directory) const;
-    bool add_ranges(uint64_t id, const FileCoding& coding, const pb::RangesToCode& query, uint64_t* offset,
-                    uint32_t* looked_at, pb::QueryResult* result) const;
+    bool add_ranges(uint64_t id, const FileCoding& coding, const pb::RangesToCode& query, uint32_t default_copies,
+                    uint64_t* offset, uint32_t* looked_at, pb::QueryResult* result) const;
     void fill_jobs(pb::QueryResult* result) const;
     pb::ChunkVerdict verdict_of(const pb::ChunkStatus& candidate, std::string_view node_id) const;
 
@@ -379,6 +402,7 @@ class Namespace {
     uint64_t removed_trees_ = 0;  // The directory that they are in; 0: there are none. Follows from the entries.
     std::optional<TreeCopy> copying_;
     std::optional<ContentMove> moving_;
+    ProtectionWalk raising_;
     uint64_t no_lease_ends_before_us_ = 0;  // Saves looking at them all; follows from leases_.
     bool level_0_ = false;                  // Follows from the Raft configuration.
     uint64_t index_ = 0;

@@ -15,7 +15,7 @@ FileCoding Namespace::coding_at(uint64_t directory) const {
     return inodes_.coding_of(directory);
 }
 
-void Namespace::ranges_to_code(const pb::RangesToCode& query, pb::QueryResult* result) const {
+void Namespace::ranges_to_code(const pb::RangesToCode& query, uint32_t default_copies, pb::QueryResult* result) const {
     result->set_clock_us(clock_us_);
     if (!has_own_copies()) return;
     result->set_fingerprint(inodes_.hash() + extents_hash_);
@@ -38,7 +38,7 @@ void Namespace::ranges_to_code(const pb::RangesToCode& query, pb::QueryResult* r
         }
         if (!full) {
             next_offset = goes_on ? query.from().offset() : 0;
-            full = !add_ranges(at.value(), coding, query, &next_offset, &looked_at, result);
+            full = !add_ranges(at.value(), coding, query, default_copies, &next_offset, &looked_at, result);
         } else {
             next_offset = 0;
         }
@@ -99,11 +99,16 @@ class RangeBuilder {
 }  // namespace
 
 // From `offset` of a file on. False: there was too much of it, and it goes on from there.
-bool Namespace::add_ranges(uint64_t id, const FileCoding& coding, const pb::RangesToCode& query, uint64_t* offset,
-                           uint32_t* looked_at, pb::QueryResult* result) const {
+bool Namespace::add_ranges(uint64_t id, const FileCoding& coding, const pb::RangesToCode& query,
+                           uint32_t default_copies, uint64_t* offset, uint32_t* looked_at,
+                           pb::QueryResult* result) const {
     ++*looked_at;
     const Inode& inode = inodes_.at(id);
     if (inode.is_directory() || inode.extents == 0) return true;
+    if (default_copies != 0) {  // Another hard link, or a snapshot, may ask for more than this directory.
+        const std::optional<Protection> wanted = protection_of(id, default_copies);
+        if (!wanted || wanted->parity > coding.parity) return true;
+    }
     if (inode.change_time_us >= query.changed_before_us()) {
         const uint64_t earliest_us = result->next_change_time_us();
         if (earliest_us == 0 || inode.change_time_us < earliest_us)
@@ -156,6 +161,9 @@ Outcome Namespace::code_range(const pb::CodeRange& request, const Occasion& when
     for (const pb::Extent& part : parts) {
         if (part.length() > 0) add_extent(request.inode(), 0, part, &content);
     }
+    // The file may have been linked or moved since the Coder read it.
+    parts.DeleteSubrange(static_cast<int>(request.data()), parts.size() - static_cast<int>(request.data()));
+    protect_extents(request.inode(), parts, when);
     auto edit = inodes_.edit(request.inode());
     store(content, edit);
     return {};

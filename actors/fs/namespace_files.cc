@@ -325,6 +325,7 @@ Outcome Namespace::commit_extents(const pb::CommitExtents& request, const Occasi
     }
     if (request.has_mode() && when.level >= kPublishInPlaceLevel) change_acl_mode(id, inodes_.at(id).mode);
     count_size(id, inode.size);
+    result->set_raises_copies(protect_extents(id, request.extents(), when));
     result->set_offset(base);
     fill_attributes(id, result->mutable_attributes());
     if (request.extents_size() > 0 && !level_0_) report_crowding(content, base, request, when, result);
@@ -393,7 +394,8 @@ bool Namespace::are_the_extents(const Content& content, uint64_t offset, uint64_
     return within && extents > 0 && extents <= kReplacedExtentsMax && seen.value() == digest;
 }
 
-Outcome Namespace::replace_extents(const pb::ReplaceExtents& request, const Occasion& when) {
+Outcome Namespace::replace_extents(const pb::ReplaceExtents& request, const Occasion& when,
+                                   pb::MutationResult* result) {
     uint64_t id = 0;
     if (Outcome outcome = locate_file(request.at(), &id); !outcome.ok()) return outcome;
     Content content = content_of(inodes_.at(id));
@@ -404,9 +406,18 @@ Outcome Namespace::replace_extents(const pb::ReplaceExtents& request, const Occa
     RequestedExtents replacement;
     *replacement.Add() = extent;
     if (Outcome outcome = check_chunks(replacement, when); !outcome.ok()) return outcome;
-    add_extent(id, 0, extent, &content);
     const ChunkKey key = key_of(extent.chunk().id());
-    if (!chunks_.stripe_of(key).valid()) chunks_.set_copies(key, extent.chunk().copies());  // Also one that was in use.
+    bool is_raised = false;
+    if (when.default_copies != 0 && chunks_.find(key) != nullptr) {
+        const uint32_t before = chunks_.factor_of(key);
+        chunks_.set_factor(key, agreed_factor(id, request, when.default_copies));
+        is_raised = stronger_factor(before, chunks_.factor_of(key), when.default_copies) != before;
+    }
+    add_extent(id, 0, extent, &content);
+    // Below kProtectionLevel, any one owner decides.
+    if (when.default_copies == 0 && !chunks_.stripe_of(key).valid()) chunks_.set_copies(key, extent.chunk().copies());
+    is_raised = protect_extents(id, replacement, when) || is_raised;
+    if (result != nullptr) result->set_raises_copies(is_raised);
     auto edit = inodes_.edit(id);
     store(content, edit);
     return {};

@@ -80,12 +80,14 @@ Outcome Namespace::link_file(const pb::LinkFile& request, const Occasion& when, 
     }
     if (inode.links >= kFileLinksMax) return pb::STATUS_EMLINK;
     if (Outcome room = check_room_to_link(from.inode, to.parent, when); !room.ok()) return room;
+    const std::optional<Protection> before = protection_before_move(from.inode, when);
     add_name(to.parent, to.name, from.inode, when);
     {
         auto edit = inodes_.edit(from.inode);
         ++edit->links;
         edit->touch(when.time_us);
     }
+    protect_moved(from.inode, before, result);
     tell_directory(to.parent, when, result);
     fill_attributes(from.inode, result->mutable_attributes());
     return {};

@@ -49,6 +49,7 @@ Outcome Namespace::publish_in_place(const pb::PublishFile& request, uint64_t upl
     leases_.erase(request.lease_id());
     fill_attributes(id, result->mutable_attributes());
     if (uploaded.extents == 0) return {};
+    protect_tree(id, when.default_copies);  // The settings may have changed during the upload.
     moving_ = ContentMove{.content = uploaded.id, .from_inode = upload, .to_inode = id, .offset = 0};
     rehash_moved_extents();
     return {};

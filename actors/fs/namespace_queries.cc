@@ -138,11 +138,14 @@ Outcome Namespace::read_extents(const pb::ReadExtents& query, pb::QueryResult* r
     return {};
 }
 
-// The nearest number on the way up counts. A file that is named by its inode alone may be in any directory: it goes on
-// as it began.
-uint32_t Namespace::copies_at(const pb::At& at) const {
+// The nearest number on the way up counts. A file without a name goes on as it began, and so does, without
+// `default_copies`, one that is addressed by its inode alone.
+uint32_t Namespace::copies_at(const pb::At& at, uint32_t default_copies) const {
     Located place;
     if (!has_own_copies() || !locate(at, &place).ok()) return 0;
+    if (default_copies != 0 && place.inode != 0) {
+        if (const std::optional<Protection> wanted = protection_of(place.inode, default_copies)) return wanted->copies;
+    }
     uint64_t id = place.inode == 0 ? place.parent : place.inode;
     const Inode& inode = inodes_.at(id);
     if (!inode.is_directory() && inodes_.copies_of(id) == 0) {

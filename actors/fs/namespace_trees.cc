@@ -193,6 +193,7 @@ void Namespace::begin_copy(TreeCopy copy, uint64_t from, const Occasion& when, p
         edit->birth_time_us = when.time_us;
         if (!copying_->frozen) edit->touch(when.time_us);
     }
+    if (!copying_->frozen) protect_clone(from, copying_->top, copying_->parent, when, result);
     fill_attributes(copying_->top, result->mutable_attributes());
 }
 
@@ -306,6 +307,7 @@ void Namespace::copy_some_entries() {
 
 void Namespace::go_on_copying() {
     if (moving_) return rehash_moved_extents();
+    if (!copying_) return raise_some_chunks();
     TreeCopy& copy = *copying_;
     const bool noted = inodes_.note(false);
     const size_t directories = copy.directories.size();

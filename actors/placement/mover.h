@@ -94,6 +94,9 @@ class Mover final : public Actor {
         ChunkKey stripe;
         uint32_t data = 0;
         uint32_t parts = 0;  // 0: there is none.
+
+        // A fragment with several replicas (actors/fs/protection.h) is placed like any replicated chunk.
+        bool is_single_fragment() const { return parts > 0 && copies.own_number <= 1; }
     };
     struct Round {
         uint64_t index = 0;
@@ -174,6 +177,7 @@ class Mover final : public Actor {
     // How many parts of its stripe are intact somewhere; with `but`, where readers look for them, and on other nodes.
     uint32_t parts_there(const Chunk& chunk, std::string_view but = "") const;
     uint64_t bytes_of_others(const Chunk& chunk) const;
+    std::vector<ChunkKey> single_fragments(const Chunk& chunk) const;                          // Of its stripe.
     std::vector<std::string> places_of_others(const ChunkKey& key, const Chunk& chunk) const;  // In its stripe.
     void fill_stripe(const Chunk& chunk, pb::Stripe* stripe) const;
 

@@ -26,7 +26,7 @@ void Mover::recount_if_relabeled(Context& context) {
 }
 
 SpreadRule Mover::spread_rule(const Chunk& chunk) const {
-    if (chunk.parts > 0) return nodes_.domains().rule_for_stripe(chunk.data, chunk.parts - chunk.data);
+    if (chunk.is_single_fragment()) return nodes_.domains().rule_for_stripe(chunk.data, chunk.parts - chunk.data);
     return nodes_.domains().rule_for_replicas(round_->nodes.copies_of(chunk.copies));
 }
 
@@ -39,10 +39,13 @@ Locations Mover::neighbors_of(const ChunkKey& key, const Chunk& chunk, const std
             if (node != but && round_->nodes.stays(node)) neighbors.push_back(nodes_.location_of(node));
         }
     };
-    if (chunk.parts == 0) add(places, without);
+    if (!chunk.is_single_fragment()) {
+        add(places, without);
+        return neighbors;
+    }
     for (uint32_t i = 0; i < chunk.parts; ++i) {
         const auto part = round_->page.find({chunk.stripe.term, chunk.stripe.number + i});
-        if (part == round_->page.end() || part->first == key) continue;
+        if (part == round_->page.end() || part->first == key || !part->second.is_single_fragment()) continue;
         const auto moving = round_->moving.find(part->first);
         const auto& now = moving == round_->moving.end() ? part->second.copies.places : moving->second;
         add(now, now.size() > 1 ? std::string_view(part->second.giver) : std::string_view());
@@ -75,13 +78,13 @@ bool Mover::keeps_spread(const ChunkKey& key, const Chunk& chunk, const std::str
 // As in rebalancing, the chunk gets one more place, and the giver loses its own when the new replica is on disk.
 void Mover::spread(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places, Context& context) {
     const SpreadRule rule = spread_rule(chunk);
-    if (chunk.parts == 0 && !rule.by_zone && !rule.by_rack) return;
+    if (!chunk.is_single_fragment() && !rule.by_zone && !rule.by_rack) return;
     if (!chunk.giver.empty() || places->empty() || !is_whole(chunk.copies, round_->nodes)) return;
     // Either all replicas are crowded or none is, so any of them can be the one to move.
     const std::string giver = (*places)[key.number % places->size()];
     Locations neighbors = neighbors_of(key, chunk, *places, giver);
     // Until each other fragment has one place, it is not known where the stripe will be.
-    if (chunk.parts > 0 && neighbors.size() + 1 != chunk.parts) return;
+    if (chunk.is_single_fragment() && neighbors.size() + 1 != single_fragments(chunk).size()) return;
     const Crowding now = rule.crowding(nodes_.location_of(giver), neighbors);
     if (now == Crowding{}) return;
     const Placement::Vacancy vacancy{key, chunk.bytes, *places, round_->nodes.gone, rule, std::move(neighbors)};
@@ -100,15 +103,15 @@ void Mover::spread(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* 
 
 void Mover::count_exposure(const ChunkKey& key, const Chunk& chunk) {
     const SpreadRule rule = spread_rule(chunk);
-    const bool is_stripe = chunk.parts > 0;
-    if (is_stripe ? key != chunk.stripe : !rule.by_zone && !rule.by_rack) return;
+    const bool is_stripe = chunk.is_single_fragment();
+    const std::vector<ChunkKey> fragments = is_stripe ? single_fragments(chunk) : std::vector<ChunkKey>();
+    if (is_stripe ? key != fragments.front() : !rule.by_zone && !rule.by_rack) return;
     Locations pieces;
     if (!is_stripe) pieces = neighbors_of(key, chunk, chunk.copies.places, "");
-    for (uint32_t i = 0; i < chunk.parts; ++i) {
-        const auto part = round_->page.find({chunk.stripe.term, chunk.stripe.number + i});
-        if (part == round_->page.end() || part->second.copies.places.empty()) continue;
+    for (const ChunkKey& fragment : fragments) {
         // A fragment that is being moved counts where its data is.
-        const ChunkCopies& copies = part->second.copies;
+        const ChunkCopies& copies = round_->page.at(fragment).copies;
+        if (copies.places.empty()) continue;
         const auto held =
             std::ranges::find_if(copies.places, [&](const auto& n) { return copies.holders.contains(n); });
         pieces.push_back(nodes_.location_of(held == copies.places.end() ? copies.places.front() : *held));
@@ -135,8 +138,8 @@ void Mover::count_exposure(const ChunkKey& key, const Chunk& chunk) {
         obstacle.empty()
             ? std::string(kWaits)
             : str_cat(obstacle, ": add nodes, or choose another scheme with `fs setcoding` and rewrite the files");
-    report.set_exposure(str_cat("stripe ", to_string(key), " (erasure coding ", chunk.data, "+", parity, ") has ",
-                                count, " of its ", chunk.parts, " fragments ", where, "; ", remedy));
+    report.set_exposure(str_cat("stripe ", to_string(chunk.stripe), " (erasure coding ", chunk.data, "+", parity,
+                                ") has ", count, " of its ", chunk.parts, " fragments ", where, "; ", remedy));
 }
 
 }  // namespace sandstore

@@ -28,6 +28,15 @@ uint64_t Mover::bytes_of_others(const Chunk& chunk) const {
     return 0;
 }
 
+std::vector<ChunkKey> Mover::single_fragments(const Chunk& chunk) const {
+    std::vector<ChunkKey> found;
+    for (uint32_t i = 0; i < chunk.parts; ++i) {
+        const auto part = round_->page.find({chunk.stripe.term, chunk.stripe.number + i});
+        if (part != round_->page.end() && part->second.is_single_fragment()) found.push_back(part->first);
+    }
+    return found;
+}
+
 std::vector<std::string> Mover::places_of_others(const ChunkKey& key, const Chunk& chunk) const {
     std::vector<std::string> places;
     for (uint32_t i = 0; i < chunk.parts; ++i) {

@@ -147,7 +147,7 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kCommitExtents:
             return namespace_.commit_extents(mutation.commit_extents(), when, result);
         case pb::Mutation::kReplaceExtents:
-            return namespace_.replace_extents(mutation.replace_extents(), when);
+            return namespace_.replace_extents(mutation.replace_extents(), when, result);
         case pb::Mutation::kAbandonChunks:
             return namespace_.abandon_chunks(mutation.abandon_chunks(), when);
         case pb::Mutation::kHoldChunks:
@@ -230,19 +230,24 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 outcome = StorageGuard(namespace_, groups_).list_directory(query.list_directory(), result);
                 break;
             case pb::Query::kReadExtents:
-                outcome = namespace_.read_extents(query.read_extents(), result);
+                outcome = query.read_extents().mismatches() ? namespace_.find_mismatches(query, result)
+                                                            : namespace_.read_extents(query.read_extents(), result);
                 break;
             case pb::Query::kStatFileSystem:
                 outcome = namespace_.stat_file_system(query.stat_file_system(), result);
                 break;
             case pb::Query::kChunksOfNode:
-                namespace_.chunks_of_node(query.chunks_of_node(), result);
+                if (query.chunks_of_node().has_mismatches_from()) {
+                    outcome = namespace_.find_mismatches(query, result);
+                } else {
+                    namespace_.chunks_of_node(query.chunks_of_node(), result);
+                }
                 break;
             case pb::Query::kCopiesAt:
-                result->set_copies(namespace_.copies_at(query.copies_at().at()));
+                result->set_copies(namespace_.copies_at(query.copies_at().at(), query.default_copies()));
                 break;
             case pb::Query::kRangesToCode:
-                namespace_.ranges_to_code(query.ranges_to_code(), result);
+                namespace_.ranges_to_code(query.ranges_to_code(), query.default_copies(), result);
                 break;
             case pb::Query::kReadLink:
                 outcome = namespace_.read_link(query.read_link(), result);

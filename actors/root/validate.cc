@@ -6,6 +6,7 @@
 #include "actors/fs/file_coding.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/path.h"
+#include "actors/fs/protection.h"
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/object_keys.h"
 #include "actors/root/group_table.h"
@@ -242,6 +243,9 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kReplaceExtents:
             if (!mutation.replace_extents().extent().data().empty()) {
                 return {pb::STATUS_EINVAL, "a replacement extent must refer to a chunk, not inline data"};
+            }
+            if (mutation.replace_extents().other_owners_size() > kOtherOwnersMax) {
+                return {pb::STATUS_EINVAL, "too many owners in one request (limit 1024)"};
             }
             return first_failure(check_at(mutation.replace_extents().at()),
                                  check_extent(mutation.replace_extents().extent()));

@@ -67,6 +67,20 @@ void ChunkTable::set_copies(const ChunkKey& key, uint32_t copies) {
     hash_ += hash_of_copies(key, copies);
 }
 
+uint32_t ChunkTable::factor_of(const ChunkKey& key) const {
+    if (const uint32_t* own = own_copies_.find(key); own != nullptr) return *own;
+    return stripe_of(key).valid() ? 1 : 0;
+}
+
+void ChunkTable::set_factor(const ChunkKey& key, uint32_t factor) {
+    set_copies(key, factor == 1 && stripe_of(key).valid() ? 0 : factor);
+}
+
+uint64_t ChunkTable::extent_references(const ChunkKey& key) const {
+    const uint64_t references = find(key)->references;
+    return references > 0 && stripe_of(key).valid() ? references - 1 : references;
+}
+
 bool ChunkTable::restore_list(uint64_t id, std::vector<std::string> nodes) {
     if (!list_ids_.insert(nodes, id)) return false;
     return replica_lists_.insert(id, {std::move(nodes), 0});
@@ -243,7 +257,7 @@ void ChunkTable::fill_place(const ChunkKey& key, const Chunk& chunk, pb::ChunkPl
     if (const uint32_t* copies = own_copies_.find(key); copies != nullptr) place->set_copies(*copies);
     const Stripes::Cursor stripe = stripe_of(key);
     if (!stripe.valid()) return;
-    place->set_copies(1);
+    if (place->copies() == 0) place->set_copies(1);
     fill_stripe(stripe, place->mutable_stripe());
 }
 

@@ -86,6 +86,11 @@ class ChunkTable {
     void move(const ChunkKey& key, std::vector<std::string> replicas);
     // How many copies there shall be of a chunk, which must be known; 0: as many as of each.
     void set_copies(const ChunkKey& key, uint32_t copies);
+    // The replication factor as pb::ChunkPlace reports it: a fragment of a stripe has 1 unless it was raised.
+    uint32_t factor_of(const ChunkKey& key) const;
+    void set_factor(const ChunkKey& key, uint32_t factor);
+    // The references to a known chunk, without that of its stripe.
+    uint64_t extent_references(const ChunkKey& key) const;
     // These chunks, which must be known and not in use, are the parts of a stripe from now on.
     void add_stripe(const ChunkKey& first, const Stripe& stripe);
     // Invalid when the chunk is no part of one.

@@ -21,6 +21,7 @@ struct Occasion {
     uint64_t history_bytes_max = 0;
     uint64_t memory_room_bytes = UINT64_MAX;
     bool inline_full = false;
+    uint32_t default_copies = 0;  // See pb::Command. 0 below feature level 12.
 };
 
 }  // namespace sandstore

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/fs/protection.h"
 #include "actors/stripe/stripe_checks.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
@@ -35,6 +36,8 @@ void Coder::receive(Message message, Context& context) {
         case Body::kRequestFailed:
             return on_answer(std::move(message), context);
         case Body::kConfigurationChanged:
+            feature_level_ = message->configuration_changed().configuration().feature_level();
+            [[fallthrough]];
         case Body::kPeerUp:
         case Body::kPeerDown:
             ++changes_;
@@ -140,6 +143,7 @@ void Coder::on_answer(Message message, Context& context) {
 void Coder::ask_ranges(Context& context) {
     pb::Query query;
     query.set_minimum_index(index_);
+    query.set_default_copies(settings_.copies());
     pb::RangesToCode& ranges = *query.mutable_ranges_to_code();
     *ranges.mutable_from() = next_;
     ranges.set_limit(kRangesPerQuery);
@@ -255,6 +259,7 @@ void Coder::code(uint64_t number, Context& context) {
     // No wall clock moves the cluster's. The state's may be behind, and what is released is kept for a while from now.
     const uint64_t written_for_us = context.now_us() - range.allocated_us;
     command.set_clock_us(std::max(clock_us_, range.parts.places(0).allocated_at_us() + written_for_us));
+    if (feature_level_ >= kProtectionLevel) command.set_default_copies(settings_.copies());
     pb::CodeRange& code = *command.mutable_mutation()->mutable_code_range();
     code.set_inode(range.found.inode());
     code.set_offset(range.offset);

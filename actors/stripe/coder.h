@@ -90,6 +90,7 @@ class Coder final : public Actor {
     pb::StartCoder settings_;
     bool started_ = false;
     bool leads_ = false;
+    uint32_t feature_level_ = 0;
     uint64_t changes_ = 0;  // Among the nodes, so far.
     TimerId round_timer_ = 0;
     TimerId rate_timer_ = 0;

@@ -1,10 +1,10 @@
-// Tells the cluster how many copies there shall be of data that is there already: walks a directory with all below it
-// and gives each chunk that says otherwise the number that its file has now. The cluster then makes copies, or lets
-// some go, in the background. Each chunk is one small change, so this may be broken off at any point; another walk does
-// only what is left.
+// Gives existing chunks the replication factor that their files ask for (actors/fs/protection.h). The cluster then adds
+// or removes replicas in the background. Each chunk is one small change, so the work may be interrupted at any point;
+// another call does only what is left.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -20,11 +20,18 @@ struct RelabelFailure {
 struct Relabeled {
     uint64_t files = 0;                    // That were looked at,
     uint64_t chunks = 0;                   // and their chunks that got another number.
+    uint64_t kept = 0;                     // Chunks that keep their factor for the sake of another owner.
     std::vector<RelabelFailure> failures;  // The first hundred.
 };
 
-// `copies`: what is in force at `path`, a file or a directory; 0: as many as of all others. What is below and has a
-// number of its own goes by that.
-Relabeled relabel_tree(Client& client, const std::string& path, uint32_t copies);
+// Converts the file at `path`, or all files below that directory. Snapshots, trash and object content below it are only
+// raised. Lowering a shared chunk takes one scan of all files, to find its other owners.
+Relabeled relabel_tree(Client& client, const std::string& path);
+
+// Calls `visit` with each page of the mismatches of all files. Fails with EOPNOTSUPP if the leader is too old.
+ClientStatus scan_mismatches(Client& client, bool only_weak, const std::function<void(const pb::Mismatches&)>& visit);
+
+// Raises the chunks of the weak mismatches in `page`, and waits for the result. Adds their number to `raised`.
+ClientStatus raise_weak_chunks(Client& client, const pb::Mismatches& page, uint64_t* raised);
 
 }  // namespace sandstore

@@ -36,12 +36,16 @@ void set_copies(Client& client, const std::string& path, uint32_t copies, FsErro
     if (FLAGS_new_only) return;
     const Result<uint32_t> in_force = client.copies_at(path);
     if (!in_force.ok()) return errors.say(path, in_force.status());
-    const Relabeled done = relabel_tree(client, tidy_path(path), *in_force);
+    const Relabeled done = relabel_tree(client, tidy_path(path));
     for (const RelabelFailure& failure : done.failures) errors.say(failure.path, failure.status);
     const std::string number = *in_force == 0 ? "the default number of" : str_cat(*in_force);
     std::printf("%s: %" PRIu64 " file%s, %" PRIu64 " chunk%s will have %s cop%s\n", shown(tidy_path(path)).c_str(),
                 done.files, done.files == 1 ? "" : "s", done.chunks, done.chunks == 1 ? "" : "s", number.c_str(),
                 *in_force == 1 ? "y" : "ies");
+    if (done.kept == 0) return;
+    std::printf("%s: %" PRIu64 " chunk%s unchanged, because a clone, snapshot or copied object shares %s\n",
+                shown(tidy_path(path)).c_str(), done.kept, done.kept == 1 ? " is" : "s are",
+                done.kept == 1 ? "it" : "them");
 }
 
 }  // namespace
@@ -59,7 +63,9 @@ int fs_setcopies(int argc, char** argv) {
                                "has one, and otherwise the\n"
                                "nodes' --copies. Existing data is changed too: the cluster adds or removes replicas in "
                                "the background. Run an\n"
-                               "interrupted command again to resume it.\n"});
+                               "interrupted command again to resume it. Data that is shared with a clone, snapshot, "
+                               "hard link or copied object\n"
+                               "keeps the highest factor that any of them asks for.\n"});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::optional<uint32_t> copies = parse_copies(parsed.positionals.front());

@@ -232,6 +232,7 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options) {
     send(mover);
     send(pb::StartStripes());
     pb::StartCoder coder;
+    coder.set_copies(options.copies);
     coder.set_interval_ms(options.repair_interval_us / 1000);
     coder.set_after_us(options.code_after_us);
     coder.set_chunk_bytes_max(options.chunk_bytes_max);

@@ -72,6 +72,7 @@ void SideWork::begin(const SimEvent& event) {
         case SimEventKind::kSetCopies: {
             const std::string directory = str_cat("/d", event.argument(1));
             client.relabeled = str_cat(directory, "/f0");
+            client.relabeled_until = 0;
             client.copies = static_cast<uint32_t>(event.argument(2));
             mutation.mutable_set_attributes()->mutable_at()->set_path(directory);
             mutation.mutable_set_attributes()->set_copies(client.copies);
@@ -130,6 +131,7 @@ void SideWork::copies_set(const std::string& id, const Message& reply) {
     if (code_of(reply) != pb::STATUS_OK) return;
     pb::Query query;
     query.mutable_read_extents()->mutable_at()->set_path(by_client_[id].relabeled);
+    query.mutable_read_extents()->set_offset(by_client_[id].relabeled_until);
     query.mutable_read_extents()->set_length(kReadBytesMax);
     ask(id, message_of(std::move(query)), &SideWork::extents_read);
 }
@@ -138,6 +140,7 @@ void SideWork::extents_read(const std::string& id, const Message& reply) {
     const uint32_t copies = by_client_[id].copies;
     for (const pb::Extent& extent : reply->query_result().extents()) {
         if (!extent.data().empty() || extent.chunk().copies() == copies || extent.chunk().has_stripe()) continue;
+        by_client_[id].relabeled_until = extent.offset() + extent.length();  // A shared chunk may keep its factor.
         pb::Mutation mutation;
         pb::ReplaceExtents& replace = *mutation.mutable_replace_extents();
         replace.mutable_at()->set_inode(reply->query_result().attributes().inode());

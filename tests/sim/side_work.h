@@ -43,6 +43,7 @@ class SideWork {
         uint64_t export_pieces = 0;
         std::string relabeled;  // A file that gets another number of copies,
         uint32_t copies = 0;    // and that number.
+        uint64_t relabeled_until = 0;
         Kept kept;
     };
 

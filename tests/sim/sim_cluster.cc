@@ -292,6 +292,7 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     mover.set_interval_ms(options_.mover_interval_ms);
     mover.set_repair_delay_us(3'000'000);
     pb::StartCoder coder;
+    coder.set_copies(kSimCopies);
     coder.set_interval_ms(options_.mover_interval_ms);
     coder.set_after_us(options_.code_after_us);
     coder.set_chunk_bytes_max(kSimRangeBytesMax);

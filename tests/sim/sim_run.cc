@@ -392,7 +392,7 @@ std::string Run::file_to_code() {
     query.set_range_bytes_max(kSimRangeBytesMax);
     query.set_part_bytes_min(kSimPartBytesMin);
     pb::QueryResult result;
-    static_cast<const FileState&>(machine->state()).files().ranges_to_code(query, &result);
+    static_cast<const FileState&>(machine->state()).files().ranges_to_code(query, kSimCopies, &result);
     if (result.ranges().empty()) return "";
     const pb::RangeToCode& range = result.ranges(0);
     const size_t parts = range.coding().data() + range.coding().parity();
