@@ -13,6 +13,7 @@
 #include "apps/fsck/file_search.h"
 #include "apps/fsck/index_report.h"
 #include "apps/fsck/object_check.h"
+#include "apps/fsck/protection_check.h"
 #include "apps/fsck/running_cluster.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
@@ -28,9 +29,10 @@ namespace sandstore {
 
 namespace {
 
-constexpr size_t kShownMax = 50;        // Findings and files that people are told of; JSON has more.
-constexpr size_t kSearchedMax = 1'000;  // Chunks whose files are looked for.
-constexpr int kIncomplete = 3;          // Exit status: not all of the cluster could be looked at.
+constexpr size_t kShownMax = 50;                    // Findings and files that people are told of; JSON has more.
+constexpr size_t kSearchedMax = 1'000;              // Chunks whose files are looked for.
+constexpr int kIncomplete = 3;                      // Exit status: not all of the cluster could be looked at.
+constexpr uint64_t kRestoredSettleUs = 60'000'000;  // For the replicas of chunks whose factor was raised.
 
 const FlagRule kSettleRule("settle", duration_between(0, 3'600'000'000));
 
@@ -58,9 +60,13 @@ struct Outcome {
     bool more_files = false;
     ObjectReport objects;
     IndexReport indices;
+    ProtectionReport protection;
 
-    bool any() const { return report.any() || objects.any() || !indices.findings.empty(); }
-    bool complete() const { return report.complete() && objects.unchecked.empty() && indices.unchecked.empty(); }
+    bool any() const { return report.any() || objects.any() || !indices.findings.empty() || protection.weakened > 0; }
+    bool complete() const {
+        const bool has_protection = protection.status.ok() || protection.status.code == pb::STATUS_EOPNOTSUPP;
+        return report.complete() && objects.unchecked.empty() && indices.unchecked.empty() && has_protection;
+    }
 };
 
 std::string counted(uint64_t count, std::string_view what) {
@@ -89,12 +95,12 @@ std::string sentence_of(const ChunkFinding& finding) {
     return chunk;
 }
 
-Outcome look(RunningCluster& cluster) {
+Outcome look(RunningCluster& cluster, uint64_t settle_min_us) {
     std::optional<ProgressBar> bar;  // Its line ends before anything is said.
     ChunkCheck::Options options;
     options.nodes = cluster.members();
     options.homes = cluster.homes();
-    options.settle_us = parse_duration_us(FLAGS_settle).value();
+    options.settle_us = std::max(parse_duration_us(FLAGS_settle).value(), settle_min_us);
     options.on_progress = [&bar](uint64_t done, uint64_t total) {
         if (!bar) bar.emplace("checking", total, ProgressUnit::kChunks);
         bar->update(done);
@@ -115,15 +121,16 @@ Outcome look(RunningCluster& cluster) {
     return outcome;
 }
 
-std::string summary(const ChunkReport& report) {
-    if (!report.any()) {
+std::string summary(const ChunkReport& report, uint64_t weakened = 0) {
+    if (!report.any() && weakened == 0) {
         const std::string_view verdict =
             report.complete() ? ", no problems found" : ", no problems found in what was checked";
         return str_cat(counted(report.chunks, "chunk"), verdict);
     }
     return str_cat(counted(report.chunks, "chunk"), ": ", report.count(ChunkFault::kMissing), " missing, ",
                    report.count(ChunkFault::kDamaged), " damaged, ", report.count(ChunkFault::kShort),
-                   " under-replicated, ", report.count(ChunkFault::kExtra), " unreferenced");
+                   " under-replicated, ", report.count(ChunkFault::kExtra), " unreferenced",
+                   weakened == 0 ? "" : str_cat(", ", weakened, " weakened"));
 }
 
 ObjectReport look_at_objects(const Outcome& outcome) {
@@ -202,7 +209,8 @@ void print(const Outcome& outcome) {
     const size_t left = outcome.files.size() - files;
     if (left > 0) std::printf("and %s\n", counted(left, "more file").c_str());
     if (outcome.more_files) std::puts("and possibly more files: the search was incomplete");
-    std::printf("%s\n", summary(report).c_str());
+    print_protection(outcome.protection, kShownMax);
+    std::printf("%s\n", summary(report, outcome.protection.weakened).c_str());
     print_objects(outcome.objects);
     print_indices(outcome.indices, kShownMax);
     for (const auto& [node, why] : report.silent) {
@@ -220,6 +228,7 @@ void print_json(const Outcome& outcome) {
     json["complete"] = outcome.complete();
     json["s3"] = json_of_objects(outcome.objects);
     json["search"] = json_of_indices(outcome.indices);
+    json["protection"] = json_of_protection(outcome.protection);
     json["problem"] = report.problem;
     for (size_t i = 0; i < kChunkFaults; ++i) {
         json[std::string(name_of(static_cast<ChunkFault>(i)))] = number(report.counts[i]);
@@ -271,12 +280,15 @@ int fsck_command(int argc, char** argv) {
     if (!cluster.exposure().empty()) {
         std::fprintf(stderr, "sandstore fsck: warning: %s\n", one_line(cluster.exposure()).c_str());
     }
-    Outcome outcome = look(cluster);
+    Client client(client_options_from_flags());
+    const bool has_raised = FLAGS_repair && restore_protection(client) > 0;
+    Outcome outcome = look(cluster, has_raised ? kRestoredSettleUs : 0);
     if (FLAGS_repair && !outcome.report.nodes.empty()) {
         repair(cluster, outcome.report);
-        outcome = look(cluster);
+        outcome = look(cluster, 0);
     }
     if (outcome.report.problem.empty()) {
+        outcome.protection = check_protection(client, cluster);
         outcome.objects = look_at_objects(outcome);
         outcome.indices = look_at_indices(client_options_from_flags(), FLAGS_drop_orphaned_shards);
     }
