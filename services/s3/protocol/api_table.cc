@@ -152,8 +152,10 @@ constexpr OperationRules kOperationRules[] = {
 constexpr std::pair<std::string_view, std::string_view> kSchemas[] = {
     {"AccessControlPolicy",
      "Owner(ID DisplayName) AccessControlList(Grant(Grantee(ID DisplayName URI type Type !EmailAddress) Permission))"},
+    // A client that resumes an upload sends the parts of ListParts back. Their Size and LastModified ask for nothing.
     {"CompleteMultipartUpload",
-     "Part(PartNumber ETag ChecksumCRC32 ChecksumCRC32C ChecksumCRC64NVME ChecksumSHA1 ChecksumSHA256 ChecksumSHA512 "
+     "Part(PartNumber ETag Size LastModified ChecksumCRC32 ChecksumCRC32C ChecksumCRC64NVME ChecksumSHA1 "
+     "ChecksumSHA256 ChecksumSHA512 "
      "ChecksumMD5 !ChecksumXXHASH64 !ChecksumXXHASH3 !ChecksumXXHASH128)"},
     {"ConsistencyConfiguration", "Reads Writes"},
     {"CORSConfiguration", "CORSRule(ID AllowedOrigin AllowedMethod AllowedHeader ExposeHeader MaxAgeSeconds)"},
