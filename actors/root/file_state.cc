@@ -123,7 +123,12 @@ Outcome FileState::perform_guarded(const pb::Mutation& mutation, const Occasion&
     if (mutation.storage_access() != pb::STORAGE_ACCESS_GUARDED) return perform_allowed(mutation, when, result);
     const StorageGuard guard(namespace_, groups_);
     if (Outcome outcome = guard.check(mutation); !outcome.ok()) return outcome;
+    const auto kept = guard.settings_to_keep(mutation.set_attributes(), when.default_copies);
     const Outcome outcome = perform_allowed(mutation, when, result);
+    if (outcome.ok() && kept) {
+        pb::MutationResult unused;
+        return namespace_.set_attributes(*kept, when, &unused);
+    }
     if (const uint64_t copied = namespace_.copied_directory(); copied != 0) {
         namespace_.leave_out_of_copy(guard.hidden_in(copied));
     }

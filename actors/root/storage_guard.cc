@@ -5,6 +5,7 @@
 
 #include "actors/fs/extent_digest.h"
 #include "actors/fs/path.h"
+#include "actors/fs/protection.h"
 #include "actors/root/service_tables.h"
 #include "runtime/text.h"
 
@@ -239,6 +240,31 @@ Outcome StorageGuard::check(const pb::Mutation& mutation) const {
     const std::string& table = mutation.remove_table().name();
     if (is_service_table(table) && groups_.has_table(table)) return {pb::STATUS_EPERM, kTableRefusal};
     return allows(mutation) ? Outcome() : Outcome(pb::STATUS_EPERM, kObjectsRefusal);
+}
+
+std::optional<pb::SetAttributes> StorageGuard::settings_to_keep(const pb::SetAttributes& request,
+                                                                uint32_t default_copies) const {
+    if (objects_ == 0 || (!request.has_copies() && !request.has_coding())) return std::nullopt;
+    uint64_t inode = 0;
+    if (!files_.locate_existing(request.at(), &inode).ok() || inode != kRootInode) return std::nullopt;
+    if (is_restore_finishing()) return std::nullopt;  // The restored buckets had the restored root's settings.
+    const Protection now = files_.protection_in(objects_, 0, default_copies);
+    const uint32_t replicas = replicas_for(now.copies, default_copies);
+    pb::SetAttributes keep;
+    if (request.has_copies() && files_.inodes_.copies_of(objects_) == 0 &&
+        replicas_for(request.copies(), default_copies) < replicas) {
+        keep.set_copies(std::min(replicas, kOwnCopiesMax));
+    }
+    const FileCoding wanted = coding_of(request.coding());
+    if (request.has_coding() && files_.inodes_.coding_of(objects_).data == 0 &&
+        (is_coded(wanted) ? wanted.parity : replicas - 1) < now.parity) {
+        const FileCoding coding = files_.inodes_.coding_of(kRootInode);
+        keep.mutable_coding()->set_data(std::max<uint32_t>(coding.data, 1));  // 1: off.
+        keep.mutable_coding()->set_parity(coding.parity);
+    }
+    if (!keep.has_copies() && !keep.has_coding()) return std::nullopt;
+    keep.mutable_at()->set_inode(objects_);
+    return keep;
 }
 
 // --- Queries ---------------------------------------------------------------------------------------------------------

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "actors/fs/namespace.h"
@@ -21,6 +22,10 @@ class StorageGuard {
 
     // EPERM if the mutation would change a service's storage. Other errors are left to the operation.
     Outcome check(const pb::Mutation& mutation) const;
+
+    // If `request` lowers the root's replication factor or erasure coding, and /.objects inherits that setting, returns
+    // the change that gives /.objects the current one as its own.
+    std::optional<pb::SetAttributes> settings_to_keep(const pb::SetAttributes& request, uint32_t default_copies) const;
 
     // The inode of /.objects if `directory` is the root, or of its copy if `directory` is a snapshot of the root that an
     // earlier release made. Otherwise 0. Listings, clones and snapshots of `directory` leave that inode out.
