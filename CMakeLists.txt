@@ -130,7 +130,7 @@ sandstore_library(apps/trace COLD USES apps/common actors/groups actors/status a
 sandstore_library(apps/cluster COLD USES apps/backup apps/node actors/etcd ALONE cluster_init cluster_recover)
 sandstore_library(apps/mount COLD USES apps/common actors/mount net/fuse NEEDS fuse)
 sandstore_library(apps/access COLD USES apps/common services/access NEEDS openssl)
-sandstore_library(apps/s3 COLD USES apps/common services/s3/protocol NEEDS openssl)
+sandstore_library(apps/s3 COLD USES apps/backup apps/fs services/s3/protocol NEEDS openssl)
 sandstore_library(apps/gateways COLD USES apps/common services/api services/console services/etcd NEEDS openssl)
 sandstore_library(apps/search COLD USES apps/common apps/node services/search/indexer services/search/lifecycle
                   services/search/snapshots NEEDS search)

@@ -128,12 +128,24 @@ ClientStatus read_bucket_records(Client& client, std::map<std::string, BucketRec
     return status.code == pb::STATUS_ENOENT ? ClientStatus() : status;
 }
 
+ClientOptions options_for_removal(const Client& client) {
+    ClientOptions options = client.options();
+    options.changes_service_storage = true;
+    return options;
+}
+
+ClientStatus remove_bucket_storage(const Client& client, const std::string& table) {
+    Client remover(options_for_removal(client));
+    ClientStatus status = Table(remover, table).remove();
+    if (status.ok() || status.code == pb::STATUS_ENOENT) status = remover.remove_tree(blob_directory(table));
+    return status.code == pb::STATUS_ENOENT ? ClientStatus() : status;
+}
+
 ClientStatus remove_deleted_bucket(Client& client, const BucketRecord& record) {
-    const std::string table = bucket_table(record.settings.name(), record.settings.id());
-    ClientStatus status = Table(client, table).remove();
-    if (status.ok() || status.code == pb::STATUS_ENOENT) status = client.remove_tree(blob_directory(table));
-    if (!status.ok() && status.code != pb::STATUS_ENOENT) return status;
-    status = swap_bucket_row(client, record.settings.name(), record.version, "").status();
+    ClientStatus status = remove_bucket_storage(client, bucket_table(record.settings.name(), record.settings.id()));
+    if (!status.ok()) return status;
+    Client remover(options_for_removal(client));
+    status = swap_bucket_row(remover, record.settings.name(), record.version, "").status();
     // A gateway that has already read the row removes the same table and directory after this delay.
     client.run_until([] { return false; }, 2 * kBucketCacheExpiryUs);
     return status;
@@ -169,7 +181,8 @@ ClientStatus make_blob_directory(Client& client, const std::string& path) {
 ClientStatus remove_lost_objects(Client& client, const pb::Bucket& settings, const std::set<std::string>& blobs) {
     if (blobs.empty()) return {};
     const std::string name = bucket_table(settings.name(), settings.id());
-    Table table(client, name);
+    Client remover(options_for_removal(client));
+    Table table(remover, name);
     return for_each_row(table, [&](const pb::TableRow& row) {
         const std::vector<pb::ObjectPart> parts = blob_parts_of(row);
         const auto is_lost = [&](const pb::ObjectPart& part) {
@@ -188,7 +201,7 @@ ClientStatus remove_lost_objects(Client& client, const pb::Bucket& settings, con
         backup_says(str_cat(describe_object(name, row.key()), " is not restored: the backup lacks its content"));
         ClientStatus status = table.change(std::move(changes)).status();
         for (const pb::ObjectPart& part : parts) {  // No row names the other parts of a multipart object any more.
-            if (status.ok()) status = client.remove_file(blob_path(name, part.blob()));
+            if (status.ok()) status = remover.remove_file(blob_path(name, part.blob()));
             if (status.code == pb::STATUS_ENOENT) status = {};
         }
         return status;

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "actors/objects/bucket_name.h"
+#include "actors/root/service_tables.h"
 #include "actors/table/search_tables.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/table_export.h"
@@ -37,9 +38,13 @@ std::string names_for_message(const std::vector<std::string>& names) {
     return names.size() > kNamesShownMax ? text + ", ..." : text;
 }
 
+std::string drop_command(const std::string& table) {
+    return str_cat("`sandstore kv drop ", is_service_table(table) ? "--force " : "", table, "`");
+}
+
 std::string interrupted_restore_advice(const TableRestore& restore, const std::string& table) {
     return str_cat("another restore into it was interrupted; resume that with --backup=",
-                   one_line(restore.foreign_backup()), ", or discard it with `sandstore kv drop ", table, "`");
+                   one_line(restore.foreign_backup()), ", or discard it with ", drop_command(table));
 }
 
 std::string new_bucket_id() {
@@ -135,7 +140,7 @@ ClientStatus RestoreJob::plan_table(const std::string& source) {
     } else if (!is_object_table(source)) {  // The cluster's own diagnostic tables are not user data.
         conflicts_["table " + item.table] =
             str_cat("restore it under another name with --table=", source,
-                    " --as=NAME, or discard its current rows with `sandstore kv drop ", item.table, "` first");
+                    " --as=NAME, or discard its current rows with ", drop_command(item.table), " first");
     }
     return {};
 }
@@ -338,8 +343,9 @@ Result<bool> RestoreJob::select(pb::BackupEntry* entry) {
 void RestoreJob::abandon() {
     if (target_ != nullptr) target_->abandon();
     if (indices_ != nullptr) indices_->abandon();
+    Client remover(options_for_removal(client_));
     for (const auto& [source, item] : items_) {
-        if (item.is_new) (void)Table(client_, item.table).remove();
+        if (item.is_new) (void)Table(remover, item.table).remove();
     }
 }
 
@@ -386,9 +392,8 @@ ClientStatus RestoreJob::finish_tables(const pb::BackupHeader& header) {
         if (!item.is_begun && item.action != Action::kUnmark) continue;
         // The source cluster had a leftover table of this bucket's name. Under a new ID it is of no use.
         const bool is_leftover = !item.bucket.empty() && !item.settings && item.is_begun && item.table != source;
-        ClientStatus status =
-            is_leftover ? Table(client_, item.table).remove() : table_restore(source, item.table).finish();
-        if (is_leftover) (void)client_.remove_tree(blob_directory(item.table));
+        const ClientStatus status =
+            is_leftover ? remove_bucket_storage(client_, item.table) : table_restore(source, item.table).finish();
         if (!status.ok()) return failure_of("table", item.table, status);
     }
     if (is_resumed_ && has_name(cluster_tables_, kBucketsTable)) {

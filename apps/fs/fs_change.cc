@@ -8,6 +8,7 @@
 
 DEFINE_bool(parents, false, "create missing parent directories; an existing directory is not an error");
 DEFINE_bool(force, false, "ignore paths that do not exist");
+DEFINE_bool(destroy_objects, false, "allow removals in /.objects, which destroy S3 objects, including locked ones");
 DEFINE_bool(no_clobber, false, "do not overwrite an existing file");
 DEFINE_string(size, "", "size in bytes, optionally with a unit: 4096, 64K, 8MiB");
 
@@ -71,18 +72,21 @@ int fs_mkdir(int argc, char** argv) {
 }
 
 int fs_rm(int argc, char** argv) {
-    const CommandSpec spec = command_spec({.name = "fs rm",
-                                           .summary = "Remove files, or with -r directories and their contents.",
-                                           .usage = "sandstore fs rm [-rf] [--trash=TIME] PATH...",
-                                           .flags = {"recursive", "force", "trash"},
-                                           .letters = {{'r', "recursive"}, {'R', "recursive"}, {'f', "force"}},
-                                           .positionals_min = 0,
-                                           .positionals_max = kAnyNumber,
-                                           .positionals_name = "PATH"});
+    CommandSpec spec = command_spec({.name = "fs rm",
+                                     .summary = "Remove files, or with -r directories and their contents.",
+                                     .usage = "sandstore fs rm [-rf] [--trash=TIME] PATH...",
+                                     .flags = {"recursive", "force", "trash", "destroy_objects"},
+                                     .letters = {{'r', "recursive"}, {'R', "recursive"}, {'f', "force"}},
+                                     .positionals_min = 0,
+                                     .positionals_max = kAnyNumber,
+                                     .positionals_name = "PATH"});
+    spec.command_line_only = {"destroy_objects"};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     if (parsed.positionals.empty() && !FLAGS_force) return usage_error(spec, "missing PATH");
-    Client client(fs_client_options());
+    ClientOptions options = fs_client_options();
+    options.changes_service_storage = FLAGS_destroy_objects;
+    Client client(std::move(options));
     FsErrors errors;
     for (const std::string& path : parsed.positionals) remove(client, path, errors);
     return errors.exit_status();

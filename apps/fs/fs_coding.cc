@@ -6,16 +6,13 @@
 
 #include "actors/fs/file_coding.h"
 #include "apps/common/remote_path.h"
-#include "apps/fs/fs_tools.h"
+#include "apps/fs/fs_redundancy.h"
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 
 namespace sandstore {
 
-namespace {
-
-// "4+2", `off` or `inherit`. Nothing: it is none of them.
 std::optional<FileCoding> parse_coding(std::string_view text) {
     if (text == "inherit") return FileCoding{0, 0};
     if (text == "off") return FileCoding{1, 0};
@@ -42,7 +39,13 @@ void warn_if_coding_waits(Client& client, const FileCoding& coding) {
                  coding.data, coding.parity, why.c_str());
 }
 
-}  // namespace
+ClientStatus set_coding(Client& client, const std::string& path, const FileCoding& coding) {
+    pb::SetAttributes set;
+    set.mutable_at()->set_path(path);
+    set.mutable_coding()->set_data(coding.data);
+    set.mutable_coding()->set_parity(coding.parity);
+    return client.set_attributes(std::move(set)).status();
+}
 
 int fs_setcoding(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs setcoding",
@@ -73,13 +76,9 @@ int fs_setcoding(int argc, char** argv) {
     FsErrors errors;
     bool is_set = false;
     for (size_t i = 1; i < parsed.positionals.size(); ++i) {
-        pb::SetAttributes set;
-        set.mutable_at()->set_path(parsed.positionals[i]);
-        set.mutable_coding()->set_data(coding->data);
-        set.mutable_coding()->set_parity(coding->parity);
-        const Result<pb::Attributes> result = client.set_attributes(std::move(set));
-        if (!result.ok()) errors.say(parsed.positionals[i], result.status());
-        is_set = is_set || result.ok();
+        const ClientStatus status = set_coding(client, parsed.positionals[i], *coding);
+        if (!status.ok()) errors.say(parsed.positionals[i], status);
+        is_set = is_set || status.ok();
     }
     if (is_set && is_coded(*coding)) warn_if_coding_waits(client, *coding);
     return errors.exit_status();

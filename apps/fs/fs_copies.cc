@@ -8,7 +8,7 @@
 #include "actors/fs/limits.h"
 #include "apps/common/relabel_tree.h"
 #include "apps/common/remote_path.h"
-#include "apps/fs/fs_tools.h"
+#include "apps/fs/fs_redundancy.h"
 #include "runtime/text.h"
 
 DEFINE_bool(new_only, false, "apply the replication factor only to data written from now on");
@@ -19,7 +19,8 @@ namespace {
 
 constexpr std::string_view kInherit = "inherit";
 
-// Nothing: it is no number of copies.
+}  // namespace
+
 std::optional<uint32_t> parse_copies(std::string_view text) {
     if (text == kInherit) return 0;
     if (text.size() != 1 || text[0] < '1' || text[0] > static_cast<char>('0' + kOwnCopiesMax)) return std::nullopt;
@@ -47,8 +48,6 @@ void set_copies(Client& client, const std::string& path, uint32_t copies, FsErro
                 shown(tidy_path(path)).c_str(), done.kept, done.kept == 1 ? " is" : "s are",
                 done.kept == 1 ? "it" : "them");
 }
-
-}  // namespace
 
 int fs_setcopies(int argc, char** argv) {
     const CommandSpec spec =

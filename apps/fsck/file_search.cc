@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/objects/object_keys.h"
 #include "apps/common/remote_path.h"
 #include "runtime/message_of.h"
 
@@ -10,6 +11,7 @@ namespace sandstore {
 
 std::vector<FileSearch::Hit> FileSearch::find(std::set<ChunkKey> chunks) {
     wanted_ = std::move(chunks);
+    directories_.push_back({std::string(kBlobsDirectory), ""});  // The root does not list it.
     directories_.push_back({"/", ""});
     while (located_.size() < wanted_.size() && !(directories_.empty() && files_.empty())) {
         if (looked_at_ >= kFilesMax) {
@@ -39,7 +41,7 @@ void FileSearch::look_at_directory() {
     const pb::QueryResult& result = answer->query_result();
     const pb::StatusCode code = answer->has_query_result() ? result.status().code() : pb::STATUS_UNAVAILABLE;
     if (code != pb::STATUS_OK) {
-        gave_up_ = gave_up_ || code != pb::STATUS_ENOENT;  // It was removed meanwhile.
+        gave_up_ = gave_up_ || (code != pb::STATUS_ENOENT && code != pb::STATUS_ENOTDIR);  // It was removed meanwhile.
         return;
     }
     if (result.more() && !result.entries().empty()) {
@@ -48,7 +50,7 @@ void FileSearch::look_at_directory() {
     for (const pb::DirectoryEntry& entry : result.entries()) {
         std::string path = join_path(directory.path, entry.name());
         if (entry.attributes().type() == pb::FILE_TYPE_DIRECTORY) {
-            directories_.push_back({std::move(path), ""});
+            if (path != kBlobsDirectory) directories_.push_back({std::move(path), ""});
         } else if (entry.attributes().type() == pb::FILE_TYPE_REGULAR) {
             files_.push_back({std::move(path), entry.attributes().inode(), 0});
         }

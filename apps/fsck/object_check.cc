@@ -240,7 +240,8 @@ class ObjectCheck {
             }
         } else if (has_rows(table) && !bucket_row(table) && has_rows(table)) {
             broken(str_cat("its settings are missing, but table ", table,
-                           " has objects; restore the bucket from a backup, or drop the table"));
+                           " has objects; run `sandstore s3 reattach s3://", bucket_of(table),
+                           "`, or restore the bucket from a backup"));
         }
         for (std::string after;;) {
             Slice slice = list_slice(directory, after);
@@ -368,7 +369,8 @@ std::vector<std::string> advice_for(const ObjectReport& report) {
     if (report.counts.contains(ObjectFault::kNoObject)) {
         advice.emplace_back(
             "Unreferenced content may be the only copy of an object whose row was lost, and is never deleted "
-            "automatically. Save it with `sandstore fs get PATH`, then remove it with `sandstore fs rm PATH`.");
+            "automatically. Save it with `sandstore fs get PATH`, then remove it with `sandstore fs rm "
+            "--destroy-objects PATH`.");
     }
     return advice;
 }

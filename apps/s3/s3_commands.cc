@@ -211,6 +211,8 @@ constexpr Command kCommands[] = {
     {"lifecycle", configure, "show or set a bucket's lifecycle rules"},
     {"quota", bucket_quota_command, "show or set a bucket's quota"},
     {"consistency", configure, "show or set a bucket's consistency level: one, quorum or all"},
+    {"redundancy", bucket_redundancy_command, "show or set a bucket's replication factor and erasure coding"},
+    {"reattach", bucket_reattach_command, "recreate a bucket whose settings are lost"},
 };
 
 }  // namespace

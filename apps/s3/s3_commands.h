@@ -22,6 +22,10 @@ void make_bucket(const Place& place);
 // bucket_quota_command.cc
 int bucket_quota_command(int argc, char** argv);
 
+// bucket_storage_commands.cc
+int bucket_redundancy_command(int argc, char** argv);
+int bucket_reattach_command(int argc, char** argv);
+
 // copy_commands.cc
 int copy_command(int argc, char** argv);
 int move_command(int argc, char** argv);

@@ -1,4 +1,5 @@
-// Keeps the `kv` commands from damaging S3 buckets, whose objects and settings are rows of tables named s3.*.
+// Keeps the `kv` commands from damaging S3 buckets and etcd keys. The cluster refuses such changes too, but only from
+// feature level 12 on, and it cannot tell whether a table is empty when it is dropped.
 #pragma once
 
 #include <string>
@@ -7,9 +8,11 @@
 
 namespace sandstore {
 
-// Returns EPERM with an explanation if `table` holds a bucket, or the list of buckets, and all its ranges respond.
-// Returns OK for any other table, including one that no bucket refers to and one that has lost a range, which recovery
-// has to drop. Finding a lost range takes up to ten seconds. Other errors, such as EACCES, are passed on.
-ClientStatus check_is_no_healthy_bucket(ClientOptions options, const std::string& table);
+// Returns EPERM with an explanation if `table` belongs to S3 or the etcd gateway (actors/root/service_tables.h).
+ClientStatus check_is_user_table(const std::string& table);
+
+// As check_is_user_table(), but also accepts a table that has no rows and belongs to no bucket. If the cluster does not
+// confirm that within ten seconds, the table counts as in use. Other errors, such as EACCES and ENOENT, are passed on.
+ClientStatus check_may_drop(ClientOptions options, const std::string& table);
 
 }  // namespace sandstore

@@ -29,7 +29,7 @@ DEFINE_bool(kv_prefix, false, "treat KEY as a prefix");
 DEFINE_bool(kv_keys_only, false, "print keys without their values");
 DEFINE_uint64(kv_since, 0, "start with the changes after this version; 0: new changes only");
 DEFINE_string(kv_ttl, "60s", "time to live of the lease unless it is renewed; 0s revokes the lease");
-DEFINE_bool(kv_force, false, "change the table even if it holds a healthy S3 bucket, which can destroy its objects");
+DEFINE_bool(kv_force, false, "change a table of S3 or the etcd gateway, which can destroy objects and etcd keys");
 
 namespace sandstore {
 
@@ -102,10 +102,15 @@ Result<pb::RowsChanged> change(Table& table, const pb::ChangeRows& changes) {
 
 // Reports why not.
 bool may_change(const std::string& table, FsErrors& errors) {
-    const ClientStatus status =
-        FLAGS_kv_force ? ClientStatus() : check_is_no_healthy_bucket(fs_client_options(), table);
+    const ClientStatus status = FLAGS_kv_force ? ClientStatus() : check_is_user_table(table);
     if (!status.ok()) errors.say(str_cat("table ", table), status);
     return status.ok();
+}
+
+ClientOptions kv_client_options(bool changes_service_storage) {
+    ClientOptions options = fs_client_options();
+    options.changes_service_storage = changes_service_storage;
+    return options;
 }
 
 CommandSpec kv_spec(FsSpec spec) {
@@ -113,13 +118,13 @@ CommandSpec kv_spec(FsSpec spec) {
     return command_spec(spec);
 }
 
-// Like run_fs(), for commands whose arguments range_of() reads.
-int run_on_range(int argc, char** argv, const CommandSpec& spec, const FsWork& work) {
+// Like run_fs(), for commands that take --force or whose arguments range_of() reads.
+int run_kv(int argc, char** argv, const CommandSpec& spec, const FsWork& work) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     if (FLAGS_kv_prefix && parsed.positionals.size() > 1)
         return usage_error(spec, "--prefix cannot be combined with END");
-    Client client(fs_client_options());
+    Client client(kv_client_options(FLAGS_kv_force));
     FsErrors errors;
     work(client, parsed.positionals, errors);
     return errors.exit_status();
@@ -136,7 +141,7 @@ int kv_put(int argc, char** argv) {
          .positionals_max = 2,
          .positionals_name = "KEY VALUE",
          .notes = "If a condition is not met, nothing is changed and the exit status is 1.\n"});
-    return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+    return run_kv(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         if (!may_change(FLAGS_kv_table, errors)) return;
         Table table(client, FLAGS_kv_table);
         pb::ChangeRows changes;
@@ -181,7 +186,7 @@ int kv_delete(int argc, char** argv) {
                           "A condition applies to KEY and is checked with the first batch. If it is not met, nothing "
                           "is deleted and the exit\n"
                           "status is 1.\n"});
-    return run_on_range(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+    return run_kv(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         if (!may_change(FLAGS_kv_table, errors)) return;
         Table table(client, FLAGS_kv_table);
         const pb::KeyRange range = range_of(words);
@@ -213,7 +218,7 @@ int kv_list(int argc, char** argv) {
                                       .flags = {"prefix=kv_prefix", "keys_only=kv_keys_only"},
                                       .positionals_max = 2,
                                       .positionals_name = "[KEY [END]]"});
-    return run_on_range(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+    return run_kv(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         Table table(client, FLAGS_kv_table);
         pb::KeyRange range = range_of(words);
         while (true) {
@@ -238,7 +243,7 @@ int kv_watch(int argc, char** argv) {
                           "The watch ends with exit status 1 if it has missed changes, if the table is dropped, or if "
                           "a range does not\n"
                           "respond for --timeout.\n"});
-    return run_on_range(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+    return run_kv(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         Table table(client, FLAGS_kv_table);
         TableWatch watch(table, range_of(words), FLAGS_kv_since);
         while (true) {
@@ -270,7 +275,7 @@ int kv_lease(int argc, char** argv) {
                                       .notes = "Without ID, creates a lease. With ID, renews that lease, or revokes it "
                                                "if --ttl=0s. Rows written with --lease=ID\n"
                                                "are deleted when the lease expires or is revoked.\n"});
-    return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+    return run_kv(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         if (!may_change(FLAGS_kv_table, errors)) return;
         Table table(client, FLAGS_kv_table);
         const std::optional<uint64_t> lifetime_us = parse_duration_us(FLAGS_kv_ttl);
@@ -307,23 +312,26 @@ int kv_tables(int argc, char** argv) {
 }
 
 int kv_drop(int argc, char** argv) {
-    const CommandSpec spec = command_spec({.name = "kv drop",
-                                           .summary = "Delete tables and all their rows.",
-                                           .usage = "sandstore kv drop [--force] TABLE...",
-                                           .flags = {"force=kv_force"},
-                                           .positionals_min = 1,
-                                           .positionals_max = kAnyNumber,
-                                           .positionals_name = "TABLE",
-                                           .notes = "A table that holds an S3 bucket, or the list of buckets, is "
-                                                    "dropped only with --force or if one of its ranges\n"
-                                                    "does not respond.\n"});
-    return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& names, FsErrors& errors) {
-        for (const std::string& name : names) {
-            if (!may_change(name, errors)) continue;
-            const ClientStatus status = Table(client, name).remove();
-            if (!status.ok()) report_failure(name, name, status, errors);
-        }
-    });
+    const CommandSpec spec =
+        command_spec({.name = "kv drop",
+                      .summary = "Delete tables and all their rows.",
+                      .usage = "sandstore kv drop [--force] TABLE...",
+                      .flags = {"force=kv_force"},
+                      .positionals_min = 1,
+                      .positionals_max = kAnyNumber,
+                      .positionals_name = "TABLE",
+                      .notes = "Dropping a table of S3 or the etcd gateway requires --force, unless "
+                               "the table is empty and belongs to no bucket.\n"});
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    Client client(kv_client_options(true));
+    FsErrors errors;
+    for (const std::string& name : parsed.positionals) {
+        ClientStatus status = FLAGS_kv_force ? ClientStatus() : check_may_drop(fs_client_options(), name);
+        if (status.ok()) status = Table(client, name).remove();
+        if (!status.ok()) report_failure(name, name, status, errors);
+    }
+    return errors.exit_status();
 }
 
 constexpr Command kCommands[] = {
