@@ -59,6 +59,7 @@ namespace sandstore {
     X(ChunkListReply, chunk_list_reply)              \
     X(ChunkDelete, chunk_delete)                     \
     X(ChunkFetch, chunk_fetch)                       \
+    X(RepairTraffic, repair_traffic)                 \
     X(ChunkStats, chunk_stats)                       \
     X(StartRepairer, start_repairer)                 \
     X(ChunkAudit, chunk_audit)                       \

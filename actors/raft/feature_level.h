@@ -29,6 +29,7 @@
 //      12   Guarded mutations cannot change /.objects or the tables of S3 and etcd (actors/root/storage_guard.h).
 //           Commands carry the default replication factor, and shared chunks keep the strongest protection that any
 //           owner asks for (actors/fs/protection.h). Fragments of stripes can have several replicas.
+//           The configuration records the expected number of nodes, and candidates for a vote.
 //
 // A new cluster starts at the highest level that all its founders support (StartRaft.founded_level).
 // Table groups follow the root group's level (actors/groups/group_host_levels.cc).
