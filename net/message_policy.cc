@@ -116,6 +116,7 @@ Travels between_nodes(Body body) {
         case Body::kStorageChanged:
         case Body::kUnfinishedWork:
         case Body::kChunksCollected:
+        case Body::kRepairTraffic:
         case Body::kRepairState:
         case Body::kConfigurationChanged:
         case Body::kStartSnapshots:
