@@ -320,8 +320,8 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     if(SELECTED_TLS STREQUAL "on")
         set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_https fstab input roles tls)
         sandstore_process_test(compat compat/compat_test.py)
-        foreach(name api authorization backup clients client_safety cluster commands consistency data memory operations
-                protocol)
+        foreach(name api authorization backup clients client_safety cluster commands consistency data isolation memory
+                operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()
         if(SELECTED_SEARCH STREQUAL "on")

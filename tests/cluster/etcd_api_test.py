@@ -155,7 +155,8 @@ class EtcdApi(AccessTest):
             self.assertIsNone(stream.next())
         with restored.watch({"create_request": {"key": b64("kept")}}) as stream:
             stream.next()
-            self.ok({}, "kv", "drop", TABLE)
+            self.refused("--force", {}, "kv", "drop", TABLE)
+            self.ok({}, "kv", "drop", "--force", TABLE)
             self.assertEqual(stream.next()["error"]["grpc_code"], 14)
         self.assertIsNone(restored.await_healthy().get("kept"))
 

@@ -211,17 +211,18 @@ class Authorization(S3Test, AccessTest):
         self.refused("cluster:Internal", who, "kv", "list", f"--table={table}")
         self.refused("cluster:Internal", who, "kv", "drop", "--force", table)
         self.refused("outside your exports", who, "fs", "ls", "/.objects")
-        self.refused("administrators", who, "fs", "rm", "-r", "/.objects")
+        self.refused("administrators", who, "fs", "rm", "-r", "--destroy-objects", "/.objects")
+        self.refused("only S3 may change it", self.root, "fs", "rm", "-r", "/.objects")
         who, _ = self.new_user("restricted", statement("Deny", "s3:*", f"{self.arn}/*"), role="admin")
         self.ok(who, "kv", "list", "--table=s3.buckets")
         self.refused("s3:GetObject", who, "kv", "list", f"--table={table}")
 
         for name in table, "s3.buckets":
             for words in (("drop", name), ("put", f"--table={name}", "a", "b"), ("del", f"--table={name}", "key")):
-                self.refused("is healthy.*--force", self.root, "kv", *words)
+                self.refused("or --force to accept the risk", self.root, "kv", *words)
         self.assertEqual(self.s3.get(f"{self.bucket}/key").body, bytes(20_000))
         orphan = f"s3.{self.bucket}.{'0' * 16}"
-        self.ok(self.root, "kv", "lease", f"--table={orphan}")
+        self.ok(self.root, "kv", "lease", "--force", f"--table={orphan}")
         self.ok(self.root, "kv", "drop", orphan)
         self.ok(self.root, "kv", "drop", "--force", table)
 

@@ -111,7 +111,7 @@ class BucketBackups(S3Test):
                 s3.versioning(bucket)
             older = s3.put(f"{bucket}/lost", b"older").headers["x-amz-version-id"]
             s3.put(f"{bucket}/lost", content)
-            cluster.fs("rm", *blobs_of(cluster, bucket))
+            cluster.fs("rm", "--destroy-objects", *blobs_of(cluster, bucket))
             s3.put(f"{bucket}/kept", content)
         cluster.fs("setcoding", "2+1", "/.objects")
         directory = f"{cluster.folder}/backup"

@@ -87,15 +87,17 @@ class Clusters(S3Test):
         s3.begin_upload("checked/unfinished", [os.urandom(10_000)])
         self.assertEqual(cluster.sandstore("fsck", "--settle=0s").returncode, 0)
         blobs = blobs_of(cluster, "checked")
-        for blob in blobs:
-            cluster.fs("mv", blob, blob + "0")
+        cluster.fs("rm", "--destroy-objects", *blobs)
+        s3.put("checked/forgotten", os.urandom(10_000))
+        table = "s3." + blobs[0].split("/")[2]
+        self.assertEqual(cluster.sandstore("kv", "del", "--force", f"--table={table}", "forgotten").returncode, 0)
         done = cluster.sandstore("fsck", "--settle=0s", "--json")
         self.assertEqual(done.returncode, 1)
         found = json.loads(done.stdout)["s3"]["findings"]
         self.assertEqual(sorted(one["key"] for one in found if one["fault"] == "without_content"),
                          ["key", "key", "unfinished"])
-        self.assertEqual({one["path"] for one in found if one["fault"] == "unreferenced_content"},
-                         {blob + "0" for blob in blobs})
+        unreferenced, = blobs_of(cluster, "checked")
+        self.assertEqual([one["path"] for one in found if one["fault"] == "unreferenced_content"], [unreferenced])
         self.assertIn(b"upload them again", cluster.sandstore("fsck", "--settle=0s").stdout)
 
     def test_listings_and_versions_are_whole_across_splits(self):
@@ -163,7 +165,8 @@ class Identities(S3Test, AccessTest):
         self.ok(self.root, "policy", "add", "backups", file.name)
         operator, directory = self.user("otto", "--policies=backups"), f"{self.nodes.folder}/backup"
         self.s3.put("homes/lost", os.urandom(20_000))
-        self.ok(self.root, "fs", "rm", self.ok(self.root, "fs", "find", "/.objects", "--type=f").decode().strip())
+        blob = self.ok(self.root, "fs", "find", "/.objects", "--type=f").decode().strip()
+        self.ok(self.root, "fs", "rm", "--destroy-objects", blob)
         self.s3.put("homes/kept", content := os.urandom(20_000))
         omitted = json.loads(self.ok(operator, "backup", "create", "--json", directory))["omitted"]
         self.assertEqual([line["reason"] for line in omitted], ["the content of object homes/lost is missing"])

@@ -317,6 +317,13 @@ class Multipart(OnOneCluster):
             self.expect("404 NoSuchUpload", self.s3.ask("PUT", self.key, {"uploadId": upload, "partNumber": 1}))
         wait_until("the parts are reclaimed", lambda: not blobs_of(self.nodes, self.bucket))
 
+    def test_an_upload_is_completed_with_the_parts_as_they_were_listed(self):
+        upload, (part,) = self.s3.begin_upload(self.key, [b"abc"])
+        listed = self.other.get(self.key, {"uploadId": upload})
+        part.update(Size=listed.one("Part/Size"), LastModified=listed.one("Part/LastModified"))
+        self.expect("200", self.s3.complete(self.key, upload, [part]))
+        self.assertEqual(self.other.get(self.key).body, b"abc")
+
     def test_a_part_is_copied_from_a_range(self):
         self.s3.put(self.key, b"0123456789")
         upload, _ = self.s3.begin_upload(self.key, [b"replaced"])

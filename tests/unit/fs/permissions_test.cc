@@ -52,6 +52,7 @@ class Rights : public testing::Test {
         command.set_time_us(kStartUs);
         command.set_level(level_);
         *command.mutable_mutation() = mutation;
+        command.mutable_mutation()->set_storage_access(access_);
         EXPECT_TRUE(
             result_.ParseFromString(apply_whole(state_, state_.applied_index() + 1, command.SerializeAsString())));
         state_.files().check_invariants();
@@ -122,6 +123,7 @@ class Rights : public testing::Test {
     pb::QueryResult answer_;
     uint64_t sequence_ = 0;
     uint32_t level_ = kIdentitiesLevel;
+    pb::StorageAccess access_ = pb::STORAGE_ACCESS_DEFAULT;
 };
 
 TEST_F(Rights, the_uid_that_a_client_names_is_not_believed) {
@@ -456,6 +458,111 @@ TEST_F(ReservedNames, uid_0_cannot_reach_the_content_of_objects) {
     for (const char* from : {"/", "/.objects", "/.snapshots", "/.snapshots/s", "/.snapshots/s/.objects"})
         EXPECT_NE(between(superuser, "copy_tree", from, "/copy"), kOk) << from;
     EXPECT_EQ(between(superuser, "copy_tree", "/.snapshots/s/ada", "/copy"), kOk);
+}
+
+// One bucket with one blob, and what an earlier release let an administrator do to them.
+class GuardedStorage : public Rights {
+ protected:
+    static constexpr std::string_view kTable = "s3.photos.0123456789abcdef";
+    const std::string bucket_ = "/.objects/photos.0123456789abcdef";
+
+    GuardedStorage() {
+        level_ = kReservedNamesLevel;
+        make_table(kTable);
+        objects_ = directory("/.objects", "mode: 0700");
+        directory(bucket_, "mode: 0700");
+        blob_ = file(bucket_ + "/blob", "mode: 0600");
+        EXPECT_EQ(between(kRoot, "link_file", bucket_ + "/blob", "/alias"), kOk);
+        EXPECT_EQ(change(kRoot, "make_node", "/link", "type: FILE_TYPE_SYMBOLIC_LINK target: '" + bucket_ + "'"), kOk);
+        EXPECT_EQ(change(kRoot, "snapshot_directory", "/", "name: 'old'"), kOk);
+        access_ = pb::STORAGE_ACCESS_GUARDED;
+    }
+
+    void make_table(std::string_view name) {
+        EXPECT_EQ(apply(by(kRoot, str_cat("make_table { name: '", name, "' replicas { id: 'a' storage: 1 } }"))), kOk);
+    }
+    std::string names_in(std::string_view path, std::string_view more = "") {
+        EXPECT_EQ(ask(kRoot, "list_directory", path, more), kOk);
+        std::string names;
+        for (const pb::DirectoryEntry& entry : answer_.entries()) str_append(&names, entry.name(), " ");
+        return names;
+    }
+
+    std::string objects_;
+    std::string blob_;
+};
+
+TEST_F(GuardedStorage, no_name_or_inode_lets_an_administrator_change_a_blob) {
+    const uint64_t before = state_.files().hash();
+    for (const std::string& path : {bucket_ + "/blob", blob_, std::string("/alias"), std::string("/link/blob")}) {
+        EXPECT_EQ(write(kRoot, path), kPerm) << path;
+        EXPECT_EQ(set(kRoot, path, "size: 0"), kPerm) << path;
+        EXPECT_EQ(set(kRoot, path, "mode: 0666"), kPerm) << path;
+        EXPECT_EQ(change(kRoot, "change_range", path, "length: 1 change: RANGE_PUNCH"), kPerm) << path;
+        EXPECT_EQ(change(kRoot, "set_extended_attribute", path, "name: 'user.a' value: 'b'"), kPerm) << path;
+        EXPECT_EQ(between(kRoot, "link_file", path, "/another"), kPerm) << path;
+        EXPECT_EQ(read(kRoot, path), kOk) << path;
+    }
+    for (const std::string& path : {std::string("/.objects"), bucket_, std::string("/link/blob")}) {
+        EXPECT_EQ(change(kRoot, "remove_tree", path, "keep_us: 1000"), kPerm) << path;
+        EXPECT_EQ(between(kRoot, "rename", path, "/moved"), kPerm) << path;
+        EXPECT_EQ(between(kRoot, "rename", "/tmp", path), kPerm) << path;
+    }
+    for (const char* path : {"/.objects/new", "/link/new"}) {
+        EXPECT_EQ(upload(kRoot, path), kPerm) << path;
+        EXPECT_EQ(change(kRoot, "create_file", path), kPerm) << path;
+        EXPECT_EQ(change(kRoot, "make_directory", path, "parents: true"), kPerm) << path;
+        EXPECT_EQ(between(kRoot, "copy_tree", "/tmp", path), kPerm) << path;
+    }
+    EXPECT_EQ(change(kRoot, "snapshot_directory", objects_, "name: 's'"), kPerm);
+    EXPECT_EQ(apply(by(kRoot, str_cat("remove_table { name: '", kTable, "' }"))), kPerm);
+    EXPECT_EQ(state_.files().hash(), before);
+
+    EXPECT_EQ(set(kRoot, bucket_, "copies: 2 coding { data: 4 parity: 2 }"), kOk);
+    EXPECT_EQ(change(kRoot, "set_extended_attribute", bucket_, "name: 'sandstore.quota.bytes' value: '9'"), kOk);
+    EXPECT_EQ(change(kRoot, "remove_file", "/alias"), kOk);
+    access_ = pb::STORAGE_ACCESS_DEFAULT;  // As a gateway's, and as in earlier logs.
+    EXPECT_EQ(change(kRoot, "remove_tree", bucket_), kOk);
+}
+
+TEST_F(GuardedStorage, listings_copies_and_lookups_by_inode_leave_objects_out) {
+    EXPECT_EQ(names_in("/", "limit: 1"), "ada ");
+    EXPECT_TRUE(answer_.more());
+    EXPECT_EQ(names_in("/.snapshots/old"), "ada alias link open tmp ");
+    EXPECT_EQ(names_in("/.objects"), "photos.0123456789abcdef ");
+    state_.answer(parsed<pb::Query>("stat { at { inode: 1 path: '.objects' } }"), &answer_);
+    EXPECT_EQ(answer_.status().code(), pb::STATUS_ENOENT);
+    ASSERT_EQ(change(kRoot, "snapshot_directory", "/", "name: 'new'"), kOk);
+    ASSERT_EQ(between(kRoot, "copy_tree", "/", "/copy"), kOk);
+    ASSERT_EQ(between(kRoot, "copy_tree", "/.snapshots/old", "/older"), kOk);
+    for (const char* path : {"/.snapshots/new/.objects", "/copy/.objects", "/older/.objects"}) {
+        EXPECT_EQ(ask(kRoot, "stat", path), pb::STATUS_ENOENT) << path;
+    }
+    expect_snapshot_restores();
+}
+
+TEST_F(GuardedStorage, a_restore_adds_what_is_missing_and_replaces_nothing) {
+    for (const std::string staging : {"/.restored-1", "/.objects/.restored-2"}) {
+        directory(staging, "mode: 0700");
+        file(staging + "/blob", "mode: 0600");
+        EXPECT_EQ(between(kRoot, "rename", staging + "/blob", bucket_ + "/blob"), kPerm);
+        EXPECT_EQ(between(kRoot, "rename", staging + "/blob", bucket_ + "/" + staging.back()), kOk);
+        EXPECT_EQ(names_in("/", "limit: 1"), staging.back() == '1' ? ".objects " : "ada ");
+        EXPECT_EQ(change(kRoot, "remove_tree", staging), kOk);
+    }
+    EXPECT_EQ(change(kRoot, "make_directory", "/.objects/other.0123456789abcdef"), kPerm);
+    make_table("s3.other.0123456789abcdef");
+    EXPECT_EQ(change(kRoot, "make_directory", "/.objects/other.0123456789abcdef"), kOk);
+}
+
+TEST_F(Rights, without_s3_a_directory_named_objects_stays_ordinary_but_no_link_can_take_the_name) {
+    directory("/.objects", "mode: 0755");
+    file("/.objects/mine", "mode: 0644");
+    access_ = pb::STORAGE_ACCESS_GUARDED;
+    EXPECT_EQ(write(kRoot, "/.objects/mine"), kOk);
+    EXPECT_EQ(between(kRoot, "rename", "/.objects", "/mine"), kOk);
+    EXPECT_EQ(change(kRoot, "make_node", "/.objects", "type: FILE_TYPE_SYMBOLIC_LINK target: '/mine'"), kPerm);
+    EXPECT_EQ(between(kRoot, "rename", "/mine", "/.objects"), kPerm);
 }
 
 TEST_F(Rights, who_watches_learns_no_names_that_they_could_not_list) {

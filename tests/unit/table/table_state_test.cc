@@ -8,6 +8,7 @@
 #include "actors/range/table_state.h"
 #include "actors/state/state_restorer.h"
 #include "actors/state/state_writer.h"
+#include "actors/table/restore_mark.h"
 #include "client/table.h"
 #include "runtime/random.h"
 
@@ -111,6 +112,25 @@ class TableTest : public testing::Test {
     uint64_t session_ = 0;
     uint64_t sequence_ = 0;
 };
+
+TEST_F(TableTest, a_guarded_change_needs_the_mark_of_a_restore) {
+    const auto guarded = [this](std::string_view key, bool removes = false) {
+        const pb::MutationResult result = apply([&](pb::Mutation& m) {
+            m.set_storage_access(pb::STORAGE_ACCESS_GUARDED);
+            pb::ChangeRows::Change* change = m.mutable_change_rows()->add_changes();
+            if (removes) *change->mutable_remove() = Table::only(key);
+            if (!removes) change->mutable_put()->set_key(std::string(key));
+        });
+        return result.status().code();
+    };
+    EXPECT_EQ(guarded("object"), pb::STATUS_EPERM);
+    EXPECT_EQ(guarded(kRestoreMark), pb::STATUS_OK);
+    EXPECT_EQ(guarded("object"), pb::STATUS_OK);
+    EXPECT_EQ(guarded(kRestoreMark, true), pb::STATUS_OK);
+    EXPECT_EQ(guarded("object"), pb::STATUS_EPERM);
+    EXPECT_EQ(guarded("object", true), pb::STATUS_EPERM);
+    EXPECT_EQ(guarded(kRestoreMark), pb::STATUS_EPERM) << "the table is in use";
+}
 
 TEST_F(TableTest, rows_are_in_the_order_of_their_keys) {
     put("b", "2");
