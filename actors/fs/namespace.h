@@ -309,6 +309,7 @@ class Namespace {
     void protect_moved(uint64_t id, const std::optional<Protection>& before, pb::MutationResult* result);
     void protect_clone(uint64_t from, uint64_t clone, uint64_t parent, const Occasion& when,
                        pb::MutationResult* result);
+    void drop_factor_below_links(uint64_t id, uint32_t default_copies);
     void protect_tree(uint64_t id, uint32_t default_copies);
     void raise_some_chunks();
     bool add_mismatches(uint64_t id, const pb::Query& query, uint64_t* offset, uint32_t* looked_at,

@@ -207,7 +207,10 @@ Outcome Namespace::set_attributes(const pb::SetAttributes& request, const Occasi
     }
     if (request.has_size()) count_size(inode, size_before);
     if (request.has_mode()) change_acl_mode(inode, request.mode());
-    if (request.has_copies()) inodes_.set_copies(inode, request.copies());
+    if (request.has_copies()) {
+        inodes_.set_copies(inode, request.copies());
+        drop_factor_below_links(inode, when.default_copies);
+    }
     if (request.has_coding()) inodes_.set_coding(inode, coding_of(request.coding()));
     fill_attributes(inode, result->mutable_attributes());
     return {};

@@ -99,6 +99,7 @@ std::optional<Protection> Namespace::protection_before_move(uint64_t id, const O
 // The inode has been renamed or linked.
 void Namespace::protect_moved(uint64_t id, const std::optional<Protection>& before, pb::MutationResult* result) {
     if (!before) return;
+    drop_factor_below_links(id, before->default_copies);
     const std::optional<Protection> now = protection_of(id, before->default_copies);
     if (!now || !now->exceeds(*before)) return;
     protect_tree(id, before->default_copies);
@@ -117,6 +118,14 @@ void Namespace::protect_clone(uint64_t from, uint64_t clone, uint64_t parent, co
     protect_tree(clone, when.default_copies);
     const std::optional<Protection> original = protection_of(from, when.default_copies);
     result->set_raises_copies(!original || wanted.exceeds(*original));
+}
+
+// A file's own factor would take effect for its other hard links once the name through which it was set is removed.
+void Namespace::drop_factor_below_links(uint64_t id, uint32_t default_copies) {
+    const uint32_t own_copies = inodes_.copies_of(id);
+    if (default_copies == 0 || own_copies == 0) return;
+    const std::optional<Protection> wanted = protection_of(id, default_copies);
+    if (wanted && replicas_for(wanted->copies, default_copies) > own_copies) inodes_.set_copies(id, 0);
 }
 
 void Namespace::protect_tree(uint64_t id, uint32_t default_copies) {

@@ -31,8 +31,13 @@ void set_copies(Client& client, const std::string& path, uint32_t copies, FsErro
     pb::SetAttributes set;
     set.mutable_at()->set_path(path);
     set.set_copies(copies);
-    if (const Result<pb::Attributes> result = client.set_attributes(std::move(set)); !result.ok()) {
-        return errors.say(path, result.status());
+    const Result<pb::Attributes> result = client.set_attributes(std::move(set));
+    if (!result.ok()) return errors.say(path, result.status());
+    if (result->copies() != copies) {
+        std::fprintf(stderr,
+                     "sandstore: warning: %s is not lowered: a hard link to it is in a directory with a higher "
+                     "replication factor\n",
+                     shown(path).c_str());
     }
     if (FLAGS_new_only) return;
     const Result<uint32_t> in_force = client.copies_at(path);

@@ -144,6 +144,19 @@ TEST_F(MoverDomainsTest, a_stripe_is_spread_when_the_zone_returns) {
     EXPECT_EQ(fetches.size(), 1u);
 }
 
+TEST_F(MoverDomainsTest, replicas_of_fragments_do_not_expose_their_stripe_and_leave_it_spread) {
+    cluster("abc");
+    store_stripe({1, 2, 3});
+    own_numbers = {{first_part, 3}, {first_part + 1, 3}};
+    lead();
+    const pb::CopiesReport report = settle();
+    EXPECT_EQ(report.exposed_stripes() + report.exposed_chunks() + report.fewer(), 0U);
+    EXPECT_EQ(spread_of("abc", first_part), "aabbccc");
+    own_numbers.clear();
+    EXPECT_EQ(settle().exposed_stripes(), 0U);
+    EXPECT_EQ(spread_of("abc", first_part), "abc");
+}
+
 TEST_F(MoverDomainsTest, a_stripe_is_exposed_when_the_cluster_has_become_too_small) {
     cluster("....", "", {"node-4"});
     store_stripe({1, 2, 3, 4});

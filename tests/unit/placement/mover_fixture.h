@@ -124,7 +124,7 @@ class MoverTest : public testing::Test {
     }
     // Any two of the parts give back the others.
     void fill_stripe(pb::ChunkPlace* place) const {
-        place->set_copies(1);
+        if (place->copies() == 0) place->set_copies(1);
         *place->mutable_stripe()->mutable_first() = id_of({1, first_part});
         place->mutable_stripe()->set_data(2);
         for (uint64_t i = 0; i < parts; ++i) place->mutable_stripe()->add_parts();
