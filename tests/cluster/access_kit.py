@@ -109,12 +109,13 @@ class RawClient:
         self.socket.close()
 
     def exchange(self, envelope, payload=b""):
-        """The body of the answer; its status is in self.code, its payload in self.payload."""
+        """The body of the answer; its bytes are in self.body, its status in self.code, its payload in self.payload."""
         self.socket.sendall(frame(envelope, payload))
         body_bytes, payload_bytes = struct.unpack("<II", self.input.read(HEADER_BYTES)[8:16])
         answer = fields_of(self.input.read(body_bytes))
         self.payload = self.input.read(payload_bytes)
-        body = fields_of(answer[max(answer)])
+        self.body = answer[max(answer)]
+        body = fields_of(self.body)
         self.code = fields_of(body.get(1, b"")).get(1, 0)
         return body
 

@@ -50,6 +50,31 @@ class Copies(ClusterTest):
         self.assertEqual(refused.returncode, 2)
         self.assertIn(b'bad replication factor "9": expected 1..5 or inherit', refused.stderr)
 
+    def test_shared_chunks_are_lowered_when_all_owners_agree_and_fsck_restores_weak_ones(self):
+        cluster = self.cluster().start()
+        cluster.await_ready()
+        cluster.fs("mkdir", "/a")
+        cluster.put("/a/f", os.urandom(100 * KIB))
+        cluster.fs("clone", "/a", "/b")
+        self.assertEqual(cluster.fs("setcopies", "1", "/b").decode(),
+                         "/b: 1 file, 0 chunks will have 1 copy\n"
+                         "/b: 1 chunk is unchanged, because a clone, snapshot or copied object shares it\n")
+        self.assertEqual(cluster.fs("setcopies", "1", "/a").decode(), "/a: 1 file, 1 chunk will have 1 copy\n")
+        self.await_places(cluster, 1)
+        cluster.fs("mkdir", "/c")
+        cluster.put("/c/f", os.urandom(100 * KIB))
+        cluster.fs("setcopies", "--new-only", "4", "/c")
+        self.assertEqual(cluster.sandstore("fsck").returncode, 0)
+        cluster.fs("setcopies", "--new-only", "inherit", "/a")
+        found = cluster.sandstore("fsck")
+        self.assertEqual(found.returncode, 1)
+        self.assertRegex(found.stdout, rb"weakened, its replication factor is 1 but inode \d+ asks for 3; used by /./f")
+        repaired = cluster.sandstore("fsck", "--repair", "--json")
+        self.assertEqual(repaired.returncode, 0, repaired.stdout)
+        self.assertEqual(json.loads(repaired.stdout)["protection"],
+                         {"checked": True, "weakened": 0, "unconverted": 1, "findings": []})
+        self.await_places(cluster, 6)
+
     def test_a_write_waits_for_as_many_copies_as_it_is_told_to(self):
         cluster = self.cluster().start()
         leader = cluster.await_leader()

@@ -46,13 +46,19 @@ def field(number, content):
 
 def fields_of(message):
     """Number -> an integer or bytes; of a repeated field the last."""
+    return dict(pairs_of(message))
+
+
+def repeated(message, number):
+    return [value for key, value in pairs_of(message) if key == number]
+
+
+def pairs_of(message):
     rest = io.BytesIO(message)
 
     def number():
         byte = rest.read(1)[0]
         return byte if byte < 0x80 else byte & 0x7F | number() << 7
-    found = {}
     while rest.tell() < len(message):
         tag = number()
-        found[tag >> 3] = number() if tag & 7 == 0 else rest.read({1: 8, 5: 4}.get(tag & 7) or number())
-    return found
+        yield tag >> 3, number() if tag & 7 == 0 else rest.read({1: 8, 5: 4}.get(tag & 7) or number())
