@@ -24,6 +24,8 @@ void ChunkService::receive(Message message, Context& context) {
         case Body::kChunkDelete:
         case Body::kChunkFetch:
             return on_request(std::move(message), context);
+        case Body::kRepairTraffic:
+            return on_repair_traffic(message, context);
         case Body::kDiskReply:
             return disks_.on_reply(std::move(message), context);
         case Body::kChunkPutReply:
@@ -74,6 +76,7 @@ void ChunkService::on_start_chunks(const pb::StartChunks& start, Context& contex
     options.on_news = [this](Context& now) { tell_stats(now); };
     disks_.begin(std::move(options));
     scrub_bytes_per_s_ = start.scrub_bytes_per_s();
+    repair_budget_.set_rate(start.repair_bytes_per_s());
     make_metrics(context);
     phase_ = Phase::kListing;
     list_directories(context);

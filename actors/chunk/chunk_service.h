@@ -5,6 +5,7 @@
 //       ChunkPut -> ChunkPutReply, ChunkGet -> ChunkGetReply        from clients and other nodes' chunk services
 //       ChunkList -> ChunkListReply                                 from anyone
 //       ChunkDelete -> StatusReply, ChunkFetch -> StatusReply       from this node's Repairer only
+//       RepairTraffic -> StatusReply                                from this node's ShardService (repair_budget.h)
 //       Drain -> StatusReply    when all that was accepted is stored or refused
 //       DiskReply, ChunkPutReply, ChunkGetReply, RequestFailed      answers to its own requests
 // Out   DiskRequest to PORT_CHUNK_DISK, ChunkPut and ChunkGet to other nodes' chunk services, ChunkGet to the
@@ -35,6 +36,7 @@
 #include "actors/chunk/chunk_file.h"
 #include "actors/chunk/chunk_parts.h"
 #include "actors/chunk/disk_set.h"
+#include "actors/chunk/repair_budget.h"
 #include "actors/chunk/table_cache.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
@@ -125,7 +127,8 @@ class ChunkService final : public Actor {
         uint64_t chunk_length = 0;     // As the first answer says, 0 before it,
         uint32_t table_crc32c = 0;     // and this.
         bool all_from_here = true;
-        bool rebuilding = false;  // Nobody has it: it is computed from the other parts of its stripe.
+        bool rebuilding = false;     // Nobody has it: it is computed from the other parts of its stripe.
+        uint64_t charged_bytes = 0;  // To the repair budget.
         Payload data;
         std::string failures;
     };
@@ -245,6 +248,7 @@ class ChunkService final : public Actor {
     std::string take_head(ReadWork* work, const DecodedHead& decoded);  // Empty, or what is wrong with it.
     static std::optional<Payload> verified_range(const ReadWork& work, const Payload& blocks, std::string* why);
     void on_chunk_fetch(const Message& message, Context& context);
+    void on_repair_traffic(const Message& message, Context& context);
     void fetch_piece(ChunkKey key, Context& context);
     void fetch_here(ChunkKey key, uint64_t offset, uint64_t length, Context& context);
     void on_no_source(ChunkKey key, Context& context);
@@ -300,6 +304,7 @@ class ChunkService final : public Actor {
     std::map<ChunkKey, uint64_t> fetched_at_us_;         // In the last kFetchedKeptUs,
     std::deque<std::pair<uint64_t, ChunkKey>> fetched_;  // and in that order.
     std::map<ChunkKey, Fetch> fetches_;
+    RepairBudget repair_budget_;
 
     // Requests without an answer.
     std::map<RequestId, PeerPut> peer_puts_;

@@ -195,6 +195,23 @@ void ChunkService::end_read(const ReadWork& work, pb::ChunkGetReply answer, Payl
 
 // --- Fetch
 
+namespace {
+
+// An assumed length may be corrected at any moment, which ends the wait early.
+constexpr uint64_t kFetchRetryMaxUs = 1'000'000;
+constexpr uint64_t kRepairWaitMaxUs = 3'600'000'000;
+
+}  // namespace
+
+// The caller waits until the budget is even, so chunks, which may begin a little earlier, go first.
+void ChunkService::on_repair_traffic(const Message& message, Context& context) {
+    repair_budget_.charge(message->repair_traffic().bytes(), context.now_us());
+    pb::StatusReply answer;
+    const uint64_t wait_us = std::min(repair_budget_.ahead_us(context.now_us()), kRepairWaitMaxUs);
+    answer.mutable_status()->set_retry_after_ms(static_cast<uint32_t>(wait_us / 1000));
+    context.reply(reply_to(message), message_of(std::move(answer)));
+}
+
 void ChunkService::on_chunk_fetch(const Message& message, Context& context) {
     const pb::ChunkPlace& place = message->chunk_fetch().place();
     const ChunkKey key = key_of(place.id());
@@ -225,8 +242,18 @@ void ChunkService::on_chunk_fetch(const Message& message, Context& context) {
     if (fetches_.size() >= kFetchesMax) {
         return refuse(message, pb::STATUS_RESOURCE_EXHAUSTED, "too many chunks are being fetched", context);
     }
+    if (const uint64_t ahead_us = repair_budget_.ahead_us(context.now_us()); ahead_us > RepairBudget::kBurstUs) {
+        pb::StatusReply answer;
+        *answer.mutable_status() = status_of(pb::STATUS_RESOURCE_EXHAUSTED, "the node is at its --repair-rate");
+        const uint64_t wait_us = std::min(ahead_us - RepairBudget::kBurstUs, kFetchRetryMaxUs);
+        answer.mutable_status()->set_retry_after_ms(static_cast<uint32_t>(wait_us / 1000) + 1);
+        return context.reply(reply_to(message), message_of(std::move(answer)));
+    }
     Fetch& fetch = fetches_[key];
     fetch.place = place;
+    const uint64_t bytes = std::min<uint64_t>(message->chunk_fetch().bytes(), kChunkBytesLimit);
+    repair_budget_.correct(&fetch.charged_bytes, bytes == 0 ? RepairBudget::kAssumedChunkBytes : bytes,
+                           context.now_us());
     fetch.waiters.push_back(reply_to(message));
     // What is intact here costs nobody anything. Then in the order of the list, beginning behind this node, so that the
     // nodes share the work of serving.
@@ -288,6 +315,8 @@ void ChunkService::on_no_source(ChunkKey key, Context& context) {
 void ChunkService::rebuild(ChunkKey key, Context& context) {
     Fetch& fetch = fetches_.at(key);
     fetch.rebuilding = true;
+    // A reconstruction reads as many fragments as the stripe has data fragments.
+    repair_budget_.correct(&fetch.charged_bytes, fetch.charged_bytes * fetch.place.stripe().data(), context.now_us());
     pb::ChunkGet get;
     *get.mutable_id() = id_of(key);
     get.set_length(kChunkBytesStored);
@@ -303,6 +332,7 @@ void ChunkService::on_rebuilt(ChunkKey key, const pb::ChunkGetReply& answer, con
         str_append(&fetch.failures, "; reconstruction from the other fragments: ", answer.status().message());
         return on_no_source(key, context);
     }
+    repair_budget_.correct(&fetch.charged_bytes, bytes.size() * fetch.place.stripe().data(), context.now_us());
     fetch.chunk_length = bytes.size();
     fetch.table_crc32c = answer.table_crc32c();
     fetch.all_from_here = false;
@@ -345,6 +375,7 @@ void ChunkService::on_piece(ChunkKey key, const pb::ChunkGetReply& answer, const
     if (fetch.table_crc32c != 0 && answer.table_crc32c() != 0 && fetch.table_crc32c != answer.table_crc32c()) {
         return drop_source(key, "returned different checksums for the chunk", context);
     }
+    repair_budget_.correct(&fetch.charged_bytes, length, context.now_us());
     fetch.chunk_length = length;
     if (answer.table_crc32c() != 0) fetch.table_crc32c = answer.table_crc32c();
     fetch.all_from_here = fetch.all_from_here && fetch.sources[fetch.source] == kHere;
@@ -424,6 +455,7 @@ void ChunkService::end_fetch(ChunkKey key, const pb::Status& status, Context& co
     const auto found = fetches_.find(key);
     SANDSTORE_CHECK(found != fetches_.end(), "chunk=", to_string(key));
     const std::vector<ReplyTo> waiters = std::move(found->second.waiters);
+    if (found->second.all_from_here) repair_budget_.correct(&found->second.charged_bytes, 0, context.now_us());
     if (is_ok(status)) note_fetched(key, context);
     if (is_ok(status) && !found->second.all_from_here) metrics_.repaired_bytes->add(found->second.chunk_length);
     fetches_.erase(found);

@@ -400,6 +400,9 @@ void Repairer::on_status(const Message& message, const pb::Status& status, Conte
             if (is_ok(status)) {
                 round.fetched++;
                 show_missing(false, context);
+            } else if (status.retry_after_ms() != 0) {  // At --repair-rate, the leader chooses what comes first.
+                round.fetch_failed = true;
+                round.missing.clear();
             } else if (status.code() == pb::STATUS_ENOSPC) {
                 round.no_room = status.message();
                 round.does_not_fit++;

@@ -24,8 +24,8 @@
 // agree (chunk_digests.h). Its cost thus depends on the differences, not on the number of chunks. A leader of an
 // earlier release sends no digests; the round then lists everything.
 //
-// A few that are missing are fetched at once. More are left to the leader, whose Mover has them copied here: first
-// those that are most in danger, and no faster than --repair-rate.
+// A few that are missing are fetched at once, as far as --repair-rate allows (repair_budget.h). More are left to the
+// leader, whose Mover has them copied here, first those that are most in danger.
 //
 // Deletes only on well-formed answers of the leader, which had to prove its leadership for them (a read index): a node
 // that is cut off deletes nothing. Garbage trusts nothing partial: anything odd in a page or in a list, a deletion that

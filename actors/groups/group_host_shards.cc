@@ -40,6 +40,7 @@ void GroupHost::run_shard(const pb::Group& group, Context& context) {
     if (is_new && !is_witness) watch_.expect_documents(group.id());
     Message run = shard_event(pb::HostShard::RUN, group.id(), settings_->node_id());
     *run->mutable_host_shard()->mutable_group() = group;
+    run->mutable_host_shard()->set_limits_repair(settings_->limits_repair());
     context.send(pb::ACTOR_SHARDS, std::move(run));
 }
 

@@ -52,6 +52,15 @@ void CopyQueue::end(const Copy& copy) {
     bytes_ -= copy.bytes;
 }
 
+void CopyQueue::retry(const Copy& copy, uint64_t at_us) {
+    end(copy);
+    Node& node = nodes_.at(copy.node);
+    node.waiting.push_front(copy);
+    node.paid_until_us = at_us + kAheadUs;
+    ++waiting_;
+    bytes_ += copy.bytes;
+}
+
 void CopyQueue::clear() {
     for (auto& [name, node] : nodes_) {
         node.waiting.clear();

@@ -33,6 +33,8 @@ class CopyQueue {
     // long.
     std::optional<Copy> begin(uint64_t now_us, uint64_t* wait_us);
     void end(const Copy& copy);
+    // Ends a copy that its node has refused for its own rate, and makes it the next one for that node at `at_us`.
+    void retry(const Copy& copy, uint64_t at_us);
     // Forgets all. What the nodes got lately still counts for their rate.
     void clear();
 

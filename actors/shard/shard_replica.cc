@@ -104,6 +104,7 @@ void ShardReplica::on_reply(Message message, Context& context) {
 
 void ShardReplica::on_timer(uint32_t tag, Context& context) {
     activities_[tag].pause = 0;
+    if (tag == kRebuild && copy_) copy_next(context);
     if (tag == kFlushDue) is_flush_due_ = true;
     if (tag == kExpire) {
         has_contexts_ = false;

@@ -38,6 +38,7 @@ struct ShardLimits {
 struct ShardNode {
     ShardLimits limits;
     std::string id;
+    bool limits_repair = false;              // Copied files count against the ChunkService's repair rate.
     std::map<RequestId, uint32_t> requests;  // In flight, and for which group.
     uint64_t unflushed_bytes = 0;
     uint64_t write_bytes = 0;
@@ -50,6 +51,7 @@ class ShardReplica {
     static constexpr uint64_t kRaftTimeoutUs = 5'000'000;
     static constexpr uint64_t kCatchUpTimeoutUs = 2'000'000;  // Then another replica is the better choice.
     static constexpr uint64_t kCopyTimeoutUs = 30'000'000;
+    static constexpr uint64_t kCopyPauseMaxUs = 45'000'000;  // The source releases its files after a minute.
     static constexpr uint64_t kCopyWithoutSpaceRetryUs = 15'000'000;
     static constexpr uint64_t kRetryMinUs = 10'000;
     static constexpr uint64_t kRetryMaxUs = 1'000'000;
@@ -216,6 +218,8 @@ class ShardReplica {
         pb::ShardReply listing;
         int file = 0;
         uint64_t offset = 0;
+        uint64_t unreported_bytes = 0;  // Received, but not yet counted against the repair rate.
+        bool is_reporting = false;
         pb::ShardJob::Kind job = pb::ShardJob::BEGIN_COPY;
     };
     std::optional<Copy> copy_;

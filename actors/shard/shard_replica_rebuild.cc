@@ -1,4 +1,5 @@
 // Rebuilding a replica from another one's files. The old files stay until the new ones are complete and verified.
+#include <algorithm>
 #include <utility>
 
 #include "actors/shard/shard_replica.h"
@@ -25,6 +26,12 @@ void ShardReplica::begin_rebuild(Context& context) {
 }
 
 void ShardReplica::on_rebuild_reply(Message message, Context& context) {
+    if (std::exchange(copy_->is_reporting, false)) {
+        const uint64_t wait_us = uint64_t{message->status_reply().status().retry_after_ms()} * 1000;
+        if (wait_us == 0) return copy_next(context);
+        activities_[kRebuild].pause = context.arm_timer(std::min(wait_us, kCopyPauseMaxUs), kRebuild, record_.id());
+        return;
+    }
     const pb::Status& status = shard_status_of(message);
     if (message->shard_job_done().sync_failed()) note_job(message, context);
     const bool is_listing = message->has_shard_reply() && copy_->job == pb::ShardJob::BEGIN_COPY;
@@ -55,6 +62,7 @@ void ShardReplica::on_rebuild_reply(Message message, Context& context) {
         write.set_file(copy_->listing.files(copy_->file).name());
         write.set_offset(copy_->offset);
         copy_->offset += message.payload.size();
+        if (node_.limits_repair) copy_->unreported_bytes = message.payload.size();
         return run_rebuild_job(std::move(write), std::move(message.payload), context);
     }
     if (copy_->job != pb::ShardJob::END_COPY) return copy_next(context);
@@ -91,6 +99,13 @@ void ShardReplica::keep_tail(Context& context) {
 }
 
 void ShardReplica::copy_next(Context& context) {
+    if (copy_->unreported_bytes != 0) {
+        pb::RepairTraffic traffic;
+        traffic.set_bytes(std::exchange(copy_->unreported_bytes, 0));
+        copy_->is_reporting = true;
+        activities_[kRebuild].request = ask(pb::ACTOR_CHUNKS, message_of(traffic), kRaftTimeoutUs, context);
+        return;
+    }
     const auto& files = copy_->listing.files();
     while (copy_->file < files.size() && copy_->offset >= files[copy_->file].size()) {
         ++copy_->file;

@@ -41,6 +41,7 @@ void ShardService::on_host_shard(const Message& message, Context& context) {
     const pb::Group& group = host.group();
     if (host.event() == pb::HostShard::RUN) {
         node_.id = host.node_id();
+        node_.limits_repair = host.limits_repair();
         const auto own = std::ranges::find(group.replicas(), node_.id, &pb::GroupReplica::node);
         if (own == group.replicas().end() || own->witness()) return end_replica(group.id(), context);
         const auto [replica, is_new] = replicas_.try_emplace(group.id(), node_, group, context);
