@@ -341,7 +341,8 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     endif()
     foreach(name backup btrfs chaos coding commands config copies demo differential discovery disks doctor durability
             events files full_disk fuzz joining kv limits lock metrics mount operator_race page readme recover
-            recover_tables rolling scaling scale_down scrub smoke mount_guarantees preserve timing top transfer volumes
+            recover_tables redundancy rolling scaling scale_down scrub smoke mount_guarantees preserve timing top transfer
+            volumes
             ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()

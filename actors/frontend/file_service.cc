@@ -17,6 +17,7 @@
 #include "actors/table/table_check.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
+#include "runtime/node_pools.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -194,7 +195,7 @@ bool FileService::admit(const Origin& origin, bool leader_only, Context& context
 }
 
 void FileService::on_configuration_changed(const pb::ConfigurationChanged& change) {
-    members_changed();
+    if (!have_same_nodes(configuration_, change.configuration())) members_changed();
     feature_level_ = feature_level_of(change.configuration().feature_level());
     level_0_ = change.level_0();
     log_is_new_ = change.index() == 1;

@@ -104,6 +104,9 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, const P
     if (pending.query.has_stat_file_system()) {
         result->set_disk_total_bytes(nodes_.disk_total_bytes());
         result->set_disk_free_bytes(nodes_.disk_free_bytes());
+        const UsableCapacity capacity = nodes_.usable_capacity();
+        result->set_usable_total_bytes(capacity.total_bytes(settings_.copies()));
+        result->set_usable_free_bytes(capacity.free_bytes(settings_.copies()));
         result->set_copies(nodes_.copies_of(settings_.copies()));
         if (const FileCoding coding = coding_of(pending.query.stat_file_system().coding()); is_coded(coding)) {
             result->set_coding_obstacle(

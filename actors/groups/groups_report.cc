@@ -10,6 +10,8 @@
 #include "actors/groups/replica_watch.h"
 #include "actors/groups/table_label.h"
 #include "actors/placement/shard_plan.h"
+#include "runtime/node_pools.h"
+#include "runtime/redundancy.h"
 #include "runtime/replica_condition.h"
 #include "runtime/text.h"
 
@@ -84,6 +86,7 @@ class GroupsJudge {
             count_shard_replicas(group);
         } else {
             count_replicas(group, is_catalog ? wanted_of_catalog_ : wanted_);
+            add_demand(group, pb::NodeDemand::RANGES, is_catalog ? kMasterPool : kDataPool, kGroupReplicas);
         }
         for (const JudgedReplica& judged : replicas_) add_to_node(group, *judged.replica, serves && !lacks_documents);
         const std::string exposure = group.has_shard() ? shard_exposure(group, members_)
@@ -158,6 +161,14 @@ class GroupsJudge {
         return has_majority(pb::GroupReplica::COMES, counts) || has_majority(pb::GroupReplica::GOES, counts);
     }
 
+    void add_demand(const pb::Group& group, pb::NodeDemand::Kind kind, const std::string& pool, size_t nodes) {
+        pb::NodeDemand& demand = demand_for(kind, pool, static_cast<uint32_t>(nodes), report_.mutable_demands());
+        demand.set_count(demand.count() + 1);
+        if (demand.count() > 1) return;
+        demand.set_table(table_label(group.name()));
+        demand.set_group(group.id());
+    }
+
     void count_replicas(const pb::Group& group, size_t wanted) {
         // A successor that replays the log can pass an old configuration in which its node voted. So it counts only
         // once the root group has recorded the end of the move.
@@ -181,6 +192,10 @@ class GroupsJudge {
     void count_shard_replicas(const pb::Group& shard) {
         report_.set_shards(report_.shards() + 1);
         const ShardTarget target = shard_target(shard.shard(), members_);
+        add_demand(shard, pb::NodeDemand::SHARDS, search_pool(target.tier), target.configured);
+        if (target.configured % 2 == 0) {
+            add_demand(shard, pb::NodeDemand::WITNESSES, kWitnessPool, target.configured + 1);
+        }
         size_t copies = 0;  // Of all documents.
         size_t present = 0;
         size_t awaited = 0;

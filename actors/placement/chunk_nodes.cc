@@ -128,4 +128,13 @@ uint64_t ChunkNodes::disk_free_bytes() const {
     return sum;
 }
 
+UsableCapacity ChunkNodes::usable_capacity() const {
+    UsableCapacity capacity;
+    for (const auto& [id, node] : nodes_) {
+        if (!node.is_member || !node.is_up) continue;
+        capacity.add(node.disk_total_bytes, node.disk_free_bytes, node.disk_reserve_bytes);
+    }
+    return capacity;
+}
+
 }  // namespace sandstore

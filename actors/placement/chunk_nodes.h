@@ -12,6 +12,7 @@
 #include "messages/chunk.pb.h"
 #include "messages/cluster.pb.h"
 #include "messages/raft.pb.h"
+#include "runtime/usable_capacity.h"
 
 namespace sandstore {
 
@@ -62,6 +63,7 @@ class ChunkNodes {
     bool all_take_parts(const pb::ChunkPlace& place) const;    // The nodes there.
     uint64_t disk_total_bytes() const;                         // Over all members that have reported.
     uint64_t disk_free_bytes() const;
+    UsableCapacity usable_capacity() const;  // Of the members that are up.
 
     // The result refers to `node` and to this object, and is valid until the next change to either.
     Location location_of(std::string_view node) const;

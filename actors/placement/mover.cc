@@ -6,7 +6,9 @@
 #include "runtime/check.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
+#include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
+#include "runtime/redundancy.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -102,6 +104,12 @@ void Mover::on_role_changed(const pb::RoleChanged& role, Context& context) {
 
 void Mover::on_configuration_changed(const pb::ConfigurationChanged& change, Context& context) {
     const pb::RaftConfiguration& before = configuration_.configuration();
+    if (have_same_nodes(before, change.configuration())) {
+        configuration_ = change;
+        if (report_.current()) report_.set_configuration_index(change.index());
+        if (started_ && leads_) report(context);
+        return;
+    }
     if (members_of(before) != members_of(change.configuration()) ||
         data_nodes_of(before) != data_nodes_of(change.configuration()) ||
         !std::ranges::equal(before.leaving(), change.configuration().leaving())) {
@@ -284,6 +292,10 @@ void Mover::end_round(Context& context) {
     report.set_current(!count_again_);
     report.set_copies(round.nodes.copies);
     report.set_configuration_index(configuration_.index());
+    // New files need the default too, unless the cluster has roles and no files, and so may be meant for search alone.
+    if (report.chunks() > 0 || !separates_roles(configuration_.configuration())) {
+        demand_for(pb::NodeDemand::CHUNKS, kDataPool, settings_.copies(), report.mutable_demands());
+    }
     for (const std::string& node : round.nodes.answering) {
         round.counts[node].set_counted(true);
     }
@@ -299,7 +311,9 @@ void Mover::end_round(Context& context) {
     }
     plan_balance(round, context);
     const bool leaving = !configuration_.configuration().leaving().empty();
-    const bool urgent = report.fewer() > 0 || leaving || job_ || !report.problem().empty();
+    // A node that is connected but did not respond is probably still starting, and cannot be stopped until it is counted.
+    const bool lacks_list = round.nodes.answering != up_;
+    const bool urgent = lacks_list || report.fewer() > 0 || leaving || job_ || !report.problem().empty();
     const bool more = round.changed > 0 || count_again_ || round.least_left > 0 || plan_;
     const uint64_t next_us = more ? kSoonUs : urgent ? kRetryUs : settings_.interval_ms() * 1000;
     const uint64_t took_us = context.now_us() - round.began_us;

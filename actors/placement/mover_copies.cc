@@ -5,7 +5,9 @@
 #include "actors/chunk/chunk_file.h"
 #include "actors/placement/mover.h"
 #include "runtime/message_of.h"
+#include "runtime/node_pools.h"
 #include "runtime/planted.h"
+#include "runtime/redundancy.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -38,6 +40,7 @@ void Mover::fetch_next(Context& context) {
     while (std::optional<CopyQueue::Copy> copy = copies_.begin(context.now_us(), &wait_us)) {
         const Chunk& chunk = round_->page.at(copy->key);
         pb::ChunkFetch fetch;
+        fetch.set_bytes(copy->bytes);
         pb::ChunkPlace& place = *fetch.mutable_place();
         *place.mutable_id() = id_of(copy->key);
         place.set_allocated_at_us(chunk.allocated_at_us);
@@ -64,6 +67,11 @@ void Mover::on_status(const Message& message, const pb::Status& status, Context&
 }
 
 void Mover::end_fetch(const CopyQueue::Copy& copy, const pb::Status& status, Context& context) {
+    if (status.retry_after_ms() != 0) {
+        copies_.retry(copy, context.now_us() + uint64_t{status.retry_after_ms()} * 1000);
+        context.cancel_timer(std::exchange(rate_timer_, 0));  // It may be due later than the retry.
+        return fetch_next(context);
+    }
     Round& round = *round_;
     copies_.end(copy);
     Chunk& chunk = round.page.at(copy.key);
@@ -232,6 +240,11 @@ void Mover::count(const ChunkKey& key, const Chunk& chunk) {
     round.report.set_chunks(round.report.chunks() + 1);
     const auto wanted = static_cast<uint32_t>(round.nodes.copies_of(copies));
     round.report.set_most_copies(std::max(round.report.most_copies(), wanted));
+    const bool is_fragment = chunk.is_single_fragment();
+    const uint32_t factor = copies.own_number == 0 ? settings_.copies() : copies.own_number;
+    pb::NodeDemand& demand = demand_for(is_fragment ? pb::NodeDemand::STRIPES : pb::NodeDemand::CHUNKS, kDataPool,
+                                        is_fragment ? chunk.parts : factor, round.report.mutable_demands());
+    demand.set_count(demand.count() + 1);
     if (has_too_few_copies(copies, round.nodes)) {
         round.report.set_fewer(round.report.fewer() + 1);
     }

@@ -5,6 +5,7 @@
 #include "actors/placement/mover.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
+#include "runtime/redundancy.h"
 
 namespace sandstore {
 namespace {
@@ -135,7 +136,8 @@ void Mover::report(Context& context) {
     }
     const uint64_t to_drain = estimate_drain(configuration_.configuration(), round_ ? round_->copies : 0, &told);
     metrics_.to_drain->set(static_cast<double>(to_drain));
-    metrics_.too_few->set(static_cast<double>(told.fewer()));
+    const uint64_t short_of_nodes = count_short_of_replicas(configuration_.configuration(), told.demands());
+    metrics_.too_few->set(static_cast<double>(std::max(told.fewer(), short_of_nodes)));
     metrics_.none->set(static_cast<double>(told.none()));
     metrics_.exposed_chunks->set(static_cast<double>(told.exposed_chunks()));
     metrics_.exposed_stripes->set(static_cast<double>(told.exposed_stripes()));

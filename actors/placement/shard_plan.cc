@@ -144,7 +144,7 @@ ShardTarget shard_target(const pb::ShardPlacement& placement, const GroupNodes& 
         if (may_keep(node, true)) ++voting_nodes;
     }
     const size_t data = std::min(data_replicas_of(placement), data_nodes);
-    return {data, data > 0 && data % 2 == 0 && voting_nodes > data};
+    return {data, data > 0 && data % 2 == 0 && voting_nodes > data, data_replicas_of(placement), tier};
 }
 
 std::string shard_exposure(const pb::Group& shard, const GroupNodes& nodes) {

@@ -26,6 +26,8 @@ inline constexpr size_t kShardVotersMax = 7;
 struct ShardTarget {
     size_t data_replicas = 0;
     bool witness = false;
+    size_t configured = 0;       // Data replicas, if there were enough nodes,
+    std::string_view tier = {};  // in this tier. Refers to the placement. Empty: any.
 };
 ShardTarget shard_target(const pb::ShardPlacement& placement, const GroupNodes& nodes);
 

@@ -6,9 +6,12 @@
 #include <set>
 
 #include "actors/raft/quorum.h"
+#include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
 #include "runtime/planted.h"
+#include "runtime/redundancy.h"
 #include "runtime/text.h"
+#include "runtime/vote_domains.h"
 
 namespace sandstore {
 
@@ -154,15 +157,26 @@ using Change = pb::ChangeMembership::Change;
 using NodeSet = std::set<std::string>;
 
 struct NodeSets {
-    NodeSet voters, learners, leaving, rejoining, hosts;
+    NodeSet voters, learners, leaving, rejoining, hosts, candidates;
+    bool has_candidates_level = false;
 };
+
+// Each candidate receives the log.
+constexpr size_t kVoteCandidatesMax = 8;
+constexpr int kDeclaredPoolsMax = 16;
+constexpr size_t kPoolNameBytesMax = 32;
 
 // A future voter enters as a learner that the leader promotes once it has caught up. A node that has the log keeps
 // receiving it, because it would otherwise go on trusting its outdated configuration.
 void add_joining_node(const Change& change, NodeSets* nodes) {
     const bool is_master = !change.profile().no_master();
-    const bool gets_vote = is_master && nodes->voters.size() + nodes->rejoining.size() < change.voters();
-    if (gets_vote) nodes->rejoining.insert(change.node_id());
+    const size_t votes = nodes->voters.size() + nodes->rejoining.size();
+    const bool wants_vote = is_master && votes < change.voters();
+    // Only the vote of a node with a label can weaken a failure domain (runtime/vote_domains.h).
+    const bool has_domain = change.has_domain() || !change.profile().zone().empty() || !change.profile().rack().empty();
+    const bool must_wait = has_domain && votes >= kRootVotersWanted && nodes->has_candidates_level;
+    const bool gets_vote = wants_vote && (!must_wait || nodes->candidates.size() < kVoteCandidatesMax);
+    if (gets_vote) (must_wait ? nodes->candidates : nodes->rejoining).insert(change.node_id());
     (gets_vote || (is_master && change.has_log()) ? nodes->learners : nodes->hosts).insert(change.node_id());
 }
 
@@ -175,7 +189,9 @@ std::string apply_change(const Change& change, NodeSets* nodes) {
     const bool hosts = nodes->hosts.contains(node);
     if (change.kind() != Change::LEAVE && change.kind() != Change::STAY && change.kind() != Change::SET_PROFILE) {
         nodes->rejoining.erase(node);
+        nodes->candidates.erase(node);
     }
+    if (change.profile().no_master()) nodes->candidates.erase(node);
     switch (change.kind()) {
         case Change::ADD_LEARNER:
             if (votes) return str_cat(node, " is already a voter");
@@ -197,6 +213,11 @@ std::string apply_change(const Change& change, NodeSets* nodes) {
             if (!learns) return str_cat(node, " is not a learner: add it first");
             nodes->learners.erase(node);
             nodes->voters.insert(node);
+            return "";
+        case Change::NOMINATE:
+            if (!nodes->has_candidates_level) return str_cat("this change requires feature level ", kCandidatesLevel);
+            if (!learns) return str_cat(node, " is not a learner");
+            nodes->candidates.insert(node);
             return "";
         case Change::DEMOTE:
             if (!votes) return str_cat(node, " is not a voter");
@@ -247,6 +268,7 @@ void carry_over(const pb::RaftConfiguration& now, pb::RaftConfiguration* planned
     planned->set_feature_level(now.feature_level());
     *planned->mutable_recovered() = now.recovered();
     *planned->mutable_recovered_indexes() = now.recovered_indexes();
+    *planned->mutable_expected_nodes() = now.expected_nodes();
 }
 
 // Fills in the profiles of the planned members. Returns why the changes contradict them, or "".
@@ -291,10 +313,16 @@ std::string plan_profiles(const Configuration& now, const pb::ChangeMembership& 
 bool plan_change(const Configuration& now, const pb::ChangeMembership& request, pb::RaftConfiguration* planned,
                  std::string* problem) {
     const auto set_of = [](const auto& field) { return NodeSet(field.begin(), field.end()); };
-    NodeSets nodes{set_of(now.voters()), set_of(now.learners()), set_of(now.message().leaving()),
-                   set_of(now.message().rejoining()), set_of(now.hosts())};
+    NodeSets nodes{set_of(now.voters()),
+                   set_of(now.learners()),
+                   set_of(now.message().leaving()),
+                   set_of(now.message().rejoining()),
+                   set_of(now.hosts()),
+                   set_of(now.message().candidates()),
+                   now.feature_level() >= kCandidatesLevel};
     const NodeSet& voters = nodes.voters;
-    *problem = request.changes().empty() ? "no membership change was specified" : "";
+    *problem =
+        request.changes().empty() && request.expected_nodes().empty() ? "no membership change was specified" : "";
     for (const Change& change : request.changes()) {
         if (problem->empty()) *problem = apply_change(change, &nodes);
     }
@@ -307,6 +335,7 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
     fill(nodes.leaving, planned->mutable_leaving());
     fill(nodes.rejoining, planned->mutable_rejoining());
     fill(nodes.hosts, planned->mutable_hosts());
+    fill(nodes.candidates, planned->mutable_candidates());
     NodeSet changed;
     std::set_symmetric_difference(voters.begin(), voters.end(), now.voters().begin(), now.voters().end(),
                                   std::inserter(changed, changed.begin()));
@@ -329,6 +358,36 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
         added->set_address(change.address());
     }
     return true;
+}
+
+std::string plan_expected_nodes(const Configuration& now, const pb::ChangeMembership& request,
+                                pb::RaftConfiguration* planned) {
+    const bool declares = !request.expected_nodes().empty();
+    if (now.feature_level() < kExpectedNodesLevel) {
+        if (!declares) return "";
+        return str_cat("declaring the cluster's size requires feature level ", kExpectedNodesLevel,
+                       " (`sandstore cluster raise-features`)");
+    }
+    if (declares) {
+        if (request.expected_nodes_size() > kDeclaredPoolsMax) return "the declared size has too many node pools";
+        PoolSizes sizes;
+        for (const pb::NodePool& pool : request.expected_nodes()) {
+            if (pool.name().size() > kPoolNameBytesMax) return "the name of a node pool is too long";
+            sizes[pool.name()] = pool.nodes();
+        }
+        *planned->mutable_expected_nodes() = recorded_pools(sizes);
+        return "";
+    }
+    // A new member counts as having all roles until it records its own, so it gives none up by doing that.
+    const auto is_first_profile = [&now](const Change& change) {
+        return change.kind() == Change::SET_PROFILE && !change.restarted() &&
+               profile_of(now.message(), change.node_id()).id().empty();
+    };
+    if (std::ranges::all_of(request.changes(), is_first_profile)) return "";
+    pb::RaftConfiguration last = Configuration(*planned).without_old_voters();
+    keep_expected_nodes(now.message(), &last);
+    *planned->mutable_expected_nodes() = last.expected_nodes();
+    return "";
 }
 
 }  // namespace sandstore

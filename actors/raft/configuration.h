@@ -67,4 +67,9 @@ class Configuration {
 bool plan_change(const Configuration& now, const pb::ChangeMembership& request, pb::RaftConfiguration* planned,
                  std::string* problem);
 
+// Completes the plan for the root group with the size that the cluster is meant to have (runtime/node_pools.h). Returns
+// why the request is impossible, or "".
+std::string plan_expected_nodes(const Configuration& now, const pb::ChangeMembership& request,
+                                pb::RaftConfiguration* planned);
+
 }  // namespace sandstore

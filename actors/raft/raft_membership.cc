@@ -87,6 +87,8 @@ RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& requ
     if (request.raise_feature_level() != 0) return raise_features(request, problem);
     pb::RaftConfiguration planned;
     if (!plan_change(configuration(), request, &planned, problem)) return RequestOutcome::kImpossible;
+    if (!options_.may_sleep) *problem = plan_expected_nodes(configuration(), request, &planned);
+    if (!problem->empty()) return RequestOutcome::kImpossible;
     const bool adds_hosts = std::ranges::any_of(request.changes(), [](const pb::ChangeMembership::Change& change) {
         return change.kind() == pb::ChangeMembership::Change::ADD_HOST;
     });

@@ -10,6 +10,7 @@
 #include "actors/raft/raft_core.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
+#include "runtime/node_pools.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 
@@ -101,6 +102,7 @@ void RaftCore::go_on_alone() {
     const bool is_root = entry_in(options_.recover_founding) == 0;
     *alone.mutable_recovered_indexes() = before.recovered_indexes();
     if (is_root && !before.founding().empty()) alone.add_recovered_indexes(held);
+    if (is_root && before.feature_level() >= kExpectedNodesLevel) keep_expected_nodes(before, &alone);
     set_term(first_term(options_.recover_founding, term_), "");
     append_configuration(alone);
     uncommitted_.clear();

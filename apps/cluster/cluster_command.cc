@@ -19,6 +19,7 @@ constexpr Command kCommands[] = {
     {"add", cluster_add, "add a node: first as a learner, then as a voter", "add NODE [ADDRESS]"},
     {"remove", cluster_remove, "remove a node; a leader transfers leadership first", "remove NODE"},
     {"scale-down", cluster_scale_down, "drain and remove the highest-numbered nodes", "scale-down NAME=REPLICAS..."},
+    {"shrink", cluster_shrink, "accept the cluster's smaller size and lower redundancy", "shrink"},
     {"replace", cluster_replace, "replace a node in one membership change", "replace OLD NEW [ADDRESS]"},
     {"promote", cluster_promote, "promote a learner to voter once it has caught up", "promote NODE"},
     {"demote", cluster_demote, "demote a voter to learner", "demote NODE"},

@@ -22,6 +22,9 @@
 DEFINE_bool(learner, false, "keep the node as a learner, which replicates the log but does not vote");
 DEFINE_bool(force_removal, false,
             "remove the node even if its chunks cannot be moved; data stored only on that node is lost");
+DEFINE_bool(check_redundancy, false, "only report whether redundancy would fall below what is configured");
+DEFINE_bool(shrink, false,
+            "declare that the smaller cluster is intended, so that /health accepts its lower redundancy");
 DEFINE_bool(undo, false, "cancel the drain, so that the node receives chunks again");
 DEFINE_string(change_timeout, "10m", "timeout for the whole command");
 
@@ -185,6 +188,7 @@ int run(int argc, char** argv, const CommandSpec& spec, size_t names, const Oper
                                 std::fprintf(stderr, "%s: %s\n", prefix.c_str(), with_index_names(text).c_str());
                                 std::fflush(stderr);
                             });
+    cluster.set_departure_options({.dry_run = FLAGS_check_redundancy, .shrink = FLAGS_shrink});
     const std::string problem = operation(cluster, parsed.positionals);
     if (problem.empty()) return 0;
     std::fprintf(stderr, "%s: %s\n", prefix.c_str(), with_index_names(problem).c_str());
@@ -223,7 +227,10 @@ int cluster_add(int argc, char** argv) {
         "cluster add",
         "Add a node as a learner, and promote it to voter once it has caught up. If the cluster already has --voters "
         "voters, the node becomes a non-voting data node (host), which stores chunks and tables but not the root "
-        "group's log. Start the new node with --join. HOST:PORT is required unless discovery provides it.",
+        "group's log. It remains a learner while its vote would make the cluster depend on one zone or rack. For a "
+        "member "
+        "that is down, the command corrects the address. Start the new node with --join. HOST:PORT is required unless "
+        "discovery provides it.",
         "sandstore cluster add NODE [HOST:PORT] [flags]", 1, 2, "NODE [HOST:PORT]", {"learner"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.add(words[0], word(words, 1), FLAGS_learner);
@@ -236,7 +243,8 @@ int cluster_remove(int argc, char** argv) {
         "Remove a node from the cluster. Its chunks and table replicas are first moved to other nodes, and a leader "
         "transfers leadership. After a timeout they continue to move; `sandstore cluster add NODE` cancels the "
         "removal.",
-        "sandstore cluster remove NODE [flags]", 1, 1, "NODE", {"force=force_removal"});
+        "sandstore cluster remove NODE [flags]", 1, 1, "NODE",
+        {"force=force_removal", "dry_run=check_redundancy", "shrink"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.remove(words[0], FLAGS_force_removal);
     });
@@ -248,7 +256,8 @@ int cluster_scale_down(int argc, char** argv) {
         "cluster scale-down",
         "Drain and remove every member named NAME-N whose number N is REPLICAS or higher, before a StatefulSet of that "
         "name is scaled down. Non-voting masters then get the free votes. It succeeds if there is no such member.",
-        "sandstore cluster scale-down NAME=REPLICAS... [flags]", 1, kSetsMax, "NAME=REPLICAS");
+        "sandstore cluster scale-down NAME=REPLICAS... [flags]", 1, kSetsMax, "NAME=REPLICAS",
+        {"dry_run=check_redundancy", "shrink"});
     const auto scale_down = [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         std::vector<NodeSetSize> sizes;
         sizes.reserve(words.size());
@@ -256,6 +265,16 @@ int cluster_scale_down(int argc, char** argv) {
         return cluster.scale_down(sizes);
     };
     return run_change(argc, argv, kSpec, kSizesOnly, scale_down);
+}
+
+int cluster_shrink(int argc, char** argv) {
+    static const CommandSpec kSpec = spec_of(
+        "cluster shrink",
+        "Declare that the cluster is meant to have only its present nodes, without those that are draining. /health "
+        "then accepts as many replicas as these nodes can hold. The expected size rises again when nodes are added.",
+        "sandstore cluster shrink [flags]", 0, 0, "");
+    return run_change(argc, argv, kSpec, 0,
+                      [](ClusterOperator& cluster, const std::vector<std::string>&) { return cluster.shrink(); });
 }
 
 int cluster_replace(int argc, char** argv) {
@@ -282,20 +301,23 @@ int cluster_promote(int argc, char** argv) {
 int cluster_demote(int argc, char** argv) {
     static const CommandSpec kSpec =
         spec_of("cluster demote", "Demote a voter to learner, which replicates the log but does not vote.",
-                "sandstore cluster demote NODE [flags]", 1, 1, "NODE");
+                "sandstore cluster demote NODE [flags]", 1, 1, "NODE", {"dry_run=check_redundancy", "shrink"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.demote(words[0]);
     });
 }
 
 int cluster_drain(int argc, char** argv) {
-    static const CommandSpec kSpec =
-        spec_of("cluster drain",
-                "Move all chunks and table replicas off a node, for disk maintenance or before removal. The node keeps "
-                "its membership and vote, and receives no data until --undo. The drain continues after a timeout or a "
-                "leader change.",
-                "sandstore cluster drain NODE [--undo] [flags]", 1, 1, "NODE", {"undo"});
+    static const CommandSpec kSpec = spec_of(
+        "cluster drain",
+        "Move all chunks and table replicas off a node, for disk maintenance or before removal. The node keeps "
+        "its membership and vote, and receives no data until --undo. The drain continues after a timeout or a "
+        "leader change.",
+        "sandstore cluster drain NODE [--undo] [flags]", 1, 1, "NODE", {"undo", "dry_run=check_redundancy", "shrink"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
+        if (FLAGS_undo && (FLAGS_check_redundancy || FLAGS_shrink)) {
+            return std::string("--undo cannot be combined with --dry-run or --shrink");
+        }
         return FLAGS_undo ? cluster.undrain(words[0]) : cluster.drain(words[0]);
     });
 }

@@ -178,7 +178,7 @@ int fs_du(int argc, char** argv) {
          .positionals_max = kAnyNumber,
          .positionals_name = "PATH",
          .notes =
-             "Stored bytes are counted once, and holes are not counted. `sandstore fs df` counts all replicas.\n"});
+             "Stored bytes are counted once, and holes are not counted.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& given, FsErrors& errors) {
         Usage usage(client, errors);
         for_each(client, given, errors,

@@ -196,16 +196,20 @@ int fs_stat(int argc, char** argv) {
 }
 
 int fs_df(int argc, char** argv) {
-    const CommandSpec spec = command_spec({.name = "fs df",
-                                           .summary = "Show the cluster's used and free space.",
-                                           .usage = "sandstore fs df",
-                                           .notes = "Total, used and available space cover the disks of all nodes. A "
-                                                    "file uses its size times its replication factor.\n"});
+    const CommandSpec spec =
+        command_spec({.name = "fs df",
+                      .summary = "Show the cluster's used and free space.",
+                      .usage = "sandstore fs df",
+                      .notes = "Total, used and available space are in bytes of file data at the default "
+                               "replication factor, on the data nodes that are up and not draining.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>&, FsErrors& errors) {
         const Result<pb::QueryResult> result = client.stat_file_system();
         if (!result.ok()) return errors.say("df", result.status());
-        const uint64_t total = result->disk_total_bytes();
-        const uint64_t free = std::min(result->disk_free_bytes(), total);
+        const bool knows_usable = result->has_usable_free_bytes();  // An earlier release reports only raw space.
+        const uint64_t copies = std::max(result->copies(), 1U);
+        const uint64_t total = knows_usable ? result->usable_total_bytes() : result->disk_total_bytes() / copies;
+        const uint64_t free =
+            std::min(knows_usable ? result->usable_free_bytes() : result->disk_free_bytes() / copies, total);
         const double used_share = total == 0 ? 0 : static_cast<double>(total - free) / static_cast<double>(total);
         std::printf("%12s %12s %12s %5s %12s %10s %10s %7s\n", "Total", "Used", "Available", "Use%", "File data",
                     "Inodes", "Chunks", "Copies");

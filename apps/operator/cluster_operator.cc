@@ -134,6 +134,10 @@ std::string ClusterOperator::change(const std::vector<Step>& steps, const IsDone
         change->set_kind(step.kind);
         change->set_node_id(step.node);
         change->set_address(step.address);
+        const bool departs = step.kind == Change::LEAVE || step.kind == Change::REMOVE || step.kind == Change::DEMOTE;
+        if (departs && declared_ && leader().configuration().feature_level() >= kExpectedNodesLevel) {
+            *request.mutable_expected_nodes() = recorded_pools(*declared_);
+        }
     }
     return change(request, is_done);
 }
@@ -189,6 +193,33 @@ bool ClusterOperator::lacks_master_role(const std::string& node, const std::stri
     return !lines.empty() && lines.begin()->node_profile().no_master();
 }
 
+// A member that responds keeps its address, or a mistyped command would cut it off.
+std::string ClusterOperator::correct_address(const std::string& node, const std::string& address) {
+    const pb::RaftConfiguration& members = leader().configuration();
+    const auto recorded_in = [&node](const pb::RaftConfiguration& now) {
+        const auto found = std::ranges::find(now.addresses(), node, &pb::RaftMember::id);
+        return found == now.addresses().end() ? std::string() : found->address();
+    };
+    const std::string before = recorded_in(members);
+    if (address.empty() || before.empty() || before == address) return "";
+    const auto line = std::ranges::find(status_.nodes(), node, &pb::NodeStatus::id);
+    const bool responds = line != status_.nodes().end() && (line->has_founding() || line->up() || line->slow());
+    if (responds || members.feature_level() < kProfilesLevel) {
+        note(str_cat(node, " is already a member at ", before, "; its address is unchanged"));
+        return "";
+    }
+    pb::ChangeMembership request;
+    Change& update = *request.add_changes();
+    update.set_kind(Change::SET_PROFILE);
+    update.set_node_id(node);
+    update.set_address(address);
+    *update.mutable_profile() = profile_of(members, node);
+    std::string problem =
+        change(request, [&](const pb::RaftConfiguration& now) { return recorded_in(now) == address; });
+    if (problem.empty()) note(str_cat("the address of ", node, " is now ", address, " instead of ", before));
+    return problem;
+}
+
 std::string ClusterOperator::add_host(const std::string& node, const std::string& address) {
     if (standing_of(leader().configuration(), node) == Standing::kNone) {
         std::string problem = change({{Change::ADD_HOST, node, address}}, [&](const pb::RaftConfiguration& now) {
@@ -224,8 +255,7 @@ std::string ClusterOperator::add_learner(const std::string& node, const std::str
         return standing_of(now, node) != Standing::kNone && standing_of(now, node) != Standing::kHost;
     };
     if (has_log(leader().configuration())) {
-        note(str_cat(node, " is already a member: ", standing_name(standing_of(leader().configuration(), node)),
-                     "; its address is unchanged"));
+        note(str_cat(node, " is already a member: ", standing_name(standing_of(leader().configuration(), node))));
         return take_back(node);
     }
     std::string problem = change({{Change::ADD_LEARNER, node, address}}, has_log);
@@ -289,11 +319,12 @@ std::string ClusterOperator::give_up_leadership_of(const std::string& node) {
 
 std::string ClusterOperator::add(const std::string& node, const std::string& address, bool as_learner) {
     if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+    if (std::string problem = correct_address(node, address); !problem.empty()) return problem;
     const Standing standing = standing_of(leader().configuration(), node);
     const bool is_new = standing == Standing::kNone || standing == Standing::kHost;
     if (!as_learner && is_new && (has_its_voters() || lacks_master_role(node, address))) return add_host(node, address);
     if (std::string problem = add_learner(node, address); !problem.empty()) return problem;
-    return as_learner ? "" : promote(node);
+    return as_learner ? "" : promote_if_safe(node);
 }
 
 std::string ClusterOperator::promote(const std::string& node) {
@@ -302,6 +333,9 @@ std::string ClusterOperator::promote(const std::string& node) {
         if (std::string problem = add_learner(node, ""); !problem.empty()) return problem;
     }
     if (std::string problem = await_caught_up(node); !problem.empty()) return problem;
+    if (const std::string crowded = weakened_by_vote_of(node); !crowded.empty()) {
+        note(str_cat("warning: ", crowded, ", so losing it would stop the cluster"));
+    }
     std::string problem = change({{Change::PROMOTE, node, ""}}, [&](const pb::RaftConfiguration& now) {
         return standing_of(now, node) == Standing::kVoter;
     });
@@ -310,7 +344,10 @@ std::string ClusterOperator::promote(const std::string& node) {
 }
 
 std::string ClusterOperator::remove(const std::string& node, bool force) {
+    if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+    if (!announce(node, Departure::kRemove)) return "";
     if (std::string problem = move_chunks_off(node, force); !problem.empty()) return problem;
+    warn_of_departure();  // The count of chunks is newer now.
     const bool was_member = standing_of(leader().configuration(), node) != Standing::kNone;
     if (std::string problem = give_up_leadership_of(node); !problem.empty()) return problem;
     std::string problem = change({{Change::REMOVE, node, ""}}, [&](const pb::RaftConfiguration& now) {
@@ -329,6 +366,8 @@ std::string ClusterOperator::remove(const std::string& node, bool force) {
 }
 
 std::string ClusterOperator::demote(const std::string& node) {
+    if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+    if (!announce(node, Departure::kDemote)) return "";
     if (std::string problem = give_up_leadership_of(node); !problem.empty()) return problem;
     std::string problem = change({{Change::DEMOTE, node, ""}}, [&](const pb::RaftConfiguration& now) {
         return standing_of(now, node) == Standing::kLearner;
@@ -378,10 +417,12 @@ std::string ClusterOperator::replace(const std::string& old_node, const std::str
         standing_of(leader().configuration(), new_node) == Standing::kNone) {
         return str_cat(old_node, " is not a member; see `sandstore cluster members`");
     }
+    const pb::RaftConfiguration first = leader().configuration();
     const bool is_done = standing_of(leader().configuration(), old_node) == Standing::kNone &&
                          standing_of(leader().configuration(), new_node) == Standing::kHost;
     if (is_done || standing_of(leader().configuration(), old_node) == Standing::kHost) {
         if (std::string problem = add_host(new_node, new_address); !problem.empty()) return problem;
+        announce_replacement(old_node, new_node, first);
         if (!is_done) return remove(old_node, force);
         note(str_cat(old_node, " is not a member; ", new_node,
                      " is a non-voting data node (host); run `sandstore cluster promote ", new_node,
@@ -390,6 +431,7 @@ std::string ClusterOperator::replace(const std::string& old_node, const std::str
     }
     if (std::string problem = add_learner(new_node, new_address); !problem.empty()) return problem;
     if (std::string problem = await_caught_up(new_node); !problem.empty()) return problem;
+    announce_replacement(old_node, new_node, first);
     if (std::string problem = move_chunks_off(old_node, force); !problem.empty()) return problem;
     if (std::string problem = give_up_leadership_of(old_node); !problem.empty()) return problem;
     // A step that an earlier run has done already is left out.

@@ -11,6 +11,8 @@
 
 #include "apps/operator/node_calls.h"
 #include "messages/envelope.pb.h"
+#include "runtime/node_pools.h"
+#include "services/status/departure.h"
 
 namespace sandstore {
 
@@ -35,8 +37,16 @@ class ClusterOperator {
 
     ClusterOperator(std::vector<std::string> servers, uint64_t timeout_us, Say say);
 
+    // For remove(), drain(), scale_down() and demote(). Each says first if redundancy falls below what is configured.
+    struct DepartureOptions {
+        bool dry_run = false;  // It says only that.
+        bool shrink = false;   // The smaller size is intended, as with shrink().
+    };
+    void set_departure_options(DepartureOptions options) { departure_options_ = options; }
+
     // Empty: done. Else why not, and what to do next.
-    // Where there are as many voters as the nodes were told to have, it becomes a host.
+    // Where there are as many voters as the nodes were told to have, it becomes a host. It remains a learner while its
+    // vote would make the root group depend on one zone or rack.
     [[nodiscard]] std::string add(const std::string& node, const std::string& address, bool as_learner);
     // Its chunks, and the replicas of tables, are moved to other nodes first. Where that cannot be, nothing changes,
     // unless `force`: then what is only there is lost, and that is said.
@@ -48,6 +58,8 @@ class ClusterOperator {
     // Drains and removes the members of these sets that are beyond their sizes, then gives the free votes to non-voting
     // masters. Refused if no voter or no data node would remain. After a failure the drains continue.
     [[nodiscard]] std::string scale_down(const std::vector<NodeSetSize>& sizes);
+    // Declares the members that are not draining to be the cluster's intended size (runtime/node_pools.h).
+    [[nodiscard]] std::string shrink();
     [[nodiscard]] std::string promote(const std::string& node);
     [[nodiscard]] std::string demote(const std::string& node);
     [[nodiscard]] std::string rejoin(const std::string& node);
@@ -75,12 +87,29 @@ class ClusterOperator {
     };
     using IsDone = std::function<bool(const pb::RaftConfiguration&)>;
 
+    struct Plan {
+        std::vector<std::string> nodes;
+        pb::RaftConfiguration after;
+        bool has_warned = false;
+    };
+
+    // cluster_operator_redundancy.cc. Only the first announcement counts, so that the steps of an operation are not
+    // announced again. False: this is a dry run, which ends here.
+    bool announce(std::vector<std::string> nodes, pb::RaftConfiguration after);
+    bool announce(const std::string& node, Departure departure);
+    void announce_replacement(const std::string& old_node, const std::string& new_node,
+                              const pb::RaftConfiguration& first);
+    void warn_of_departure();
+    std::string weakened_by_vote_of(const std::string& node) const;
+    std::string promote_if_safe(const std::string& node);
+
     const pb::RaftStatus& leader() const;  // After look_with_leader().
     std::string change(const std::vector<Step>& steps, const IsDone& is_done);
     std::string change(const pb::ChangeMembership& request, const IsDone& is_done);
     bool has_its_voters() const;
     std::string fill_voters();
     bool lacks_master_role(const std::string& node, const std::string& address);  // False if that is unknown.
+    std::string correct_address(const std::string& node, const std::string& address);
     std::string add_host(const std::string& node, const std::string& address);
     std::string add_learner(const std::string& node, const std::string& address);
     std::string await_caught_up(const std::string& node);
@@ -105,6 +134,9 @@ class ClusterOperator {
     uint64_t deadline_us_;
     Say say_;
     pb::ClusterStatus status_;
+    DepartureOptions departure_options_;
+    std::optional<Plan> plan_;
+    std::optional<PoolSizes> declared_;  // Sent with each change by which a node leaves.
     std::string said_;
     std::string last_problem_;
 };

@@ -45,30 +45,6 @@ std::string chunks(uint64_t count) {
     return str_cat(count, count == 1 ? " chunk" : " chunks");
 }
 
-// "zone c" or "rack r" if the node's departure leaves two zones or racks of three; otherwise empty.
-std::string domain_lost_with(const pb::ClusterStatus& status, const pb::RaftConfiguration& members,
-                             const std::string& node) {
-    const std::set<std::string> all = members_of(members);
-    for (const bool by_zone : {true, false}) {
-        std::set<std::string> others;
-        std::string own;
-        for (const pb::NodeStatus& line : status.nodes()) {
-            const std::string& label = by_zone ? line.zone() : line.rack();
-            if (label.empty() || !all.contains(line.id()) || is_leaving(members, line.id())) continue;
-            const std::string name = by_zone
-                                         ? "zone " + label
-                                         : str_cat("rack ", label, line.zone().empty() ? "" : " in zone ", line.zone());
-            if (line.id() == node) {
-                own = name;
-            } else {
-                others.insert(name);
-            }
-        }
-        if (!own.empty() && others.size() == 2 && !others.contains(own)) return own;
-    }
-    return "";
-}
-
 // Of removing the node now.
 std::string loss(const pb::CopiesReport& report, const std::string& node) {
     const pb::CopiesReport::Node count = count_of(report, node);
@@ -111,10 +87,6 @@ std::string ClusterOperator::move_chunks_off(const std::string& node, bool force
 
 std::string ClusterOperator::begin_leaving(const std::string& node) {
     if (is_leaving(leader().configuration(), node)) return "";
-    if (const std::string domain = domain_lost_with(status_, leader().configuration(), node); !domain.empty()) {
-        note(str_cat("warning: ", node, " is the last node of ", domain,
-                     "; with only two left, data will not survive the loss of either"));
-    }
     std::string problem =
         change({{Change::LEAVE, node, ""}}, [&](const pb::RaftConfiguration& now) { return is_leaving(now, node); });
     if (problem.empty()) note(str_cat(node, " receives no new chunks; its chunks are being moved to other nodes"));
@@ -130,6 +102,11 @@ std::string ClusterOperator::drain(const std::string& node) {
     const auto is_drained = [&](const std::string& id) { return id == node || is_leaving(members, id); };
     if (is_data_node(members, node) && std::ranges::all_of(data_nodes_of(members), is_drained)) {
         return str_cat("no other node accepts chunks, so the chunks on ", node, " cannot be moved; add a node first");
+    }
+    const bool is_whole_operation = !plan_;
+    if (!announce(node, Departure::kDrain)) return "";
+    if (is_whole_operation && declared_ && is_leaving(members, node)) {  // No change follows that could declare it.
+        if (std::string problem = shrink(); !problem.empty()) return problem;
     }
     if (std::string problem = begin_leaving(node); !problem.empty()) return problem;
     std::string stuck;

@@ -56,6 +56,13 @@ std::string ClusterOperator::scale_down(const std::vector<NodeSetSize>& sizes) {
         return str_cat("no ", keeps_voter ? "data node" : "voter", " would remain; nothing was changed");
     }
     if (surplus.empty()) note("no member is beyond the given sizes");
+    if (surplus.empty()) return departure_options_.dry_run ? "" : fill_voters();
+    pb::RaftConfiguration after = after_departure(members, surplus, Departure::kRemove);
+    for (const std::string& host : after.hosts()) {  // As fill_voters() will do.
+        if (static_cast<uint32_t>(after.voters_size()) >= status_.voters()) break;
+        if (!profile_of(members, host).no_master()) after.add_voters(host);
+    }
+    if (!announce(surplus, std::move(after))) return "";
 
     // All are marked first, so that no data moves to a node that leaves next. None is removed until all are empty, so
     // that a drain that fails leaves the membership as it was.
@@ -80,7 +87,8 @@ std::string ClusterOperator::fill_voters() {
         if (profile_of(members, host).no_master() || line == status_.nodes().end() || !not_ready(*line).empty()) {
             continue;
         }
-        if (std::string problem = promote(host); !problem.empty()) return problem;
+        if (std::string problem = add_learner(host, ""); !problem.empty()) return problem;
+        if (std::string problem = promote_if_safe(host); !problem.empty()) return problem;
     }
     return "";
 }

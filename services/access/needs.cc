@@ -156,6 +156,7 @@ const char* action_of(pb::ChangeMembership::Change::Kind kind) {
         case Change::JOIN:
             return "cluster:AddNode";
         case Change::PROMOTE:
+        case Change::NOMINATE:
             return "cluster:PromoteNode";
         case Change::DEMOTE:
             return "cluster:DemoteNode";
@@ -173,11 +174,14 @@ Need need_of(const pb::ChangeMembership& membership) {
     constexpr int kChangesMax = 64;
     if (membership.changes_size() > kChangesMax) return unnamed();
     Need need{{}, true};
+    const bool declares_size = !membership.expected_nodes().empty();
     for (const auto& change : membership.changes()) {
         need.rights.push_back({action_of(change.kind()), node_arn(change.node_id())});
         const bool may_get_vote = change.kind() == pb::ChangeMembership::Change::JOIN;
         if (may_get_vote) need.rights.push_back({"cluster:PromoteNode", node_arn(change.node_id())});
+        if (declares_size) need.rights.push_back({"cluster:RemoveNode", node_arn(change.node_id())});
     }
+    if (declares_size && need.rights.empty()) need.rights.push_back({"cluster:RemoveNode"});
     if (membership.raise_feature_level() != 0 || need.rights.empty()) need.rights.push_back({"cluster:RaiseFeatures"});
     return need;
 }

@@ -44,6 +44,7 @@ Answer drain(Call& call);
 Answer undrain(Call& call);
 Answer decommission(Call& call);
 Answer remove_node(Call& call);
+Answer shrink(Call& call);
 Answer get_groups(Call& call);
 
 // job_calls.cc; the last three are about the kind that the path names.

@@ -24,6 +24,7 @@ constexpr Route kRoutes[] = {
     {"POST", "/cluster/nodes/{}/drain", drain, "cluster:DrainNode"},
     {"DELETE", "/cluster/nodes/{}/drain", undrain, "cluster:DrainNode"},
     {"POST", "/cluster/nodes/{}/decommission", decommission, "cluster:RemoveNode"},
+    {"POST", "/cluster/shrink", shrink, "cluster:RemoveNode"},
     {"GET", "/cluster/groups", get_groups, "cluster:GetGroups"},
     {"GET", "/cluster/jobs", get_jobs},
     {"DELETE", "/cluster/jobs/{}", cancel_job, "cluster:Rebalance"},

@@ -1,7 +1,10 @@
 // How the cluster is, and who belongs to it.
 #include "runtime/members.h"
+#include "runtime/node_pools.h"
+#include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/api/calls.h"
+#include "services/status/departure.h"
 #include "services/status/maintenance.h"
 #include "services/status/replicated_data.h"
 #include "services/status/status_json.h"
@@ -30,6 +33,15 @@ Json::Value remaining_on(const pb::ClusterStatus& status, const pb::NodeStatus& 
         if (count.node_id() == node) json["chunks"] = count.places();
     }
     json["ranges"] = ranges_on(status, node).replicas();
+    return json;
+}
+
+Json::Value warnings_of(const pb::ClusterStatus& status, const std::string& node, Departure departure) {
+    Json::Value json(Json::arrayValue);
+    const pb::NodeStatus* informed = best_informed(status);
+    if (informed == nullptr || !members_of(informed->raft().configuration()).contains(node)) return json;
+    const pb::RaftConfiguration after = after_departure(informed->raft().configuration(), {node}, departure);
+    for (const std::string& warning : departure_warnings(status, {node}, after)) json.append(warning);
     return json;
 }
 
@@ -184,9 +196,13 @@ Answer get_nodes(Call& call) {
 }
 
 Answer get_node(Call& call) {
-    const Json::Value nodes = co_await get_nodes(call);
-    for (const Json::Value& line : nodes) {
-        if (line["id"] == call.name) co_return line;
+    const pb::ClusterStatus status = co_await call.api.named_status();
+    Json::Value nodes = nodes_of(status);
+    for (Json::Value& line : nodes) {
+        if (line["id"] != call.name) continue;
+        line["drain_warnings"] = warnings_of(status, call.name, Departure::kDrain);
+        line["removal_warnings"] = warnings_of(status, call.name, Departure::kRemove);
+        co_return line;
     }
     s3::fail(kNotFound, "no such node");
 }
@@ -201,12 +217,17 @@ Answer drain(Call& call) {
     const pb::ClusterStatus status = co_await look_at(call.router, call.name);
     const pb::RaftConfiguration& members = best_informed(status)->raft().configuration();
     if (!is_leaving(*best_informed(status), call.name)) {
-        if (std::ssize(members_of(members)) <= members.leaving_size() + 1)
-            s3::fail(kConflict, "no other node can store chunks; add a node first");
+        const PoolSizes staying = staying_nodes(members);
+        const bool is_last = is_data_node(members, call.name)
+                                 ? pool_size(staying, kDataPool) <= 1
+                                 : std::ssize(members_of(members)) <= members.leaving_size() + 1;
+        if (is_last) s3::fail(kConflict, "no other node can store chunks; add a node first");
         co_await change(call.router, call.permit, Change::LEAVE, call.name);
     }
     call.code = kAccepted;
-    co_return co_await get_node(call);
+    Json::Value node = co_await get_node(call);
+    node["warnings"] = warnings_of(status, call.name, Departure::kDrain);
+    co_return node;
 }
 
 Answer undrain(Call& call) {
@@ -218,7 +239,9 @@ Answer undrain(Call& call) {
 }
 
 Answer decommission(Call& call) {
-    const Json::Value node = co_await drain(call);
+    const pb::ClusterStatus status = co_await look_at(call.router, call.name);
+    Json::Value node = co_await drain(call);
+    node["warnings"] = warnings_of(status, call.name, Departure::kRemove);
     call.api.removals.erase(call.name);
     call.api.removals.emplace(call.name, remove_when_drained(call.router, call.permit, call.name));
     co_return node;
@@ -231,7 +254,30 @@ Answer remove_node(Call& call) {
                  str_cat(why, ": POST ", call.request.path, "/decommission drains the node and then removes it"));
     }
     co_await remove(call.router, call.permit, call.name);
-    co_return Json::objectValue;
+    Json::Value json(Json::objectValue);
+    const Json::Value warnings = warnings_of(status, call.name, Departure::kRemove);
+    if (!warnings.empty()) json["warnings"] = warnings;
+    co_return json;
+}
+
+// Repeating the declaration changes nothing, so an attempt without a response is simply retried.
+Answer shrink(Call& call) {
+    const uint64_t until_us = call.router.now_us() + s3::kElectionWaitUs;
+    while (true) {
+        const pb::ClusterStatus status = co_await call.router.status_with_leader();
+        const pb::NodeStatus* leader = best_informed(status);
+        if (leader == nullptr || leader->id() != status.leader_id())
+            s3::fail(s3::kUnavailable, "the cluster has no leader");
+        co_await call.permit.confirm();
+        Message request;
+        *request->mutable_change_membership()->mutable_expected_nodes() = declared_size(leader->raft().configuration());
+        const Message reply = co_await call.router.ask_node("", pb::ACTOR_STATUS, 0, std::move(request));
+        const pb::Status& result = s3::status_of(reply);
+        if (result.code() == pb::STATUS_OK) co_return Json::objectValue;
+        if (result.code() == pb::STATUS_INVALID_ARGUMENT) s3::fail(kConflict, result.message());
+        if (call.router.now_us() >= until_us) s3::fail(s3::kUnavailable, result.message());
+        co_await call.router.world().sleep(s3::kElectionPollUs);
+    }
 }
 
 }  // namespace sandstore::api

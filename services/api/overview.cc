@@ -1,8 +1,11 @@
 // The console's first page: health, capacity and replication, and for each problem the calls that fix it.
 #include <algorithm>
 
+#include "runtime/node_profile.h"
 #include "runtime/text.h"
+#include "runtime/usable_capacity.h"
 #include "services/api/calls.h"
+#include "services/status/departure.h"
 #include "services/status/maintenance.h"
 #include "services/status/status_json.h"
 
@@ -23,16 +26,18 @@ constexpr Remedy kUndrainRemedy{"Undo the drain", "DELETE", "/drain", "cluster:D
 constexpr Remedy kRemoveRemedy{"Remove the node", "DELETE", "", "cluster:RemoveNode", true};
 constexpr Remedy kRepairRemedy{"Repair now", "POST", "/cluster/repair", "cluster:Repair", false};
 constexpr Remedy kRebalanceRemedy{"Rebalance", "POST", "/cluster/rebalance", "cluster:Rebalance", true};
+constexpr Remedy kShrinkRemedy{"Accept the smaller size", "POST", "/cluster/shrink", "cluster:RemoveNode", true};
 constexpr Remedy kEndMaintenanceRemedy{"End maintenance mode", "POST", "/cluster/maintenance/disable",
                                        "cluster:Rebalance", false};
 
 void add_problem(Json::Value* problems, const char* kind, const char* severity, const std::string& message,
-                 const char* advice, std::initializer_list<const Remedy*> remedies = {}, const std::string& node = "") {
+                 std::string_view advice, std::initializer_list<const Remedy*> remedies = {},
+                 const std::string& node = "") {
     Json::Value& problem = problems->append(Json::objectValue);
     problem["kind"] = kind;
     problem["severity"] = severity;
     problem["message"] = message;
-    problem["advice"] = advice;
+    problem["advice"] = std::string(advice);
     if (!node.empty()) problem["node"] = node;
     problem["actions"] = Json::arrayValue;
     for (const Remedy* remedy : remedies) {
@@ -47,14 +52,27 @@ void add_problem(Json::Value* problems, const char* kind, const char* severity, 
     }
 }
 
+// The console shows a problem's advice when it asks to confirm a remedy.
+std::string with_warnings(std::string advice, const pb::ClusterStatus& status, const std::string& node) {
+    const pb::NodeStatus* informed = best_informed(status);
+    if (informed == nullptr) return advice;
+    const pb::RaftConfiguration after = after_departure(informed->raft().configuration(), {node}, Departure::kRemove);
+    for (const std::string& warning : departure_warnings(status, {node}, after)) {
+        str_append(&advice, " Warning: ", warning, ".");
+    }
+    return advice;
+}
+
 // Without a leader no call can help.
-void add_node_problems(const Json::Value& node, bool has_leader, Json::Value* problems) {
+void add_node_problems(const pb::ClusterStatus& status, const Json::Value& node, Json::Value* problems) {
+    const bool has_leader = !status.leader_id().empty();
     const std::string id = node["id"].asString();
     const uint64_t total = node["disk_total_bytes"].asUInt64(), free = node["disk_free_bytes"].asUInt64();
     if (!node["up"].asBool()) {
-        add_problem(problems, "node_down", "warning", id + " is down",
-                    "Start the node. If it is permanently lost, drain it and then remove it.",
-                    {has_leader && node["state"] == "active" ? &kDrainRemedy : nullptr}, id);
+        add_problem(
+            problems, "node_down", "warning", id + " is down",
+            with_warnings("Start the node. If it is permanently lost, drain it and then remove it.", status, id),
+            {has_leader && node["state"] == "active" ? &kDrainRemedy : nullptr}, id);
     } else if (has_leader && !node["ready"].asBool()) {
         add_problem(problems, "node_not_ready", "warning", str_cat(id, " is not ready: ", node["not_ready"].asString()),
                     "If this lasts, check the node's log and run `sandstore doctor`.", {}, id);
@@ -69,19 +87,25 @@ void add_node_problems(const Json::Value& node, bool has_leader, Json::Value* pr
                     "Wait until its data has moved to other nodes.", {&kUndrainRemedy}, id);
     } else if (node["state"] == "drained") {
         add_problem(problems, "drained", "info", id + " is drained",
-                    "Remove the node, or undo the drain to use it again.", {&kRemoveRemedy, &kUndrainRemedy}, id);
+                    with_warnings("Remove the node, or undo the drain to use it again.", status, id),
+                    {&kRemoveRemedy, &kUndrainRemedy}, id);
     }
 }
 
 void add_cluster_problems(const pb::ClusterStatus& status, const pb::CopiesReport& copies, Json::Value* problems) {
-    const bool has_leader = !status.leader_id().empty();
     if (const Verdict serves = cluster_serves(status); !serves.yes) {
         add_problem(problems, "unavailable", "critical", serves.why,
                     "Start the nodes that are down, or free the disk space or memory that is exhausted. If a majority "
                     "is permanently lost, see docs/operations/disaster-recovery.md.");
     }
-    if (const Verdict intact = copies_are_intact(status); has_leader && !intact.yes) {
-        add_problem(problems, "under_replicated", copies.none() > 0 ? "critical" : "warning", intact.why,
+    if (const std::string shortage = node_shortage(status); !shortage.empty()) {
+        add_problem(problems, "under_replicated", "warning", shortage,
+                    "Add a node or undo a drain. If you accept the smaller size instead, the data keeps its lower "
+                    "redundancy and is reported as healthy.",
+                    {&kShrinkRemedy});
+    }
+    if (const std::string repairs = awaited_repairs(status); !repairs.empty()) {
+        add_problem(problems, "under_replicated", copies.none() > 0 ? "critical" : "warning", repairs,
                     "Missing replicas are rebuilt automatically if enough nodes are up. Start the nodes that are down, "
                     "or add one.",
                     {copies.maintenance() ? &kEndMaintenanceRemedy : nullptr, &kRepairRemedy});
@@ -97,6 +121,25 @@ void add_cluster_problems(const pb::ClusterStatus& status, const pb::CopiesRepor
     }
 }
 
+// In bytes of user data at the default replication factor.
+Json::Value capacity_of(const pb::ClusterStatus& status, const pb::NodeStatus* informed) {
+    const pb::NodeStatus& leader = informed == nullptr ? pb::NodeStatus::default_instance() : *informed;
+    const pb::RaftConfiguration& members = leader.raft().configuration();
+    const std::set<std::string> data_nodes = data_nodes_of(members);
+    UsableCapacity usable;
+    for (const pb::NodeStatus& node : status.nodes()) {
+        const bool stays = data_nodes.contains(node.id()) && std::ranges::count(members.leaving(), node.id()) == 0;
+        if (node.up() && (stays || members.voters().empty())) usable.add(node.chunks());
+    }
+    const uint64_t total = usable.total_bytes(leader.copies());
+    const uint64_t free = std::min(usable.free_bytes(leader.copies()), total);
+    Json::Value json;
+    json["total_bytes"] = total;
+    json["used_bytes"] = total - free;
+    json["free_bytes"] = free;
+    return json;
+}
+
 Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
     const pb::NodeStatus* informed = best_informed(status);
     const pb::CopiesReport& copies =
@@ -108,7 +151,7 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
     uint64_t nodes = 0, nodes_up = 0, total = 0, free = 0, data = 0;
     for (const Json::Value& node : nodes_of(status)) {
         if (node["state"] == "outside") continue;
-        add_node_problems(node, has_leader, &problems);
+        add_node_problems(status, node, &problems);
         ++nodes;
         nodes_up += node["up"].asUInt();
         total += node["disk_total_bytes"].asUInt64();
@@ -124,17 +167,16 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
     json["leader"] = has_leader ? Json::Value(status.leader_id()) : Json::Value();
     json["nodes"] = nodes;
     json["nodes_up"] = nodes_up;
-    Json::Value& capacity = json["capacity"];
-    capacity["total_bytes"] = total;
-    capacity["used_bytes"] = total - std::min(total, free);
-    capacity["free_bytes"] = free;
+    Json::Value& capacity = json["capacity"] = capacity_of(status, informed);
+    capacity["disk_total_bytes"] = total;
+    capacity["disk_free_bytes"] = free;
     capacity["data_bytes"] = data;
     Json::Value& replication = json["replication"];
     replication["intact"] = copies_are_intact(status).yes;
     replication["chunks"] = copies.chunks();
-    replication["under_replicated_chunks"] = copies.fewer();
+    replication["under_replicated_chunks"] = under_replicated_chunks(status);
     replication["unreadable_chunks"] = copies.none();
-    replication["under_replicated_ranges"] = status.groups().under_replicated().count();
+    replication["under_replicated_ranges"] = under_replicated_ranges(status);
     replication["unavailable_ranges"] = status.groups().unavailable().count();
     json["maintenance"] = copies.maintenance();
     // The leader's report, because the log cannot be read without a majority.

@@ -47,6 +47,9 @@ std::vector<std::string*> texts_with_indices(pb::ClusterStatus* status) {
           report.mutable_exposed(), report.mutable_single_copy()}) {
         add_index_labels(finding, &texts);
     }
+    for (pb::NodeDemand& demand : *report.mutable_demands()) {
+        if (mentions_index(demand.table())) texts.push_back(demand.mutable_table());
+    }
     for (pb::GroupsReport::Node& node : *report.mutable_nodes()) {
         add_index_labels(node.mutable_needed(), &texts);
         add_index_labels(node.mutable_stuck(), &texts);

@@ -35,16 +35,6 @@ std::string first_problem(const Question& ask) {
     return "";
 }
 
-// Of all kinds, because their repairs run independently.
-std::string under_replication(const LedCluster& cluster) {
-    std::string text;
-    for (const ReplicatedData* kind : replicated_data()) {
-        const std::string problem = kind->under_replicated(cluster);
-        if (!problem.empty()) str_append(&text, text.empty() ? "" : "; ", problem);
-    }
-    return text;
-}
-
 std::string out_of_memory(const LedCluster& cluster) {
     std::string first;
     std::string others;
@@ -94,9 +84,48 @@ Verdict cluster_serves(const pb::ClusterStatus& status) {
 Verdict copies_are_intact(const pb::ClusterStatus& status) {
     const pb::NodeStatus* leader = leader_of(status);
     if (leader == nullptr) return {false, "chunk replicas are still being counted: try again shortly"};
-    const std::string problem = under_replication({status, *leader});
+    std::string problem = awaited_repairs(status);
+    if (const std::string shortage = node_shortage(status); !shortage.empty()) {
+        str_append(&problem, problem.empty() ? "" : "; ", shortage,
+                   ". Add a node or undo a drain, or run `sandstore cluster shrink` if the smaller size is intended");
+    }
     if (!problem.empty()) return {false, problem};
     return {true, str_cat("all ", leader->copies_report().chunks(), " chunks are fully replicated")};
+}
+
+// Of all kinds, because their repairs run independently.
+std::string awaited_repairs(const pb::ClusterStatus& status) {
+    const pb::NodeStatus* leader = leader_of(status);
+    std::string text;
+    if (leader == nullptr) return text;
+    for (const ReplicatedData* kind : replicated_data()) {
+        const std::string problem = kind->under_replicated({status, *leader});
+        if (!problem.empty()) str_append(&text, text.empty() ? "" : "; ", problem);
+    }
+    return text;
+}
+
+std::string node_shortage(const pb::ClusterStatus& status) {
+    const pb::NodeStatus* leader = leader_of(status);
+    if (leader == nullptr) return "";
+    const std::string text =
+        shortfalls_text(shortfalls(leader->raft().configuration(), node_demands({status, *leader})));
+    return text.empty() ? "" : str_cat("data is under-replicated, because too few nodes remain (", text, ")");
+}
+
+uint64_t under_replicated_chunks(const pb::ClusterStatus& status) {
+    const pb::NodeStatus* leader = leader_of(status);
+    if (leader == nullptr) return 0;
+    const pb::CopiesReport& report = leader->copies_report();
+    return std::max(report.fewer(), count_short_of_replicas(leader->raft().configuration(), report.demands()));
+}
+
+uint64_t under_replicated_ranges(const pb::ClusterStatus& status) {
+    const pb::NodeStatus* leader = leader_of(status);
+    if (leader == nullptr) return 0;
+    const pb::GroupsReport& report = status.groups();
+    return std::max(report.under_replicated().count(),
+                    count_short_of_replicas(leader->raft().configuration(), report.demands()));
 }
 
 Verdict cluster_health(const pb::ClusterStatus& status) {

@@ -24,11 +24,20 @@ Verdict may_be_stopped(const pb::ClusterStatus& status, std::string_view node_id
 // is at its memory limit.
 Verdict cluster_serves(const pb::ClusterStatus& status);
 
-// Whether all data has as many replicas as promised. A node that is down for less than --repair-delay counts as having
+// Whether all data has as many replicas as configured. A node that is down for less than --repair-delay counts as having
 // its replicas, unless no reachable node has one.
 Verdict copies_are_intact(const pb::ClusterStatus& status);
 
-// Both of the above: the verdict of GET /health.
+// The two ways in which that can fail; both are empty without a leader. Repair ends the first, and only an operator the
+// second: too few nodes remain for the configured redundancy.
+std::string awaited_repairs(const pb::ClusterStatus& status);
+std::string node_shortage(const pb::ClusterStatus& status);
+
+// The numbers of chunks, and of ranges and shards, that have fewer replicas than configured for either reason.
+uint64_t under_replicated_chunks(const pb::ClusterStatus& status);
+uint64_t under_replicated_ranges(const pb::ClusterStatus& status);
+
+// cluster_serves() and copies_are_intact(): the verdict of GET /health.
 Verdict cluster_health(const pb::ClusterStatus& status);
 
 // Whether a draining node, up or down, can be removed because other nodes have taken over all its data.

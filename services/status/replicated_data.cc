@@ -5,6 +5,7 @@
 #include <set>
 
 #include "runtime/members.h"
+#include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
 #include "runtime/planted.h"
 #include "runtime/replica_condition.h"
@@ -16,8 +17,6 @@ namespace {
 
 using Names = google::protobuf::RepeatedPtrField<std::string>;
 
-// With fewer voters in reach than this, one more loss stops the root group.
-constexpr int kRootVotersWanted = 3;
 constexpr const char* kChunksUncounted = "chunk replicas are still being counted: try again shortly";
 
 const pb::RaftPeerStatus* find_peer(const pb::NodeStatus& leader, std::string_view id) {
@@ -182,6 +181,8 @@ class RootGroupData final : public ReplicatedData {
  public:
     std::string unavailable(const LedCluster& cluster) const override { return quorum_problem(cluster, ""); }
 
+    NodeDemands demands(const LedCluster& /*cluster*/) const override { return root_group_demands(); }
+
     std::string under_replicated(const LedCluster& cluster) const override {
         const pb::RaftConfiguration& members = cluster.members();
         for (const std::string& id : members_of(members)) {
@@ -204,7 +205,7 @@ class RootGroupData final : public ReplicatedData {
             str_append(&lost, lost.empty() ? "" : ", ", id);
             --left;
         }
-        if (left >= std::min(kRootVotersWanted, members.voters_size())) return "";
+        if (left >= std::min<int>(kRootVotersWanted, members.voters_size())) return "";
         return str_cat("the root group has ", left, " of ", members.voters_size(), " voters; start or replace ", lost);
     }
 
@@ -237,6 +238,14 @@ class RootGroupData final : public ReplicatedData {
 class ChunkData final : public ReplicatedData {
  public:
     std::string unavailable(const LedCluster& cluster) const override { return no_room_for_copies(cluster, ""); }
+
+    NodeDemands demands(const LedCluster& cluster) const override {
+        NodeDemands demands = cluster.leader.copies_report().demands();
+        if (cluster.leader.copies_report().rounds() == 0) {
+            demand_for(pb::NodeDemand::CHUNKS, kDataPool, cluster.leader.copies(), &demands);
+        }
+        return demands;
+    }
 
     std::string under_replicated(const LedCluster& cluster) const override {
         const pb::CopiesReport& report = cluster.leader.copies_report();
@@ -272,7 +281,19 @@ class ChunkData final : public ReplicatedData {
     std::string exposed(const LedCluster& cluster) const override {
         if (counts_no_chunks(cluster.leader))
             return "chunk replicas are not counted while the leader runs release f1eee8d";
-        return cluster.leader.copies_report().exposure();
+        const pb::CopiesReport& report = cluster.leader.copies_report();
+        if (!report.exposure().empty()) return report.exposure();
+        // A small cluster lowers the default factor silently, but not a higher one that somebody has asked for.
+        constexpr uint32_t kDefaultCopies = 3;
+        for (const pb::NodeDemand& demand : report.demands()) {
+            if (demand.kind() != pb::NodeDemand::CHUNKS || demand.count() == 0 || demand.nodes() <= kDefaultCopies)
+                continue;
+            const uint32_t nodes = pool_size(expected_nodes(cluster.members()), kDataPool);
+            if (demand.nodes() <= nodes) continue;
+            return str_cat("the replication factor of ", demand.count(), " chunks is ", demand.nodes(),
+                           ", but the number of data nodes is ", nodes, "; add nodes, or lower the factor");
+        }
+        return "";
     }
 };
 
@@ -293,6 +314,8 @@ class RangeData final : public ReplicatedData {
                        ". Start the missing nodes, or run `sandstore cluster recover-tables` if their data is lost",
                        has_shards ? "; an index that has lost all data replicas of a shard must be deleted" : "");
     }
+
+    NodeDemands demands(const LedCluster& cluster) const override { return cluster.status.groups().demands(); }
 
     std::string under_replicated(const LedCluster& cluster) const override {
         const pb::GroupsReport& report = cluster.status.groups();
@@ -361,6 +384,12 @@ std::span<const ReplicatedData* const> replicated_data() {
     static const ChunkData kChunks;
     static const std::array<const ReplicatedData*, 3> kAll = {&kRanges, &kRoot, &kChunks};
     return kAll;
+}
+
+NodeDemands node_demands(const LedCluster& cluster) {
+    NodeDemands demands;
+    for (const ReplicatedData* kind : replicated_data()) demands.MergeFrom(kind->demands(cluster));
+    return demands;
 }
 
 std::string finding_text(const pb::GroupsReport::Finding& finding, std::string_view predicate) {

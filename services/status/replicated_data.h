@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "messages/cluster.pb.h"
+#include "runtime/redundancy.h"
 
 namespace sandstore {
 
@@ -28,7 +29,10 @@ class ReplicatedData {
 
     // Why some of it cannot be written now.
     virtual std::string unavailable(const LedCluster& cluster) const = 0;
-    // Why some of it has fewer replicas than promised. A node that is down for less than --repair-delay still counts.
+    // How many nodes it needs for its configured redundancy, regardless of how many there are (runtime/redundancy.h).
+    virtual NodeDemands demands(const LedCluster& cluster) const = 0;
+    // Why some of it has fewer replicas than the members could hold. A node that is down for less than --repair-delay
+    // still counts.
     virtual std::string under_replicated(const LedCluster& cluster) const = 0;
     // Why stopping the node would cost a quorum or the last intact replica.
     virtual std::string needs(const LedCluster& cluster, const pb::NodeStatus& node) const = 0;
@@ -40,6 +44,9 @@ class ReplicatedData {
 
 // All kinds. They live as long as the program.
 std::span<const ReplicatedData* const> replicated_data();
+
+// The demands of all kinds.
+NodeDemands node_demands(const LedCluster& cluster);
 
 // "table t (group 7) has no majority: node-2 is down; likewise table u (group 8)". Empty: no range was found.
 std::string finding_text(const pb::GroupsReport::Finding& finding, std::string_view predicate);

@@ -18,14 +18,22 @@ const pb::NodeStatus* status_line(const pb::ClusterStatus& status, std::string_v
     return found == status.nodes().end() ? nullptr : &*found;
 }
 
+// The leader's count can be current and still lack a node whose chunk store was starting.
+bool is_uncounted(const pb::NodeStatus& leader, std::string_view id) {
+    const auto& counts = leader.copies_report().nodes();
+    const auto count = std::ranges::find(counts, id, &pb::CopiesReport::Node::node_id);
+    return leader.copies_report().rounds() > 0 && (count == counts.end() || !count->counted());
+}
+
 bool is_at_rest(const pb::ClusterStatus& status, const pb::NodeStatus& leader) {
     const pb::RaftConfiguration& members = leader.raft().configuration();
-    if (!members.old_voters().empty() || !leader.copies_report().current() || !copies_are_intact(status).yes) {
+    if (!members.old_voters().empty() || !leader.copies_report().current() || !awaited_repairs(status).empty()) {
         return false;
     }
     for (const std::string& id : members_of(members)) {
         const pb::NodeStatus* node = status_line(status, id);
         if (node == nullptr || !not_ready(*node).empty()) return false;
+        if (node->copies() != 0 && is_uncounted(leader, id)) return false;
         const pb::ReplicasHere& replicas = node->groups().replicas();
         if (!replicas.unsound().empty() || !replicas.incomplete().empty()) return false;
     }
@@ -47,6 +55,7 @@ std::string rollout_hold(const pb::ClusterStatus& status, std::string_view self)
     if (own->uptime_us() >= kRolloutPatienceUs && is_longest_running(status, *own)) return "";
     const pb::NodeStatus* leader = status_line(status, status.leader_id());
     if (leader == nullptr || !leader->up()) return "the cluster has no leader";
+    if (own->copies() != 0 && is_uncounted(*leader, self)) return "the leader has not counted this node's chunks yet";
     if (is_at_rest(status, *leader)) return "";
     for (const std::string& id : members_of(leader->raft().configuration())) {
         if (id == self || status_line(status, id) == nullptr) continue;

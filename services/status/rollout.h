@@ -12,10 +12,10 @@ namespace sandstore {
 // The longest-running node of its roles holds a rollout only until it has been up for this long.
 inline constexpr uint64_t kRolloutPatienceUs = 30'000'000;
 
-// Returns why `self` must not report ready yet, or an empty string. It waits until every other member may be stopped
-// (maintenance.h), with two exceptions that keep a working cluster reachable through its load balancer:
+// Returns why `self` must not report ready yet, or an empty string. It waits until its own chunks are counted and every
+// other member may be stopped (maintenance.h), with two exceptions that keep a working cluster reachable through its load balancer:
 //
-// - The cluster is fully replicated and nothing is catching up. What still depends on one node, such as an index
+// - No repair is pending and nothing is catching up. What still depends on one node, such as an index
 //   without replicas, will do so however long the rollout waits.
 // - No ready node with the same roles has been up for longer. A rollout then has no next node, and without this
 //   exception one lost member would keep all restarted nodes unready.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
@@ -53,6 +54,10 @@ Json::Value configuration_json(const pb::RaftStatus& raft) {
     json["hosts"] = names(raft.configuration().hosts());
     json["old_voters"] = names(raft.configuration().old_voters());
     json["leaving"] = names(raft.configuration().leaving());
+    json["candidates"] = names(raft.configuration().candidates());
+    const PoolSizes expected = expected_nodes(raft.configuration());
+    json["expected_voters"] = pool_size(expected, kVoterPool);
+    json["expected_data_nodes"] = pool_size(expected, kDataPool);
     json["joint"] = !raft.configuration().old_voters().empty();
     json["feature_level"] = level_of(raft.configuration().feature_level());
     json["founding"] = raft.configuration().founding();
@@ -104,13 +109,15 @@ Json::Value seconds_json(uint64_t bytes, uint64_t bytes_per_s) {
     return bytes_per_s == 0 ? Json::Value() : number(bytes / bytes_per_s + 1);
 }
 
-Json::Value copies_json(const pb::CopiesReport& report) {
+Json::Value copies_json(const pb::ClusterStatus& status, const pb::NodeStatus& leader) {
+    const pb::CopiesReport& report = leader.copies_report();
+    const uint32_t data_nodes = pool_size(expected_nodes(leader.raft().configuration()), kDataPool);
     Json::Value json(Json::objectValue);
     json["rounds"] = number(report.rounds());
     json["current"] = report.current();
     json["chunks"] = number(report.chunks());
-    json["promised"] = report.copies();
-    json["fewer"] = number(report.fewer());
+    json["promised"] = std::max(report.copies(), report.rounds() == 0 ? 0 : std::min(leader.copies(), data_nodes));
+    json["fewer"] = number(std::max(report.fewer(), under_replicated_chunks(status)));
     json["none"] = number(report.none());
     json["exposed_chunks"] = number(report.exposed_chunks());
     json["exposed_stripes"] = number(report.exposed_stripes());
@@ -155,13 +162,15 @@ Json::Value finding_json(const pb::GroupsReport::Finding& finding) {
     return json;
 }
 
-Json::Value ranges_json(const pb::GroupsReport& report) {
+Json::Value ranges_json(const pb::ClusterStatus& status) {
+    const pb::GroupsReport& report = status.groups();
     Json::Value json(Json::objectValue);
     json["count"] = number(report.ranges());
     json["with_node_down"] = number(report.with_node_down());
     json["unavailable"] = finding_json(report.unavailable());
     json["refusing_writes"] = finding_json(report.refusing_writes());
     json["under_replicated"] = finding_json(report.under_replicated());
+    json["under_replicated"]["count"] = number(under_replicated_ranges(status));
     json["exposed"] = finding_json(report.exposed());
     json["shards"] = number(report.shards());
     json["single_copy"] = finding_json(report.single_copy());
@@ -343,9 +352,9 @@ Json::Value status_json(const pb::ClusterStatus& status) {
     json["intact"] = verdict_json(copies_are_intact(status));
     json["warnings"] = Json::Value(Json::arrayValue);
     for (const std::string& warning : warnings(status)) json["warnings"].append(warning);
-    if (status.has_groups() && status.groups().problem().empty()) json["ranges"] = ranges_json(status.groups());
+    if (status.has_groups() && status.groups().problem().empty()) json["ranges"] = ranges_json(status);
     for (const pb::NodeStatus& node : status.nodes()) {
-        if (node.id() == status.leader_id()) json["copies"] = copies_json(node.copies_report());
+        if (node.id() == status.leader_id()) json["copies"] = copies_json(status, node);
     }
     for (const pb::NodeStatus& node : status.nodes()) {
         Json::Value line = node_json(node);
@@ -407,7 +416,7 @@ std::string repair_json_text(const pb::ClusterStatus& status) {
     const pb::NodeStatus* informed = best_informed(status);
     Json::Value json(Json::objectValue);
     json["intact"] = verdict_json(copies_are_intact(status));
-    json["copies"] = informed == nullptr ? Json::Value() : copies_json(informed->copies_report());
+    json["copies"] = informed == nullptr ? Json::Value() : copies_json(status, *informed);
     json["draining"] = informed == nullptr ? Json::Value() : names(informed->raft().configuration().leaving());
     return indented(json);
 }

@@ -43,6 +43,7 @@ def nodes_of_table(cluster, prefix):
 class RootGroup:
     """A small file lives in the root group's log."""
     content = b"inline"
+    short_as = "the root group: 2 of 3 voters"
 
     def write(self, cluster):
         cluster.put("/small", self.content)
@@ -53,6 +54,7 @@ class RootGroup:
 
 class Chunks:
     content = os.urandom(300_000)
+    short_as = "chunks of files and objects: 2 of 3 replicas"
 
     def write(self, cluster):
         cluster.put("/replicated", self.content)
@@ -63,6 +65,7 @@ class Chunks:
 
 class Stripes:
     content = os.urandom(1 << 20)
+    short_as = "erasure-coded stripes: 2 of 3 nodes"
 
     def write(self, cluster):
         cluster.fs("mkdir", "/cold")
@@ -77,6 +80,7 @@ class Stripes:
 class Table:
     content = b"value"
     named_as = b"table jobs"
+    short_as = r"\(group \d+\) and \d+ more: 2 of 3 replicas"
 
     def write(self, cluster):
         succeed(cluster, "kv", "put", "--table=jobs", "key", self.content.decode())
@@ -91,6 +95,7 @@ class Table:
 class Bucket:
     content = os.urandom(50_000)
     named_as = b"bucket photos"
+    short_as = Table.short_as
 
     def write(self, cluster):
         s3_of(cluster).ok("PUT", "photos")
@@ -107,6 +112,7 @@ class Shard:
     """Two data replicas and a witness. One document is in segment files, and the other only in the log."""
     content = ("flushed", "logged")
     named_as = b"shard 0 of index"
+    short_as = r"shard 0 of index \S+ \(group \d+\): 2 of 3 voters, including the witness"
 
     @staticmethod
     def client(cluster):
@@ -242,6 +248,25 @@ class Contract(ClusterTest):
         succeed(cluster, "cluster", "drain", drained.node_id)
         self.destroy(drained)
         self.assertNotIn(drained.node_id, Table().nodes(cluster) + Bucket().nodes(cluster) + Shard().nodes(cluster))
+        self.assert_all_is_there(cluster)
+
+    def test_a_cluster_that_shrinks_is_judged_against_its_configured_redundancy(self):
+        cluster = self.filled(3)
+        first = cluster.nodes[0]
+        said = cluster.sandstore("cluster", "remove", "node-3", timeout=LONG_S)
+        self.assertEqual(said.returncode, 0, said.stderr.decode())
+        self.assertIn(b"warning: without node-3, redundancy falls below", said.stderr.splitlines()[0])
+        self.assertEqual(self.await_health_text(first, b"too few nodes remain", b"stripes", b"witness"), 503)
+        health = first.get("/health")[1].decode()
+        for kind in KINDS:
+            with self.subTest(kind=type(kind).__name__):
+                self.assertRegex(health, kind.short_as)
+        replication = json.loads(first.get("/cluster/overview")[1])["replication"]
+        self.assertTrue(replication["under_replicated_chunks"] and replication["under_replicated_ranges"], replication)
+        wait_until("the metrics show it", lambda: any(
+            b"\nsandstore_nodes_missing 1\n" in node.get("/metrics")[1] for node in cluster.nodes))
+        succeed(cluster, "cluster", "add", "node-3")
+        self.await_green(first, "/health")
         self.assert_all_is_there(cluster)
 
     def test_a_cluster_that_grows_is_green_only_with_all_replicas(self):

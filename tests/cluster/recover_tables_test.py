@@ -138,6 +138,8 @@ class RecoverTables(ClusterTest):
                               ("recreated", "green")):
             self.assertEqual(self.kv(cluster, "get", f"--table={table}", "colour"), f"{colour}\n")
         self.assertEqual(self.recover(cluster, "--force"), {})
+        wait_until("the lost node is missed", lambda: b"the root group: 2 of 3 voters" in older.get("/health")[1])
+        self.assertEqual(cluster.sandstore("cluster", "shrink").returncode, 0)
         wait_until("every range has both nodes", lambda: older.get("/health")[0] == 200 and newer.ready())
         backup = cluster.sandstore("backup", "create", f"{cluster.folder}/backup")
         self.assertEqual(backup.returncode, 0, backup.stderr.decode())

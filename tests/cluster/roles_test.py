@@ -82,6 +82,8 @@ class Roles(ClusterTest):
         data[0].flags["roles"] = "coordination"
         data[0].start()
         wait_until("the tables have left data-1", lambda: self.nodes_of_tables(cluster) == {"data-2"}, 2 * PATIENCE_S)
+        wait_until("the lost redundancy is reported", lambda: b"1 of 2 replicas" in door.get("/health")[1])
+        self.ok(cluster, "cluster", "shrink")
         self.await_healthy(door)
         self.refused(cluster, "no other node accepts chunks", "cluster", "drain", "data-2")
         data[0].kill()

@@ -1,4 +1,5 @@
 """What an orchestrator calls: `cluster scale-down`, /readyz?rollout and `health --wait`."""
+import http.client
 import json
 import os
 
@@ -51,6 +52,28 @@ class ScaleDown(ClusterTest):
         other.start()
         self.assertEqual(health(second, "--maintenance", f"--wait={PATIENCE_S:.0f}s").returncode, 0)
         wait_until("a rollout may pass set-1", lambda: second.get("/readyz?rollout")[0] == 200)
+
+    def test_any_node_may_be_stopped_once_a_restarted_leader_has_passed_the_rollout_check(self):
+        cluster = self.cluster(**{"repair-interval": "10s"}).start()
+        leader = cluster.await_ready()
+        cluster.put("/file", os.urandom(20_000))
+        leader.terminate()
+        leader.start()
+        wait_until("a rollout may pass the former leader", lambda: leader.get("/readyz?rollout")[0] == 200)
+
+        def assert_any_may_stop():
+            for node in cluster.nodes:
+                code, why = node.get("/health?maintenance")
+                self.assertEqual(code, 200, why)
+        assert_any_may_stop()
+        # The entry that records a node's start can come this late. Like this one, it concerns no data.
+        index = cluster.status()["configuration"]["index"]
+        connection = http.client.HTTPConnection("127.0.0.1", leader.http_port, timeout=PATIENCE_S)
+        self.addCleanup(connection.close)
+        connection.request("POST", "/cluster/shrink")
+        self.assertEqual(connection.getresponse().status, 200)
+        assert_any_may_stop()
+        self.assertGreater(cluster.status()["configuration"]["index"], index)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,9 @@ class Nodes(ConsoleTest):
     def test_administrator_drains_maintains_and_rebalances(self):
         page = self.page
         self.visit("grace", "nodes")
-        page.click("Drain node-3", "Drain")
+        page.click("Drain node-3")
+        page.sees("redundancy falls below what is configured")
+        page.click("Drain")
         page.sees("drain", "td .badge")
         page.click("Undo drain of node-3")
         page.announces("node-3 accepts data again.")

@@ -79,6 +79,15 @@ groups:
           summary: "{{ $value }} table or bucket ranges are under-replicated"
           description: "Do not stop another node. `sandstore status` names the replicas that are not in sync."
           runbook: docs/operations/troubleshooting.md#under-replicated-tables
+      - alert: SandstoreTooFewNodes
+        expr: max by (job) (sandstore_nodes_missing{job="sandstore"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster needs {{ $value }} more nodes for its configured redundancy"
+          description: "Add a node or undo a drain. If the smaller size is intended, run `sandstore cluster shrink`."
+          runbook: docs/operations/troubleshooting.md#too-few-nodes
       - alert: SandstoreFailureDomainExposed
         expr: >-
           max by (job) (sandstore_ranges_exposed{job="sandstore"} + sandstore_stripes_exposed{job="sandstore"} +

@@ -124,6 +124,18 @@ tests:
       - expr: count(ALERTS{alertname="SandstoreUnderReplicatedRanges", alertstate="firing"}) or vector(0)
         eval_time: 50m
         exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreTooFewNodes
+    interval: 1m
+    input_series:
+      - series: 'sandstore_nodes_missing{job="sandstore", instance="node-1"}'
+        values: '0x10 1x50'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreTooFewNodes", alertstate="firing"}) or vector(0)
+        eval_time: 10m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreTooFewNodes", alertstate="firing"}) or vector(0)
+        eval_time: 50m
+        exp_samples: [{labels: '{}', value: 1}]
   - name: SandstoreFailureDomainExposed
     interval: 1m
     input_series:

@@ -94,27 +94,32 @@ async function report(message, change) {
 /** @param {ClusterNode} node */
 function nodeActions({ id, state }) {
   const url = `/cluster/nodes/${encode(id)}`;
-  const drain = () =>
+  /** @param {"drain_warnings" | "removal_warnings"} field @returns {Promise<string[]>} */
+  const warnings = async (field) =>
+    (await get(url))[field].map((/** @type {string} */ text) => `Warning: ${sentence(text)}`);
+  const drain = async () =>
     report(
       `Draining ${id}.`,
       dialog({
         title: `Drain ${id}?`,
-        body: h(
-          "p",
-          "",
-          "Its data moves to the other nodes, and it receives no new data. You can undo this at any time.",
-        ),
+        body: [
+          h("p", "", "Its data moves to the other nodes, and it receives no new data. You can undo this at any time."),
+          (await warnings("drain_warnings")).map((text) => h("p", "name", text)),
+        ],
         submit: "Drain",
         action: () => call("POST", `${url}/drain`),
       }),
     );
   const undo = () => report(`${id} accepts data again.`, call("DELETE", `${url}/drain`));
-  const remove = () =>
+  const remove = async () =>
     report(
       `Removed ${id}.`,
       confirmed(
         `Remove ${id}?`,
-        "The node leaves the cluster. To use it again, you must empty it and add it as a new node.",
+        [
+          "The node leaves the cluster. To use it again, you must empty it and add it as a new node.",
+          ...(await warnings("removal_warnings")),
+        ].join(" "),
         "Remove",
         () => call("DELETE", url),
       ),

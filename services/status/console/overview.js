@@ -62,7 +62,7 @@ const tile = (title, figure, ...details) =>
   h("section", "card tile", h("h2", "", title), h("p", "figure", figure), details);
 
 /** @param {Overview} overview */
-function replicationTile({ replication: state, nodes, nodes_up: nodesUp }) {
+function replicationTile({ replication: state, nodes, nodes_up: nodesUp, problems }) {
   const findings = [
     state.unreadable_chunks && `${count(state.unreadable_chunks, "chunk")} unreadable`,
     state.unavailable_ranges && `${count(state.unavailable_ranges, "range")} unavailable`,
@@ -74,6 +74,9 @@ function replicationTile({ replication: state, nodes, nodes_up: nodesUp }) {
   if (nodesUp < nodes) {
     const text = `Any replicas on the ${count(nodes - nodesUp, "unreachable node")} are unavailable`;
     return tile("Replication", "Reduced", h("p", "soft", text));
+  }
+  if (problems.some((problem) => problem.actions.some((fix) => fix.path === "/cluster/shrink"))) {
+    return tile("Replication", "Incomplete", h("p", "soft", "Too few nodes remain"));
   }
   return tile(
     "Replication",
@@ -111,7 +114,7 @@ function render([overview, nodes]) {
         "Capacity",
         `${size(capacity.free_bytes)} free`,
         progress("Disk space in use", capacity.used_bytes, capacity.total_bytes),
-        h("p", "soft", `${size(capacity.used_bytes)} of ${size(capacity.total_bytes)} used`),
+        h("p", "soft", `${size(capacity.used_bytes)} of ${size(capacity.total_bytes)} used, after replication`),
       ),
       replicationTile(overview),
       tile(

@@ -397,6 +397,15 @@ TEST_F(MoverTest, all_is_not_well_while_copies_are_made) {
     EXPECT_EQ(report.bytes_to_copy(), kChunkBytes);
 }
 
+TEST_F(MoverTest, a_configuration_with_the_same_nodes_keeps_the_count) {
+    lead();
+    round();
+    configure({"node-1", "node-2", "node-3"});  // As when a start is recorded.
+    const pb::CopiesReport report = kit.take(Body::kCopiesReport)->copies_report();
+    EXPECT_TRUE(report.current());
+    EXPECT_EQ(report.configuration_index(), configuration_index);
+}
+
 TEST_F(MoverTest, a_change_among_the_nodes_begins_the_round_anew) {
     place(1, {"node-1", "node-2", "node-3"});
     lead();

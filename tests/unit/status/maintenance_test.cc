@@ -131,6 +131,14 @@ TEST(Rollout, waits_until_every_other_node_may_be_stopped) {
     EXPECT_EQ(rollout_hold(status, "node-2"), "") << "five voters tolerate a second failure";
 }
 
+TEST(Rollout, waits_until_the_restarted_node_itself_is_counted) {
+    pb::ClusterStatus status = rolling_cluster_of(3);
+    report_of(status).mutable_nodes(1)->set_counted(false);
+    ASSERT_FALSE(may_be_stopped(status, "node-2").yes);
+    EXPECT_EQ(rollout_hold(status, "node-2"), "the leader has not counted this node's chunks yet");
+    EXPECT_NE(rollout_hold(status, "node-3"), "");
+}
+
 TEST(Rollout, does_not_wait_for_redundancy_that_was_never_configured) {
     EXPECT_EQ(rollout_hold(rolling_cluster_of(2), "node-2"), "");
 

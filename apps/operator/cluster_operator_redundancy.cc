@@ -1,0 +1,98 @@
+// ClusterOperator: what a change costs in redundancy, and the declaration of a smaller cluster.
+#include <algorithm>
+#include <utility>
+
+#include "apps/operator/cluster_operator.h"
+#include "runtime/members.h"
+#include "runtime/node_pools.h"
+#include "runtime/text.h"
+#include "services/status/departure.h"
+
+namespace sandstore {
+
+bool ClusterOperator::announce(std::vector<std::string> nodes, pb::RaftConfiguration after) {
+    if (plan_) return true;
+    if (departure_options_.shrink) declared_ = staying_nodes(after);
+    plan_ = Plan{std::move(nodes), std::move(after)};
+    warn_of_departure();
+    if (!departure_options_.dry_run) return true;
+    note(plan_->has_warned ? "--dry-run: nothing was changed" : "--dry-run: the configured redundancy would be kept");
+    return false;
+}
+
+bool ClusterOperator::announce(const std::string& node, Departure departure) {
+    const pb::RaftConfiguration& members = leader().configuration();
+    if (standing_of(members, node) == Standing::kNone) return !departure_options_.dry_run;
+    return announce({node}, after_departure(members, {node}, departure));
+}
+
+void ClusterOperator::warn_of_departure() {
+    if (!plan_ || plan_->has_warned) return;
+    for (const std::string& warning : departure_warnings(status_, plan_->nodes, plan_->after)) {
+        const bool fails_health = warning.find("what is configured") != std::string::npos && !declared_ &&
+                                  leader().configuration().feature_level() >= kExpectedNodesLevel;
+        note(str_cat("warning: ", warning,
+                     fails_health ? "; /health fails until you add a node or run `sandstore cluster shrink`" : ""));
+        plan_->has_warned = true;
+    }
+}
+
+// A node that was a member before the command may be anything but a successor, unless an interrupted run has added it.
+void ClusterOperator::announce_replacement(const std::string& old_node, const std::string& new_node,
+                                           const pb::RaftConfiguration& first) {
+    const pb::RaftConfiguration& members = leader().configuration();
+    if (standing_of(members, old_node) == Standing::kNone) return;
+    pb::RaftConfiguration after = after_departure(members, {old_node}, Departure::kRemove);
+    if (standing_of(members, new_node) == Standing::kLearner) after.add_voters(new_node);
+    if (const Standing was = standing_of(first, new_node); was == Standing::kNone || was == Standing::kLearner) {
+        pb::RaftConfiguration without = after_departure(first, {new_node}, Departure::kRemove);
+        *without.mutable_expected_nodes() = first.expected_nodes();
+        declared_ = expected_nodes(without);
+        *after.mutable_expected_nodes() = recorded_pools(*declared_);
+    }
+    announce({old_node}, std::move(after));
+}
+
+std::string ClusterOperator::weakened_by_vote_of(const std::string& node) const {
+    const auto& voters = leader().configuration().voters();
+    if (std::ranges::count(voters, node) > 0) return "";
+    std::vector<std::string> after(voters.begin(), voters.end());
+    after.push_back(node);
+    return weakened_by_votes({voters.begin(), voters.end()}, after, domains_of(status_));
+}
+
+// An unsafe vote may become safe together with that of the next node, which the leader waits for.
+std::string ClusterOperator::promote_if_safe(const std::string& node) {
+    if (std::string problem = await_caught_up(node); !problem.empty()) return problem;
+    const std::string crowded = weakened_by_vote_of(node);
+    if (crowded.empty()) return promote(node);
+    const bool can_wait = leader().configuration().feature_level() >= kCandidatesLevel;
+    if (can_wait) {
+        std::string problem = change({{Change::NOMINATE, node, ""}}, [&](const pb::RaftConfiguration& now) {
+            return std::ranges::count(now.candidates(), node) > 0 || standing_of(now, node) == Standing::kVoter;
+        });
+        if (!problem.empty()) return problem;
+    }
+    note(str_cat(node, " stores data but remains a learner, because ", crowded, ". ",
+                 can_wait ? "It gets a vote together with a node elsewhere, or with" : "To give it a vote, run",
+                 " `sandstore cluster promote ", node, "`"));
+    return "";
+}
+
+std::string ClusterOperator::shrink() {
+    if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+    const auto has_its_size = [](const pb::RaftConfiguration& now) {
+        const PoolSizes staying = staying_nodes(now);
+        return std::ranges::all_of(expected_nodes(now),
+                                   [&](const auto& pool) { return pool.second == pool_size(staying, pool.first); });
+    };
+    pb::ChangeMembership request;
+    *request.mutable_expected_nodes() = declared_size(leader().configuration());
+    if (std::string problem = change(request, has_its_size); !problem.empty()) return problem;
+    const PoolSizes sizes = staying_nodes(leader().configuration());
+    note(str_cat("health is now judged against the present size (data nodes: ", pool_size(sizes, kDataPool),
+                 ", voters: ", pool_size(sizes, kVoterPool), ")"));
+    return "";
+}
+
+}  // namespace sandstore

@@ -1,0 +1,25 @@
+// What a cluster loses when nodes are drained, demoted or removed. The commands and the REST API report it beforehand.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "messages/cluster.pb.h"
+#include "runtime/vote_domains.h"
+
+namespace sandstore {
+
+enum class Departure { kDrain, kDemote, kRemove };
+
+// Returns `members` as they would be after the departure of `nodes`, which does not lower the expected size.
+pb::RaftConfiguration after_departure(const pb::RaftConfiguration& members, const std::vector<std::string>& nodes,
+                                      Departure departure);
+
+// One sentence for each way in which `after`, the members without `nodes`, would be less redundant than configured or
+// survive fewer failures of a zone or rack. Empty if nothing is lost, or if the status has no leader.
+std::vector<std::string> departure_warnings(const pb::ClusterStatus& status, const std::vector<std::string>& nodes,
+                                            const pb::RaftConfiguration& after);
+
+NodeDomains domains_of(const pb::ClusterStatus& status);
+
+}  // namespace sandstore
