@@ -13,6 +13,7 @@
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
+#include "runtime/node_profile.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 
@@ -489,9 +490,12 @@ std::string Bootstrap::own_address() const {
 void Bootstrap::on_duplicate_node(Message message, Context& context) {
     const pb::DuplicateNode& other = message->duplicate_node();
     if (other.instance_id() == node_.instance_id() || step_ == Step::kRefused) return;
-    refuse(str_cat("another process is already running as ", node_.node_id(), " at ",
-                   other.address().empty() ? own_address() : other.address(), ": stop it or choose another --node-id"),
-           context);
+    refuse(duplicate_text(other.address().empty() ? own_address() : other.address()), context);
+}
+
+std::string Bootstrap::duplicate_text(std::string_view address) const {
+    return str_cat("another process is already running as ", node_.node_id(), " at ", address,
+                   ": stop it or choose another --node-id");
 }
 
 void Bootstrap::on_timer_fired(Message message, Context& context) {
@@ -567,6 +571,7 @@ void Bootstrap::start_groups(Context& context) {
     *start.mutable_state_machine() = held_[pb::Envelope::kStartStateMachine]->start_state_machine();
     start.mutable_state_machine()->clear_reads_level_0();
     *start.mutable_files() = held_[pb::Envelope::kStartFiles]->start_files();
+    start.set_limits_repair(held_[pb::Envelope::kStartChunks]->start_chunks().repair_bytes_per_s() != 0);
     context.send(pb::ACTOR_GROUPS, message_of(std::move(start)));
     pb::StartBalancer balancer;
     balancer.set_node_id(node_.node_id());
@@ -622,6 +627,7 @@ void Bootstrap::progress(std::string_view waiting_for, Context& context) {
     progress.set_waiting_for(std::string(waiting_for));
     if (identity_) progress.set_cluster_id(identity_->cluster_id());
     *progress.mutable_founding() = own_founding();
+    progress.set_restarted(!fresh_ && identity_->begun() && !has_all_roles(node_.profile()));
     context.send(pb::ACTOR_STATUS, message_of(std::move(progress)));
 }
 

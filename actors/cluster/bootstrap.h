@@ -7,7 +7,7 @@
 //      DiskReply       what identity.json holds; that it is written.
 //      ClusterView     from EtcdPoller. With a static list Bootstrap makes it itself.
 //      ClusterStatus   (or RequestFailed) from other nodes: which cluster is to be joined; whether they are fresh too.
-//      DuplicateNode   from PORT_TRANSPORT: somebody else runs under this node's name.
+//      DuplicateNode   from PORT_TRANSPORT or the StatusService: somebody else runs under this node's name.
 //      ConfigurationChanged  from RaftNode: the log holds something from now on.
 //      StorageChanged  from RaftNode: the directory is an older copy, and another storage from now on.
 //      TimerFired      no duplicate showed up; the other nodes are to be asked again.
@@ -116,6 +116,7 @@ class Bootstrap final : public Actor {
     void progress(std::string_view waiting_for, Context& context);
     void refuse(std::string why, Context& context);
     std::string own_address() const;
+    std::string duplicate_text(std::string_view address) const;
 
     void read_identity(Context& context);
 

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "actors/cluster/bootstrap.h"
+#include "actors/cluster/member_probe.h"
 #include "actors/cluster/member_record.h"
 #include "messages/envelope.pb.h"
 #include "runtime/message_of.h"
@@ -38,6 +39,7 @@ void Bootstrap::ask_first_member(Context& context) {
     }
     pb::ClusterStatusRequest request;
     request.set_local(true);
+    request.set_probe_member(node_.node_id());
     const Address member(str_cat("@", to_ask_.front().address()), pb::ACTOR_STATUS);
     cluster_request_ = context.ask(member, message_of(std::move(request)), kClusterTimeoutUs);
 }
@@ -71,6 +73,15 @@ void Bootstrap::on_cluster_status(Message message, Context& context) {
             context.warn("Ignoring CLUSTER_NAME, because the cluster already has another id",
                          {{"cluster", answer.cluster_id()}});
         }
+    }
+    // Before the directory is claimed, so that it can still be used with the right id.
+    const bool is_our_cluster = node_.cluster_id().empty() || node_.cluster_id() == answer.cluster_id();
+    if (is_our_cluster && is_another_process(answer.probed(), node_.instance_id())) {
+        return refuse(duplicate_text(answer.probed().address()), context);
+    }
+    if (answer.probed().slow()) {
+        return first_member_failed(str_cat("is still connected to another process running as ", node_.node_id()),
+                                   context);
     }
     told_cluster_id_ = answer.cluster_id();
     told_founding_ = answer.nodes_size() == 1 ? answer.nodes(0).founding().founding() : "";

@@ -44,7 +44,10 @@ bool Bootstrap::has_joined(const pb::ClusterStatus& answer, Context& context) {
     Change& change = *request.add_changes();
     change.set_kind(is_listed ? Change::SET_PROFILE : Change::ADD_HOST);
     change.set_node_id(node_.node_id());
-    change.set_address(is_unlisted() ? node_.address() : own_address());
+    // A recorded address changes only once nothing responds there (actors/status/address_check.h).
+    if (std::ranges::count(members.addresses(), node_.node_id(), &pb::RaftMember::id) == 0) {
+        change.set_address(is_unlisted() ? node_.address() : own_address());
+    }
     *change.mutable_profile() = node_.profile();
     const Address member(str_cat("@", to_ask_.front().address()), pb::ACTOR_STATUS);
     cluster_request_ = context.ask(member, message_of(std::move(request)), kJoinTimeoutUs);
@@ -89,6 +92,9 @@ void Bootstrap::start_self_join(Context& context) {
     *request.mutable_profile() = node_.profile();
     request.set_voters(node_.voters());
     request.set_has_log(identity_->begun());
+    request.set_has_domain(std::ranges::any_of(view_->members(), [this](const pb::Member& member) {
+        return member.id() == node_.node_id() && !(member.zone().empty() && member.rack().empty());
+    }));
     options.cluster_id = identity_->cluster_id();
     options.founding = founding_in_force(*identity_);
     options.members = seeds_;

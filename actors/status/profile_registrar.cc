@@ -24,6 +24,7 @@ void ProfileRegistrar::reconcile(const pb::StartStatus& self, const std::string&
     pb::ChangeMembership::Change& change = *request.add_changes();
     change.set_kind(pb::ChangeMembership::Change::SET_PROFILE);
     change.set_node_id(id);
+    change.set_restarted(restarted_);
     if (lacks_address) change.set_address(address);
     *change.mutable_profile() = self.node_profile();
     const Address leader(leader_ == id ? "" : leader_, pb::ACTOR_RAFT);

@@ -19,6 +19,7 @@ class ProfileRegistrar {
     static constexpr uint64_t kTimeoutUs = 5'000'000;
 
     void set_leader(const std::string& node) { leader_ = node; }
+    void set_restarted(bool restarted) { restarted_ = restarted; }  // As in BootProgress.
 
     // Asks the leader to update the record if it differs and no request is in flight. The caller repeats this
     // periodically. `address` may be empty.
@@ -30,6 +31,7 @@ class ProfileRegistrar {
 
  private:
     std::string leader_;
+    bool restarted_ = false;
     RequestId request_ = 0;
     uint64_t recorded_index_ = 0;  // Of the configuration that the last request produced.
     std::string last_refusal_;

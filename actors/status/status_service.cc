@@ -7,7 +7,10 @@
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
+#include "runtime/node_profile.h"
+#include "runtime/redundancy.h"
 #include "runtime/text.h"
+#include "runtime/usable_capacity.h"
 
 namespace sandstore {
 
@@ -21,7 +24,8 @@ constexpr uint64_t kRangeGaugesEverySeconds = 10;  // The leader asks all nodes 
 }  // namespace
 
 void StatusService::receive(Message message, Context& context) {
-    if (registrar_.on_answer(message, context)) return;
+    if (registrar_.on_answer(message, context) || address_check_.on_answer(message, context)) return;
+    if (promoter_.on_answer(message)) return;
     switch (message->body_case()) {
         case pb::Envelope::kStartStatus:
             return on_start_status(std::move(message), context);
@@ -99,6 +103,7 @@ void StatusService::on_start_status(Message message, Context& context) {
 
 void StatusService::on_boot_progress(Message message, Context&) {
     waiting_for_ = message->boot_progress().waiting_for();
+    registrar_.set_restarted(message->boot_progress().restarted());
     if (message->boot_progress().has_founding()) founding_ = message->boot_progress().founding();
     if (!message->boot_progress().cluster_id().empty()) cluster_id_ = message->boot_progress().cluster_id();
 }
@@ -118,6 +123,37 @@ void StatusService::on_configuration_changed(Message message, Context& context) 
 void StatusService::register_profile(Context& context) {
     const auto self = members_.find(self_id());
     registrar_.reconcile(config_, self == members_.end() ? "" : self->second.address(), configuration_, context);
+}
+
+void StatusService::check_address(Context& context) {
+    if (config_.instance_id().empty() || !address_check_.is_due(context.now_us())) return;
+    AddressCheck::Self self{config_, cluster_id_, founding_.founding(), config_.joins_itself()};
+    const auto listed = std::ranges::find(view_.members(), self_id(), &pb::Member::id);
+    if (listed != view_.members().end()) {
+        self.start.set_address(listed->address());
+        self.may_record = true;
+    }
+    std::vector<std::string> addresses(config_.seeds().begin(), config_.seeds().end());
+    for (const auto& [id, member] : members_) {
+        if (id != self_id() && !member.address().empty()) addresses.push_back(member.address());
+    }
+    address_check_.probe(std::move(self), addresses, context);
+}
+
+// Of the members that have a label. As elsewhere, the log goes before discovery, and that before a node's own report.
+NodeDomains StatusService::known_domains() const {
+    NodeDomains domains;
+    for (const auto& [id, member] : members_) {
+        const pb::NodeStatus line = line_of(member);
+        const auto stats = chunk_stats_.find(id);
+        const pb::ChunkStats& reported =
+            stats == chunk_stats_.end() ? pb::ChunkStats::default_instance() : stats->second;
+        pb::Member labels;
+        labels.set_zone(line.zone().empty() ? reported.zone() : line.zone());
+        labels.set_rack(line.rack().empty() ? reported.rack() : line.rack());
+        if (!labels.zone().empty() || !labels.rack().empty()) domains[id] = std::move(labels);
+    }
+    return domains;
 }
 
 // Discovery knows addresses best; the log those of nodes that it was told about when they were added.
@@ -161,6 +197,7 @@ void StatusService::on_role_changed(Message message, Context& context) {
     raft_gauges_.on_role_changed(change);
     operators_.set_leader(change.leader_id());
     registrar_.set_leader(change.leader_id());
+    address_check_.set_has_leader(!change.leader_id().empty());
     register_profile(context);
 }
 
@@ -199,6 +236,9 @@ void StatusService::note_raft(const pb::RaftStatus& raft, Context& context) {
     watch_.on_raft(raft, context);
     last_raft_ = raft;
     raft_gauges_.on_raft_status(config_.node_id(), raft);
+    if (raft.role() == pb::RoleChanged::LEADER && !raft.configuration().candidates().empty()) {
+        promoter_.promote(raft, known_domains(), config_.voters(), context);
+    }
 }
 
 // --- Metrics --------------------------------------------------------------------------------------------------------
@@ -207,6 +247,7 @@ void StatusService::on_timer_fired(Message message, Context& context) {
     if (message->timer_fired().tag() != kTagMetrics) return context.unexpected(message);
     if (booted()) {
         register_profile(context);
+        check_address(context);
         ask(pb::ACTOR_RAFT, message_of(pb::RaftStatusRequest()), kMetricsTimeoutUs, {Question::kMetrics, 0, ""},
             context);
     }
@@ -230,9 +271,32 @@ void StatusService::set_range_gauges(const pb::GroupsReport& report, Context& co
     set("sandstore_ranges_refusing_writes", "On the leader: ranges whose majority has no disk space.",
         report.refusing_writes().count());
     set("sandstore_ranges_under_replicated", "On the leader: ranges with too few replicas in sync.",
-        report.under_replicated().count());
+        std::max(report.under_replicated().count(),
+                 count_short_of_replicas(configuration_.configuration(), report.demands())));
     set("sandstore_ranges_exposed", "On the leader: ranges whose majority is avoidably in one rack or zone.",
         report.exposed().count());
+    set_redundancy_gauges(report, context);
+}
+
+void StatusService::set_redundancy_gauges(const pb::GroupsReport& report, Context& context) {
+    const pb::RaftConfiguration& members = configuration_.configuration();
+    uint32_t missing = 0;
+    UsableCapacity capacity;
+    if (seconds_led_ > 0) {
+        NodeDemands demands = root_group_demands();
+        demands.MergeFrom(report.demands());
+        demands.MergeFrom(copies_report_.demands());
+        for (const Shortfall& each : shortfalls(members, demands)) missing = std::max(missing, each.wanted - each.left);
+        for (const std::string& id : members.voters().empty() ? std::set{self_id()} : data_nodes_of(members)) {
+            const auto stats = chunk_stats_.find(id);
+            const bool serves = (id == self_id() || peers_up_.contains(id)) && stats != chunk_stats_.end();
+            if (serves && std::ranges::count(members.leaving(), id) == 0) capacity.add(stats->second);
+        }
+    }
+    MetricsRegistry& metrics = context.metrics();
+    metrics.gauge("sandstore_nodes_missing", "On the leader: nodes to add for the configured redundancy.").set(missing);
+    metrics.gauge("sandstore_usable_free_bytes", "On the leader: file data that still fits, at the default --copies.")
+        .set(static_cast<double>(capacity.free_bytes(config_.copies())));
 }
 
 }  // namespace sandstore

@@ -21,11 +21,13 @@
 // Out: ClusterStatus         the answer; exactly one for each request.
 //      RaftStatusRequest     to RaftNode; StateHashRequest to StateMachine; ClusterStatusRequest with `local` to the
 //                            StatusService of each other member; then GroupsCensus to the leader's Balancer.
-//      ChangeMembership      to the leader's RaftNode, with this node's roles (profile_registrar.h).
+//      ChangeMembership      to the leader's RaftNode, with this node's roles (profile_registrar.h) or address
+//                            (address_check.h), and on the leader with new voters (vote_promoter.h).
+//      DuplicateNode         to Bootstrap.
 //
 // A node that does not answer in time (status_timeouts.h) is a line with up = false and the reason, and `slow` if it is
-// still connected. Leader and term are those of the node that says it leads in the highest term. Persists nothing,
-// decides nothing. What the node did and what happened to it is kept in memory, bounded (status_history.h,
+// still connected. Leader and term are those of the node that says it leads in the highest term. Persists nothing.
+// What the node did and what happened to it is kept in memory, bounded (status_history.h,
 // event_log.h), and given with the line where it is asked for.
 #pragma once
 
@@ -35,12 +37,14 @@
 #include <string>
 #include <string_view>
 
+#include "actors/status/address_check.h"
 #include "actors/status/change_watch.h"
 #include "actors/status/operator_requests.h"
 #include "actors/status/profile_registrar.h"
 #include "actors/status/raft_gauges.h"
 #include "actors/status/status_history.h"
 #include "actors/status/status_timeouts.h"
+#include "actors/status/vote_promoter.h"
 #include "messages/cluster.pb.h"
 #include "runtime/actor.h"
 
@@ -55,6 +59,7 @@ class StatusService final : public Actor {
     struct Gathering {
         std::optional<ReplyTo> requester;  // Nothing: it is for the leader's own gauges.
         bool local = false;
+        std::string probed;  // The member that a local request asks about. Empty: none.
         StatusTimeouts timeouts{};
         std::optional<pb::GroupsReport> groups;
         std::map<std::string, pb::NodeStatus> nodes;  // By id.
@@ -90,14 +95,18 @@ class StatusService final : public Actor {
     const std::string& self_id() const { return config_.node_id(); }
     void know_members();
     void register_profile(Context& context);
+    void check_address(Context& context);
+    NodeDomains known_domains() const;
     std::string standing_of(const pb::RaftStatus& raft) const;
     pb::NodeStatus own_line(const pb::ClusterStatusRequest& request, Context& context) const;
     pb::NodeStatus line_of(const pb::Member& member) const;
     void gather(std::optional<ReplyTo> requester, const pb::ClusterStatusRequest& request, Context& context);
     bool ask_for_groups(uint64_t id, Gathering& gathering, Context& context);
     void set_range_gauges(const pb::GroupsReport& report, Context& context);
+    void set_redundancy_gauges(const pb::GroupsReport& report, Context& context);
+    void ask_member(uint64_t id, Gathering& gathering, const pb::Member& member, pb::ClusterStatusRequest request,
+                    Context& context);
     void ask_self(uint64_t id, Gathering& gathering, bool state_hash, Context& context);
-    void ask_others(uint64_t id, Gathering& gathering, const pb::ClusterStatusRequest& wanted, Context& context);
     void ask(const Address& to, Message question, uint64_t timeout_us, Asked asked, Context& context);
     bool take_asked(const Message& answer, Asked* asked);
     void count_answer(uint64_t id, Context& context);
@@ -116,6 +125,8 @@ class StatusService final : public Actor {
     std::map<std::string, pb::Member> members_;  // Both together.
     OperatorRequests operators_;
     ProfileRegistrar registrar_;
+    AddressCheck address_check_;
+    VotePromoter promoter_;
     std::map<std::string, pb::ChunkStats> chunk_stats_;  // By node id; of members only.
     uint64_t own_stats_at_us_ = 0;                       // When this node's came last; 0: none yet.
     pb::RepairState repair_state_;

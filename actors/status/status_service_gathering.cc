@@ -50,7 +50,13 @@ void StatusService::gather(std::optional<ReplyTo> requester, const pb::ClusterSt
     // Held until all are asked, so that it cannot finish half way.
     gathering.unanswered = 1;
     if (booted()) ask_self(id, gathering, request.state_hash(), context);
-    if (!request.local()) ask_others(id, gathering, request, context);
+    const std::string& probed = request.probe_member();
+    if (!request.local()) {
+        for (const auto& [member_id, member] : members_) ask_member(id, gathering, member, request, context);
+    } else if (members_.contains(probed) && members_of(configuration_.configuration()).contains(probed)) {
+        gathering.probed = probed;
+        ask_member(id, gathering, members_.at(probed), request, context);
+    }
     count_answer(id, context);
 }
 
@@ -62,6 +68,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     line.set_etcd_api_url(config_.etcd_api_url());
     line.set_search_url(config_.search_url());
     if (config_.has_node_profile()) set_profile(config_.node_profile(), &line);
+    line.set_instance_id(config_.instance_id());
     line.set_version(config_.version());
     line.set_commit(config_.commit());
     line.set_profile(config_.profile());
@@ -111,17 +118,15 @@ void StatusService::ask_self(uint64_t id, Gathering& gathering, bool state_hash,
         {Question::kStateHash, id, self_id()}, context);
 }
 
-void StatusService::ask_others(uint64_t id, Gathering& gathering, const pb::ClusterStatusRequest& wanted,
-                               Context& context) {
-    for (const auto& [member_id, member] : members_) {
-        if (member_id == self_id()) continue;
-        gathering.nodes[member_id] = line_of(member);
-        pb::ClusterStatusRequest request = wanted;
-        request.set_local(true);
-        ++gathering.unanswered;
-        ask(Address(member_id, pb::ACTOR_STATUS), message_of(std::move(request)), gathering.timeouts.node_us,
-            {Question::kNode, id, member_id}, context);
-    }
+void StatusService::ask_member(uint64_t id, Gathering& gathering, const pb::Member& member,
+                               pb::ClusterStatusRequest request, Context& context) {
+    if (member.id() == self_id()) return;
+    gathering.nodes[member.id()] = line_of(member);
+    request.set_local(true);
+    request.clear_probe_member();
+    ++gathering.unanswered;
+    ask(Address(member.id(), pb::ACTOR_STATUS), message_of(std::move(request)), gathering.timeouts.node_us,
+        {Question::kNode, id, member.id()}, context);
 }
 
 // What the nodes have just said about their replicas is judged against the leader's list of groups, so no verdict
@@ -179,6 +184,7 @@ void StatusService::on_raft_status(Message message, Context& context) {
 
 // What an operator should know of this node's place in the cluster; empty: it is an ordinary member.
 std::string StatusService::standing_of(const pb::RaftStatus& raft) const {
+    if (!address_check_.problem().empty()) return address_check_.problem();
     if (raft.removed() && config_.joins_itself()) {
         return "removed from the cluster; it joins again when it restarts";
     }
@@ -200,6 +206,10 @@ std::string StatusService::standing_of(const pb::RaftStatus& raft) const {
         const bool known = self != members_.end();
         return str_cat("waiting to be added: run `sandstore cluster add ", self_id(), known ? " " : "",
                        known ? self->second.address() : "", "`");
+    }
+    if (std::ranges::count(raft.configuration().candidates(), self_id()) > 0 &&
+        static_cast<uint32_t>(raft.voters_size()) < config_.voters()) {
+        return "gets a vote once that does not make the cluster depend on one zone or rack";
     }
     return "";
 }
@@ -274,6 +284,13 @@ void StatusService::finish(Gathering gathering, Context& context) {
     answer.mutable_status()->set_code(pb::STATUS_OK);
     answer.set_cluster_id(cluster_id_);
     answer.set_voters(config_.voters());
+    if (!gathering.probed.empty()) {
+        pb::NodeStatus& probed = *answer.mutable_probed();
+        probed = gathering.nodes[gathering.probed];
+        // Whatever made the request fail, a process that is still connected is not gone.
+        probed.set_slow(!probed.has_founding() && !probed.up() && peers_up_.contains(gathering.probed));
+        if (gathering.probed != self_id()) gathering.nodes.erase(gathering.probed);
+    }
     const pb::RaftStatus& own = gathering.nodes[self_id()].raft();
     answer.set_term(own.term());
     if (gathering.local) answer.set_leader_id(own.leader_id());

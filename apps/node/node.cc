@@ -184,7 +184,7 @@ pb::NodeProfile profile_of_node(const NodeOptions& options) {
 }
 
 // What Bootstrap holds back until it knows the cluster.
-void send_configuration(Dispatcher& dispatcher, const NodeOptions& options) {
+void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, const std::string& instance_id) {
     const auto send = [&](auto start) { dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(start))); };
     pb::StartLog log;
     log.set_segment_bytes(options.segment_bytes);
@@ -216,6 +216,7 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options) {
     chunks.set_vacuum_bytes_per_s(options.vacuum_bytes_per_s);
     chunks.mutable_disks()->Assign(options.chunk_directories.begin(), options.chunk_directories.end());
     if (options.chunks_on_disk) chunks.set_scrub_bytes_per_s(options.scrub_bytes_per_s);
+    chunks.set_repair_bytes_per_s(options.repair_bytes_per_s);
     send(chunks);
     pb::StartRepairer repairer;
     repairer.set_interval_ms(options.repair_interval_us / 1000);
@@ -253,10 +254,15 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options) {
     status.set_copies(options.copies);
     status.set_voters(options.voters);
     status.set_node_timeout_ms(options.status_timeout_ms);
+    status.set_address(options.address);
+    status.set_instance_id(instance_id);
+    status.mutable_seeds()->Assign(options.masters.begin(), options.masters.end());
     send(status);
 }
 
 void send_start(Dispatcher& dispatcher, const NodeOptions& options) {
+    const std::string instance_id = str_format("%016llx", static_cast<unsigned long long>(random_seed_of_system()));
+    send_configuration(dispatcher, options, instance_id);
     pb::StartNode start;
     start.set_node_id(options.node_id);
     start.set_cluster_id(options.cluster_id);
@@ -266,7 +272,7 @@ void send_start(Dispatcher& dispatcher, const NodeOptions& options) {
     start.set_ask_members(true);
     start.set_feature_level(kFeatureLevel);
     start.set_voters(options.voters);
-    start.set_instance_id(str_format("%016llx", static_cast<unsigned long long>(random_seed_of_system())));
+    start.set_instance_id(instance_id);
     for (const pb::Member& member : options.peers) {
         if (!options.single_node || member.id() == options.node_id) *start.add_static_members() = member;
     }
@@ -376,7 +382,6 @@ std::string Node::start() {
     }
     parts_->memory_limit = std::make_unique<MemoryLimitWatcher>(runtime.base(), dispatcher, options_.state_memory_bytes,
                                                                 resource_limits(options_));
-    send_configuration(dispatcher, options_);
     send_start(dispatcher, options_);
     for (const Module* module : modules()) {
         if (module->start) module->start(dispatcher, options_);

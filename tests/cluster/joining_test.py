@@ -1,9 +1,10 @@
 """Founders and later nodes with one command line: joining, votes, removal and return, and zones."""
 import json
 import os
+import re
 import shutil
 
-from harness import PATIENCE_S, SANDSTORE, ClusterTest, Node, clean_environment, main, run, wait_until
+from harness import PATIENCE_S, SANDSTORE, ClusterTest, Node, clean_environment, free_port, main, run, wait_until
 
 FOUNDERS = ["node-1", "node-2", "node-3"]
 
@@ -104,6 +105,66 @@ class Joining(ClusterTest):
         self.assertEqual(cluster.cat("/file"), content)
         self.assertEqual(self.ok(cluster, "kv", "get", "--table=jobs", "key").stdout.strip(), b"value")
         self.await_members(cluster, [*FOUNDERS, "node-5"], ["node-4"], ["data-1", "node-6"])
+
+    @staticmethod
+    def unlisted(cluster, node_id, **flags):
+        """A node that only the founders' --peers lead to. It is not started yet."""
+        for founder in cluster.nodes[:3]:
+            founder.flags.setdefault("peers", cluster.peers())
+        node = Node(cluster, node_id, **{"peers": cluster.nodes[0].flags["peers"], **flags})
+        cluster.nodes.append(node)
+        return node
+
+    def test_a_node_gets_no_vote_that_would_cost_a_zone(self):
+        cluster = self.cluster(zones="node-1=a,node-2=b,node-3=c").start()
+        cluster.await_ready()
+        fourth = self.unlisted(cluster, "node-4", zone="a").start()
+        wait_until("node-4 is ready", fourth.ready)
+        added = self.unlisted(cluster, "node-5", zone="a", join="true").start()
+        self.assertIn(b"remains a learner, because 2 of 4 voters would be in zone a",
+                      self.ok(cluster, "cluster", "add", "node-5", added.address).stderr)
+        self.await_members(cluster, FOUNDERS, ["node-4", "node-5"])
+        self.unlisted(cluster, "node-6", zone="b").start()
+        self.await_members(cluster, [*FOUNDERS, "node-4", "node-6"], ["node-5"])
+        for name in ("node-1", "node-4", "node-5"):
+            cluster.node(name).kill()
+        cluster.put("/without-zone-a", b"written")
+
+    def test_a_duplicate_id_is_refused_and_a_new_address_is_adopted_or_explained(self):
+        cluster = self.cluster().start()
+        cluster.await_ready()
+        members = [self.unlisted(cluster, "data-1", roles="data"), self.unlisted(cluster, "node-4")]
+        for node in members:
+            wait_until(f"{node.node_id} is ready", node.start().ready)
+
+        def addresses():
+            return {node["id"]: node["address"] for node in cluster.nodes[0].status()["nodes"] if node["ready"]}
+        twins = []
+        for number, (node, is_clone) in enumerate([(members[0], False), (members[1], False), (members[0], True)]):
+            twin = Node(cluster, node.node_id, **{**node.flags, "zone": "b"})
+            self.addCleanup(twin.kill)
+            twin.data_dir, twin.log_path = f"{cluster.folder}/twin-{number}", f"{cluster.folder}/twin-{number}.log"
+            if is_clone:
+                shutil.copytree(node.data_dir, twin.data_dir)
+            twins.append((twin.start(), node))
+        for twin, node in twins:
+            self.assertRefused(twin, f"another process is already running as {node.node_id} at {node.address}")
+        self.assertFalse(os.path.exists(f"{twins[0][0].data_dir}/identity.json"), "it can be used with another id")
+        wait_until("all are where they were", lambda: addresses() == {n.node_id: n.address for n in cluster.nodes})
+
+        # The other founders' --peers name node-3, so only an operator can move it.
+        founder = cluster.nodes[2]
+        old = founder.address
+        for node in (*members, founder):
+            node.kill()
+            node.address = f"127.0.0.1:{free_port()}"
+        founder.flags["peers"] = founder.flags["peers"].replace(old, founder.address)
+        for node in members:
+            node.start()
+        wait_until("the new addresses are adopted", lambda: all(addresses().get(n.node_id) == n.address for n in members))
+        founder.start()
+        wait_until("node-3 says what to correct", lambda: re.search(
+            f"looks for node-3 at {old}.* in the other nodes' --peers", founder.get("/readyz")[1].decode()))
 
 
 if __name__ == "__main__":

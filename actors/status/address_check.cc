@@ -1,0 +1,103 @@
+#include "actors/status/address_check.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/cluster/member_probe.h"
+#include "messages/envelope.pb.h"
+#include "runtime/message_of.h"
+#include "runtime/node_profile.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+void AddressCheck::set_has_leader(bool has_leader) {
+    has_leader_ = has_leader;
+    if (!has_leader) return;
+    has_served_ = true;
+    leaderless_since_us_ = silent_since_us_ = 0;
+    problem_.clear();
+}
+
+bool AddressCheck::is_due(uint64_t now_us) {
+    if (has_leader_) return false;
+    if (leaderless_since_us_ == 0) leaderless_since_us_ = now_us;
+    return request_ == 0 && now_us - leaderless_since_us_ >= kLeaderlessUs;
+}
+
+void AddressCheck::probe(Self self, const std::vector<std::string>& members, Context& context) {
+    if (members.empty()) return;
+    self_ = std::move(self);
+    asked_ = members[turn_++ % members.size()];
+    pb::ClusterStatusRequest request;
+    request.set_local(true);
+    request.set_probe_member(self_.start.node_id());
+    request_ = context.ask(Address("@" + asked_, pb::ACTOR_STATUS), message_of(std::move(request)), kTimeoutUs);
+}
+
+bool AddressCheck::on_answer(const Message& message, Context& context) {
+    if (request_ == 0 || message->reply_to() != request_) return false;
+    request_ = 0;
+    if (message->has_membership_changed() && message->membership_changed().status().code() == pb::STATUS_OK) {
+        context.info("Recorded this node's new address", {{"address", self_.start.address()}});
+        silent_since_us_ = 0;
+    }
+    if (!has_leader_ && message->cluster_status().has_probed()) consider(message->cluster_status(), context);
+    return true;
+}
+
+void AddressCheck::consider(const pb::ClusterStatus& answer, Context& context) {
+    if (answer.nodes_size() != 1 || answer.cluster_id() != self_.cluster_id) return;
+    const pb::RaftConfiguration& members = answer.nodes(0).raft().configuration();
+    if (!self_.founding.empty() && members.founding() != self_.founding) return;
+    const pb::NodeStatus& probed = answer.probed();
+    const std::string& id = self_.start.node_id();
+    const std::string& own = self_.start.address();
+    if (is_another_process(probed, self_.start.instance_id())) {
+        silent_since_us_ = 0;
+        explain(str_cat("another process is running as ", id, " at ", probed.address(), "; stop one of the two"),
+                context);
+        if (has_served_) return;
+        pb::DuplicateNode duplicate;
+        duplicate.set_address(probed.address());
+        duplicate.set_instance_id(probed.instance_id());
+        return context.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(duplicate)));
+    }
+    if (!probed.instance_id().empty() || probed.slow() || probed.address() == own) {
+        silent_since_us_ = 0;
+        return;
+    }
+    if (silent_since_us_ == 0) silent_since_us_ = context.now_us();
+    if (context.now_us() - silent_since_us_ < kSilenceUs) return;
+    const std::string fact = str_cat("this node is at ", own, ", but the cluster looks for ", id, " at ",
+                                     probed.address(), ", where nothing responds; ");
+    const auto recorded = std::ranges::find(members.addresses(), id, &pb::RaftMember::id);
+    if (recorded == members.addresses().end() || recorded->address() != probed.address()) {
+        return explain(fact + "correct the address in etcd, or in the other nodes' --peers", context);
+    }
+    if (members.feature_level() < kProfilesLevel) {
+        return explain(fact + "restore the address, or remove the node and add it again", context);
+    }
+    if (!self_.may_record) return explain(str_cat(fact, "run `sandstore cluster add ", id, " HOST:PORT`"), context);
+    explain(fact + "the new address is recorded as soon as the other nodes have a leader", context);
+    record_address(context);
+}
+
+void AddressCheck::record_address(Context& context) {
+    pb::ChangeMembership request;
+    pb::ChangeMembership::Change& change = *request.add_changes();
+    change.set_kind(pb::ChangeMembership::Change::SET_PROFILE);
+    change.set_node_id(self_.start.node_id());
+    change.set_address(self_.start.address());
+    *change.mutable_profile() = self_.start.node_profile();
+    change.set_restarted(true);
+    request_ = context.ask(Address("@" + asked_, pb::ACTOR_STATUS), message_of(std::move(request)), kTimeoutUs);
+}
+
+void AddressCheck::explain(std::string problem, Context& context) {
+    if (problem == problem_) return;
+    problem_ = std::move(problem);
+    context.warn("The cluster does not reach this node", {{"reason", problem_}});
+}
+
+}  // namespace sandstore
