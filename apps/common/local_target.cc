@@ -178,6 +178,9 @@ int LocalTarget::commit(mode_t mode) {
         return close();
     }
     const int error = errno;
+    struct stat there {};
+    const bool has_other_names = ::lstat(place_.c_str(), &there) == 0 && there.st_nlink > 1;
+    if (replaces_ && has_other_names) return error;
     return forbids_rename(error) && exists(place_) ? overwrite_from(descriptor_, place_) : error;
 }
 

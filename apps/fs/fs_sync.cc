@@ -7,9 +7,13 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <memory>
+#include <utility>
+#include <vector>
 
 #include "apps/fs/fs_tools.h"
 #include "apps/fs/fs_transfer.h"
+#include "apps/fs/replacement.h"
 #include "apps/fs/tree_sync.h"
 #include "apps/terminal/units.h"
 #include "client/calls.h"
@@ -32,39 +36,48 @@ class Hands final : public SyncHands {
 
     bool copy(const std::string& from, const std::string& to) override {
         const size_t before = errors_.count();
-        into_cluster_ ? put_file(client_, from, to, errors_) : get_file(client_, from, to, errors_, true);
+        into_cluster_ ? put_file(client_, from, to, errors_, true) : get_file(client_, from, to, errors_, true);
         return errors_.count() == before;
     }
 
-    bool begin_copy(const std::string& from, const std::string& to, const TreeEntry& source,
+    bool begin_copy(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target,
                     std::function<void(bool)> done) override {
         if (!into_cluster_ || source.size > kSmallBytes || source.has_holes || source.has_attributes) return false;
+        if (target != nullptr && (target->has_attributes || target->copies != 0)) return false;
         std::string bytes;
         if (!read_whole(from, source.size, &bytes)) return false;
         await_copies(kCopiesInParallel - 1);
+        const auto copy = std::make_shared<SmallCopy>();
+        *copy = {from,
+                 to,
+                 target == nullptr ? "" : temporary_beside(to),
+                 source,
+                 target == nullptr ? TreeEntry() : *target,
+                 std::move(done)};
         pb::ClientWrite write;
-        write.mutable_at()->set_path(to);
+        write.mutable_at()->set_path(target == nullptr ? to : copy->temporary);
         write.set_truncate(true);
         write.set_create(true);
-        write.set_mode(source.mode);  // A private file is never readable by others.
+        // A private file is never readable by others.
+        write.set_mode(target == nullptr ? source.mode : Replacement::kPrivateMode);
         write.set_acknowledge(acknowledge_from_flag());
-        const auto ended = [this, from, to, done](const Message& reply) {
-            --copies_;
-            const ClientStatus status(status_of_reply(reply));
-            if (!status.ok()) errors_.say(to, status);
-            done(status.ok());
-        };
         ++copies_;
         client_.submit(message_of(std::move(write), Payload(std::move(bytes))),
-                       [this, to, source, ended](const Message& reply) {
-                           if (!ClientStatus(status_of_reply(reply)).ok()) return ended(reply);
-                           pb::Mutation mutation;
-                           *mutation.mutable_set_attributes() = facts_for(to, source.mode, source.modified);
-                           client_.submit(message_of(std::move(mutation)), ended);
-                       });
+                       [this, copy](const Message& reply) { on_written(copy, reply); });
         return true;
     }
-    void end_copies() override { await_copies(0); }
+
+    void end_copies() override {
+        await_copies(0);
+        for (const CopyPointer& slow : std::exchange(slow_copies_, {})) {
+            if (is_interrupted() || !copy(slow->from, slow->to)) {
+                slow->done(false);
+                continue;
+            }
+            const pb::SetAttributes facts = facts_for(slow->to, slow->source.mode, slow->source.modified);
+            report(*slow, client_.set_attributes(facts).status());
+        }
+    }
 
     // What cannot be read here is not the same; copying it says why.
     bool is_same(const std::string& from, const std::string& to) override {
@@ -89,6 +102,64 @@ class Hands final : public SyncHands {
     bool is_interrupted() override { return sandstore::is_interrupted(); }
 
  private:
+    // A write and a change of attributes, and for an existing file the rename of a Replacement, without blocking.
+    struct SmallCopy {
+        std::string from;
+        std::string to;
+        std::string temporary;  // Empty: `to` is new.
+        TreeEntry source;
+        TreeEntry target;
+        std::function<void(bool)> done;
+    };
+    using CopyPointer = std::shared_ptr<SmallCopy>;
+
+    void on_written(const CopyPointer& copy, const Message& reply) {
+        const bool replaces = !copy->temporary.empty();
+        const pb::Attributes& written = reply->client_write_reply().attributes();
+        if (const ClientStatus status(status_of_reply(reply)); !status.ok()) return end_copy(copy, status);
+        if (replaces && written.extended()) return discard(copy, true);  // It has inherited an ACL.
+        pb::Mutation mutation;
+        pb::SetAttributes& set = *mutation.mutable_set_attributes();
+        set = facts_for(replaces ? copy->temporary : copy->to, copy->source.mode, copy->source.modified);
+        if (replaces && written.uid() != copy->target.uid) set.set_uid(copy->target.uid);
+        if (replaces && written.gid() != copy->target.gid) set.set_gid(copy->target.gid);
+        client_.submit(message_of(std::move(mutation)),
+                       [this, copy](const Message& changed) { on_attributes_set(copy, changed); });
+    }
+
+    void on_attributes_set(const CopyPointer& copy, const Message& reply) {
+        const ClientStatus status(status_of_reply(reply));
+        if (!status.ok() || copy->temporary.empty()) return end_copy(copy, status);
+        pb::Mutation mutation;
+        mutation.mutable_rename()->mutable_from()->set_path(copy->temporary);
+        mutation.mutable_rename()->mutable_to()->set_path(copy->to);
+        client_.submit(message_of(std::move(mutation)), [this, copy](const Message& renamed) {
+            end_copy(copy, ClientStatus(status_of_reply(renamed)));
+        });
+    }
+
+    void end_copy(const CopyPointer& copy, const ClientStatus& status) {
+        const bool is_abandoned = !status.ok() && !copy->temporary.empty();
+        // The quota may have room for one temporary file at a time.
+        const bool retries = is_abandoned && (is_permission_denied(status) || status.code == pb::STATUS_EDQUOT);
+        if (!retries) report(*copy, status);
+        if (is_abandoned) return discard(copy, retries);
+        --copies_;
+    }
+
+    // Removes the temporary file. `retries`: end_copies() takes the general path for this file.
+    void discard(const CopyPointer& copy, bool retries) {
+        if (retries) slow_copies_.push_back(copy);
+        pb::Mutation mutation;
+        mutation.mutable_remove_file()->mutable_at()->set_path(copy->temporary);
+        client_.submit(message_of(std::move(mutation)), [this](const Message&) { --copies_; });
+    }
+
+    void report(const SmallCopy& copy, const ClientStatus& status) {
+        if (!status.ok()) errors_.say(copy.to, status);
+        copy.done(status.ok());
+    }
+
     // Whether these bytes come next in the local file.
     bool holds(int descriptor, const Payload& bytes) {
         for (const Payload::Piece& piece : bytes.pieces()) {
@@ -134,6 +205,7 @@ class Hands final : public SyncHands {
     FsErrors& errors_;
     std::string buffer_;
     size_t copies_ = 0;  // Under way.
+    std::vector<CopyPointer> slow_copies_;
 };
 
 // Nothing is begun with a source that is no directory, or a target that is something else.
@@ -166,7 +238,10 @@ void sync(Client& client, const std::vector<std::string>& paths, FsErrors& error
     const std::unique_ptr<Tree> remote = remote_tree(client);
     Hands hands(client, into_cluster, errors);
     TreeSync sync(into_cluster ? *local : *remote, into_cluster ? *remote : *local,
-                  {.removes = FLAGS_sync_delete, .by_content = FLAGS_sync_checksum, .dry_run = FLAGS_sync_dry_run},
+                  {.removes = FLAGS_sync_delete,
+                   .by_content = FLAGS_sync_checksum,
+                   .dry_run = FLAGS_sync_dry_run,
+                   .replaces = true},
                   hands);
     const SyncCounts counts = sync.run(from, to, exists);
     std::string sum = str_cat(counts.copied, " copied (", format_bytes(counts.bytes), "), ", counts.same,
@@ -193,7 +268,9 @@ int fs_sync(int argc, char** argv) {
              "time are\n"
              "skipped, so an interrupted run can be resumed. Modes, timestamps, symbolic links, hard links, holes, "
              "ACLs and\n"
-             "extended attributes are preserved; owners and devices are not. Each file is replaced atomically.\n"});
+             "extended attributes are preserved; owners and devices are not. Each file is replaced atomically with a "
+             "new\n"
+             "inode, as by rsync: its other hard links and programs that have it open keep the old content.\n"});
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         if (paths[0].starts_with(':') == paths[1].starts_with(':')) {
             return errors.say(paths[1],

@@ -20,6 +20,7 @@
 #include "apps/common/remote_path.h"
 #include "apps/fs/copied_metadata.h"
 #include "apps/fs/fs_tools.h"
+#include "apps/fs/replacement.h"
 #include "apps/fs/sparse_source.h"
 #include "apps/terminal/progress_bar.h"
 #include "runtime/awake_clock.h"
@@ -154,7 +155,7 @@ pb::Acknowledge acknowledge_from_flag() {
     return FLAGS_acknowledge == "all" ? pb::ACKNOWLEDGE_ALL : pb::ACKNOWLEDGE_QUORUM;
 }
 
-void put_file(Client& client, const std::string& local, const std::string& remote, FsErrors& errors) {
+void put_file(Client& client, const std::string& local, const std::string& remote, FsErrors& errors, bool replaces) {
     const bool from_stdin = local == "-";
     OpenFile file(from_stdin ? STDIN_FILENO : ::open(local.c_str(), O_RDONLY | O_CLOEXEC));
     if (!file.valid()) return errors.say(local, strerror(errno));
@@ -164,30 +165,44 @@ void put_file(Client& client, const std::string& local, const std::string& remot
     ProgressBar bar(from_stdin ? base_name(remote) : local_name(local),
                     S_ISREG(facts.st_mode) ? static_cast<uint64_t>(facts.st_size) : 0);
     const bool is_named_file = S_ISREG(facts.st_mode) && !from_stdin;
-    std::optional<uint32_t> mode;
     ExtendedAttributes attributes;
     if (is_named_file) {
         const std::string problem = local_tree()->read_attributes(local, &attributes);
         if (!problem.empty()) return errors.say(local, problem);
-        mode = mode_to_write(client, remote, facts.st_mode & 07777, attributes);
     }
-    const auto put = [&] {
-        LocalSparseSource source(file.get(), source_of(file.get()));
-        return client.write_sparse_file(
-            remote, [&source](char* buffer, size_t size) { return source.read(buffer, size); },
-            [&source] { return source.skip_hole(); }, [&bar](uint64_t done) { bar.update(done); }, mode,
-            acknowledge_from_flag());
+    const auto put = [&](const std::string& path, std::optional<uint32_t> mode) {
+        for (int puts = 1;; ++puts) {
+            LocalSparseSource source(file.get(), source_of(file.get()));
+            Result<pb::Attributes> written = client.write_sparse_file(
+                path, [&source](char* buffer, size_t size) { return source.read(buffer, size); },
+                [&source] { return source.skip_hole(); }, [&bar](uint64_t done) { bar.update(done); }, mode,
+                acknowledge_from_flag());
+            // Stopped for longer than the cluster waits (^Z, a machine asleep): a file has a beginning to go back to.
+            const bool may_restart = puts < kPutsMax && is_named_file && written.status().is_of_a_given_up_upload();
+            if (!may_restart || interrupted != 0 || ::lseek(file.get(), 0, SEEK_SET) != 0) return written;
+            std::fprintf(
+                stderr,
+                "sandstore: %s: the upload expired after a minute without contact with the cluster; restarting it\n",
+                one_line(remote).c_str());
+        }
     };
-    Result<pb::Attributes> written = put();
-    // Stopped for longer than the cluster waits (^Z, a machine asleep): a file has a beginning to go back to.
-    for (int puts = 1; puts < kPutsMax && is_named_file && written.status().is_of_a_given_up_upload(); puts++) {
-        if (interrupted != 0 || ::lseek(file.get(), 0, SEEK_SET) != 0) break;
-        std::fprintf(
-            stderr,
-            "sandstore: %s: the upload expired after a minute without contact with the cluster; restarting it\n",
-            one_line(remote).c_str());
-        written = put();
+    const Result<pb::Attributes> old = replaces ? client.stat(remote, false) : ClientStatus(pb::STATUS_ENOENT);
+    if (!old.ok() && old.code() != pb::STATUS_ENOENT) return errors.say(remote, old.status());
+    if (old.ok()) {
+        Replacement replacement(client, remote, *old);
+        ClientStatus status = replacement.prepare();
+        if (status.ok()) {
+            const Result<pb::Attributes> written = put(replacement.temporary(), Replacement::kPrivateMode);
+            status = written.ok() ? replacement.commit(*written, facts.st_mode & 07777, attributes) : written.status();
+        }
+        if (status.ok()) return;
+        // In a directory that the caller may not change, a file that has no other name can still be overwritten.
+        const bool overwrites =
+            is_permission_denied(status) && old->type() == pb::FILE_TYPE_REGULAR && old->links() == 1;
+        if (!overwrites || ::lseek(file.get(), 0, SEEK_SET) != 0) return say_failure(local, remote, status, errors);
     }
+    const Result<pb::Attributes> written =
+        put(remote, is_named_file ? mode_to_write(client, remote, facts.st_mode & 07777, attributes) : std::nullopt);
     if (!written.ok()) return say_failure(local, remote, written.status(), errors);
     const std::string problem = apply_attributes(*remote_tree(client), remote, attributes);
     if (!problem.empty()) errors.say(remote, problem);

@@ -8,7 +8,8 @@
 namespace sandstore {
 
 // Each shows its progress on a terminal and tells what went wrong.
-void put_file(Client& client, const std::string& local, const std::string& remote, FsErrors& errors);
+void put_file(Client& client, const std::string& local, const std::string& remote, FsErrors& errors,
+              bool replaces = false);  // An existing file gets a new inode; see Replacement.
 void get_file(Client& client, const std::string& remote, const std::string& local, FsErrors& errors,
               bool replaces = false);  // As LocalTarget has it.
 

@@ -100,7 +100,13 @@ class LocalTree final : public Tree {
     }
 
     std::string make_link(const std::string& target, const std::string& path) override {
-        return ::symlink(target.c_str(), path.c_str()) == 0 ? "" : why(errno);
+        if (::symlink(target.c_str(), path.c_str()) == 0) return "";
+        if (errno != EEXIST) return why(errno);
+        const std::string temporary = temporary_beside(path);
+        if (::symlink(target.c_str(), temporary.c_str()) != 0) return why(errno);
+        const int error = ::rename(temporary.c_str(), path.c_str()) == 0 ? 0 : errno;
+        if (error != 0) ::unlink(temporary.c_str());
+        return why(error);
     }
 
     std::string remove(const std::string& path, bool is_directory) override {
@@ -153,7 +159,7 @@ class LocalTree final : public Tree {
 }  // namespace
 
 std::string temporary_beside(const std::string& path) {
-    return str_cat(path.substr(0, path.rfind('/') + 1), ".sandstore-link-", random_seed_of_system());
+    return str_cat(path.substr(0, path.rfind('/') + 1), ".sandstore-new-", random_seed_of_system());
 }
 
 std::unique_ptr<Tree> local_tree() {

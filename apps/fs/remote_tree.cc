@@ -20,6 +20,9 @@ TreeEntry remote_entry(const pb::Attributes& of) {
     entry.modified = {static_cast<int64_t>(of.modify_time_us()), of.modify_time_rest_ns()};
     entry.identity = {0, of.inode()};
     entry.links = of.links();
+    entry.uid = of.uid();
+    entry.gid = of.gid();
+    entry.copies = of.copies();
     entry.has_holes = of.stored_bytes() < of.size();
     entry.has_attributes = of.extended();
     return entry;
@@ -49,7 +52,12 @@ class RemoteTree final : public Tree {
     }
 
     std::string make_link(const std::string& target, const std::string& path) override {
-        return why(client_.make_symbolic_link(target, path));
+        ClientStatus status = client_.make_symbolic_link(target, path);
+        if (status.code != pb::STATUS_EEXIST) return why(status);
+        const std::string temporary = temporary_beside(path);
+        if (status = client_.make_symbolic_link(target, temporary); !status.ok()) return why(status);
+        if (status = client_.rename(temporary, path); !status.ok()) (void)client_.remove_file(temporary);
+        return why(status);
     }
 
     std::string remove(const std::string& path, bool is_directory) override {

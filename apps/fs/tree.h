@@ -26,6 +26,9 @@ struct TreeEntry {
     FileTime modified;
     FileIdentity identity;
     uint64_t links = 1;
+    uint32_t uid = 0;  // These three only in the cluster.
+    uint32_t gid = 0;
+    uint32_t copies = 0;  // Its own replication factor; 0: that of its directory.
     bool has_holes = false;
     bool has_attributes = false;  // Extended ones; an ACL is one.
 };
@@ -36,6 +39,7 @@ class Tree {
     virtual std::string list(const std::string& path, std::vector<TreeEntry>* entries) = 0;  // By name.
     virtual std::string read_link(const std::string& path, std::string* target) = 0;
     virtual std::string make_directory(const std::string& path) = 0;  // One that is there is fine.
+    // Makes a symbolic link, atomically replacing one that is there.
     virtual std::string make_link(const std::string& target, const std::string& path) = 0;
     virtual std::string remove(const std::string& path, bool is_directory) = 0;  // A directory with all below it.
     // Sets the mode and the modification time, as far as they are given.

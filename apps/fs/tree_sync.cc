@@ -23,6 +23,7 @@ bool is_directory(const TreeEntry& entry) {
 
 SyncCounts TreeSync::run(const std::string& from, const std::string& to, bool target_exists) {
     directory(from, to, target_exists, 0);
+    hands_.end_copies();  // After an interrupt, some may still have their temporary names.
     TreeEntry top;
     const bool is_created = !target_exists && !options_.dry_run && !hands_.is_interrupted();
     if (is_created && from_.describe(from, &top).empty() && top.has_attributes) copy_attributes(from, to);
@@ -91,7 +92,8 @@ void TreeSync::file_or_hard_link(const std::string& from, const std::string& to,
     const auto first = first_copies_.find(source.identity);
     if (first != first_copies_.end() && hard_link(first->second, to, target)) return;
     const auto used = target == nullptr ? used_targets_.end() : used_targets_.find(target->identity);
-    if (used != used_targets_.end()) {
+    const bool is_used = used != used_targets_.end();
+    if (is_used) {
         // The target is another name of the copy of a different file. That may stay so while the two are alike.
         const bool is_alike = used->second == FileResult::kUnchanged && source.links == 1 && !source.has_attributes &&
                               source.mode == target->mode && source.modified == target->modified &&
@@ -101,13 +103,15 @@ void TreeSync::file_or_hard_link(const std::string& from, const std::string& to,
             return;
         }
         if (hands_.is_interrupted()) return;
+    }
+    if (is_used && !options_.replaces) {
         if (const std::string problem = options_.dry_run ? "" : to_.remove(to, false); !problem.empty()) {
             return hands_.fail(to, problem);
         }
         target = nullptr;
     }
-    const FileResult result = file(from, to, source, target);
-    if (target != nullptr && target->links > 1) used_targets_[target->identity] = result;
+    const FileResult result = file(from, to, source, target, is_used);
+    if (target != nullptr && target->links > 1) used_targets_.emplace(target->identity, result);
     if (source.links > 1 && result != FileResult::kFailed) first_copies_[source.identity] = to;
 }
 
@@ -131,8 +135,8 @@ bool TreeSync::is_unchanged(const std::string& from, const std::string& to, cons
 }
 
 TreeSync::FileResult TreeSync::file(const std::string& from, const std::string& to, const TreeEntry& source,
-                                    const TreeEntry* target) {
-    const bool is_same = is_unchanged(from, to, source, target);
+                                    const TreeEntry* target, bool must_copy) {
+    const bool is_same = !must_copy && is_unchanged(from, to, source, target);
     if (hands_.is_interrupted()) return FileResult::kFailed;
     if (is_same) {
         ++counts_.same;
@@ -144,7 +148,9 @@ TreeSync::FileResult TreeSync::file(const std::string& from, const std::string& 
         };
         // Later names depend on the outcome for a file that has several.
         const bool is_linked = source.links > 1 || (target != nullptr && target->links > 1);
-        if (!options_.dry_run && !is_linked && hands_.begin_copy(from, to, source, done)) return FileResult::kWritten;
+        if (!options_.dry_run && !is_linked && hands_.begin_copy(from, to, source, target, done)) {
+            return FileResult::kWritten;
+        }
         if (!options_.dry_run && !hands_.copy(from, to)) return FileResult::kFailed;
         copied(to, source);
     }
@@ -184,9 +190,6 @@ void TreeSync::link(const std::string& from, const std::string& to, const TreeEn
     if (target != nullptr && to_.read_link(to, &present).empty() && present == wanted) {
         ++counts_.same;
         return;
-    }
-    if (target != nullptr && !options_.dry_run) {
-        if (const std::string problem = to_.remove(to, false); !problem.empty()) return hands_.fail(to, problem);
     }
     if (did(to, "linked", options_.dry_run ? "" : to_.make_link(wanted, to))) ++counts_.copied;
 }

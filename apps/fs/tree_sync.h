@@ -19,9 +19,9 @@ class SyncHands {
     // Copies the content, the mode and the extended attributes. False: it has said why not.
     virtual bool copy(const std::string& from, const std::string& to) = 0;
     // Small files may be copied side by side, with mode and time of change. False: this one is not. `done` is called
-    // once, at the end of end_copies() at the latest; false has said why not.
+    // once, at the end of end_copies() at the latest; false has said why not. `target` is null if `to` does not exist.
     virtual bool begin_copy(const std::string& /*from*/, const std::string& /*to*/, const TreeEntry& /*source*/,
-                            std::function<void(bool)> /*done*/) {
+                            const TreeEntry* /*target*/, std::function<void(bool)> /*done*/) {
         return false;
     }
     virtual void end_copies() {}
@@ -37,6 +37,7 @@ struct SyncOptions {
     bool by_content = false;  // Reads files of the same size, whatever their times.
     bool dry_run = false;     // Only tells.
     bool keeps_acls = false;  // The mode is not set where that could alter an ACL of the target.
+    bool replaces = false;    // SyncHands::copy() gives an existing file a new inode.
 };
 
 struct SyncCounts {
@@ -63,7 +64,8 @@ class TreeSync {
                            const TreeEntry* target);
     bool hard_link(const std::string& first, const std::string& to, const TreeEntry* target);
     enum class FileResult { kFailed, kUnchanged, kWritten };
-    FileResult file(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target);
+    FileResult file(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target,
+                    bool must_copy);
     bool is_unchanged(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target);
     bool copy_attributes(const std::string& from, const std::string& to);
     void link(const std::string& from, const std::string& to, const TreeEntry* target);

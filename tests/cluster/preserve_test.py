@@ -91,8 +91,7 @@ class Preserved(unittest.TestCase):
         ways = {"put": lambda: self.fs("put", source, f"{remote}/to/file"),
                 "put - to a link": lambda: self.fs("put", "-", f"{remote}/link", input=source.read_bytes()),
                 "cp": lambda: (self.fs("put", source, f"{remote}/source"),
-                               self.fs("cp", f"{remote}/source", f"{remote}/to/file")),
-                "sync": lambda: (source.chmod(0o660), self.fs("sync", self.local, f":{remote}/to"))}
+                               self.fs("cp", f"{remote}/source", f"{remote}/to/file"))}
         for name, replace in ways.items():
             for size in SIZES:
                 with self.subTest(name, size=size):
@@ -105,6 +104,69 @@ class Preserved(unittest.TestCase):
                     self.assertEqual(attributes(target), kept)
                     self.assertTrue(self.nodes.cat(f"{remote}/other-name") == content)
                     self.assertEqual((os.fstat(reader).st_size, len(os.pread(reader, 100, 0))), (size, 100))
+
+    def test_sync_leaves_the_old_content_to_other_names_and_open_readers(self):
+        there, back = self.mounted / "to", Path(self.nodes.folder, "synced-back")
+        sizes = {"small": SIZES[0], "chunk": MIB, "large": SIZES[1], "sparse": 50 * MIB}
+        files = [self.local / f"{name}{suffix}" for name in sizes for suffix in ("", ".linked")]
+
+        def sync(growth):
+            for file in files:
+                size = sizes[file.stem] + growth
+                write_sparse(file, size, [(MIB, 4096) if file.stem == "sparse" else (0, size)])
+            self.fs("sync", self.local, f":{self.remote}/to")
+            self.fs("sync", f":{self.remote}/to", back)
+            return {file.name: data_ranges(file) for file in files}
+
+        old = sync(0)
+        kept = []
+        for copy in (side / file.name for side in (there, back) for file in files):
+            kept.append((copy.name, f"/proc/self/fd/{self.enterContext(open(copy, 'rb')).fileno()}"))
+            if copy.suffix:
+                kept.append((copy.name, f"{copy.parent}.{copy.name}"))
+                os.link(copy, kept[-1][1])
+        new = sync(1)
+        for name, path in kept:
+            self.assertEqual(data_ranges(path), old[name], (name, path))
+        for side in (there, back):
+            self.assertEqual({file.name: data_ranges(file) for file in side.iterdir()}, new)
+        self.assertIn(b"0 copied (0 B), 8 unchanged", self.fs("sync", self.local, f":{self.remote}/to"))
+
+    def test_sync_hands_the_protection_of_a_file_on_to_its_successor(self):
+        kept = {"plain": {}, "copies": {}, "acl": {ACCESS_ACL: acl(1001), "user.origin": b"here"}}
+        for name, values in kept.items():
+            (self.mounted / name).write_bytes(b"old")
+            os.chown(self.mounted / name, 7, 8)
+            for attribute, value in values.items():
+                os.setxattr(self.mounted / name, attribute, value)
+        self.fs("setcopies", 1, f"{self.remote}/copies")
+        copies = [line for line in self.fs("stat", f"{self.remote}/copies").splitlines() if b"opies:" in line]
+        self.assertTrue(copies)
+        for turn, size in enumerate((*SIZES, SIZES[0])):
+            if turn == 2:
+                os.setxattr(self.mounted, DEFAULT_ACL, acl(1002))
+            inodes = {name: (self.mounted / name).stat().st_ino for name in kept}
+            for name in kept:
+                (self.local / name).write_bytes(bytes(size))
+                (self.local / name).chmod(0o660)
+            self.fs("sync", self.local, f":{self.remote}")
+            for name, values in kept.items():
+                now = (self.mounted / name).stat()
+                self.assertNotEqual(now.st_ino, inodes[name])
+                self.assertEqual((now.st_uid, now.st_gid, now.st_mode & 0o7777, now.st_size, now.st_mtime_ns),
+                                 (7, 8, 0o660, size, (self.local / name).stat().st_mtime_ns), name)
+                self.assertEqual(attributes(self.mounted / name), values)
+            self.assertIn(copies[0], self.fs("stat", f"{self.remote}/copies"))
+            self.assertEqual(sorted(os.listdir(self.mounted)), sorted(kept))
+
+    def test_a_sync_that_exceeds_the_quota_changes_nothing(self):
+        (self.mounted / "file").write_bytes(b"old")
+        self.assertEqual(self.nodes.sandstore("quota", "set", "--bytes=50", self.remote).returncode, 0)
+        for size in SIZES:
+            (self.local / "file").write_bytes(bytes(size))
+            done = self.nodes.sandstore("fs", "sync", self.local, f":{self.remote}")
+            self.assertIn(b"quota", done.stderr)
+            self.assertEqual({file.name: file.read_bytes() for file in self.mounted.iterdir()}, {"file": b"old"})
 
     def test_a_replaced_local_file_keeps_its_owner_and_attributes(self):
         target = self.local / "file"
