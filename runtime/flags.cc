@@ -11,6 +11,7 @@
 
 #include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
+#include "runtime/path_arguments.h"
 #include "runtime/service_links.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
@@ -186,9 +187,12 @@ class Parser {
     ParsedCommandLine run(std::span<const std::string> arguments) {
         read_arguments(arguments);
         if (!done()) apply_environment();
+        if (!done()) check_path_flag("config");
         if (!done()) apply_config_file();
+        for (const auto& [name, flag] : flags_) check_path_flag(name);
         if (!done()) apply_protection();
         if (!done()) check_complete();
+        if (!done()) check_path_arguments();
         warn_about_unknown_variables();
         return std::move(result_);
     }
@@ -426,6 +430,16 @@ class Parser {
         }
     }
 
+    void check_path_flag(const std::string& name) {
+        const std::string problem = problem_with_path_flag(name, flag_value(name));
+        if (!problem.empty()) fail(str_cat(flag_with_source(name), ": ", problem));
+    }
+
+    void check_path_arguments() {
+        const std::string problem = problem_with_path_arguments(spec_.name, result_.positionals);
+        if (!problem.empty()) fail(problem);
+    }
+
     // A variable that some command of the program reads is fine, whichever command runs.
     void warn_about_unknown_variables() {
         if (done() && result_.exit_code == 0) return;
@@ -572,6 +586,7 @@ std::string flag_value(std::string_view flag) {
 std::string set_flag(std::string_view flag, const std::string& value, const std::string& source) {
     const auto found = current_flags().find(flag);
     if (found == current_flags().end()) return str_cat("unknown flag --", hyphened(flag));
+    if (std::string problem = problem_with_path_flag(flag, value); !problem.empty()) return problem;
     if (!try_set(found->second, value)) {
         return str_cat("bad value \"", value, "\" for --", hyphened(flag), ": expected ",
                        expected_value(found->second));

@@ -1,0 +1,122 @@
+#include "runtime/path_arguments.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+
+#include "runtime/text.h"
+
+namespace sandstore {
+
+namespace {
+
+enum class PathKind : uint8_t { kNone, kLocal, kCluster, kLocalOrBucket, kLocalOrMarkedCluster };
+
+struct CommandPaths {
+    std::string_view command;  // Or a family of commands. The first matching row counts.
+    PathKind first;            // Also if it is the only argument.
+    PathKind middle;
+    PathKind last;
+};
+
+constexpr auto kCommandPaths = [] {
+    using enum PathKind;
+    return std::to_array<CommandPaths>({
+        {"audit verify", kLocal, kLocal, kLocal},
+        {"backup", kLocal, kNone, kNone},
+        {"cert", kLocal, kLocal, kLocal},
+        {"fs get", kCluster, kCluster, kLocal},
+        {"fs ln", kNone, kNone, kCluster},  // A symbolic link may hold any text.
+        {"fs put", kLocal, kLocal, kCluster},
+        {"fs sync", kLocalOrMarkedCluster, kNone, kLocalOrMarkedCluster},
+        {"fs", kCluster, kCluster, kCluster},
+        {"key cluster", kLocal, kNone, kNone},
+        {"lock", kCluster, kNone, kNone},
+        {"policy add", kNone, kNone, kLocal},
+        {"policy check", kLocal, kNone, kNone},
+        {"policy set", kNone, kNone, kLocal},
+        {"quota", kCluster, kCluster, kCluster},
+        {"s3 cors", kNone, kNone, kLocal},
+        {"s3 cp", kLocalOrBucket, kNone, kLocalOrBucket},
+        {"s3 lifecycle", kNone, kNone, kLocal},
+        {"s3 mv", kLocalOrBucket, kNone, kLocalOrBucket},
+        {"s3 policy", kNone, kNone, kLocal},
+        {"s3 sync", kLocalOrBucket, kNone, kLocalOrBucket},
+        {"scrub", kLocal, kLocal, kLocal},
+        {"trace", kLocal, kLocal, kLocal},
+        {"umount", kLocal, kNone, kNone},
+    });
+}();
+
+constexpr auto kLocalFlagEndings = std::to_array<std::string_view>({"file", "dir", "dirs", "ca", "cert", "out"});
+constexpr auto kLocalFlags = std::to_array<std::string_view>({"ca_bundle", "config", "etcd_key", "tls_key"});
+
+bool is_path_address(std::string_view text) {
+    const size_t slash = text.find('/');
+    return slash != std::string_view::npos && text.substr(0, slash).ends_with(':');
+}
+
+std::string problem_with_local_path(std::string_view text) {
+    // Other tools write a bucket as s3:BUCKET.
+    if (!is_path_address(text) && !text.starts_with("s3:")) return "";
+    return str_cat("\"", text, "\" is an address, but a local path is needed here; for a file of that name, write ./",
+                   text);
+}
+
+std::string problem_with_cluster_path(std::string_view text) {
+    if (!is_path_address(text)) return "";
+    if (text.starts_with(":/")) {
+        return str_cat("\"", text, "\": only `fs sync` marks a path in the cluster with a colon; write ",
+                       text.substr(1));
+    }
+    return str_cat("\"", text, "\" is an address, but a path in the cluster is needed here; for a file of that name, ",
+                   "write /", text, text.starts_with("s3:") ? ", and for a bucket use `sandstore s3`" : "");
+}
+
+std::string problem_with_path(PathKind kind, std::string_view text) {
+    switch (kind) {
+        case PathKind::kNone:
+            break;
+        case PathKind::kLocal:
+            return problem_with_local_path(text);
+        case PathKind::kCluster:
+            return problem_with_cluster_path(text);
+        case PathKind::kLocalOrBucket:
+            return text.starts_with("s3://") ? "" : problem_with_local_path(text);
+        case PathKind::kLocalOrMarkedCluster:
+            return text.starts_with(':') ? problem_with_cluster_path(text.substr(1)) : problem_with_local_path(text);
+    }
+    return "";
+}
+
+}  // namespace
+
+std::string problem_with_path_arguments(std::string_view command, std::span<const std::string> arguments) {
+    // The optional argument of this command, the servers, comes first.
+    if (command == "mount" && !arguments.empty()) return problem_with_local_path(arguments.back());
+    const std::string_view family = command.substr(0, command.find(' '));
+    for (const CommandPaths& row : kCommandPaths) {
+        if (row.command != command && row.command != family) continue;
+        for (size_t i = 0; i < arguments.size(); ++i) {
+            const PathKind later = i + 1 == arguments.size() ? row.last : row.middle;
+            std::string problem = problem_with_path(i == 0 ? row.first : later, arguments[i]);
+            if (!problem.empty()) return problem;
+        }
+        break;
+    }
+    return "";
+}
+
+std::string problem_with_path_flag(std::string_view flag, std::string_view value) {
+    if (flag == "into") return problem_with_cluster_path(value);
+    const std::string_view ending = flag.substr(flag.rfind('_') + 1);
+    if (std::ranges::count(kLocalFlagEndings, ending) + std::ranges::count(kLocalFlags, flag) == 0) return "";
+    while (ending == "dirs" && value.find(',') != std::string_view::npos) {
+        std::string problem = problem_with_local_path(value.substr(0, value.find(',')));
+        if (!problem.empty()) return problem;
+        value.remove_prefix(value.find(',') + 1);
+    }
+    return problem_with_local_path(value);
+}
+
+}  // namespace sandstore
