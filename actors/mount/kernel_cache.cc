@@ -17,7 +17,31 @@ void fill_change(const EntryName& name, pb::Changes::Change* change) {
 }  // namespace
 
 KernelCache::KernelCache() {
+    traits_.set_root_inode(kRootInode);
     nodes_[kRootInode].is_open = true;
+}
+
+void KernelCache::set_traits(const pb::KernelTraits& traits) {
+    if (traits.root_inode() != traits_.root_inode()) {
+        nodes_.erase(traits_.root_inode());
+        Node& root = nodes_[traits.root_inode()];
+        root.is_open = true;
+        root.type = pb::FILE_TYPE_DIRECTORY;
+    }
+    if (traits.names() > traits_.names()) {
+        restricted_since_us_ = UINT64_MAX;
+        if (!entries_.empty()) enqueue(Invalidation::Kind::kAllEntries, {0, ""});
+    }
+    traits_ = traits;
+}
+
+bool KernelCache::has_directory_entries() const {
+    return std::ranges::any_of(
+        entries_, [this](const auto& entry) { return nodes_.at(entry.second).type == pb::FILE_TYPE_DIRECTORY; });
+}
+
+pb::NameCaching KernelCache::names_at(uint64_t time_us) const {
+    return time_us >= restricted_since_us_ ? traits_.names() : pb::NAME_CACHING_ALL;
 }
 
 // --- What the kernel is given ----------------------------------------------------------------------------------------
@@ -51,7 +75,7 @@ void KernelCache::add_attributes(const pb::Attributes& attributes, bool is_curre
 }
 
 void KernelCache::set_open(uint64_t inode, bool is_open) {
-    nodes_[inode].is_open = is_open || inode == kRootInode;
+    nodes_[inode].is_open = is_open || inode == traits_.root_inode();
     erase_if_unused(inode);
 }
 
@@ -93,6 +117,11 @@ void KernelCache::exchange_entries(const EntryName& one, const EntryName& other)
 uint64_t KernelCache::inode_at(const EntryName& name) const {
     const auto found = entries_.find(name);
     return found == entries_.end() ? 0 : found->second;
+}
+
+uint64_t KernelCache::size_of(uint64_t inode) const {
+    const auto found = nodes_.find(inode);
+    return found == nodes_.end() ? 0 : found->second.size;
 }
 
 bool KernelCache::has_no_extended_attributes(uint64_t inode) const {
@@ -172,7 +201,14 @@ void KernelCache::distrust_entry(const EntryName& name) {
 
 void KernelCache::invalidate_entries_in(uint64_t directory) {
     auto at = entries_.lower_bound({directory, ""});
-    while (at != entries_.end() && at->first.first == directory) invalidate(at++, Invalidation::Kind::kExpire);
+    while (at != entries_.end() && at->first.first == directory) {
+        const Entries::iterator entry = at++;
+        if (must_keep(entry->first)) {
+            distrust_entry(entry->first);
+        } else {
+            invalidate(entry, Invalidation::Kind::kExpire);
+        }
+    }
 }
 
 bool KernelCache::invalidate_entries_of(uint64_t inode) {
@@ -200,15 +236,36 @@ void KernelCache::drop_entry(const EntryName& name) {
     if (!entries_.contains(name)) enqueue(Invalidation::Kind::kDrop, name);
 }
 
+bool KernelCache::must_keep(const EntryName& name) const {
+    const uint64_t inode = traits_.cannot_expire() ? inode_at(name) : 0;
+    return inode != 0 && nodes_.at(inode).type == pb::FILE_TYPE_DIRECTORY;
+}
+
+void KernelCache::add_expired(const EntryName& name, pb::ForgetCached* batch) {
+    if (must_keep(name)) {
+        doubts_.push_back({name, inode_at(name)});
+    } else {
+        fill_change(name, batch->add_expired());
+    }
+}
+
+std::vector<KernelCache::Doubt> KernelCache::take_doubts(size_t count_max) {
+    const auto first = doubts_.end() - static_cast<std::ptrdiff_t>(std::min(count_max, doubts_.size()));
+    std::vector<Doubt> taken(first, doubts_.end());
+    doubts_.erase(first, doubts_.end());
+    return taken;
+}
+
 // Returns false if the batch is full before the last inode.
-bool KernelCache::add_all_from(uint64_t* inode, pb::ForgetCached* batch) {
-    for (auto at = nodes_.lower_bound(*inode); at != nodes_.end(); ++at) {
-        *inode = at->first;
-        if (batch->changes_size() + batch->expired_size() >= kInvalidationsPerBatch) return false;
+bool KernelCache::add_all_from(Invalidation* pass, pb::ForgetCached* batch) {
+    for (auto at = nodes_.lower_bound(pass->name.first); at != nodes_.end(); ++at) {
+        pass->name.first = at->first;
+        if (batch->changes_size() + batch->expired_size() + std::ssize(doubts_) >= kInvalidationsPerBatch) return false;
+        for (const Entries::iterator& entry : at->second.entries) add_expired(entry->first, batch);
+        if (pass->kind == Invalidation::Kind::kAllEntries) continue;
         at->second.is_stale = true;
         at->second.is_plain = false;
         batch->add_changes()->set_inode(at->first);
-        for (const Entries::iterator& entry : at->second.entries) fill_change(entry->first, batch->add_expired());
     }
     return true;
 }
@@ -224,13 +281,14 @@ std::optional<pb::ForgetCached> KernelCache::take_batch() {
                 fill_change(next.name, batch.add_changes());
                 break;
             case Invalidation::Kind::kExpire:
-                fill_change(next.name, batch.add_expired());
+                add_expired(next.name, &batch);
                 break;
             case Invalidation::Kind::kLookUp:
                 batch.add_look_up(next.name.second);
                 break;
             case Invalidation::Kind::kEverything:
-                if (!add_all_from(&next.name.first, &batch)) return batch;
+            case Invalidation::Kind::kAllEntries:
+                if (!add_all_from(&next, &batch)) return batch;
                 break;
         }
         queue_.pop_front();

@@ -5,6 +5,8 @@
 // until shortly after their invalidation. An open or a failed lookup that may have passed one is answered with ESTALE,
 // upon which the kernel walks the whole path again without its cache. It does that only once per system call.
 // A walk is judged by when it began, not by when its request is answered.
+// This needs the caller's thread and system call. Where they are unknown, the kernel is not allowed to cache the names
+// for which they would be needed (pb::NameCaching).
 #pragma once
 
 #include <cstddef>
@@ -26,7 +28,20 @@ class KernelCache {
     // A path walk that began before an invalidation reaches the mount within this time after it.
     static constexpr uint64_t kPathWalkUs = 1'000'000;
 
+    // The entry of a directory, to be compared with the cluster.
+    struct Doubt {
+        EntryName name;
+        uint64_t inode = 0;
+    };
+
     KernelCache();
+
+    // The root may change only before the kernel is given anything. If `names` rises, all entries are expired.
+    void set_traits(const pb::KernelTraits& traits);
+    const pb::KernelTraits& traits() const { return traits_; }
+    // Walks from this time on use no entry that traits().names forbids.
+    void set_restricted_since(uint64_t time_us) { restricted_since_us_ = time_us; }
+    bool has_directory_entries() const;
 
     // --- What the kernel is given. `is_current`: no change has overtaken the attributes.
     void add_entry(const EntryName& name, const pb::Attributes& attributes, bool is_current);  // Counts one lookup.
@@ -41,6 +56,7 @@ class KernelCache {
     bool knows(uint64_t inode) const { return nodes_.contains(inode); }
     bool knows_only_root() const { return nodes_.size() == 1; }
     uint64_t inode_at(const EntryName& name) const;  // 0: the entry is not cached.
+    uint64_t size_of(uint64_t inode) const;          // As the kernel was last given it; 0 if the inode is unknown.
     bool has_no_extended_attributes(uint64_t inode) const;
     void note_extended_attributes(uint64_t inode, bool may_have_some);
     // Returns attributes without links for a known directory that no longer exists, and nothing for other inodes.
@@ -60,6 +76,10 @@ class KernelCache {
 
     // Returns the next batch for the kernel; nothing if the queue is empty or a batch is not acknowledged yet.
     std::optional<pb::ForgetCached> take_batch();
+    // A kernel that cannot expire entries drops them, which for a directory breaks getcwd(3) and detaches the mounts below
+    // it. Batches leave such entries out. The caller takes them here, up to `count_max` at a time, and invalidates those
+    // that have changed before it acknowledges the batch.
+    std::vector<Doubt> take_doubts(size_t count_max);
     // `oldest_call_us`: when the oldest unanswered lookup or open arrived; `now_us` if there is none.
     void acknowledge_batch(uint64_t now_us, uint64_t oldest_call_us);
     // Invalidations are numbered in order. All up to completed() have taken effect.
@@ -102,9 +122,9 @@ class KernelCache {
         bool is_plain = false;  // It has no extended attributes.
     };
     struct Invalidation {
-        enum class Kind : uint8_t { kDrop, kExpire, kLookUp, kEverything };
+        enum class Kind : uint8_t { kDrop, kExpire, kLookUp, kEverything, kAllEntries };
         Kind kind = Kind::kDrop;
-        EntryName name;  // Without a name: the inode. Of kLookUp: the path. Of kEverything: the next inode to visit.
+        EntryName name;  // Without a name: the inode. Of kLookUp: the path. Of the last two: the next inode to visit.
     };
     // A path to an inode may be stale.
     struct Mark {
@@ -136,13 +156,19 @@ class KernelCache {
     void erase_if_unused(uint64_t inode);
     void enqueue(Invalidation::Kind kind, EntryName name);
     void invalidate(Entries::iterator entry, Invalidation::Kind kind);
-    bool add_all_from(uint64_t* inode, pb::ForgetCached* batch);
+    bool must_keep(const EntryName& name) const;
+    void add_expired(const EntryName& name, pb::ForgetCached* batch);
+    bool add_all_from(Invalidation* pass, pb::ForgetCached* batch);
+    pb::NameCaching names_at(uint64_t time_us) const;
     bool may_lead_elsewhere(uint64_t inode) const;
     Cause cause_for(uint64_t inode, uint32_t thread, uint64_t since_us) const;
     Walk& walk_of(uint32_t thread);
     Walk& begin_repeat(uint32_t thread, Cause cause, const std::string& name);
     Walk* repeated_walk_at(uint32_t thread, const EntryName& name);
 
+    pb::KernelTraits traits_;
+    uint64_t restricted_since_us_ = UINT64_MAX;
+    std::vector<Doubt> doubts_;
     std::map<uint64_t, Node> nodes_;
     Entries entries_;
     std::deque<Invalidation> queue_;

@@ -48,6 +48,7 @@ KernelCache::Walk* KernelCache::repeated_walk_at(uint32_t thread, const EntryNam
 }
 
 bool KernelCache::must_repeat_open(uint32_t thread, const pb::Attributes& attributes, uint64_t since_us) {
+    if (names_at(since_us) == pb::NAME_CACHING_NONE) return false;
     const uint64_t inode = attributes.inode();
     const auto record = walks_.find(thread);
     Walk* walk = record == walks_.end() || !record->second.is_repeating ? nullptr : &record->second;
@@ -91,7 +92,7 @@ bool KernelCache::must_repeat_failed_lookup(uint32_t thread, const EntryName& na
         const bool is_same_place = walk->second.failed_in == name.first || thread == 0;
         if (is_first || (is_same_place && cause.invalidation <= walk->second.queued)) return false;
     }
-    if (cause.invalidation == 0 || had_entry) return false;
+    if (cause.invalidation == 0 || had_entry || names_at(since_us) != pb::NAME_CACHING_ALL) return false;
     begin_repeat(thread, cause, name.second);
     return true;
 }

@@ -164,6 +164,7 @@ void MountActor::answer(const Call& call, pb::KernelReply reply, Context& contex
         unstored_bytes_->set(static_cast<double>(written_bytes_));
     }
     if (bytes.pieces().size() > kReplyPiecesMax && !planted("fragmented-read-unanswered")) bytes = bytes.flat();
+    reply.set_names(kernel_.traits().names());
     context.reply(call.asker, message_of(std::move(reply), std::move(bytes)));
 }
 
@@ -177,6 +178,7 @@ void MountActor::on_kernel_call(Message message, Context& context) {
     pb::KernelCall& request = *message->mutable_kernel_call();
     if (request.has_interrupt()) return interrupt(request.interrupt().call(), context);
     if (request.has_release_inodes()) return release_inodes(request.release_inodes(), context);
+    if (request.has_traits()) return set_traits(request.traits(), context);
     const Call call{request.call(),   reply_to(message), request.uid(),  request.gid(),    request.umask(),
                     request.thread(), request.handle(),  changes_.now(), context.now_us(), request.operation_case()};
     calls_.emplace(call.number, call);

@@ -63,6 +63,9 @@ class MountActor final : public Actor {
     static constexpr size_t kRememberedMax = 100'000;  // Cached attributes, and errors of closed files.
     // Few programs expect EINTR from file operations, so a signal ends a call only when it has taken this long.
     static constexpr uint64_t kPatienceUs = 3'000'000;
+    // The kernel has adopted a file's new size within this time after the answer to its truncation.
+    static constexpr uint64_t kTruncationSettlesUs = 100'000;
+    static constexpr size_t kDoubtsInParallel = 32;
     static constexpr uint64_t kNoTimeoutUs = uint64_t{365} * 24 * 3600 * 1'000'000;
 
     void receive(Message message, Context& context) override;
@@ -102,6 +105,13 @@ class MountActor final : public Actor {
         bool is_last_page = false;
         RecentChanges::Moment page_known;
         uint64_t page_until_us = 0;
+    };
+    // Truncations of a file through this mount, while the kernel may still go by the old size.
+    struct Truncation {
+        uint64_t old_size = 0;  // Or more.
+        size_t in_flight = 0;
+        uint64_t answered_call = 0;  // The latest one.
+        std::vector<Next> short_reads;
     };
     struct Removals {
         uint64_t index = 0;    // All removals up to this entry are in this batch or in earlier ones.
@@ -199,6 +209,10 @@ class MountActor final : public Actor {
     void read_directly(uint64_t inode, const File::Read& read, Context& context);
     void read_block(uint64_t inode, uint64_t offset, Context& context);
     void on_block(uint64_t inode, uint64_t offset, uint64_t generation, Message reply, Context& context);
+    void answer_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context);
+    void begin_truncation(uint64_t inode);
+    void end_truncation(uint64_t inode, uint64_t call, Context& context);
+    void settle_truncation(uint64_t inode, Context& context);  // The kernel has the new size.
     Message read_request(uint64_t inode, uint64_t offset, uint64_t length, const Context& context) const;
     void note_read(uint64_t inode, Context& context);
     void forget_ahead(File& file);
@@ -258,8 +272,14 @@ class MountActor final : public Actor {
     void invalidate(const EntryName& name, Context& context);
     void invalidate_everything(Context& context);
     void send_invalidations(Context& context);
+    void resolve_doubts(Context& context);
+    void resolve_doubt(const KernelCache::Doubt& doubt, const Next& next, Context& context);
+    void end_batch(Context& context);
     void after_invalidated(Next next, Context& context);
     void find_moved_directory(Context& context);
+    // `root_path`: of the mounted directory, without a final slash; nothing if it is unknown.
+    void follow_moved_directory(const std::optional<std::string>& root_path, Context& context);
+    void set_traits(const pb::KernelTraits& traits, Context& context);
 
     // --- mount_locks.cc
     void lock(const Call& call, const pb::KernelLock& request, Context& context);
@@ -298,6 +318,7 @@ class MountActor final : public Actor {
     std::map<uint64_t, Listing> listings_;
     uint64_t next_handle_ = 1;
     uint64_t ahead_bytes_ = 0;
+    std::map<uint64_t, Truncation> truncations_;  // By inode.
 
     std::set<uint64_t> written_to_;  // Files that are not clean.
     uint64_t written_bytes_ = 0;     // And not stored.

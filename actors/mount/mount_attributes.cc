@@ -122,6 +122,7 @@ void MountActor::send_change(const Call& call, pb::Mutation mutation, Then then,
         mutation.set_fenced(needs_fence(inode));
     }
     fenced_stores_ += mutation.fenced() ? 1 : 0;
+    if (mutation.set_attributes().has_size()) begin_truncation(inode_changed_by(mutation));
     Call sent = call;
     sent.known = changes_.now();
     Message request = message_of(mutation);
@@ -134,6 +135,7 @@ void MountActor::send_change(const Call& call, pb::Mutation mutation, Then then,
                 lose_registration(turn);
             }
         }
+        if (mutation.set_attributes().has_size()) end_truncation(inode_changed_by(mutation), sent.number, turn);
         on_changed(sent, mutation, reply, turn);
         then(std::move(reply), turn);
     };

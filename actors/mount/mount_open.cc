@@ -53,6 +53,7 @@ MountActor::Handle* MountActor::find_handle(const Call& call, uint64_t handle, C
 uint64_t MountActor::make_handle(uint64_t inode, bool writes, Context& context) {
     File& file = files_[inode];
     if (file.handles++ == 0) {
+        file.first_handle = next_handle_;
         file.changed_us = context.now_us();
         kernel_.set_open(inode, true);
         if (auto earlier = errors_of_closed_.extract(inode)) file.error = std::move(earlier.mapped());

@@ -35,7 +35,7 @@ void MountActor::read_on(File& file, uint64_t inode, File::Read read, Context& c
     }
     std::optional<Payload> bytes = file.ahead.get(read.offset, read.length);
     ahead_bytes_ += file.ahead.bytes() - before;
-    if (bytes) return answer(read.call, pb::KernelReply(), context, std::move(*bytes));
+    if (bytes) return answer_read(inode, read, std::move(*bytes), context);
     file.reads.push_back(std::move(read));
 }
 
@@ -52,27 +52,30 @@ Message MountActor::read_request(uint64_t inode, uint64_t offset, uint64_t lengt
 void MountActor::read_directly(uint64_t inode, const File::Read& read, Context& context) {
     ask(
         read_request(inode, read.offset, read.length, context),
-        [this, call = read.call](Message reply, Context& turn) {
-            pb::KernelReply answered;
-            *answered.mutable_status() = status_of_answer(reply);
-            answer(call, std::move(answered), turn, std::move(reply.payload));
+        [this, inode, read](Message reply, Context& turn) {
+            const pb::Status status = status_of_answer(reply);
+            if (status.code() != pb::STATUS_OK) return answer(read.call, status, turn);
+            answer_read(inode, read, std::move(reply.payload), turn);
         },
         context);
 }
 
 void MountActor::read_block(uint64_t inode, uint64_t offset, Context& context) {
-    const uint64_t generation = find_file(inode)->ahead.generation();
+    const File& file = files_.at(inode);
     ask(
         read_request(inode, offset, ReadAhead::kBlockBytes, context),
-        [this, inode, offset, generation](Message reply, Context& turn) {
+        [this, inode, offset, generation = file.ahead.generation(), opened = file.first_handle](Message reply,
+                                                                                                Context& turn) {
+            // Generations start over when the file is opened again.
+            const File* current = find_file(inode);
+            if (current == nullptr || current->first_handle != opened) return;
             on_block(inode, offset, generation, std::move(reply), turn);
         },
         context);
 }
 
 void MountActor::on_block(uint64_t inode, uint64_t offset, uint64_t generation, Message reply, Context& context) {
-    File* file = find_file(inode);
-    if (file == nullptr) return;
+    File* file = &files_.at(inode);
     const uint64_t before = file->ahead.bytes();
     const bool good = status_of_answer(reply).code() == pb::STATUS_OK;
     if (good) file->ahead.put(offset, generation, std::move(reply.payload));
@@ -82,7 +85,7 @@ void MountActor::on_block(uint64_t inode, uint64_t offset, uint64_t generation, 
     for (File::Read& read : waiting) {
         std::optional<Payload> bytes = file->ahead.get(read.offset, read.length);
         if (bytes) {
-            answer(read.call, pb::KernelReply(), context, std::move(*bytes));
+            answer_read(inode, read, std::move(*bytes), context);
         } else if (generation == file->ahead.generation()) {
             // Later ones may have been read first, and taken for a sign that this place was passed.
             for (const uint64_t missing : file->ahead.wanted(read.offset, read.length, 0)) {
@@ -94,6 +97,47 @@ void MountActor::on_block(uint64_t inode, uint64_t offset, uint64_t generation, 
         }
     }
     ahead_bytes_ += file->ahead.bytes() - before;
+}
+
+// The kernel fills up a short reply with zeros. It also takes it for the end of the file, but not during a truncation or
+// after a concurrent stat(2), and then a program reads those zeros. So the reply waits until the kernel has the new size.
+void MountActor::answer_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
+    const auto truncation = truncations_.find(inode);
+    if (truncation == truncations_.end() || bytes.size() == read.length ||
+        read.offset + bytes.size() >= truncation->second.old_size) {
+        return answer(read.call, pb::KernelReply(), context, std::move(bytes));
+    }
+    truncation->second.short_reads.emplace_back([this, call = read.call, bytes = std::move(bytes)](Context& turn) {
+        answer(call, pb::KernelReply(), turn, bytes);
+    });
+}
+
+void MountActor::begin_truncation(uint64_t inode) {
+    const File* file = find_file(inode);
+    Truncation& truncation = truncations_[inode];
+    ++truncation.in_flight;
+    truncation.old_size =
+        std::max({truncation.old_size, kernel_.size_of(inode), file == nullptr ? 0 : file->stored_size});
+}
+
+// The kernel sets the size and then waits for the pages that are being read, so no request shows that it has.
+void MountActor::end_truncation(uint64_t inode, uint64_t call, Context& context) {
+    Truncation& truncation = truncations_.at(inode);
+    --truncation.in_flight;
+    truncation.answered_call = call;
+    const auto settled = [this, inode, call](Context& turn) {
+        const auto found = truncations_.find(inode);
+        if (found != truncations_.end() && found->second.answered_call == call) settle_truncation(inode, turn);
+    };
+    after(kTruncationSettlesUs, settled, context);
+}
+
+void MountActor::settle_truncation(uint64_t inode, Context& context) {
+    const auto found = truncations_.find(inode);
+    if (found == truncations_.end() || found->second.in_flight > 0) return;
+    const std::vector<Next> reads = std::move(found->second.short_reads);
+    truncations_.erase(found);
+    for (const Next& next : reads) next(context);
 }
 
 // As relatime does: only now and then, and nobody waits for it.

@@ -8,6 +8,17 @@
 
 namespace sandstore {
 
+namespace {
+
+Message path_query(uint64_t directory) {
+    pb::Query query;
+    *query.mutable_stat()->mutable_at() = at_inode(directory);
+    query.mutable_stat()->set_with_path(true);
+    return message_of(std::move(query));
+}
+
+}  // namespace
+
 // --- Registration ----------------------------------------------------------------------------------------------------
 
 void MountActor::renew(Context& context) {
@@ -217,17 +228,47 @@ void MountActor::invalidate_everything(Context& context) {
 void MountActor::send_invalidations(Context& context) {
     std::optional<pb::ForgetCached> batch = kernel_.take_batch();
     if (!batch) return;
-    const auto done = [this](const Message&, Context& turn) {
-        const auto oldest = std::ranges::find_if(calls_, [](const auto& call) { return is_walk_step(call.second); });
-        kernel_.acknowledge_batch(turn.now_us(), oldest == calls_.end() ? turn.now_us() : oldest->second.since_us);
-        send_invalidations(turn);
-        while (!after_invalidated_.empty() && after_invalidated_.front().first <= kernel_.completed()) {
-            const Next next = std::move(after_invalidated_.front().second);
-            after_invalidated_.pop_front();
-            next(turn);
-        }
-    };
+    const auto done = [this](const Message&, Context& turn) { resolve_doubts(turn); };
     pending_.emplace(context.ask(pb::PORT_KERNEL, message_of(std::move(*batch)), kNoTimeoutUs), done);
+}
+
+void MountActor::resolve_doubts(Context& context) {
+    const std::vector<KernelCache::Doubt> doubts = kernel_.take_doubts(kDoubtsInParallel);
+    if (doubts.empty()) return end_batch(context);
+    const auto left = std::make_shared<size_t>(doubts.size());
+    const Next resolved = [this, left](Context& turn) {
+        if (--*left == 0) resolve_doubts(turn);
+    };
+    for (const KernelCache::Doubt& doubt : doubts) resolve_doubt(doubt, resolved, context);
+}
+
+void MountActor::resolve_doubt(const KernelCache::Doubt& doubt, const Next& next, Context& context) {
+    pb::Query query;
+    pb::At& at = *query.mutable_stat()->mutable_at();
+    at.set_inode(doubt.name.first);
+    at.set_path(doubt.name.second);
+    at.set_no_follow(true);
+    const auto found = [this, doubt, next](const Message& reply, Context& turn) {
+        if (kernel_.inode_at(doubt.name) != doubt.inode) return next(turn);
+        if (is_temporary(status_of_answer(reply))) {
+            const auto again = [this, doubt, next](Context& later) { resolve_doubt(doubt, next, later); };
+            return after(kRetryUs, again, turn);
+        }
+        if (reply->query_result().attributes().inode() != doubt.inode) invalidate(doubt.name, turn);
+        next(turn);
+    };
+    ask(message_of(std::move(query)), found, context);
+}
+
+void MountActor::end_batch(Context& context) {
+    const auto oldest = std::ranges::find_if(calls_, [](const auto& call) { return is_walk_step(call.second); });
+    kernel_.acknowledge_batch(context.now_us(), oldest == calls_.end() ? context.now_us() : oldest->second.since_us);
+    send_invalidations(context);
+    while (!after_invalidated_.empty() && after_invalidated_.front().first <= kernel_.completed()) {
+        const Next next = std::move(after_invalidated_.front().second);
+        after_invalidated_.pop_front();
+        next(context);
+    }
 }
 
 void MountActor::after_invalidated(Next next, Context& context) {
@@ -240,18 +281,50 @@ void MountActor::after_invalidated(Next next, Context& context) {
 void MountActor::find_moved_directory(Context& context) {
     while (!moved_.empty() && !kernel_.knows(moved_.front().first)) moved_.pop_front();
     if (moved_.empty()) return;
-    pb::Query query;
-    *query.mutable_stat()->mutable_at() = at_inode(moved_.front().first);
-    query.mutable_stat()->set_with_path(true);
+    const uint64_t root = kernel_.traits().root_inode();
+    if (root == kRootInode) return follow_moved_directory("", context);
     const auto found = [this](const Message& reply, Context& turn) {
+        const std::string& path = reply->query_result().value();
+        follow_moved_directory(path.empty() ? std::nullopt : std::optional(path), turn);
+    };
+    ask(path_query(root), found, context);
+}
+
+void MountActor::follow_moved_directory(const std::optional<std::string>& root_path, Context& context) {
+    const auto found = [this, root_path](const Message& reply, Context& turn) {
         const pb::StatusCode code = status_of_answer(reply).code();
-        if (code == pb::STATUS_ESTALE || code == pb::STATUS_ENOENT) kernel_.drop_entry(moved_.front().second);
-        if (!reply->query_result().value().empty()) kernel_.look_up(reply->query_result().value());
+        const std::string& path = reply->query_result().value();
+        const bool is_located = root_path && !path.empty();
+        if (is_located && path.starts_with(*root_path + '/')) {
+            kernel_.look_up(path.substr(root_path->size()));
+        } else if (is_located || code == pb::STATUS_ESTALE || code == pb::STATUS_ENOENT) {
+            kernel_.drop_entry(moved_.front().second);
+        }
         moved_.pop_front();
         send_invalidations(turn);
         find_moved_directory(turn);
     };
-    ask(message_of(std::move(query)), found, context);
+    ask(path_query(moved_.front().first), found, context);
+}
+
+void MountActor::set_traits(const pb::KernelTraits& traits, Context& context) {
+    const bool caches_less = traits.names() > kernel_.traits().names();
+    kernel_.set_traits(traits);
+    if (!caches_less) return;
+    if (traits.names() == pb::NAME_CACHING_NONE) {
+        context.warn("A caller is outside this process's PID namespace; names are no longer cached");
+    } else {
+        context.warn(
+            "Cannot read /proc/PID/syscall of a caller; the names of directories and symbolic links are no longer "
+            "cached");
+    }
+    // Entries that cannot be expired stay in use until they time out.
+    const bool some_stay = traits.cannot_expire() && kernel_.has_directory_entries();
+    const auto expired = [this, some_stay, names = traits.names()](Context& turn) {
+        if (names != kernel_.traits().names()) return;
+        kernel_.set_restricted_since(turn.now_us() + (some_stay ? settings_.remember_ms() * 1000 : 0));
+    };
+    after_invalidated(expired, context);
 }
 
 }  // namespace sandstore

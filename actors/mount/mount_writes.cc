@@ -26,6 +26,7 @@ bool may_be_first_part(uint64_t offset, uint64_t length) {
 void MountActor::write(const Call& call, const pb::WriteFile& request, const Payload& bytes, Context& context) {
     HeldWrite write{call, request, bytes};
     const auto handle = handles_.find(request.handle());
+    if (handle != handles_.end() && !request.mapped()) settle_truncation(handle->second.inode, context);
     const bool ends_append = handle != handles_.end() && files_.at(handle->second.inode).open_append != 0;
     if ((held_writes_.empty() || ends_append) && try_write(write, context)) return;
     // The kernel drops a page whose writeback fails, so such a write has no timeout.

@@ -70,8 +70,9 @@ struct OpenFile {
     bool has_unsent_bytes() const { return !ready.empty() || !written.empty(); }
 
     uint64_t handles = 0;
-    bool is_new = false;      // This mount created it and has not closed it since.
-    bool notes_read = false;  // The next read updates the access time.
+    uint64_t first_handle = 0;  // Tells this record from those of the file's earlier opens.
+    bool is_new = false;        // This mount created it and has not closed it since.
+    bool notes_read = false;    // The next read updates the access time.
 
     WriteBuffer written;
     std::deque<WriteBuffer::Piece> ready;   // Taken from it, to be stored next.

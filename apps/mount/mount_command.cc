@@ -26,6 +26,7 @@ DEFINE_string(mount_options, "",
               "mount options as for mount(8), comma separated: ro, allow_other, credentials=FILE, or any flag, such as "
               "timeout=1m");
 DEFINE_bool(mount_sloppy, false, "ignore unknown mount options instead of failing, as mount -s does");
+DEFINE_string(subdir, "", "directory of the cluster to mount, such as /projects/a; empty: the root");
 DEFINE_bool(foreground, false, "stay in the foreground and log to standard output");
 DEFINE_string(cache_time, "60s",
               "how long directory entries and attributes are cached, unless another client changes them");
@@ -38,6 +39,8 @@ namespace sandstore {
 
 namespace {
 
+const FlagRule kSubdirRule("subdir", {"absolute path",
+                                      [](std::string_view path) { return path.empty() || path.starts_with('/'); }});
 const FlagRule kCacheTimeRule("cache_time", duration_between(0, 3'600'000'000));
 const FlagRule kCacheWriteRule("cache_write", size_between(1 << 20, uint64_t{16} << 30));
 const FlagRule kCacheReadRule("cache_read", size_between(0, 64 << 20));
@@ -46,12 +49,12 @@ CommandSpec mount_spec() {
     CommandSpec spec;
     spec.name = "mount";
     spec.summary = "Mount the cluster's file system with FUSE.";
-    spec.usage = "sandstore mount [SERVER:PORT,...] DIRECTORY [-o OPTIONS] [flags]";
+    spec.usage = "sandstore mount [SERVER:PORT,...][:/SUBDIRECTORY] DIRECTORY [-o OPTIONS] [flags]";
     spec.groups = {{"Mount",
                     {"options=mount_options", "sloppy=mount_sloppy", "foreground", "log_dir=mount_log_dir", "log_level",
                      "log_format"}},
                    {"Caches", {"cache_time", "cache_write", "cache_read"}},
-                   {"Files", {"trash"}},
+                   {"Files", {"subdir", "trash"}},
                    {"Diagnostics", {"http_listen=mount_http_listen"}},
                    with_security({"Cluster", {"servers", "timeout"}})};
     for (const std::string_view flag : trace_module().node_flags) spec.groups[3].names.push_back(flag);
@@ -144,7 +147,12 @@ int mount_command(int argc, char** argv) {
         return 1;
     }
     make_path_flags_absolute();
-    settings.servers = parsed.positionals.size() == 2 ? split_list(parsed.positionals.front()) : servers_from_flags();
+    settings.subdirectory = FLAGS_subdir;
+    if (parsed.positionals.size() == 2) {
+        const std::string problem = apply_mount_source(parsed.positionals.front(), &settings);
+        if (!problem.empty()) return usage_error(spec, problem);
+    }
+    if (settings.servers.empty()) settings.servers = servers_from_flags();
     if (const int error = resolve_mount_point(parsed.positionals.back(), &settings.directory); error != 0) {
         std::fprintf(stderr, "sandstore mount: %s: %s\n", parsed.positionals.back().c_str(), std::strerror(error));
         return 1;

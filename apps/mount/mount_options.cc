@@ -9,6 +9,7 @@
 #include <optional>
 #include <string_view>
 
+#include "apps/common/common_flags.h"
 #include "runtime/flag_environment.h"
 #include "runtime/input_text.h"
 #include "runtime/one_line.h"
@@ -223,6 +224,28 @@ std::string apply_mount_options(const std::vector<std::string>& options, bool is
     }
     if (settings->read_only) settings->options.emplace_back("ro");
     if (settings->no_access_times) settings->options.emplace_back("noatime");
+    return "";
+}
+
+std::string apply_mount_source(std::string_view source, MountSettings* settings) {
+    // A server may be written as http://host:port/.
+    size_t slash = source.find('/');
+    while (slash != std::string_view::npos) {
+        const bool ends_scheme = source.substr(0, slash).ends_with("http:") && source.substr(slash).starts_with("//");
+        if (!ends_scheme && !source.substr(slash).starts_with("/,")) break;
+        slash = source.find('/', slash + 2);
+    }
+    std::string_view servers = source.substr(0, slash);
+    const std::string_view directory = source.substr(servers.size());
+    if (!directory.empty() && servers.ends_with(':')) servers.remove_suffix(1);
+    settings->servers = split_list(std::string(servers));
+    const bool are_servers = std::ranges::all_of(settings->servers, host_and_port().accepts);
+    if (source.starts_with('/') || (!directory.empty() && !are_servers)) {
+        return str_cat("bad source \"", source, "\": expected SERVER:PORT,...[:/DIRECTORY]");
+    }
+    if (directory.size() <= 1) return "";
+    if (!settings->subdirectory.empty()) return "give the cluster's directory either in the source or as --subdir";
+    settings->subdirectory = directory;
     return "";
 }
 

@@ -4,6 +4,7 @@
 
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "apps/mount/mounted.h"
@@ -24,6 +25,10 @@ MountArguments expand_mount_options(std::span<const std::string> arguments, cons
 // Applies MountArguments::options after parse_flags(). `is_sloppy` skips unknown options with a warning, as mount -s
 // asks. Returns an empty string, or what is wrong; never the value of an unknown option, which may be a secret.
 std::string apply_mount_options(const std::vector<std::string>& options, bool is_sloppy, MountSettings* settings);
+
+// Reads SERVER:PORT,...[:/DIRECTORY] into the settings. The servers may be left out before the colon, and the colon after
+// them. Returns an empty string, or what is wrong.
+std::string apply_mount_source(std::string_view source, MountSettings* settings);
 
 // Overwrites secret keys in the process's own arguments, which every user can read with ps.
 void hide_secret_arguments(int argc, char** argv);

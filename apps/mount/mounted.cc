@@ -7,7 +7,9 @@
 #include <optional>
 #include <stdexcept>
 
+#include "actors/fs/limits.h"
 #include "actors/mount/mount_actor.h"
+#include "actors/objects/view_places.h"
 #include "apps/common/add_bucket_view.h"
 #include "apps/mount/mount_point.h"
 #include "client/client_actor.h"
@@ -43,11 +45,18 @@ class Mounted {
         if (!error.empty()) return error;
         add_actors();
         if (std::string problem = find_cluster(); !problem.empty()) return problem;
+        const Result<uint64_t> root = find_root();
+        if (!root.ok()) {
+            // Otherwise the cluster would keep removed files for this client until its lease expires.
+            wait_for(pb::ACTOR_MOUNT, message_of(pb::Drain()), settings_.timeout_us);
+            return str_cat("cannot mount ", settings_.subdirectory, " of the cluster: ", root.text());
+        }
         // As late as possible: programs that find the directory empty would write to the local disk.
         if (std::string problem = detach_dead_mounts(settings_.directory); !problem.empty()) return problem;
         KernelDoor* door = nullptr;
         try {
             KernelDoor::Options options{.directory = settings_.directory,
+                                        .root_inode = *root,
                                         .options = settings_.options,
                                         .write_back_us = kDrainUs,
                                         .uid = settings_.uid,
@@ -129,6 +138,19 @@ class Mounted {
         return status.code() == pb::STATUS_OK ? "" : start_failure(status);
     }
 
+    Result<uint64_t> find_root() {
+        if (settings_.subdirectory.empty()) return kRootInode;
+        pb::Query query;
+        query.mutable_stat()->mutable_at()->set_path(settings_.subdirectory);
+        Message request = message_of(std::move(query));
+        const uint32_t instance = place_in_view(request.envelope()) ? kViewAddress.instance : 0;
+        const Message reply = call({pb::ACTOR_CLIENT, instance}, std::move(request), settings_.timeout_us);
+        if (const ClientStatus status(status_of_answer(reply)); !status.ok()) return status;
+        const pb::Attributes& found = reply->query_result().attributes();
+        if (found.type() != pb::FILE_TYPE_DIRECTORY) return ClientStatus(pb::STATUS_ENOTDIR);
+        return found.inode();
+    }
+
     std::string start_failure(const pb::Status& status) const {
         const std::string what = str_cat("cannot mount ", settings_.directory, ": ", ClientStatus(status).text());
         const bool is_unreachable =
@@ -137,13 +159,20 @@ class Mounted {
     }
 
     pb::Status wait_for(pb::ActorKind actor, Message request, uint64_t timeout_us) {
-        const auto status = std::make_shared<std::optional<pb::Status>>();
-        runtime_.dispatcher().ask(Address(actor), std::move(request), timeout_us, [status](const Message& reply) {
-            *status = reply->has_request_failed() ? reply->request_failed().status() : reply->status_reply().status();
-        });
-        runtime_.run_until([&status] { return status->has_value(); }, timeout_us + 1'000'000);
-        return status->value_or(
-            make_status(pb::STATUS_INTERNAL, "the request did not complete within the mount's timeout"));
+        const Message reply = call(Address(actor), std::move(request), timeout_us);
+        return reply->has_request_failed() ? reply->request_failed().status() : reply->status_reply().status();
+    }
+
+    Message call(const Address& to, Message request, uint64_t timeout_us) {
+        const auto reply = std::make_shared<std::optional<Message>>();
+        runtime_.dispatcher().ask(to, std::move(request), timeout_us,
+                                  [reply](Message answer) { *reply = std::move(answer); });
+        runtime_.run_until([&reply] { return reply->has_value(); }, timeout_us + 1'000'000);
+        if (std::optional<Message>& answer = *reply) return std::move(*answer);
+        pb::RequestFailed failed;
+        *failed.mutable_status() =
+            make_status(pb::STATUS_INTERNAL, "the request did not complete within the mount's timeout");
+        return message_of(std::move(failed));
     }
 
     EventPointer watch_signal(int number, KernelDoor* door) {

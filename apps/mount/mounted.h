@@ -16,6 +16,7 @@ namespace sandstore {
 
 struct MountSettings {
     std::vector<std::string> servers;
+    std::string subdirectory;          // The directory of the cluster that is mounted; empty: the root.
     std::string directory;             // Absolute.
     std::vector<std::string> options;  // As mount(8) takes them, without those that are said below.
     uint64_t timeout_us = 30'000'000;

@@ -18,7 +18,7 @@ namespace sandstore {
 
 namespace {
 
-// Kernels before 6.2 cannot expire an entry, and drop it instead.
+// Kernels before 6.2 cannot expire an entry, and drop it instead (KernelTraits.cannot_expire).
 void expire_entry(fuse_session* session, uint64_t directory, const std::string& name) {
 #if FUSE_VERSION < FUSE_MAKE_VERSION(3, 15)
     const int result =
@@ -31,8 +31,11 @@ void expire_entry(fuse_session* session, uint64_t directory, const std::string& 
 
 }  // namespace
 
-Invalidator::Invalidator(event_base* base, fuse_session* session, std::string directory)
-    : session_(session), directory_(std::move(directory)), completions_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+Invalidator::Invalidator(event_base* base, fuse_session* session, std::string directory, uint64_t root_inode)
+    : session_(session),
+      directory_(std::move(directory)),
+      root_inode_(root_inode),
+      completions_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
     if (completions_ < 0) throw std::runtime_error(str_cat("cannot create an eventfd: ", std::strerror(errno)));
     completed_.reset(event_new(base, completions_, EV_READ | EV_PERSIST, on_completed, this));
     event_add(completed_.get(), nullptr);
@@ -86,16 +89,19 @@ void Invalidator::work() {
 }
 
 void Invalidator::carry_out(const pb::ForgetCached& request) {
+    const auto node_of = [this](const pb::Changes::Change& change) -> fuse_ino_t {
+        return change.inode() == root_inode_ ? FUSE_ROOT_ID : change.inode();
+    };
     for (const pb::Changes::Change& change : request.expired()) {
         if (is_skipping_) return;
-        expire_entry(session_, change.inode(), change.name());
+        expire_entry(session_, node_of(change), change.name());
     }
     for (const pb::Changes::Change& change : request.changes()) {
         if (is_skipping_) return;
         if (change.name().empty()) {
-            fuse_lowlevel_notify_inval_inode(session_, change.inode(), 0, 0);
+            fuse_lowlevel_notify_inval_inode(session_, node_of(change), 0, 0);
         } else {
-            fuse_lowlevel_notify_inval_entry(session_, change.inode(), change.name().data(), change.name().size());
+            fuse_lowlevel_notify_inval_entry(session_, node_of(change), change.name().data(), change.name().size());
         }
     }
     if (!request.look_up().empty() && !is_skipping_) look_up(request);

@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <condition_variable>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <mutex>
@@ -19,9 +20,9 @@ namespace sandstore {
 
 class Invalidator {
  public:
-    // The session must outlive this object. `directory` is the mount point.
+    // The session must outlive this object. `directory` is the mount point, and `root_inode` what is mounted.
     // Throws std::runtime_error if it cannot start.
-    Invalidator(event_base* base, fuse_session* session, std::string directory);
+    Invalidator(event_base* base, fuse_session* session, std::string directory, uint64_t root_inode);
     ~Invalidator();  // Waits for the invalidation in progress; `done` is no longer called.
     Invalidator(const Invalidator&) = delete;
     Invalidator& operator=(const Invalidator&) = delete;
@@ -39,6 +40,7 @@ class Invalidator {
 
     fuse_session* const session_;
     const std::string directory_;
+    const uint64_t root_inode_;
     const int completions_;  // An eventfd that counts completed requests.
     EventPointer completed_;
     std::deque<std::function<void()>> callbacks_;  // Used only by the loop.

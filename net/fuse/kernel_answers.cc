@@ -59,12 +59,18 @@ struct stat stat_of(const pb::Attributes& attributes) {
     return stat;
 }
 
-fuse_entry_param entry_of(const pb::Attributes& attributes, uint64_t remember_ms) {
+bool may_cache_name(pb::NameCaching names, pb::FileType type) {
+    const bool leads_on = type == pb::FILE_TYPE_DIRECTORY || type == pb::FILE_TYPE_SYMBOLIC_LINK;
+    return names == pb::NAME_CACHING_ALL || (names == pb::NAME_CACHING_FILES && !leads_on);
+}
+
+fuse_entry_param entry_of(const pb::Attributes& attributes, const pb::KernelReply& reply) {
     fuse_entry_param entry{};
     entry.ino = attributes.inode();
     entry.generation = 1;  // Inodes are never used again.
     entry.attr = stat_of(attributes);
-    entry.attr_timeout = entry.entry_timeout = seconds_of(remember_ms);
+    entry.attr_timeout = seconds_of(reply.remember_ms());
+    if (may_cache_name(reply.names(), attributes.type())) entry.entry_timeout = entry.attr_timeout;
     return entry;
 }
 
@@ -126,7 +132,7 @@ pb::Lock lock_of(fuse_ino_t inode, uint64_t owner, const struct flock& wanted) {
 
 void reply_entry(fuse_req_t request, const Message& answer) {
     const pb::KernelReply& reply = answer->kernel_reply();
-    const fuse_entry_param entry = entry_of(reply.attributes(), reply.remember_ms());
+    const fuse_entry_param entry = entry_of(reply.attributes(), reply);
     fuse_reply_entry(request, &entry);
 }
 
@@ -143,7 +149,7 @@ void reply_open(fuse_req_t request, const Message& answer) {
 
 void reply_create(fuse_req_t request, const Message& answer) {
     const pb::KernelReply& reply = answer->kernel_reply();
-    const fuse_entry_param entry = entry_of(reply.attributes(), reply.remember_ms());
+    const fuse_entry_param entry = entry_of(reply.attributes(), reply);
     const fuse_file_info info = info_of(reply);
     fuse_reply_create(request, &entry, &info);
 }
@@ -161,8 +167,11 @@ void reply_file_system(fuse_req_t request, const Message& answer) {
     const uint64_t copies = std::max<uint64_t>(result.copies(), 1);
     struct statvfs stat {};
     stat.f_bsize = stat.f_frsize = kFileSystemBlockBytes;
-    stat.f_blocks = result.disk_total_bytes() / copies / kFileSystemBlockBytes;
-    stat.f_bfree = stat.f_bavail = result.disk_free_bytes() / copies / kFileSystemBlockBytes;
+    const bool knows_usable = result.has_usable_free_bytes();  // A node of an earlier release reports only raw space.
+    const uint64_t total_bytes = knows_usable ? result.usable_total_bytes() : result.disk_total_bytes() / copies;
+    const uint64_t free_bytes = knows_usable ? result.usable_free_bytes() : result.disk_free_bytes() / copies;
+    stat.f_blocks = total_bytes / kFileSystemBlockBytes;
+    stat.f_bfree = stat.f_bavail = free_bytes / kFileSystemBlockBytes;
     stat.f_files = result.inodes_max();
     stat.f_ffree = stat.f_favail = result.inodes_max() - std::min(result.inode_count(), result.inodes_max());
     for (const pb::Quota& quota : result.quotas()) {
@@ -229,12 +238,12 @@ class ListingBuffer {
  public:
     ListingBuffer(fuse_req_t request, const Listed& listed) : request_(request), listed_(listed), bytes_(listed.size) {}
 
-    bool add(const char* name, const pb::Attributes& attributes, uint64_t remember_ms, uint64_t offset) {
+    bool add(const char* name, const pb::Attributes& attributes, const pb::KernelReply& reply, uint64_t offset) {
         char* at = bytes_.data() + used_;
         const size_t left = bytes_.size() - used_;
         size_t needed = 0;
         if (listed_.with_attributes) {
-            fuse_entry_param entry = entry_of(attributes, remember_ms);
+            fuse_entry_param entry = entry_of(attributes, reply);
             if (attributes.links() == 0) entry.ino = 0;  // Only the name is told.
             needed = fuse_add_direntry_plus(request_, at, left, name, &entry, static_cast<off_t>(offset));
         } else {
@@ -263,12 +272,11 @@ void reply_listed(fuse_req_t request, const Listed& listed, const pb::KernelRepl
     own.set_type(pb::FILE_TYPE_DIRECTORY);
     bool room = true;
     for (uint64_t offset = listed.offset; offset < kOwnOffsets && room; ++offset) {
-        room = buffer.add(offset == 0 ? "." : "..", own, 0, offset + 1);
+        room = buffer.add(offset == 0 ? "." : "..", own, reply, offset + 1);
     }
     for (int i = 0; room && i < reply.entries_size(); ++i) {
         const pb::DirectoryEntry& entry = reply.entries(i);
-        room =
-            buffer.add(entry.name().c_str(), entry.attributes(), reply.remember_ms(), reply.cookies(i) + kOwnOffsets);
+        room = buffer.add(entry.name().c_str(), entry.attributes(), reply, reply.cookies(i) + kOwnOffsets);
     }
     buffer.reply();
 }

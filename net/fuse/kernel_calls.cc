@@ -32,6 +32,12 @@ pb::KernelCall call_of(fuse_req_t request) {
     return call;
 }
 
+pb::KernelCall walking_call_of(fuse_req_t request) {
+    pb::KernelCall call = call_of(request);
+    door_of(request).identify(call.thread());
+    return call;
+}
+
 // Of what makes something: the directory's access list may count instead of the umask.
 pb::KernelCall making_call_of(fuse_req_t request) {
     pb::KernelCall call = call_of(request);
@@ -40,8 +46,8 @@ pb::KernelCall making_call_of(fuse_req_t request) {
 }
 
 // Names that the kernel gives are looked at already: it follows links itself.
-void fill_at(fuse_ino_t inode, const char* name, pb::At* at) {
-    at->set_inode(inode);
+void fill_at(fuse_req_t request, fuse_ino_t inode, const char* name, pb::At* at) {
+    at->set_inode(door_of(request).inode_of(inode));
     if (name != nullptr) at->set_path(name);
     at->set_no_follow(true);
 }
@@ -76,8 +82,8 @@ void reply_nothing(fuse_req_t request, const Message&) {
 // --- Names and attributes --------------------------------------------------------------------------------------------
 
 void lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
-    pb::KernelCall call = call_of(request);
-    fill_at(parent, name, call.mutable_question()->mutable_stat()->mutable_at());
+    pb::KernelCall call = walking_call_of(request);
+    fill_at(request, parent, name, call.mutable_question()->mutable_stat()->mutable_at());
     const uint64_t number = door_of(request).ask(std::move(call), {}, [request](const Message& answer) {
         int error = error_of(answer);
         // The name is missing, but the path to its directory may be stale.
@@ -107,7 +113,7 @@ void forget(fuse_req_t request, fuse_ino_t inode, uint64_t lookups) {
 
 void getattr(fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
     pb::KernelCall call = call_of(request);
-    fill_at(inode, nullptr, call.mutable_question()->mutable_stat()->mutable_at());
+    fill_at(request, inode, nullptr, call.mutable_question()->mutable_stat()->mutable_at());
     ask(request, std::move(call), reply_attributes);
 }
 
@@ -115,7 +121,7 @@ void setattr(fuse_req_t request, fuse_ino_t inode, struct stat* wanted, int what
     pb::KernelCall call = call_of(request);
     if (info != nullptr) call.set_handle(info->fh);
     pb::SetAttributes& set = *call.mutable_change()->mutable_set_attributes();
-    fill_at(inode, nullptr, set.mutable_at());
+    fill_at(request, inode, nullptr, set.mutable_at());
     if ((what & FUSE_SET_ATTR_MODE) != 0) set.set_mode(wanted->st_mode & 07777);
     if ((what & FUSE_SET_ATTR_UID) != 0) set.set_uid(wanted->st_uid);
     if ((what & FUSE_SET_ATTR_GID) != 0) set.set_gid(wanted->st_gid);
@@ -137,7 +143,7 @@ void setattr(fuse_req_t request, fuse_ino_t inode, struct stat* wanted, int what
 
 void readlink(fuse_req_t request, fuse_ino_t inode) {
     pb::KernelCall call = call_of(request);
-    fill_at(inode, nullptr, call.mutable_question()->mutable_read_link()->mutable_at());
+    fill_at(request, inode, nullptr, call.mutable_question()->mutable_read_link()->mutable_at());
     ask(request, std::move(call), [](fuse_req_t asked, const Message& answer) {
         fuse_reply_readlink(asked, answer->kernel_reply().answer().value().c_str());
     });
@@ -147,7 +153,7 @@ void make_node(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t m
                const char* target) {
     pb::KernelCall call = making_call_of(request);
     pb::MakeNode& node = *call.mutable_change()->mutable_make_node();
-    fill_at(parent, name, node.mutable_at());
+    fill_at(request, parent, name, node.mutable_at());
     node.set_type(type_of(mode));
     node.set_mode(mode & 07777);
     node.set_device(device);
@@ -159,7 +165,7 @@ void mknod(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode,
     if (!S_ISREG(mode)) return make_node(request, parent, name, mode, device, nullptr);
     pb::KernelCall call = making_call_of(request);
     pb::CreateFile& create = *call.mutable_change()->mutable_create_file();
-    fill_at(parent, name, create.mutable_at());
+    fill_at(request, parent, name, create.mutable_at());
     create.set_mode(mode & 07777);
     create.set_exclusive(true);
     ask(request, std::move(call), reply_entry);
@@ -171,20 +177,20 @@ void symlink(fuse_req_t request, const char* target, fuse_ino_t parent, const ch
 
 void mkdir(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode) {
     pb::KernelCall call = making_call_of(request);
-    fill_at(parent, name, call.mutable_change()->mutable_make_directory()->mutable_at());
+    fill_at(request, parent, name, call.mutable_change()->mutable_make_directory()->mutable_at());
     call.mutable_change()->mutable_make_directory()->set_mode(mode & 07777);
     ask(request, std::move(call), reply_entry);
 }
 
 void unlink(fuse_req_t request, fuse_ino_t parent, const char* name) {
     pb::KernelCall call = call_of(request);
-    fill_at(parent, name, call.mutable_change()->mutable_remove_file()->mutable_at());
+    fill_at(request, parent, name, call.mutable_change()->mutable_remove_file()->mutable_at());
     ask(request, std::move(call), reply_nothing);
 }
 
 void rmdir(fuse_req_t request, fuse_ino_t parent, const char* name) {
     pb::KernelCall call = call_of(request);
-    fill_at(parent, name, call.mutable_change()->mutable_remove_directory()->mutable_at());
+    fill_at(request, parent, name, call.mutable_change()->mutable_remove_directory()->mutable_at());
     ask(request, std::move(call), reply_nothing);
 }
 
@@ -196,8 +202,8 @@ void rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t 
     }
     pb::KernelCall call = call_of(request);
     pb::Rename& rename = *call.mutable_change()->mutable_rename();
-    fill_at(parent, name, rename.mutable_from());
-    fill_at(new_parent, new_name, rename.mutable_to());
+    fill_at(request, parent, name, rename.mutable_from());
+    fill_at(request, new_parent, new_name, rename.mutable_to());
     rename.set_no_replace((flags & RENAME_NOREPLACE) != 0);
     rename.set_exchange((flags & RENAME_EXCHANGE) != 0);
     ask(request, std::move(call), reply_nothing);
@@ -205,14 +211,14 @@ void rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t 
 
 void link(fuse_req_t request, fuse_ino_t inode, fuse_ino_t new_parent, const char* new_name) {
     pb::KernelCall call = call_of(request);
-    fill_at(inode, nullptr, call.mutable_change()->mutable_link_file()->mutable_from());
-    fill_at(new_parent, new_name, call.mutable_change()->mutable_link_file()->mutable_to());
+    fill_at(request, inode, nullptr, call.mutable_change()->mutable_link_file()->mutable_from());
+    fill_at(request, new_parent, new_name, call.mutable_change()->mutable_link_file()->mutable_to());
     ask(request, std::move(call), reply_entry);
 }
 
 void statfs(fuse_req_t request, fuse_ino_t inode) {
     pb::KernelCall call = call_of(request);
-    fill_at(inode, nullptr, call.mutable_question()->mutable_stat_file_system()->mutable_at());
+    fill_at(request, inode, nullptr, call.mutable_question()->mutable_stat_file_system()->mutable_at());
     ask(request, std::move(call), reply_file_system);
 }
 
@@ -225,7 +231,7 @@ void fill_open(int flags, pb::OpenFile* open) {
 }
 
 void open(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
-    pb::KernelCall call = call_of(request);
+    pb::KernelCall call = walking_call_of(request);
     call.mutable_open()->set_inode(inode);
     fill_open(info->flags, call.mutable_open());
     ask(request, std::move(call),
@@ -239,7 +245,7 @@ void open(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
 void create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
     pb::KernelCall call = making_call_of(request);
     pb::CreateFile& create = *call.mutable_open()->mutable_create();
-    fill_at(parent, name, create.mutable_at());
+    fill_at(request, parent, name, create.mutable_at());
     create.set_mode(mode & 07777);
     create.set_exclusive((info->flags & O_EXCL) != 0);
     fill_open(info->flags, call.mutable_open());
@@ -298,7 +304,7 @@ void fallocate(fuse_req_t request, fuse_ino_t inode, int mode, off_t offset, off
     pb::KernelCall call = call_of(request);
     call.set_handle(info->fh);
     pb::ChangeRange& range = *call.mutable_change()->mutable_change_range();
-    fill_at(inode, nullptr, range.mutable_at());
+    fill_at(request, inode, nullptr, range.mutable_at());
     range.set_offset(static_cast<uint64_t>(offset));
     range.set_length(static_cast<uint64_t>(length));
     range.set_keep_size((mode & FALLOC_FL_KEEP_SIZE) != 0);
@@ -332,14 +338,14 @@ void lseek(fuse_req_t request, fuse_ino_t, off_t offset, int whence, fuse_file_i
 // --- Directories -----------------------------------------------------------------------------------------------------
 
 void opendir(fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
-    pb::KernelCall call = call_of(request);
-    call.mutable_open()->set_inode(inode);
+    pb::KernelCall call = walking_call_of(request);
+    call.mutable_open()->set_inode(door_of(request).inode_of(inode));
     call.mutable_open()->set_directory(true);
     ask(request, std::move(call), reply_open);
 }
 
 void list(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset, uint64_t handle, bool with_attributes) {
-    const Listed listed{inode, size, static_cast<uint64_t>(offset), with_attributes};
+    const Listed listed{door_of(request).inode_of(inode), size, static_cast<uint64_t>(offset), with_attributes};
     pb::KernelCall call;
     *call.mutable_list() = entries_wanted(request, listed, handle);
     ask(request, std::move(call),
@@ -368,7 +374,7 @@ void setxattr(fuse_req_t request, fuse_ino_t inode, const char* name, const char
     }
     pb::KernelCall call = call_of(request);
     pb::SetExtendedAttribute& set = *call.mutable_change()->mutable_set_extended_attribute();
-    fill_at(inode, nullptr, set.mutable_at());
+    fill_at(request, inode, nullptr, set.mutable_at());
     set.set_name(name);
     set.set_value(std::string(value, size));
     set.set_create((flags & 1) != 0);   // XATTR_CREATE,
@@ -382,14 +388,14 @@ void removexattr(fuse_req_t request, fuse_ino_t inode, const char* name) {
         return;
     }
     pb::KernelCall call = call_of(request);
-    fill_at(inode, nullptr, call.mutable_change()->mutable_set_extended_attribute()->mutable_at());
+    fill_at(request, inode, nullptr, call.mutable_change()->mutable_set_extended_attribute()->mutable_at());
     call.mutable_change()->mutable_set_extended_attribute()->set_name(name);
     ask(request, std::move(call), reply_nothing);
 }
 
 void getxattr(fuse_req_t request, fuse_ino_t inode, const char* name, size_t size) {
     pb::KernelCall call = call_of(request);
-    fill_at(inode, nullptr, call.mutable_question()->mutable_get_extended_attribute()->mutable_at());
+    fill_at(request, inode, nullptr, call.mutable_question()->mutable_get_extended_attribute()->mutable_at());
     call.mutable_question()->mutable_get_extended_attribute()->set_name(name);
     ask(request, std::move(call), [size](fuse_req_t asked, const Message& answer) {
         reply_value(asked, answer->kernel_reply().answer().value(), size);
@@ -398,7 +404,7 @@ void getxattr(fuse_req_t request, fuse_ino_t inode, const char* name, size_t siz
 
 void listxattr(fuse_req_t request, fuse_ino_t inode, size_t size) {
     pb::KernelCall call = call_of(request);
-    fill_at(inode, nullptr, call.mutable_question()->mutable_list_extended_attributes()->mutable_at());
+    fill_at(request, inode, nullptr, call.mutable_question()->mutable_list_extended_attributes()->mutable_at());
     ask(request, std::move(call), [size](fuse_req_t asked, const Message& answer) {
         std::string names;
         for (const std::string& name : answer->kernel_reply().answer().names()) {
@@ -444,17 +450,21 @@ void flock(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info, int opera
 
 void init(void* door, fuse_conn_info* connection) {
     const auto want = [connection](unsigned capability) { connection->want |= connection->capable & capability; };
-    // The access lists are ours, and with them the umask. What others write is told, not guessed from times.
-    want(FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_EXPLICIT_INVAL_DATA | FUSE_CAP_CACHE_SYMLINKS);
-    if ((connection->want & FUSE_CAP_EXPLICIT_INVAL_DATA) != 0) {
-        connection->want &= ~static_cast<unsigned>(FUSE_CAP_AUTO_INVAL_DATA);
-    }
+    // The access lists are ours, and with them the umask.
+    want(FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_CACHE_SYMLINKS);
+    // Other clients' writes are reported, not guessed from times. The kernel must still drop its pages when it learns of
+    // a new size, which can precede that report: it has filled them with zeros beyond the old end.
+    connection->want &= ~static_cast<unsigned>(FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_EXPLICIT_INVAL_DATA);
     // Listings always carry attributes. Otherwise the kernel asks for them only in the first part of a directory.
     connection->want &= ~static_cast<unsigned>(FUSE_CAP_READDIRPLUS_AUTO);
     connection->max_read = static_cast<KernelDoor*>(door)->max_read_bytes();  // libfuse insists on the option's value.
     connection->max_background = 64;
     connection->congestion_threshold = 48;
     connection->time_gran = 1;
+    // Before Linux 5.10, /proc/PID/syscall may block while the thread is in execve(2), which waits for this process.
+    constexpr unsigned kProtocolOfLinux510 = 32;
+    static_cast<KernelDoor*>(door)->begin((connection->capable & FUSE_CAP_EXPIRE_ONLY) != 0,
+                                          connection->proto_minor >= kProtocolOfLinux510);
 }
 
 fuse_lowlevel_ops make_operations() {

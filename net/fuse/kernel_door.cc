@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "net/fuse/kernel_calls.h"
+#include "net/fuse/system_calls.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 
@@ -15,6 +16,7 @@ namespace sandstore {
 namespace {
 
 constexpr int kCallsPerTurn = 32;
+constexpr size_t kIdentifiedMax = 1024;
 constexpr uint64_t kForEverUs = uint64_t{365} * 24 * 3600 * 1'000'000;
 
 }  // namespace
@@ -44,7 +46,7 @@ KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options
     fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | O_NONBLOCK);
     readable_.reset(event_new(base, descriptor, EV_READ | EV_PERSIST, on_readable, this));
     event_add(readable_.get(), nullptr);
-    invalidator_ = std::make_unique<Invalidator>(base, session_, options_.directory);
+    invalidator_ = std::make_unique<Invalidator>(base, session_, options_.directory, options_.root_inode);
 }
 
 KernelDoor::~KernelDoor() {
@@ -82,6 +84,35 @@ uint64_t KernelDoor::ask(pb::KernelCall call, Payload bytes, Answer answer) {
                         answer(std::move(reply));
                     });
     return number;
+}
+
+uint64_t KernelDoor::inode_of(uint64_t node) const {
+    return node == FUSE_ROOT_ID ? options_.root_inode : node;
+}
+
+void KernelDoor::begin(bool can_expire, bool may_inspect) {
+    may_inspect_ = may_inspect;
+    traits_.set_root_inode(options_.root_inode);
+    traits_.set_cannot_expire(!can_expire);
+    send_traits();
+}
+
+void KernelDoor::identify(uint32_t thread) {
+    const pb::NameCaching names = thread == 0 ? pb::NAME_CACHING_NONE : pb::NAME_CACHING_FILES;
+    if (names <= traits_.names() || identified_.contains(thread)) return;
+    if (may_inspect_ && shows_system_call(static_cast<pid_t>(thread))) {
+        if (identified_.size() >= kIdentifiedMax) identified_.clear();
+        identified_.insert(thread);
+        return;
+    }
+    traits_.set_names(names);
+    send_traits();
+}
+
+void KernelDoor::send_traits() {
+    pb::KernelCall call;
+    *call.mutable_traits() = traits_;
+    tell(std::move(call));
 }
 
 void KernelDoor::show_owner(pb::KernelReply* reply) const {

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "messages/mount.pb.h"
@@ -25,6 +26,7 @@ class KernelDoor final : public Port {
  public:
     struct Options {
         std::string directory;             // Where it is mounted.
+        uint64_t root_inode = 1;           // The directory of the cluster that is mounted.
         std::vector<std::string> options;  // As mount(8) takes them: "ro", "allow_other".
         uint64_t write_back_us = 0;        // How long unmount() waits for the dirty pages of shared mappings.
         std::optional<uint32_t> uid;       // Whose everything looks to be. Not given: as the cluster has it.
@@ -49,14 +51,21 @@ class KernelDoor final : public Port {
     using Answer = std::function<void(Message reply)>;
     // Returns the call's number. The MountActor answers every call, and applies the timeouts.
     uint64_t ask(pb::KernelCall call, Payload bytes, Answer answer);
-    void tell(pb::KernelCall call);   // For calls without an answer.
-    unsigned max_read_bytes() const;  // The option max_read; 0 without it.
+    void tell(pb::KernelCall call);          // For calls without an answer.
+    unsigned max_read_bytes() const;         // The option max_read; 0 without it.
+    uint64_t inode_of(uint64_t node) const;  // The kernel calls the mounted directory 1, whatever its inode.
+    // Tells the MountActor what the kernel can do. `may_inspect`: reading /proc/PID/syscall of a caller cannot deadlock.
+    void begin(bool can_expire, bool may_inspect);
+    // Call before passing on a step of a path walk. Lowers the caching of names for good if the thread, or its system
+    // call, is unknown: the kernel shares cached names among all callers.
+    void identify(uint32_t thread);
     // Where the next append to each inode is expected. Only a hint: it saves asking the kernel about most appends.
     std::unordered_map<uint64_t, uint64_t>& append_offsets() { return append_offsets_; }
     // Does not block, unlike the invalidation of pages.
     void invalidate_attributes(uint64_t inode);
 
  private:
+    void send_traits();
     void show_owner(pb::KernelReply* reply) const;
     static void on_readable(int, short, void* self);
     void read_calls();
@@ -71,6 +80,9 @@ class KernelDoor final : public Port {
     uint64_t next_call_ = 1;
     std::unique_ptr<Invalidator> invalidator_;
     std::unordered_map<uint64_t, uint64_t> append_offsets_;
+    pb::KernelTraits traits_;
+    bool may_inspect_ = false;
+    std::unordered_set<uint32_t> identified_;  // Threads.
     bool is_unmounting_ = false;
     bool is_detaching_ = false;
     bool has_dropped_pages_ = false;

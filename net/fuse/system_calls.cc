@@ -1,11 +1,15 @@
 #include "net/fuse/system_calls.h"
 
 #include <sys/syscall.h>
+#include <unistd.h>
 
 #include <array>
 #include <chrono>
 #include <cstdint>
+#include <filesystem>
 #include <fstream>
+#include <string>
+#include <system_error>
 #include <thread>
 
 #include "runtime/text.h"
@@ -23,7 +27,17 @@ struct SystemCall {
     std::array<uint64_t, 6> arguments{};
 };
 
+// The /proc of another PID namespace would show other threads under the same numbers.
+bool is_in_proc(pid_t thread) {
+    static const bool kIsOwnProc = [] {
+        std::error_code error;
+        return std::filesystem::read_symlink("/proc/self", error) == std::to_string(getpid());
+    }();
+    return thread != 0 && kIsOwnProc;
+}
+
 SystemCall system_call_of(pid_t thread) {
+    if (!is_in_proc(thread)) return {};
     for (int attempt = 0; attempt < kProcReadsMax; ++attempt) {
         std::ifstream file(str_cat("/proc/", thread, "/syscall"));
         if (file.peek() != 'r') {
@@ -38,6 +52,11 @@ SystemCall system_call_of(pid_t thread) {
 }
 
 }  // namespace
+
+bool shows_system_call(pid_t thread) {
+    return is_in_proc(thread) &&
+           std::ifstream(str_cat("/proc/", thread, "/syscall")).peek() != std::ifstream::traits_type::eof();
+}
 
 bool repeats_path_walk(pid_t thread) {
     switch (system_call_of(thread).number) {

@@ -93,6 +93,43 @@ class Mounting(unittest.TestCase):
         self.assertEqual(mounted.split()[:3], [self.servers, str(self.mnt), "fuse.sandstore"])
         self.assertLessEqual({"ro", "noatime", "noexec", "nosuid"}, set(mounted.split()[3].split(",")))
 
+    def test_a_subdirectory_is_named_in_the_source_or_as_an_option(self):
+        succeed(self.helper, self.servers, self.mnt, "-o", self.security)
+        (self.mnt / "a,b/c d").mkdir(parents=True)
+        (self.mnt / "a,b/c d/inner").touch()
+        (self.mnt / "short").symlink_to("a,b/c d")
+        succeed("umount", self.mnt)
+        for command in ([self.helper, f"{self.servers}:/a,b/c d", self.mnt, "-o", self.security],
+                        [self.helper, self.servers, self.mnt, "-o", f"{self.security},subdir=/short"],
+                        [SANDSTORE, f"{self.servers}:/short/", self.mnt, "-o", self.security]):  # As mount.fuse3 does.
+            succeed(*command)
+            self.assertEqual(os.listdir(self.mnt), ["inner"])
+            succeed("umount", self.mnt)
+        for source, why in ((f"{self.servers}:/missing", b"No such file"), (f"{self.servers}:/file", b"Not a dir"),
+                            ("s3://bucket", b"bad source")):
+            refused = run([self.helper, source, self.mnt, "-o", self.security])
+            self.assertEqual((refused.returncode, mounts_on(self.mnt)), (32, []))
+            self.assertIn(why, refused.stderr)
+
+    def test_sync_overwrites_only_a_sole_name_where_it_may_not_rename(self):
+        root = clean_environment(SANDSTORE_SERVERS=self.servers, SANDSTORE_TLS_CA=f"{self.folder}/ca.crt", **self.key)
+        succeed(SANDSTORE, "user", "add", "ada", "--uid=1000", "--exports=/:rw", env=root)
+        ada = {**root, **settings_in(succeed(SANDSTORE, "key", "add", "ada", env=root))}
+        for name in ("sole", "linked"):
+            (self.mnt / name).write_text("old")
+        for directory, mode in (("/closed", "755"), ("/open", "777")):
+            succeed(SANDSTORE, "fs", "sync", self.mnt, f":{directory}", env=root)
+            succeed(SANDSTORE, "fs", "chmod", mode, directory, env=root)
+            succeed(SANDSTORE, "fs", "ln", f"{directory}/linked", f"{directory}.link", env=root)
+        succeed(SANDSTORE, "fs", "chown", "1000", "/closed/sole", "/closed/linked", env=root)
+        for name in ("sole", "linked"):
+            (self.mnt / name).write_text("newer")
+        succeed(SANDSTORE, "fs", "sync", self.mnt, ":/open", env=ada)
+        refused = run([SANDSTORE, "fs", "sync", self.mnt, ":/closed"], env=ada)
+        self.assertRegex(refused.stderr.decode(), "^sandstore: /closed/linked: Permission denied.*\n$")
+        paths = ("/open/sole", "/open/linked", "/closed/sole", "/closed.link", "/open.link")
+        self.assertEqual(succeed(SANDSTORE, "fs", "cat", *paths, env=root), "newer" * 3 + "old" * 2)
+
     def test_the_helper_takes_the_flags_of_mount(self):
         options = f"{USUAL_OPTIONS},ro,rw,{self.security}"
         self.assertIn(self.servers, succeed(self.helper, self.servers, self.mnt, "-f", "-v", "-o", options))

@@ -14,6 +14,7 @@ import subprocess
 import threading
 import unittest
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 # isort: split
 from harness import SANDSTORE, clean_environment, free_port, main, run, spawn, wait_until
@@ -74,12 +75,32 @@ class Guarantees(MountTest):
 
     def test_writes(self):
         self.check_all(self.errors_stick, self.flags_count_per_write, self.appends_are_atomic,
-                       self.fragments_are_read, self.old_times_are_kept, self.sigterm_stores_mapped_pages)
+                       self.fragments_are_read, self.old_times_are_kept, self.sigterm_stores_mapped_pages,
+                       self.truncation_shows_no_zeros)
 
     def test_coherence(self):
         self.check_all(self.close_to_open, self.create_checks_permissions, self.replaced_files_open,
                        self.contested_name_opens, self.fuse_options_work,
-                       self.removed_directory_is_empty, self.working_directory_moves, self.listing_has_attributes)
+                       self.removed_directory_is_empty, self.working_directory_moves, self.listing_has_attributes,
+                       self.subdirectory_is_a_root)
+
+    def test_callers_that_the_mount_cannot_identify(self):
+        # In a PID namespace of its own every caller is 0; without /proc its system call is unknown.
+        for name, prefix in (("container", ["--pid", "--fork", "--kill-child"]),
+                             ("blind", ["--mount", "--propagation=unchanged", "sh", "-c",
+                                        'mount --make-private /proc; mount -t tmpfs none /proc; exec "$@"', "-"])):
+            with self.subTest(name):
+                point = f"{self.nodes.folder}/{name}"
+                os.mkdir(point)
+                os.mkdir(f"{self.one}/{name}")
+                process = spawn(["unshare", *prefix, SANDSTORE, "mount", "-f", self.nodes.servers(), point],
+                                stdout=subprocess.DEVNULL)
+                self.addCleanup(process.wait)
+                self.addCleanup(process.kill)
+                self.addCleanup(run, ["umount", "-l", "-c", point])
+                seen = point if name == "container" else f"/proc/{process.pid}/root{point}"
+                wait_until("it is mounted", lambda seen=seen: os.listdir(seen))
+                self.releases_switch(f"{self.one}/{name}", f"{seen}/{name}")
 
     def test_locks(self):
         self.check_all(self.description_lock_ends, self.signal_ends_a_wait, self.lock_shows_new_content)
@@ -104,6 +125,30 @@ class Guarantees(MountTest):
                 os.fsync(descriptor)
         put(f"{one}/file", b"rewritten")
         self.assertEqual(self.nodes.cat("/errors_stick/file"), b"rewritten")
+
+    def truncation_shows_no_zeros(self, one, _):
+        content = b"x" * 20_000
+        put(f"{one}/file", content)
+        reader = self.opened(f"{one}/file", os.O_RDONLY)
+        done = threading.Event()
+
+        def count_zeros():
+            zeros = 0
+            while not done.is_set():
+                os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_DONTNEED)
+                zeros += os.pread(reader, len(content), 0).count(0)
+            return zeros
+
+        with ThreadPoolExecutor(1) as pool:
+            counted = pool.submit(count_zeros)
+            try:
+                for _ in range(ROUNDS):
+                    put(f"{one}/file", content)
+                    os.truncate(f"{one}/file", 0)
+                    put(f"{one}/file", content)
+            finally:
+                done.set()
+        self.assertEqual(counted.result(), 0)
 
     def flags_count_per_write(self, one, two):
         put(f"{one}/file", b"." * 8192)
@@ -263,6 +308,41 @@ class Guarantees(MountTest):
         os.rmdir(f"{one}/d")
         self.assertEqual(os.listdir(descriptor), [])
         wait_until("it has no links", lambda: os.fstat(descriptor).st_nlink == 0)
+
+    def releases_switch(self, one, two):
+        with ThreadPoolExecutor(4) as pool:
+            for turn in range(ROUNDS):
+                names = ["a", "b", "c", f"new-{turn}"]
+                os.mkdir(f"{one}/{turn}")
+                for name in names:
+                    put(f"{one}/{turn}/{name}", b"%d" % turn)
+                os.symlink(str(turn), f"{one}/next")
+                os.rename(f"{one}/next", f"{one}/current")
+                paths = [f"{two}/current/{name}" for name in reversed(names)]
+                if turn % 2:
+                    os.stat(paths[0])
+                self.assertEqual(list(pool.map(get, paths)), [b"%d" % turn] * 4)
+
+    def subdirectory_is_a_root(self, one, _):
+        os.makedirs(f"{one}/top/job")
+        below = self.mount(self.nodes, "below", "--subdir=/subdirectory_is_a_root/top")
+        self.assertEqual(os.stat(below).st_ino, os.stat(f"{one}/top").st_ino)
+        put(f"{below}/file", b"first")
+        os.rename(f"{below}/file", f"{below}/job/file")
+        os.link(f"{below}/job/file", f"{below}/file")
+        self.assertEqual(get(f"{one}/top/file"), b"first")
+        self.assertFalse(os.path.exists(f"{below}/.buckets"))
+        child = spawn([shutil.which("sleep"), "1000"], cwd=f"{below}/job")
+        self.addCleanup(child.wait)
+        self.addCleanup(child.kill)
+        os.rename(f"{one}/top", f"{one}/moved")
+        os.rename(f"{one}/moved/job", f"{one}/moved/done")
+        os.chmod(f"{one}/moved", 0o750)
+        os.unlink(f"{one}/moved/file")
+        wait_until("the path follows", lambda: os.readlink(f"/proc/{child.pid}/cwd") == f"{below}/done")
+        wait_until("the root changes", lambda: os.stat(below).st_mode & 0o777 == 0o750)
+        wait_until("the name is gone", lambda: not os.path.exists(f"{below}/file"))
+        self.assertEqual(os.listdir(below), ["done"])
 
     def working_directory_moves(self, one, two):
         os.makedirs(f"{one}/job/step")

@@ -602,5 +602,106 @@ TEST_F(CopyTest, and_by_themselves_where_the_cluster_is_older) {
     EXPECT_EQ(kit_.take(Body::kMutation)->mutation().set_attributes().modify_time_us(), 77u);
 }
 
+class MountReadTest : public MountTest {
+ protected:
+    uint64_t read(uint64_t handle, uint64_t offset) {
+        pb::KernelCall request;
+        request.mutable_read()->set_handle(handle);
+        request.mutable_read()->set_offset(offset);
+        request.mutable_read()->set_length(4);
+        return call(request);
+    }
+    void give(const Message& asked, std::string bytes) {
+        kit_.answer(asked, message_of(pb::ClientReadReply(), Payload(std::move(bytes))));
+    }
+};
+
+TEST_F(MountReadTest, a_read_that_a_truncation_cuts_short_waits_until_the_kernel_has_the_new_size) {
+    pb::KernelCall request;
+    request.mutable_open()->set_inode(5);
+    const uint64_t opened = call(request);
+    answer_stat(attributes(5, 100));
+    const uint64_t reader = reply(opened).handle();
+    request.mutable_open()->set_truncate(true);
+    const uint64_t truncated = call(request);
+    answer_stat(attributes(5, 100));
+    const uint64_t cut = read(reader, 0);
+    give(kit_.take(Body::kClientRead), "");
+    EXPECT_FALSE(kit_.has(Body::kKernelReply));
+    pb::MutationResult result;
+    *result.mutable_attributes() = attributes(5);
+    kit_.answer(kit_.take(Body::kMutation), message_of(std::move(result)));
+    EXPECT_EQ(code(truncated), pb::STATUS_OK);
+    EXPECT_FALSE(kit_.has(Body::kKernelReply));
+    kit_.advance(MountActor::kTruncationSettlesUs);
+    EXPECT_EQ(code(cut), pb::STATUS_OK);
+}
+
+TEST_F(MountReadTest, what_was_read_ahead_for_an_earlier_open_is_not_used) {
+    const auto read_ahead = [this](uint64_t handle) {
+        const uint64_t first = read(handle, 0);
+        give(kit_.take(Body::kClientRead), "1234");
+        EXPECT_EQ(code(first), pb::STATUS_OK);
+        return read(handle, 4);
+    };
+    const uint64_t earlier = open(5);
+    read_ahead(earlier);
+    const Message late = kit_.take(Body::kClientRead);
+    close(earlier);
+    kit_.drop_effects();
+    const uint64_t waiting = read_ahead(open(5));
+    give(late, "");
+    EXPECT_FALSE(kit_.has(Body::kKernelReply));
+    give(kit_.take(Body::kClientRead), "12345678");
+    EXPECT_EQ(kit_.take_answer(waiting).payload.to_string(), "5678");
+}
+
+class MountTraitsTest : public MountTest {
+ protected:
+    void tell(bool cannot_expire, pb::NameCaching names) {
+        pb::KernelCall request;
+        request.mutable_traits()->set_root_inode(1);
+        request.mutable_traits()->set_cannot_expire(cannot_expire);
+        request.mutable_traits()->set_names(names);
+        kit_.deliver(message_of(std::move(request)), pb::PORT_KERNEL);
+    }
+    pb::KernelReply look_up_directory(const std::string& name, uint64_t inode) {
+        pb::KernelCall request;
+        request.mutable_question()->mutable_stat()->mutable_at()->set_inode(1);
+        request.mutable_question()->mutable_stat()->mutable_at()->set_path(name);
+        const uint64_t id = call(request);
+        pb::Attributes directory = attributes(inode);
+        directory.set_type(pb::FILE_TYPE_DIRECTORY);
+        answer_stat(directory);
+        return reply(id);
+    }
+};
+
+TEST_F(MountTraitsTest, a_kernel_that_cannot_expire_entries_drops_only_directories_that_have_changed) {
+    tell(true, pb::NAME_CACHING_ALL);
+    look_up_directory("same", 5);
+    look_up_directory("replaced", 6);
+    pb::Changes gap;
+    gap.set_lost(true);
+    hear_next(200, gap);
+    const Message reset = kit_.take(Body::kForgetCached);
+    EXPECT_EQ(reset->forget_cached().expired_size(), 0);
+    kit_.answer(reset, message_of(pb::StatusReply()));
+    answer_stat(attributes(5));
+    answer_stat(attributes(7));
+    const Message dropped = kit_.take(Body::kForgetCached);
+    ASSERT_EQ(dropped->forget_cached().expired_size(), 1);
+    EXPECT_EQ(dropped->forget_cached().expired(0).name(), "replaced");
+}
+
+TEST_F(MountTraitsTest, an_unknown_caller_ends_the_caching_of_names) {
+    EXPECT_EQ(look_up_directory("d", 5).names(), pb::NAME_CACHING_ALL);
+    tell(false, pb::NAME_CACHING_NONE);
+    const Message expired = kit_.take(Body::kForgetCached);
+    EXPECT_EQ(expired->forget_cached().expired_size(), 1);
+    EXPECT_EQ(expired->forget_cached().changes_size(), 0);
+    EXPECT_EQ(look_up_directory("d", 5).names(), pb::NAME_CACHING_NONE);
+}
+
 }  // namespace
 }  // namespace sandstore
