@@ -22,10 +22,10 @@ ARGUMENTS = {
     "trace replay": "@ --actor=RaftNode", "trace sequence": "@ @", "trace stat": "@", "umount": "@",
 }
 UNDERSTOOD = {"fs sync": ":/path", "s3 cp": ADDRESSES[0], "s3 mv": ADDRESSES[0], "s3 sync": ADDRESSES[0]}
-PATH_WORD = re.compile(r"[ \[](FILE|DIR|DIRECTORY|PATH|LOCAL|REMOTE|FROM|LEFT)\b")
+PATH_WORD = re.compile(r"[ \[](FILE|DIR|DIRECTORY|PATH|LOCAL|REMOTE|FROM|LEFT|PROGRAM)\b")
 PATH_FLAG = re.compile(r"^  --([a-z-]+) .*\n +(?:the node's YAML|also write the log|write \w+ settings|write PREFIX|"
                        r"(?:PEM |audit log )?file (?:of|with|that|in|to)|audit log file|"
-                       r"(?:destination |absolute )?director(?:y|ies)\b)", re.M)
+                       r"absolute directories|(?:destination )?directory\b(?! of the cluster))", re.M)
 
 
 class Addresses(ClusterTest):
