@@ -9,6 +9,7 @@
 #include "actors/log/group_logs.h"
 #include "actors/objects/object_keys.h"
 #include "actors/placement/group_plan.h"
+#include "actors/root/service_tables.h"
 #include "actors/table/search_tables.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
@@ -85,6 +86,8 @@ void GroupHost::receive(Message message, Context& context) {
             see_to_splits(context);
             return see_to_merges(context);
         case pb::Envelope::kConfigurationChanged:
+            if (message->from_instance() == 0)
+                note_addresses(message->configuration_changed().configuration(), context);
             return note_level(message);
         case pb::Envelope::kGroupsAlive:
             return on_groups_alive(message, context);
@@ -133,12 +136,34 @@ void GroupHost::receive(Message message, Context& context) {
     }
 }
 
-// Discovery's addresses, for hints to clients.
 void GroupHost::on_cluster_view(const pb::ClusterView& view, Context& context) {
     view_ = view;
-    for (const auto& [group, life] : running_) {
-        context.send({pb::ACTOR_FILES, group}, message_of(pb::ClusterView(view)));
+    for (const auto& [group, life] : running_) send_addresses(group, context);
+}
+
+void GroupHost::note_addresses(const pb::RaftConfiguration& root, Context& context) {
+    std::map<std::string, std::string> addresses;
+    for (const pb::RaftMember& member : root.addresses()) addresses[member.id()] = member.address();
+    if (addresses == recorded_addresses_) return;
+    recorded_addresses_ = std::move(addresses);
+    for (const auto& [group, life] : running_) send_addresses(group, context);
+}
+
+// A follower's NOT_LEADER hint needs the leader's address: a client that looked the group up before a replica moved has
+// no other way to find it. Only the root group knows the address of a node that joined without being listed.
+void GroupHost::send_addresses(uint32_t group, Context& context) const {
+    if (!view_) return;
+    pb::ClusterView view = *view_;
+    std::map<std::string, std::string> unlisted = recorded_addresses_;
+    for (const pb::Member& member : view.members()) unlisted.erase(member.id());
+    for (const auto& [id, address] : unlisted) {
+        pb::Member* member = view.add_members();
+        member->set_id(id);
+        member->set_address(address);
     }
+    std::sort(view.mutable_members()->begin(), view.mutable_members()->end(),
+              [](const pb::Member& a, const pb::Member& b) { return a.id() < b.id(); });
+    context.send({pb::ACTOR_FILES, group}, message_of(std::move(view)));
 }
 
 const pb::GroupReplica* GroupHost::own_replica(const pb::Group& group) const {
@@ -432,9 +457,10 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     files.set_feature_level(std::max(cluster_level_, is_object_table(group.name()) ? kObjectsLevel : kTreesLevel));
     files.set_is_shard(group.has_shard());
     files.set_is_search_table(is_search_table(group.name()));
+    files.set_is_service_table(is_service_table(group.name()));
     if (files.is_search_table()) files.set_feature_level(std::max(cluster_level_, kSearchLevel));
     context.send({pb::ACTOR_FILES, id}, message_of(std::move(files)));
-    if (view_) context.send({pb::ACTOR_FILES, id}, message_of(pb::ClusterView(*view_)));
+    send_addresses(id, context);
     if (group.has_shard()) {
         run_shard(group, context);
     } else {

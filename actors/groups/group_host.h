@@ -94,6 +94,8 @@ class GroupHost final : public Actor {
     };
 
     void on_cluster_view(const pb::ClusterView& view, Context& context);
+    void note_addresses(const pb::RaftConfiguration& root, Context& context);
+    void send_addresses(uint32_t group, Context& context) const;
     void on_role_changed(const Message& message, Context& context);
     void on_confirmed(const pb::QueryResult& result, Context& context);
     void on_disk_reply(const pb::DiskReply& reply, Context& context);
@@ -239,11 +241,12 @@ class GroupHost final : public Actor {
     std::optional<pb::StartGroups> settings_;
     std::optional<Message> early_groups_;  // A GroupsChanged that arrived before the start.
     std::optional<pb::ClusterView> view_;
-    uint64_t known_index_ = 0;              // The first group's entry that was heard of last.
-    bool is_confirmed_ = false;             // What is known was true after it was heard.
-    uint64_t confirmed_index_ = 0;          // That is being asked about.
-    bool is_told_by_others_ = false;        // This node has no state of the first group.
-    std::map<uint32_t, pb::Group> wanted_;  // On this node.
+    std::map<std::string, std::string> recorded_addresses_;  // By node, from the root group's configuration.
+    uint64_t known_index_ = 0;                               // The first group's entry that was heard of last.
+    bool is_confirmed_ = false;                              // What is known was true after it was heard.
+    uint64_t confirmed_index_ = 0;                           // That is being asked about.
+    bool is_told_by_others_ = false;                         // This node has no state of the first group.
+    std::map<uint32_t, pb::Group> wanted_;                   // On this node.
     std::map<uint32_t, uint64_t> marks_;    // Those that may have files, and since which entry. 0: they are removed.
     std::map<uint32_t, uint64_t> running_;  // And the entry by which they were recovered, or 0.
     bool was_confirmed_ = false;            // Since the start; or it took too long.

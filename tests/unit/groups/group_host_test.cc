@@ -22,6 +22,40 @@ TEST_F(GroupHostTest, a_group_is_marked_before_it_has_files) {
     EXPECT_EQ(raft->start_raft().storage(), 11u);
 }
 
+TEST_F(GroupHostTest, groups_learn_the_addresses_of_nodes_that_discovery_does_not_list) {
+    const auto record = [this](uint32_t id, const std::vector<std::string>& nodes) {
+        pb::ConfigurationChanged changed;
+        for (const std::string& node : nodes) {
+            pb::RaftMember* member = changed.mutable_configuration()->add_addresses();
+            member->set_id(node);
+            member->set_address("recorded:1");
+        }
+        kit_.deliver(message_of(std::move(changed)), {pb::ACTOR_RAFT, id});
+    };
+    const auto addresses = [this] {
+        const Message view = kit_.take(Body::kClusterView);
+        EXPECT_EQ(view->to_instance(), 3u);
+        std::string text;
+        for (const pb::Member& member : view->cluster_view().members())
+            text += member.id() + "=" + member.address() + " ";
+        return text;
+    };
+    pb::ClusterView view;
+    view.add_members()->set_id("node-1");
+    view.mutable_members(0)->set_address("listed:1");
+    kit_.deliver(message_of(std::move(view)), {pb::ACTOR_BOOTSTRAP});
+    record(0, {"node-1", "node-4"});
+    disk();
+    tell_and_confirm(20, {group(3, 20, {"node-1"})});
+    disk();
+    EXPECT_EQ(addresses(), "node-1=listed:1 node-4=recorded:1 ");
+    record(0, {"node-1", "node-4"});
+    record(3, {});
+    EXPECT_FALSE(kit_.has(Body::kClusterView));
+    record(0, {"node-4", "node-5"});
+    EXPECT_EQ(addresses(), "node-1=listed:1 node-4=recorded:1 node-5=recorded:1 ");
+}
+
 TEST_F(GroupHostTest, others_groups_are_left_alone) {
     disk();
     tell(20, {group(3, 20, {"node-2"})});
