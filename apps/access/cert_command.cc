@@ -13,6 +13,7 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
+#include "apps/common/files.h"
 #include "apps/common/subcommands.h"
 #include "apps/terminal/units.h"
 #include "runtime/event_runtime.h"
@@ -20,6 +21,7 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "services/crypto/certificate_facts.h"
+#include "services/crypto/certificate_renewal.h"
 #include "services/crypto/certificates.h"
 #include "services/crypto/cluster_certificates.h"
 #include "services/crypto/revocation.h"
@@ -35,6 +37,10 @@ DEFINE_string(cert_out, "",
 DEFINE_bool(cert_replace, false, "overwrite an existing certificate and key, for example to renew them");
 DEFINE_uint32(cert_ca_days, 3650, "validity of the CA certificate, in days");
 DEFINE_uint32(cert_days, 825, "validity of the certificate, in days; capped at the CA's expiry");
+DEFINE_string(cert_ca_out, "", "file to keep filled with the CA certificates to trust; use it as --tls-ca");
+DEFINE_string(cert_overlap, "10m",
+              "time that all peers need to receive a new CA; the certificate changes after it, and the old CA is "
+              "trusted for twice as long");
 
 namespace sandstore {
 
@@ -54,6 +60,8 @@ const FlagRule kNodesRule("cert_nodes", {"node IDs, comma separated", [](std::st
                                          }});
 const FlagRule kAuthorityDaysRule("cert_ca_days", number_between(1, 36'500, "days"));
 const FlagRule kDaysRule("cert_days", number_between(1, 36'500, "days"));
+const FlagRule kCaOutRule("cert_ca_out", not_empty("file"));
+const FlagRule kOverlapRule("cert_overlap", duration_between(0, 365 * kDayS * 1'000'000));
 
 int64_t now_s() {
     return static_cast<int64_t>(SystemClock().wall_us() / 1'000'000);
@@ -230,6 +238,82 @@ int cert_revoke(int argc, char** argv) {
     return 0;
 }
 
+// --- watch -----------------------------------------------------------------------------------------------------------
+
+// Returns why renewing the certificate at `path` would destroy something else, or an empty string.
+std::string problem_with_outputs(const std::string& path) {
+    std::string error;
+    const std::string certificate = read_pem_file(path, &error).value_or("");
+    const std::string trusted = read_pem_file(FLAGS_cert_ca_out, &error).value_or("");
+    if (str_cat(certificate, trusted).find("PRIVATE KEY") != std::string::npos) {
+        return str_cat(path, " and ", FLAGS_cert_ca_out, " must not contain a private key, which would be lost");
+    }
+    std::error_code ignored;
+    const bool is_input = std::filesystem::equivalent(authority_prefix() + ".crt", FLAGS_cert_ca_out, ignored);
+    const bool has_ca = std::ranges::any_of(read_certificate_facts(trusted), &CertificateFacts::is_authority);
+    const bool is_own = std::filesystem::equivalent(path, FLAGS_cert_ca_out, ignored);
+    if (!is_input && !is_own && (trusted.empty() || has_ca)) return "";
+    return str_cat("--ca-out would overwrite ", FLAGS_cert_ca_out, "; choose a file of its own");
+}
+
+// Returns an error, or an empty string if both files are up to date.
+std::string renew_files(const std::string& path, CertificateRenewal* renewal) {
+    std::string error;
+    const std::optional<Certificate> authority = read_certificate(authority_prefix(), &error);
+    if (!authority) return error;
+    const std::optional<std::string> certificate = read_pem_file(path, &error);
+    if (!certificate) return str_cat("cannot read ", path, ": ", error);
+    const std::optional<std::string> trusted =
+        exists(FLAGS_cert_ca_out) ? read_pem_file(FLAGS_cert_ca_out, &error) : "";
+    if (!trusted) return str_cat("cannot read ", FLAGS_cert_ca_out, ": ", error);
+    CertificateRenewal::Files files{*certificate, *trusted};
+    const std::string problem = renewal->update(*authority, now_s(), &files);
+    if (files.trusted != *trusted) {
+        if (error = replace_file(FLAGS_cert_ca_out, files.trusted, 0644); !error.empty()) return error;
+        std::printf("wrote %s; trusted CAs: %zu\n", FLAGS_cert_ca_out.c_str(),
+                    read_certificate_facts(files.trusted).size());
+    }
+    if (files.certificate != *certificate) {
+        if (error = replace_file(path, files.certificate, 0644); !error.empty()) return error;
+        std::printf("wrote %s, valid until %s\n", path.c_str(),
+                    until_text(read_certificate_facts(files.certificate).at(0)).c_str());
+    }
+    std::fflush(stdout);
+    return problem.empty() ? "" : str_cat("cannot renew ", path, ": ", problem);
+}
+
+int cert_watch(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "cert watch",
+        .summary = "Renew a certificate automatically, before it expires and when the CA is replaced.",
+        .usage = "sandstore cert watch --dir=DIR --ca-out=FILE FILE [flags]",
+        .groups = {{"Authority", {"dir=cert_dir"}},
+                   {"Renewal", {"ca_out=cert_ca_out", "days=cert_days", "overlap=cert_overlap"}}},
+        .required = {"dir", "ca_out"},
+        .positionals_min = 1,
+        .positionals_max = 1,
+        .positionals_name = "FILE",
+        .notes =
+            "Runs until it is stopped. The certificate keeps its names and its key. After an error, the files stay as "
+            "they\n"
+            "are and the command keeps trying; it exits only if the first attempt leaves no --ca-out file.\n"};
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    if (const std::string problem = problem_with_outputs(parsed.positionals[0]); !problem.empty()) {
+        return fail(spec, problem);
+    }
+    CertificateRenewal renewal(FLAGS_cert_days,
+                               static_cast<int64_t>(parse_duration_us(FLAGS_cert_overlap).value() / 1'000'000));
+    catch_interrupts();
+    for (std::string reported; !interrupted(); ::sleep(1)) {
+        const std::string problem = renew_files(parsed.positionals[0], &renewal);
+        if (!problem.empty() && !exists(FLAGS_cert_ca_out)) return fail(spec, problem);
+        if (!problem.empty() && problem != reported) say(spec, problem);
+        reported = problem;
+    }
+    return 0;
+}
+
 // --- show ------------------------------------------------------------------------------------------------------------
 
 std::string_view kind_of(const CertificateFacts& facts) {
@@ -309,6 +393,7 @@ constexpr Command kCommands[] = {
     {"cluster", cert_cluster, "create a CA and all certificates for a single-machine cluster",
      "cluster --dir=DIR --nodes=ID,... --client=NAME"},
     {"revoke", cert_revoke, "revoke certificates", "revoke --dir=DIR FILE..."},
+    {"watch", cert_watch, "renew a certificate automatically", "watch --dir=DIR --ca-out=FILE FILE"},
     {"show", cert_show, "show subject, issuer and validity period", "show FILE..."},
 };
 

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <ctime>
 #include <fstream>
 #include <set>
 
@@ -19,6 +20,7 @@
 #include "apps/common/common_flags.h"
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
+#include "apps/common/security_flags.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
 #include "apps/doctor/disk_probe.h"
@@ -49,6 +51,7 @@ namespace {
 constexpr uint64_t kConnectTimeoutUs = 2'000'000;
 constexpr uint64_t kStatusTimeoutUs = 5'000'000;
 constexpr int kRoundTrips = 3;
+constexpr int64_t kCertificateWarningS = int64_t{30} * 86'400;
 constexpr std::string_view kHttps = "https://";
 
 class Doctor {
@@ -59,6 +62,7 @@ class Doctor {
         const int64_t clock_before_us = wall_minus_monotonic_us();
         machine_ = look_at_machine();
         findings_.ok("version", version_number());
+        look_at_certificate();
         look_at_ports();
         look_at_identity();
         look_at_disk();
@@ -94,6 +98,24 @@ class Doctor {
         const Message reply = calls.ask(message_of(request), kStatusTimeoutUs);
         if (!reply->has_cluster_status() || reply->cluster_status().nodes_size() == 0) return {};
         return reply->cluster_status().nodes(0);
+    }
+
+    void look_at_certificate() {
+        const int64_t now_s = std::time(nullptr);
+        const std::optional<CertificateCheck> check = check_own_certificate(FLAGS_node_id, now_s);
+        if (!check) return;
+        const std::string file = flag_value("tls_cert");
+        if (!check->problem.empty()) {
+            const std::string text = str_cat(file, ": ", check->problem);
+            const std::string advice = "issue another one, or correct --tls-ca (see docs/operations/tls.md)";
+            // Only nodes of one cluster must accept certificates like their own.
+            if (FLAGS_node_id.empty() || options_.single_node) return findings_.warn("certificate", text, advice);
+            return findings_.fail("certificate", text, advice);
+        }
+        const std::string text =
+            str_cat(file, " is valid until ", format_time(static_cast<uint64_t>(check->until_s) * 1'000'000));
+        if (check->until_s < now_s + kCertificateWarningS) return findings_.warn("certificate", text, "renew it");
+        findings_.ok("certificate", text);
     }
 
     void look_at_ports() {

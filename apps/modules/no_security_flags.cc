@@ -7,4 +7,8 @@ std::vector<std::string_view> security_flags() {
     return {};
 }
 
+std::optional<CertificateCheck> check_own_certificate(const std::string&, int64_t) {
+    return std::nullopt;
+}
+
 }  // namespace sandstore

@@ -4,12 +4,16 @@
 #include <gflags/gflags.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 
 #include "net/tls/tls.h"
 #include "runtime/flags.h"
+#include "runtime/input_text.h"
 #include "runtime/text.h"
+#include "services/crypto/certificate_chain.h"
+#include "services/crypto/certificate_facts.h"
 
 DEFINE_string(
     tls, "",
@@ -77,6 +81,27 @@ std::vector<std::string_view> security_flags() {
 
 std::string certificate_file() {
     return FLAGS_tls_cert;
+}
+
+std::optional<CertificateCheck> check_own_certificate(const std::string& node_id, int64_t now_s) {
+    if (!wanted() || FLAGS_tls_cert.empty()) return std::nullopt;
+    std::string error;
+    if (!security_from_flags(&error)) return CertificateCheck{error};
+    const std::string chain = read_pem_file(FLAGS_tls_cert, &error).value_or("");
+    const std::string ca_file = read_pem_file(FLAGS_tls_ca, &error).value_or("");
+    const std::vector<CertificateFacts> facts = read_certificate_facts(chain);
+    if (facts.empty()) return CertificateCheck{"the file contains no PEM certificate"};
+    const auto verify = [&](CertificateUse use) { return verify_certificate(chain, ca_file, use, now_s); };
+    CertificateCheck check{verify(CertificateUse::kAny), facts.front().until_s};
+    if (!check.problem.empty()) return check;
+    if (!verify(CertificateUse::kClient).empty()) {
+        check.problem = "it or its CA does not allow client authentication (clientAuth)";
+    } else if (!node_id.empty() && !verify(CertificateUse::kServer).empty()) {
+        check.problem = "it or its CA does not allow server authentication (serverAuth)";
+    } else if (!node_id.empty() && std::ranges::count(facts.front().hosts, node_id) == 0) {
+        check.problem = str_cat("its DNS names do not include the node ID ", node_id);
+    }
+    return check;
 }
 
 void use_certificates(const std::string& directory, const std::string& name) {

@@ -5,10 +5,15 @@
 #include <openssl/types.h>
 
 #include <string>
+#include <string_view>
 
 namespace sandstore {
 
-// Trusts all certificates in the file, and adds its revocation lists to the context's store.
+// Trusts every certificate in `pem`, whether it is a root or an intermediate CA, and obeys the revocation lists in it.
+// `rules` are the parameters with which `store` will be used.
+std::string trust_certificates(X509_STORE* store, X509_VERIFY_PARAM* rules, std::string_view pem);
+
+// The same for a file and the context's peers.
 std::string load_ca_file(SSL_CTX* context, const std::string& path);
 
 // Presents the first certificate in the file, with the others as its chain.

@@ -50,25 +50,6 @@ FileMarks marks_of(const TlsOptions& options) {
     return {mark_of(options.ca), mark_of(options.certificate), mark_of(options.key)};
 }
 
-// A list of revoked certificates among those of the authority is obeyed.
-void obey_revocations(SSL_CTX* context) {
-    X509_STORE* store = SSL_CTX_get_cert_store(context);
-    const STACK_OF(X509_OBJECT)* objects = X509_STORE_get0_objects(store);
-    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
-        if (X509_OBJECT_get_type(sk_X509_OBJECT_value(objects, i)) == X509_LU_CRL) {
-            X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
-            return;
-        }
-    }
-}
-
-// Of several authorities some may have no list of revoked certificates.
-int accept_without_list(int good, X509_STORE_CTX* store) {
-    if (good == 1 || X509_STORE_CTX_get_error(store) != X509_V_ERR_UNABLE_TO_GET_CRL) return good;
-    X509_STORE_CTX_set_error(store, X509_V_OK);
-    return 1;
-}
-
 std::string load_certificate(SSL_CTX* context, const TlsOptions& options) {
     if (options.certificate.empty()) return "";
     std::string problem = load_certificate_file(context, options.certificate);
@@ -96,13 +77,12 @@ ContextPointer make_context(const TlsOptions& options, const SSL_METHOD* method,
     SSL_CTX_set_num_tickets(context.get(), 0);
     SSL_CTX_set_options(context.get(), SSL_OP_NO_TICKET);
     SSL_CTX_set_mode(context.get(), SSL_MODE_RELEASE_BUFFERS | SSL_MODE_AUTO_RETRY);
-    SSL_CTX_set_verify(context.get(), verify, &accept_without_list);
+    SSL_CTX_set_verify(context.get(), verify, nullptr);
     SSL_CTX_set_max_cert_list(context.get(), kCertificatesBytesMax);
     if (const std::string problem = load_ca_file(context.get(), options.ca); !problem.empty()) {
         *error = str_cat("cannot use the CA certificate ", options.ca, ": ", problem);
         return nullptr;
     }
-    obey_revocations(context.get());
     *error = load_certificate(context.get(), options);
     return error->empty() ? context : nullptr;
 }

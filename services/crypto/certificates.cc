@@ -8,6 +8,7 @@
 
 #include "net/tls/openssl_objects.h"
 #include "runtime/text.h"
+#include "services/crypto/certificate_chain.h"
 
 namespace sandstore {
 
@@ -59,15 +60,17 @@ std::optional<Certificate> as_pem(X509* certificate, EVP_PKEY* key) {
 
 std::optional<Issuer> read_issuer(const Certificate& authority, std::string* error) {
     Issuer issuer;
-    issuer.certificate.reset(
-        PEM_read_bio_X509(reader_of(authority.certificate).get(), nullptr, no_passphrase, nullptr));
-    issuer.key.reset(PEM_read_bio_PrivateKey(reader_of(authority.key).get(), nullptr, no_passphrase, nullptr));
-    if (!issuer.certificate || !issuer.key) {
-        *error = str_cat("the CA ", issuer.certificate ? "key" : "certificate", " cannot be read: ", openssl_error());
+    if (parse_certificates(authority.certificate).empty()) {
+        *error = "the CA certificate cannot be read: the file contains no valid PEM certificate";
         return std::nullopt;
     }
-    if (X509_check_private_key(issuer.certificate.get(), issuer.key.get()) != 1) {
-        ERR_clear_error();
+    issuer.key.reset(PEM_read_bio_PrivateKey(reader_of(authority.key).get(), nullptr, no_passphrase, nullptr));
+    if (!issuer.key) {
+        *error = str_cat("the CA key cannot be read: ", openssl_error());
+        return std::nullopt;
+    }
+    issuer.certificate = certificate_with_key(authority.certificate, issuer.key.get());
+    if (!issuer.certificate) {
         *error = "the CA key does not match the CA certificate";
         return std::nullopt;
     }
@@ -96,6 +99,12 @@ bool add_extension(X509* certificate, X509* issuer, const Extension& extension) 
     X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
     const X509ExtensionPointer made(X509V3_EXT_nconf_nid(nullptr, &context, extension.kind, extension.value));
     return made && X509_add_ext(certificate, made.get(), -1) == 1;
+}
+
+// A CA from elsewhere may lack the identifier that the extension repeats.
+bool add_issuer_key_id(X509* certificate, X509* issuer) {
+    return X509_get0_subject_key_id(issuer) == nullptr ||
+           add_extension(certificate, issuer, {NID_authority_key_identifier, "keyid:always"});
 }
 
 // Made by hand and not from text, so that no name can say more than a name.
@@ -164,7 +173,9 @@ std::optional<Certificate> make(const Plan& plan, const Issuer& issuer, std::str
             if (!add_extension(made, signer, extension)) return false;
         }
         if (!plan.hosts.empty() && !add_hosts(made, plan.name, plan.hosts)) return false;
-        return X509_sign(made, issuer.key ? issuer.key.get() : key.get(), EVP_sha256()) != 0;
+        if (issuer.certificate && !add_issuer_key_id(made, signer)) return false;
+        EVP_PKEY* signing_key = issuer.key ? issuer.key.get() : key.get();
+        return X509_sign(made, signing_key, signature_digest(signing_key)) != 0;
     };
     std::optional<Certificate> result;
     if (fill_in()) result = as_pem(certificate.get(), key.get());
@@ -208,9 +219,18 @@ std::optional<Certificate> make_signed(const Certificate& authority, Plan plan, 
     if (!issuer || !fit_into(issuer->certificate.get(), validity.now_s, &plan.period, error)) return std::nullopt;
     plan.extensions.insert(plan.extensions.end(), {{NID_basic_constraints, "critical,CA:FALSE"},
                                                    {NID_key_usage, "critical,digitalSignature"},
-                                                   {NID_subject_key_identifier, "hash"},
-                                                   {NID_authority_key_identifier, "keyid:always"}});
-    return make(plan, *issuer, error);
+                                                   {NID_subject_key_identifier, "hash"}});
+    std::optional<Certificate> made = make(plan, *issuer, error);
+    if (!made) return std::nullopt;
+    // Name constraints, for example, can forbid what the CA has just signed.
+    const std::string problem = verify_certificate(made->certificate, certificate_pem(issuer->certificate.get()),
+                                                   CertificateUse::kAny, std::nullopt);
+    if (!problem.empty()) {
+        *error = str_cat("this CA cannot issue a valid certificate for \"", plan.name, "\": ", problem);
+        return std::nullopt;
+    }
+    made->certificate += intermediates_of(parse_certificates(made->certificate).at(0).get(), authority.certificate);
+    return made;
 }
 
 }  // namespace
@@ -262,6 +282,36 @@ std::optional<Certificate> make_client_certificate(const Certificate& authority,
                         .period = {},
                         .extensions = {{NID_ext_key_usage, "clientAuth"}}},
                        validity, error);
+}
+
+std::optional<std::string> signing_certificate(const Certificate& authority, int64_t now_s, std::string* error) {
+    const std::optional<Issuer> issuer = read_issuer(authority, error);
+    Period period{now_s, now_s};
+    if (!issuer || !fit_into(issuer->certificate.get(), now_s, &period, error)) return std::nullopt;
+    return certificate_pem(issuer->certificate.get());
+}
+
+std::optional<std::string> reissue_certificate(const Certificate& authority, std::string_view certificate,
+                                               int64_t now_s, int64_t until_s, std::string* error) {
+    const std::optional<Issuer> issuer = read_issuer(authority, error);
+    Period period{now_s - kClockDifferenceS, until_s};
+    if (!issuer || !fit_into(issuer->certificate.get(), now_s, &period, error)) return std::nullopt;
+    const std::vector<X509Pointer> parsed = parse_certificates(certificate);
+    if (parsed.empty()) {
+        *error = "the file contains no certificate";
+        return std::nullopt;
+    }
+    X509* made = parsed.front().get();
+    X509* signer = issuer->certificate.get();
+    X509_EXTENSION_free(X509_delete_ext(made, X509_get_ext_by_NID(made, NID_authority_key_identifier, -1)));
+    if (!set_random_serial(made) || ASN1_TIME_set(X509_getm_notBefore(made), period.from_s) == nullptr ||
+        ASN1_TIME_set(X509_getm_notAfter(made), period.until_s) == nullptr ||
+        X509_set_issuer_name(made, X509_get_subject_name(signer)) != 1 || !add_issuer_key_id(made, signer) ||
+        X509_sign(made, issuer->key.get(), signature_digest(issuer->key.get())) == 0) {
+        *error = str_cat("cannot sign the certificate: ", openssl_error());
+        return std::nullopt;
+    }
+    return certificate_pem(made) + intermediates_of(made, authority.certificate);
 }
 
 }  // namespace sandstore

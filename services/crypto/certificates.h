@@ -6,6 +6,8 @@
 //              how a node proves to others who it is. For both ends of a connection, since nodes call each other.
 //   client:    O = kClientOrganization, common name = the client's name. No DNS names, and for the calling end only.
 //
+// A CA from elsewhere may be an intermediate one. What it signs is followed by the intermediate CAs of its file.
+//
 // What fails gives nothing, and a sentence in `error`. Keys are not encrypted: whoever holds one sees to it that nobody
 // else reads it.
 #pragma once
@@ -44,6 +46,15 @@ std::optional<Certificate> make_node_certificate(const Certificate& authority, s
                                                  std::string* error);
 std::optional<Certificate> make_client_certificate(const Certificate& authority, std::string_view name,
                                                    const Validity& validity, std::string* error);
+
+// Returns the certificate among those of `authority` that belongs to its key, as PEM. Fails if that cannot sign at
+// `now_s`.
+std::optional<std::string> signing_certificate(const Certificate& authority, int64_t now_s, std::string* error);
+
+// Has `authority` sign the subject, public key and extensions of `certificate` (PEM) again, until `until_s` or its own
+// expiry. Returns PEM.
+std::optional<std::string> reissue_certificate(const Certificate& authority, std::string_view certificate,
+                                               int64_t now_s, int64_t until_s, std::string* error);
 
 // --- Files: PREFIX.crt, and PREFIX.key for its owner alone -----------------------------------------------------------
 

@@ -4,6 +4,7 @@
 
 #include "net/tls/openssl_objects.h"
 #include "runtime/text.h"
+#include "services/crypto/certificate_chain.h"
 
 namespace sandstore {
 namespace {
@@ -32,6 +33,16 @@ CrlPointer new_list(X509* authority) {
     return list;
 }
 
+// The authority key identifier tells the lists of two CAs with one name apart.
+bool name_signing_key(X509_CRL* list, X509* authority) {
+    const ASN1_OCTET_STRING* key_id = X509_get0_subject_key_id(authority);
+    if (key_id == nullptr) return true;
+    const std::unique_ptr<AUTHORITY_KEYID, OpensslFree<AUTHORITY_KEYID_free>> value(AUTHORITY_KEYID_new());
+    if (!value) return false;
+    value->keyid = ASN1_OCTET_STRING_dup(key_id);
+    return X509_CRL_add1_ext_i2d(list, NID_authority_key_identifier, value.get(), 0, X509V3_ADD_REPLACE) == 1;
+}
+
 bool add(X509_CRL* list, X509* revoked, const ASN1_TIME* now) {
     X509_REVOKED* known = nullptr;
     if (X509_CRL_get0_by_serial(list, &known, X509_get_serialNumber(revoked)) == 1) return true;
@@ -54,8 +65,8 @@ std::string pem_of(auto* object) {
 
 std::string with_revoked(std::string_view authority_file, std::string_view authority_key, std::string_view revoked,
                          int64_t now_s, std::string* error) {
-    const X509Pointer authority = first_certificate(authority_file);
     const KeyPointer key(PEM_read_bio_PrivateKey(reading(authority_key).get(), nullptr, no_passphrase, nullptr));
+    const X509Pointer authority = key ? certificate_with_key(authority_file, key.get()) : nullptr;
     const X509Pointer certificate = first_certificate(revoked);
     ERR_clear_error();
     if (!authority || !key || !certificate) {
@@ -65,6 +76,11 @@ std::string with_revoked(std::string_view authority_file, std::string_view autho
     if (X509_verify(certificate.get(), X509_get0_pubkey(authority.get())) != 1) {
         ERR_clear_error();
         *error = "the certificate was not signed by this CA";
+        return "";
+    }
+    // Peers would reject the list, and with it every certificate of this CA.
+    if ((X509_get_key_usage(authority.get()) & KU_CRL_SIGN) == 0) {
+        *error = "the CA certificate lacks the key usage cRLSign, so it cannot revoke certificates; replace the CA";
         return "";
     }
     // Other authorities, and their lists, stay as they are.
@@ -77,18 +93,21 @@ std::string with_revoked(std::string_view authority_file, std::string_view autho
         const X509_INFO* part = sk_X509_INFO_value(parts.get(), i);
         if (part->x509 != nullptr) certificates += pem_of<PEM_write_bio_X509>(part->x509);
         if (part->crl == nullptr) continue;
-        if (X509_NAME_cmp(X509_CRL_get_issuer(part->crl), X509_get_subject_name(authority.get())) == 0) {
+        if (X509_NAME_cmp(X509_CRL_get_issuer(part->crl), X509_get_subject_name(authority.get())) == 0 &&
+            X509_CRL_verify(part->crl, key.get()) == 1) {
             list.reset(X509_CRL_dup(part->crl));
         } else {
             lists += pem_of<PEM_write_bio_X509_CRL>(part->crl);
         }
     }
+    ERR_clear_error();
     if (!list) list = new_list(authority.get());
     const TimePointer now(ASN1_TIME_set(nullptr, now_s));
-    const bool made = add(list.get(), certificate.get(), now.get()) &&
+    const bool made = add(list.get(), certificate.get(), now.get()) && name_signing_key(list.get(), authority.get()) &&
                       X509_CRL_set1_lastUpdate(list.get(), now.get()) == 1 &&
                       X509_CRL_set1_nextUpdate(list.get(), X509_get0_notAfter(authority.get())) == 1 &&
-                      X509_CRL_sort(list.get()) == 1 && X509_CRL_sign(list.get(), key.get(), EVP_sha256()) > 0;
+                      X509_CRL_sort(list.get()) == 1 &&
+                      X509_CRL_sign(list.get(), key.get(), signature_digest(key.get())) > 0;
     if (!made) *error = str_cat("cannot sign the certificate revocation list: ", openssl_error());
     return made ? certificates + pem_of<PEM_write_bio_X509_CRL>(list.get()) + lists : "";
 }

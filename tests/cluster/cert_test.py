@@ -5,9 +5,11 @@ import socket
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 
 import harness
 from harness import clean_environment, free_port, run, spawn, wait_until
+from openssl_kit import CA, intermediate_ca, issue
 
 
 class Certificates(unittest.TestCase):
@@ -110,6 +112,55 @@ class Certificates(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("Verification: OK", done.stdout)
         self.assertNotEqual(connect("-verify_hostname", "node-2", *alice).returncode, 0)
+
+    def test_a_ca_from_another_tool_issues_and_revokes(self):
+        company = issue(self.path("company"), "company", *CA)
+        for name, key, more in [("rsa", "rsa:2048", []), ("ed25519", "ed25519", []),
+                                ("no-key-id", "ec", ["subjectKeyIdentifier=none"])]:
+            ca = issue(self.path(f"{name}/ca"), "cluster", *CA, *more, by=company, key=key)
+            Path(f"{ca}.crt").write_text(Path(f"{company}.crt").read_text() + Path(f"{ca}.crt").read_text())
+            self.cert("client", f"--dir={self.path(name)}", "--name=alice")
+            alice = self.path(f"{name}/alice.crt")
+            verify = ["verify", "-CAfile", f"{company}.crt", "-untrusted", alice]
+            self.assertEqual(self.openssl(*verify, alice).stderr, "", name)
+            self.cert("revoke", f"--dir={self.path(name)}", alice)
+            done = self.openssl(*verify, "-crl_check", "-CRLfile", f"{ca}.crt", alice)
+            self.assertIn("certificate revoked", done.stderr)
+
+    def test_what_a_ca_may_not_do_is_refused(self):
+        issue(self.path("ca"), "cluster", CA[0], "keyUsage=keyCertSign", "nameConstraints=permitted;DNS:example.com")
+        before = Path(self.path("ca.crt")).read_text()
+        self.assertIn("permitted subtree violation",
+                      self.cert("node", f"--dir={self.folder}", "--node-id=node-1", expected=1))
+        self.cert("client", f"--dir={self.folder}", "--name=alice")
+        self.assertIn("cRLSign", self.cert("revoke", f"--dir={self.folder}", self.path("alice.crt"), expected=1))
+        self.assertEqual(Path(self.path("ca.crt")).read_text(), before)
+
+    def test_doctor_says_why_peers_would_reject_a_certificate(self):
+        ca = intermediate_ca(self.folder)
+        both, name = "extendedKeyUsage=serverAuth,clientAuth", "subjectAltName=DNS:node-1"
+        for extensions, by, expected in [
+                ((both, name), ca, "ok +certificate .* is valid until"),
+                (("extendedKeyUsage=serverAuth", name), ca, "fail +certificate .*clientAuth"),
+                ((both,), ca, "fail +certificate .* node ID node-1"),
+                ((both, name), self.path("company"), "fail +certificate .* unable to get local issuer")]:
+            own = issue(self.path("own"), "anything", *extensions, by=by)
+            done = run([harness.SANDSTORE, "doctor", "--node-id=node-1", "--data-dir=/dev/null/data",
+                        f"--peers=node-1=127.0.0.1:{free_port()}", f"--listen=127.0.0.1:{free_port()}",
+                        f"--http-listen=127.0.0.1:{free_port()}", f"--tls-ca={ca}.crt", f"--tls-cert={own}.crt",
+                        f"--tls-key={own}.key"], env=clean_environment())
+            self.assertRegex(done.stdout.decode(), expected, done.stderr)
+
+    def test_watch_overwrites_no_other_file(self):
+        self.make_all()
+        Path(self.path("notes")).write_text("mine\n")
+        before = {file: file.read_text() for file in Path(self.folder).iterdir()}
+        for out, own, why in [("ca.crt", "alice.crt", "would overwrite"), ("alice.crt", "alice.crt", "would overwrite"),
+                              ("node-1.crt", "alice.crt", "would overwrite"), ("notes", "alice.crt", "would overwrite"),
+                              ("ca.key", "alice.crt", "private key"), ("new.crt", "ca.crt", "is a CA certificate")]:
+            self.assertIn(why, self.cert("watch", f"--dir={self.folder}", f"--ca-out={self.path(out)}", self.path(own),
+                                         expected=1))
+        self.assertEqual({file: file.read_text() for file in Path(self.folder).iterdir()}, before)
 
     def test_replace_renews_a_certificate_but_never_the_ca(self):
         self.make_all()

@@ -3,6 +3,7 @@ import subprocess
 
 import harness
 from harness import ClusterTest, clean_environment, run, wait_until
+from openssl_kit import intermediate_ca
 
 
 class SecureEtcd(harness.Etcd):
@@ -31,7 +32,8 @@ class EtcdOverHttps(ClusterTest):
     def setUp(self):
         self.secure = self.cluster()
         folder = self.secure.folder
-        for arguments in (["ca"], ["node", "--node-id=etcd"], ["client", "--name=nodes"]):
+        intermediate_ca(folder)
+        for arguments in (["node", "--node-id=etcd"], ["client", "--name=nodes"]):
             done = run([harness.SANDSTORE, "cert", *arguments, f"--dir={folder}"])
             self.assertEqual(done.returncode, 0, done.stderr)
         self.secure.etcd = SecureEtcd(folder)

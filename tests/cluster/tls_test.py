@@ -4,10 +4,12 @@ import shutil
 import ssl
 import subprocess
 import urllib.request
+from pathlib import Path
 
 import harness
 from harness import SANDSTORE, ClusterTest, clean_environment, run, wait_until
 from load import Load, Streams
+from openssl_kit import CA, intermediate_ca, issue
 
 
 class Tls(ClusterTest):
@@ -146,6 +148,67 @@ class Tls(ClusterTest):
         self.cert("node", "--node-id=node-1")
         wait_until("the node shows the new certificate", lambda: shown() != before)
         self.assertEqual(self.ask(cluster, "fs", "ls", "/", **self.client()).returncode, 0)
+
+    def test_an_intermediate_ca_is_trusted_without_the_rest_of_its_company(self):
+        cluster = self.cluster(size=2)
+        self.folder = cluster.folder
+        ca = intermediate_ca(self.folder)
+        self.cert("node", "--node-id=node-1")
+        issue(f"{self.folder}/node-2", "issued elsewhere", "subjectAltName=DNS:node-2,IP:127.0.0.1", by=ca)
+        issue(f"{self.folder}/alice", "alice", by=ca, key="rsa:2048")
+        issue(f"{self.folder}/stranger", "alice", by=f"{self.folder}/company")
+        for node in cluster.nodes:
+            node.flags.update(self.files(node.node_id))
+        cluster.start()
+        wait_until("both nodes commit",
+                   lambda: self.ask(cluster, "fs", "mkdir", "-p", "/d", **self.client()).returncode == 0)
+        self.assertIn(b"unknown ca", self.ask(cluster, "fs", "ls", "/", **self.client("stranger")).stderr)
+        for node in cluster.nodes:
+            for trusted in ("ca", "company"):
+                done = self.ask(cluster, "health", "--wait=20s", f"--http=127.0.0.1:{node.http_port}",
+                                SANDSTORE_TLS_CA=f"{self.folder}/{trusted}.crt")
+                self.assertEqual(done.returncode, 0, (node.node_id, trusted, done.stdout, done.stderr))
+
+    def test_a_ca_is_replaced_under_a_running_node(self):
+        cluster = self.cluster(size=1)
+        self.folder, node = f"{cluster.folder}/certificates", cluster.nodes[0]
+        issue(f"{self.folder}/ca", "cluster", *CA, days=2)
+        self.cert("node", "--node-id=node-1")
+        self.cert("client", "--name=alice", f"--out={cluster.folder}/old")
+        shutil.copy(f"{self.folder}/ca.crt", f"{cluster.folder}/old-ca.crt")
+        old = {"SANDSTORE_TLS_CA": f"{cluster.folder}/old-ca.crt", "SANDSTORE_TLS_CERT": f"{cluster.folder}/old.crt",
+               "SANDSTORE_TLS_KEY": f"{cluster.folder}/old.key"}
+        trusted = Path(self.folder, "trusted.crt")
+
+        def watch(overlap):
+            command = [SANDSTORE, "cert", "watch", f"--dir={self.folder}", f"--ca-out={trusted}",
+                       f"--overlap={overlap}", f"{self.folder}/node-1.crt"]
+            process = harness.Process("watch", command, f"{cluster.folder}/watch.log")
+            self.addCleanup(process.kill)
+            process.start()
+            return process
+
+        def connects(client):
+            return self.ask(cluster, "fs", "ls", "/", **client).returncode == 0
+
+        watcher = watch("1h")
+        wait_until("the CA file is there", trusted.exists)
+        node.flags.update({**self.files("node-1"), "tls-ca": trusted})
+        cluster.start()
+        wait_until("the node serves", lambda: connects(old))
+
+        issue(f"{self.folder}/ca", "cluster", *CA, days=1000)
+        self.cert("client", "--name=alice", "--replace")
+        wait_until("a client with only the new CA connects", lambda: connects(self.client()))
+        self.assertTrue(connects(old))
+        self.assertEqual(watcher.terminate()[0], 0)
+
+        watch("0s")
+        wait_until("the old CA is no longer accepted",
+                   lambda: not connects({**old, "SANDSTORE_TLS_CA": f"{self.folder}/ca.crt"}))
+        wait_until("the certificate outlasts the old CA", lambda: run(
+            ["openssl", "x509", "-checkend", str(800 * 86400), "-in", f"{self.folder}/node-1.crt"]).returncode == 0)
+        self.assertTrue(connects(self.client()))
 
 
 if __name__ == "__main__":
