@@ -1,8 +1,14 @@
 """The Helm chart without a cluster: it passes `helm lint`, renders as its values say, and refuses wrong values."""
+import base64
+import json
 import re
+import shutil
 import subprocess
+import tempfile
 import unittest
+from pathlib import Path
 
+from api_server import ApiServer
 from kubernetes_kit import CHART, ROOT
 
 NO_HELM = 127
@@ -23,10 +29,10 @@ def setUpModule():
     assert done.returncode == 0, done.stderr
 
 
-class Chart(unittest.TestCase):
-    def render(self, settings, release="sandstore"):
+class Rendering(unittest.TestCase):
+    def render(self, settings, release="sandstore", flags=(), chart=CHART):
         """The text of each object, by "Kind/name"."""
-        done = helm("template", release, CHART, "--namespace=ns", f"--set={settings}")
+        done = helm("template", release, chart, "--namespace=ns", f"--set={settings}", *flags)
         self.assertEqual(done.returncode, 0, done.stderr)
         objects = {}
         for text in done.stdout.split("\n---\n"):
@@ -36,6 +42,8 @@ class Chart(unittest.TestCase):
             objects[key] = text
         return objects
 
+
+class Chart(Rendering):
     def test_lint(self):
         for settings in ("replicas=3", EVERYTHING):
             done = helm("lint", "--strict", CHART, f"--set={settings}")
@@ -65,6 +73,7 @@ class Chart(unittest.TestCase):
                       one["StatefulSet/sandstore"])
         for hook in ("pre-upgrade", "pre-rollback"):
             self.assertRegex(five[f"Job/sandstore-{hook}"], r"- scale-down\s+- --timeout=1h\s+- sandstore=5\n")
+            self.assertRegex(five[f"Job/sandstore-{hook}"], r'SANDSTORE_SHRINK\s+value: "true"')
         self.assertEqual([key for key in self.render("scaleDown.enabled=false") if key.startswith("Job/")], [])
 
     def test_roles_and_all_options(self):
@@ -95,6 +104,66 @@ class Chart(unittest.TestCase):
         self.assertEqual([key for key in objects if key.startswith(("Secret/", "PersistentVolumeClaim/"))], [])
         self.assertNotRegex("".join(objects.values()), "sandstore-(credentials|ca|encryption|backups)|9200|2379")
 
+    def test_keys_that_are_rendered_without_a_cluster_cannot_replace_others(self):
+        objects = self.render(EVERYTHING)
+        for name in ("credentials", "encryption", "ca"):
+            self.assertIn("\nimmutable: true\ntype: sandstore/generated", objects[f"Secret/sandstore-{name}"])
+            self.assertNotIn("helm.sh/hook", objects[f"Secret/sandstore-{name}"])  # Argo CD would recreate it.
+        self.assertIn("\nimmutable: true", objects["ConfigMap/sandstore-ca"])
+
+    def test_pods_renew_their_certificates_or_share_one(self):
+        nodes = self.render("tls.enabled=true,tls.overlap=1h")["StatefulSet/sandstore"]
+        self.assertRegex(nodes, r"(?s)- watch\n.*--overlap=1h.*SANDSTORE_TLS_CA\s+value: /run/tls/ca.crt")
+        shared = self.render(EVERYTHING + ",tls.certificateSecret=own")
+        self.assertNotRegex("".join(shared.values()), "sandstore-ca|/run/ca|- cert\n")
+        self.assertRegex(shared["StatefulSet/sandstore-data"], r"(?s)key: ca.crt.*secretName: own.*path: pod.key")
+
+    def test_the_usual_values(self):
+        digest = "sha256:" + "0" * 64
+        objects = self.render(
+            f"{EVERYTHING},image.repository=old.example.com/team/sandstore,global.imageRegistry=mirror:5000,"
+            f"image.digest={digest},global.imagePullSecrets[0]=a,imagePullSecrets[0].name=b,commonLabels.team=x,"
+            "commonLabels.app\\.kubernetes\\.io/name=hijacked,commonAnnotations.owner=me,serviceAccount.create=true,"
+            "serviceAccount.annotations.role=r,service.labels.tier=t,extraEnvFrom[0].secretRef.name=env,"
+            "extraVolumes[0].name=mine,extraVolumeMounts[0].name=mine,extraVolumeMounts[0].mountPath=/mine,"
+            "extraContainers[0].name=beside,extraInitContainers[0].name=before")
+        for key, text in objects.items():
+            self.assertRegex(text, r"(?s)\n    owner: me\n", key)
+            self.assertRegex(text, r"\n    team: x\n", key)
+            self.assertNotIn("hijacked", text)
+            if "containers:" in text:
+                self.assertEqual(set(re.findall('image: "(.*)"', text)), {f"mirror:5000/team/sandstore@{digest}"})
+                self.assertRegex(text, r"imagePullSecrets:\s+- name: b\s+- name: a\n")
+                # These hooks can run before the account exists.
+                self.assertEqual('serviceAccountName: "sandstore"' in text, "-pre-" not in key, key)
+        self.assertIn("role: r", objects["ServiceAccount/sandstore"])
+        self.assertIn("tier: t", objects["Service/sandstore"])
+        self.assertRegex(objects["StatefulSet/sandstore-data"],
+                         r"(?s)team: x.*team: x.*name: before\n +containers:.*envFrom:.*mountPath: /mine\n.*"
+                         r"\n {8}- name: beside\n +volumes:.*- name: mine\n")
+
+    def test_as_a_dependency_twice(self):
+        with tempfile.TemporaryDirectory() as parent:
+            shutil.copytree(CHART, f"{parent}/charts/sandstore")
+            Path(parent, "Chart.yaml").write_text(json.dumps({
+                "apiVersion": "v2", "name": "app", "version": "1.0.0", "dependencies": [
+                    {"name": "sandstore", "version": "*", "alias": alias, "condition": f"{alias}.enabled"}
+                    for alias in ("hot", "cold", "unused")]}))
+            objects = self.render("hot.enabled=true,cold.nameOverride=cold,unused.enabled=false,"
+                                  "global.imageRegistry=r.io", "app", chart=parent)
+        self.assertEqual([key for key in sorted(objects) if key.startswith("StatefulSet")],
+                         ["StatefulSet/app-cold", "StatefulSet/app-sandstore"])
+        self.assertIn("app.kubernetes.io/name: cold", objects["Service/app-cold"])
+        self.assertIn('"r.io/sandstore:local"', objects["StatefulSet/app-cold"])
+
+    def test_values_that_an_earlier_chart_lacked_may_be_missing(self):
+        """As after `helm upgrade --reuse-values`."""
+        added = ("enabled image.registry image.digest imagePullSecrets nameOverride commonLabels commonAnnotations "
+                 "serviceAccount extraEnvFrom extraVolumes extraVolumeMounts extraContainers extraInitContainers "
+                 "tls.certificateSecret tls.renew tls.overlap service.labels global").split()
+        own = EVERYTHING + ",auth.existingSecret=a,tls.existingSecret=t,encryption.existingSecret=e"
+        self.assertEqual(self.render(own + "".join(f",{key}=null" for key in added)), self.render(own))
+
     def test_any_release_name_gives_valid_and_distinct_names(self):
         seen = set()
         for release in ("x" * 52 + "a", "x" * 52 + "b", "1.2", "1-2"):
@@ -115,11 +184,71 @@ class Chart(unittest.TestCase):
                 ("backup.schedule=daily", "schedule"), ("ingress.enabled=true", "ingress.hosts"),
                 ("ingress.enabled=true,ingress.hosts.s3=a,s3.enabled=false", "s3.enabled"),
                 ("encryption.formerSecret=old", "encryption.enabled"),
+                ("image.digest=latest", "digest"), ("extraVolumes[0].name=data", "extraVolumes"),
+                ("tls.enabled=true,tls.existingSecret=a,tls.certificateSecret=b", "not both"),
                 ("tls.existingSecret=ca", "tls.enabled"), ("restore.claim=old", "restore.directory"),
                 ("backup.enabled=true,restore.claim=sandstore-backups,restore.directory=sandstore", "restore.backup")]:
             done = helm("template", "sandstore", CHART, f"--set={settings}")
             self.assertNotEqual(done.returncode, 0, settings)
             self.assertIn(named, done.stderr, settings)
+
+
+def secret(name, **data):
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name},
+            "data": {key.replace("_", "." if key.startswith("tls") else "-"): base64.b64encode(value.encode()).decode()
+                     for key, value in data.items()}}
+
+
+class WithACluster(Rendering):
+    SECURE = "tls.enabled=true,encryption.enabled=true"
+
+    def setUp(self):
+        self.server = ApiServer()
+        self.addCleanup(self.server.close)
+        self.upgrade = [*self.server.flags, "--is-upgrade"]
+
+    def install_chart_0_1(self):
+        annotations = {"sandstore/tls": "required", "sandstore/encryption": "true",
+                       "sandstore/secrets": "sandstore-credentials,sandstore-ca,sandstore-encryption"}
+        self.server.objects = [
+            {"apiVersion": "apps/v1", "kind": "StatefulSet",
+             "metadata": {"name": "sandstore", "annotations": annotations},
+             "spec": {"replicas": 3, "template": {"spec": {"containers": [{"image": "sandstore:local"}]}}},
+             "status": {"readyReplicas": 3}},
+            secret("sandstore-credentials", cluster_key="c"), secret("sandstore-encryption", encryption_key="e"),
+            secret("sandstore-ca", tls_crt="-----" + "A" * 99 + "-----", tls_key="a")]
+
+    def test_keys_are_created_once_and_belong_to_no_revision(self):
+        created = self.render(self.SECURE, flags=self.server.flags)
+        for key in ("Secret/sandstore-credentials", "Secret/sandstore-encryption", "Secret/sandstore-ca",
+                    "ConfigMap/sandstore-ca"):
+            self.assertIn("helm.sh/hook: pre-install,pre-upgrade\n", created[key])
+            self.assertNotIn("immutable", created[key])
+        self.install_chart_0_1()
+        upgraded = self.render(self.SECURE, flags=self.upgrade)
+        self.assertEqual([key for key in upgraded if key.startswith("Secret/")], [])
+        self.assertIn("A" * 99, upgraded["ConfigMap/sandstore-ca"])
+
+    def test_the_sidecar_waits_for_an_image_that_has_its_command(self):
+        self.install_chart_0_1()
+        for settings, expected in [("", False), (",image.tag=next", True), (",tls.renew=true", True)]:
+            nodes = self.render(self.SECURE + settings, flags=self.upgrade)["StatefulSet/sandstore"]
+            self.assertEqual("name: renewal" in nodes, expected, settings)
+
+    def test_another_secret_must_fit_the_running_cluster(self):
+        self.install_chart_0_1()
+        self.server.objects += [
+            secret("fits", cluster_key="c\n", encryption_key="e", tls_key="b",
+                   tls_crt="-----" + "B" * 99 + "-----\n-----" + "A" * 99 + "-----"),
+            secret("other", cluster_key="x", encryption_key="x", tls_key="b", tls_crt="-----" + "B" * 99 + "-----")]
+        self.render(self.SECURE + ",auth.existingSecret=fits,tls.existingSecret=fits,encryption.existingSecret=fits",
+                    flags=self.upgrade)
+        self.render(self.SECURE + ",encryption.existingSecret=other,encryption.formerSecret=fits", flags=self.upgrade)
+        for feature, why in [("auth", "another cluster-key"), ("encryption", "formerSecret=sandstore-encryption"),
+                             ("tls", "put it into the Secret sandstore-ca")]:
+            done = helm("template", "sandstore", CHART, f"--set={self.SECURE},{feature}.existingSecret=other",
+                        *self.upgrade)
+            self.assertIn(why, done.stderr)
 
 
 if __name__ == "__main__":

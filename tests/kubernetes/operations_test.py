@@ -6,9 +6,24 @@ and every acknowledged write must be readable. SANDSTORE_TEST_KEEP=1 keeps the n
 import base64
 import functools
 import json
+import tempfile
 import unittest
+from pathlib import Path
 
-from kubernetes_kit import NEXT_IMAGE, PATIENCE_S, KubernetesTest, image_values, is_ready, load_images, wait_until
+from kubernetes_kit import (
+    CHART,
+    IMAGE,
+    LOAD_IMAGE,
+    NEXT_IMAGE,
+    PATIENCE_S,
+    KubernetesTest,
+    Release,
+    image_values,
+    is_ready,
+    load_images,
+    run,
+    wait_until,
+)
 
 setUpModule = load_images
 
@@ -267,6 +282,83 @@ class Operations(KubernetesTest):
         release.await_pods(3)
         self.assertEqual(release.sandstore("kv", "get", "colour").strip(), "green")
         self.ok("recover from the loss of two claims")
+
+
+class Keys(KubernetesTest):
+    """Routine operations on a release with one pod."""
+
+    def restart_and_read(self, release):
+        self.kubectl("delete", "pod", "sandstore-0")
+        release.await_pods(1)
+        self.assertEqual(release.sandstore("kv", "get", "colour").strip(), "green")
+
+    def test_applying_a_rendering_again(self):
+        release = Release(self.namespace, "sandstore", {
+            "replicas": 1, "scaleDown.enabled": False, "encryption.enabled": True, "tls.enabled": True})
+
+        def apply(values):
+            return self.kubectl("apply", "-f", "-", stdin=release.deploy("template", values, "--skip-tests").stdout,
+                                check=False)
+        self.assertEqual(apply({}).returncode, 0)
+        release.await_pods(1)
+        release.sandstore("kv", "put", "colour", "green")
+        secrets = release.secrets()
+        self.assertIn("immutable", apply({}).stderr)
+        done = apply({"auth.existingSecret": "sandstore-credentials", "tls.existingSecret": "sandstore-ca",
+                      "encryption.existingSecret": "sandstore-encryption"})
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(release.secrets(), secrets)
+        self.restart_and_read(release)
+
+    def test_a_rollback_keeps_a_changed_root_key(self):
+        release = self.install("sandstore", {"replicas": 1, "encryption.enabled": True})
+        release.sandstore("kv", "put", "colour", "green")
+        self.kubectl("patch", "secret", "sandstore-credentials", "--patch",
+                     json.dumps({"stringData": {"root-secret-key": "changed-after-the-installation"}}))
+        secrets = release.secrets()
+        release.upgrade({})
+        release.helm("rollback", "1", "--wait")
+        self.assertEqual(release.secrets(), secrets)
+        self.restart_and_read(release)
+
+    def test_replacing_the_ca(self):
+        def write_ca(days):
+            with tempfile.TemporaryDirectory() as folder:
+                run("openssl", "req", "-x509", "-nodes", f"-days={days}", "-newkey=rsa:2048", "-subj=/CN=own",
+                    f"-keyout={folder}/key", f"-out={folder}/crt")
+                made = self.kubectl("create", "secret", "tls", "own", f"--cert={folder}/crt", f"--key={folder}/key",
+                                    "--dry-run=client", "--output=json")
+            self.kubectl("apply", "-f", "-", stdin=made.stdout)
+
+        def expiry_s():
+            self.assertEqual(release.sandstore("kv", "get", "colour").strip(), "green")
+            return json.loads(release.sandstore("cert", "show", "--json", "/run/tls/pod.crt"))[0]["until_s"]
+
+        write_ca(90)
+        release = self.install("sandstore", {"replicas": 1, "tls.enabled": True, "tls.existingSecret": "own",
+                                             "tls.overlap": "15s"})
+        release.sandstore("kv", "put", "colour", "green")
+        pods, first_s = release.uids(), expiry_s()
+        write_ca(3650)
+        wait_until("the certificate outlasts the first CA", lambda: expiry_s() > first_s + 700 * 86400)
+        wait_until("a pod with only the new CA connects", lambda: release.helm("test", check=False).returncode == 0)
+        self.assertEqual(release.uids(), pods)
+
+
+class MountExample(KubernetesTest):
+    def test_the_application_shares_files_with_the_cluster(self):
+        release = self.install("sandstore", {"replicas": 1})
+        release.sandstore("fs", "mkdir", "/app")
+        release.sandstore("fs", "chown", "1000:1000", "/app")
+        self.kubectl("label", "namespace", self.namespace, "--overwrite",
+                     "pod-security.kubernetes.io/enforce=privileged")
+        example = Path(CHART).with_name("mount-example.yaml").read_text()
+        self.kubectl("create", "-f", "-",
+                     stdin=example.replace("sandstore:local", IMAGE).replace("debian:bookworm-slim", LOAD_IMAGE))
+        self.kubectl("wait", "--for=condition=Ready", "pod/mount-example", f"--timeout={PATIENCE_S}s")
+        self.kubectl("exec", "mount-example", "--", "sh", "-c", "echo hello >/sandstore/files/app/greeting")
+        self.kubectl("delete", "pod", "mount-example")
+        self.assertEqual(release.sandstore("fs", "cat", "/app/greeting"), "hello\n")
 
 
 if __name__ == "__main__":

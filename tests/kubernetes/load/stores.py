@@ -17,6 +17,8 @@ CA = "/etc/ca/ca.crt"
 HOST, KEY, SECRET = (os.environ[name] for name in ("SERVICE", "SANDSTORE_ACCESS_KEY", "SANDSTORE_SECRET_KEY"))
 TLS = ssl.create_default_context(cafile=CA) if os.path.exists(CA) else None
 TIMEOUT_S = 30
+# A connection to a pod that is just exiting gets no response at all.
+CONNECT_TIMEOUT_S = 3
 
 
 class Retry(Exception):
@@ -27,10 +29,16 @@ def content_of(number, size=64):
     return hashlib.shake_128(str(number).encode()).hexdigest(size // 2)
 
 
+class Connection(http.client.HTTPConnection):
+    def connect(self):
+        super().connect()
+        self.sock.settimeout(TIMEOUT_S)
+        if TLS:
+            self.sock = TLS.wrap_socket(self.sock, server_hostname=self.host)
+
+
 def connect(host, port):
-    if TLS:
-        return http.client.HTTPSConnection(host, port, timeout=TIMEOUT_S, context=TLS)
-    return http.client.HTTPConnection(host, port, timeout=TIMEOUT_S)
+    return Connection(host, port, timeout=CONNECT_TIMEOUT_S)
 
 
 def assert_all_found(found, count):

@@ -1,14 +1,32 @@
 # docs/operations/kubernetes.md is the manual. values.schema.json rejects any key that is not listed here.
 
+# For `condition: sandstore.enabled` in a parent chart. This chart does not read it.
+enabled: true
+
 image:
+  registry: ""  # Replaces the registry in `repository`. global.imageRegistry takes precedence.
   repository: sandstore
   tag: local
+  digest: ""  # sha256:..., used instead of the tag.
   pullPolicy: IfNotPresent
   pullSecrets: []  # Names of Secrets.
+imagePullSecrets: []  # More of them, as names or as {name: NAME}.
 
 # Prefix of all object names, at most 39 characters. Empty: derived from the release name. Fixed at installation.
 fullnameOverride: ""
+# Replaces "sandstore" in the derived names and in the label app.kubernetes.io/name. Fixed at installation.
+nameOverride: ""
 clusterDomain: cluster.local
+
+# For every object. The labels also go on the pods.
+commonLabels: {}
+commonAnnotations: {}
+
+serviceAccount:
+  create: false
+  name: ""  # Empty: the name prefix if it is created, else the namespace's default account.
+  annotations: {}
+  automount: false  # Sandstore itself needs no token.
 
 # The number of identical nodes. Three survive the loss of one.
 replicas: 3
@@ -32,8 +50,13 @@ config:
   election-timeout: 1000
   heartbeat-interval: 100
 
-# Further environment variables of the nodes, as in a container's `env`.
+# Additions to the nodes' pods, as in a pod's `env`, `envFrom`, `volumes` and so on. Jobs do not get them.
 extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+extraInitContainers: []
 
 s3:
   enabled: true
@@ -52,8 +75,15 @@ tls:
   mode: required
   # A Secret with the certificate (tls.crt) and key (tls.key) of a CA for this cluster alone. Empty: generate one.
   existingSecret: ""
+  # Instead of a CA: a Secret with one certificate for all pods (tls.crt, tls.key) and its CA (ca.crt).
+  certificateSecret: ""
   # Validity of a pod's certificate, which is issued whenever the pod starts.
   days: 825
+  # A sidecar renews that certificate, and follows a replaced CA. It needs an image of 0.4 or later.
+  # auto: true, except that a running release without the sidecar gets it with its next image.
+  renew: auto
+  # After the CA is replaced, nodes are valid under both CAs for this long, and accept both for twice as long.
+  overlap: 10m
 
 # Encryption at rest, of the nodes' volumes and of backups. It cannot be turned off again.
 encryption:
@@ -80,7 +110,7 @@ resources:
   limits:
     memory: 2Gi
 
-# Of the init containers, hooks, backups and the test.
+# Of the init containers, the sidecar, hooks, backups and the test.
 jobResources:
   requests:
     cpu: 50m
@@ -123,6 +153,7 @@ podDisruptionBudget:
 
 service:
   type: ClusterIP
+  labels: {}
   annotations: {}
 
 networkPolicy:
@@ -170,5 +201,5 @@ restore:
   backup: ""  # The ID. Empty: the newest.
   encryptionSecret: ""  # For an encrypted backup: the Secret with its encryption-key.
 
-# Helm's shared values, when this chart is a dependency.
+# Helm's shared values, when this chart is a dependency. It reads imageRegistry and imagePullSecrets.
 global: {}

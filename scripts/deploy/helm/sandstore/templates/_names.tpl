@@ -1,40 +1,74 @@
 {{/*
+`helm upgrade --reuse-values` keeps the previous chart's defaults, so every template must accept that a value which was
+added later is missing.
+*/}}
+
+{{/*
 The prefix of all names, and the cluster's ID. A StatefulSet's name may have 52 characters, and the longest suffix is
 "-coordination". A hash keeps two releases apart if their names had to be shortened or rewritten.
 */}}
 {{- define "sandstore.name" -}}
-{{- $name := contains "sandstore" .Release.Name | ternary .Release.Name (printf "%s-sandstore" .Release.Name) -}}
+{{- $app := .Values.nameOverride | default "sandstore" -}}
+{{- $name := contains $app .Release.Name | ternary .Release.Name (printf "%s-%s" .Release.Name $app) -}}
 {{- if or (gt (len $name) 39) (not (regexMatch "^[a-z][-a-z0-9]*$" $name)) -}}
 {{- $stem := regexReplaceAll "^([0-9])" $name "s${1}" | replace "." "-" | trunc 32 | trimSuffix "-" -}}
-{{- $name = printf "%s-%s" $stem (sha256sum .Release.Name | trunc 6) -}}
+{{- $name = printf "%s-%s" $stem (print .Release.Name (.Values.nameOverride | default "") | sha256sum | trunc 6) -}}
 {{- end -}}
 {{- .Values.fullnameOverride | default $name -}}
 {{- end -}}
 
+{{/* A registry that is set replaces the one in the repository's name. */}}
 {{- define "sandstore.image" -}}
-{{- $tag := .Values.image.tag -}}
-{{ .Values.image.repository }}:{{ kindIs "string" $tag | ternary $tag (int64 $tag) }}
+{{- $image := .Values.image -}}
+{{- $repository := $image.repository -}}
+{{- with (.Values.global).imageRegistry | default $image.registry -}}
+{{- $path := regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" $repository "" -}}
+{{- $prefix := printf "%s/" (trimSuffix "/" .) -}}
+{{- $repository = hasPrefix $prefix $repository | ternary $repository (print $prefix $path) -}}
+{{- end -}}
+{{- if $image.digest -}}
+{{ $repository }}@{{ $image.digest }}
+{{- else -}}
+{{ $repository }}:{{ kindIs "string" $image.tag | ternary $image.tag (int64 $image.tag) }}
+{{- end -}}
 {{- end -}}
 
 {{- define "sandstore.selector" -}}
-app.kubernetes.io/name: sandstore
+app.kubernetes.io/name: {{ .Values.nameOverride | default "sandstore" }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
-{{- define "sandstore.labels" -}}
-{{ include "sandstore.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{/* The user's labels, without those that selectors use. Takes (list $ LABELS), which override commonLabels. */}}
+{{- define "sandstore.userLabels" -}}
+{{- $labels := merge (dict) (last . | default dict) ((first .).Values.commonLabels | default dict) -}}
+{{- with omit $labels "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component"
+  "sandstore/member" -}}
+{{ toYaml . }}
+{{- end -}}
 {{- end -}}
 
-{{/* An object's name, namespace and labels. Takes (list $ SUFFIX). */}}
+{{/* An object's name, namespace, annotations and labels. Takes (list $ SUFFIX [ANNOTATIONS [LABELS]]). */}}
 {{- define "sandstore.metadata" -}}
+{{- $arguments := concat . (list dict dict) -}}
 {{- $ := first . -}}
-name: {{ include "sandstore.name" $ }}{{ last . }}
+{{- $own := dict "app.kubernetes.io/version" $.Chart.AppVersion "app.kubernetes.io/managed-by" $.Release.Service
+  "helm.sh/chart" (printf "%s-%s" $.Chart.Name $.Chart.Version | replace "+" "_") -}}
+name: {{ include "sandstore.name" $ }}{{ index . 1 }}
 namespace: {{ $.Release.Namespace | quote }}
+{{- with merge (dict) (index $arguments 2 | default dict) ($.Values.commonAnnotations | default dict) }}
+annotations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
 labels:
-  {{- include "sandstore.labels" $ | nindent 2 }}
+  {{- include "sandstore.userLabels" (list $ (merge $own (index $arguments 3 | default dict))) | nindent 2 }}
+  {{- include "sandstore.selector" $ | nindent 2 }}
+{{- end -}}
+
+{{/* Empty: the namespace's default account. */}}
+{{- define "sandstore.serviceAccount" -}}
+{{- with .Values.serviceAccount -}}
+{{ .name | default (.create | empty | ternary "" (include "sandstore.name" $)) }}
+{{- end -}}
 {{- end -}}
 
 {{/*
@@ -56,6 +90,28 @@ The StatefulSets, as JSON: {"sets": [...]}. The first has the masters, and the l
 {{- $sets = append $sets (merge $set (dict "component" $component "name" $name)) -}}
 {{- end -}}
 {{- toJson (dict "sets" $sets) -}}
+{{- end -}}
+
+{{/* The first StatefulSet as it is in the cluster, as JSON. Empty if there is none, or if Helm cannot look. */}}
+{{- define "sandstore.running" -}}
+{{- $name := (first (include "sandstore.sets" . | fromJson).sets).name -}}
+{{- lookup "apps/v1" "StatefulSet" .Release.Namespace $name | toJson -}}
+{{- end -}}
+
+{{/*
+"true" if pods with TLS run `sandstore cert watch`, else "false". Images before 0.4 lack that command, so a running
+release without it gets it only with another image.
+*/}}
+{{- define "sandstore.renews" -}}
+{{- $renews := .Values.tls.renew -}}
+{{- if not (kindIs "bool" $renews) -}}
+{{- $running := include "sandstore.running" . | fromJson -}}
+{{- $renews = true -}}
+{{- if and $running (ne (dig "metadata" "annotations" "sandstore/renews" "" $running) "true") -}}
+{{- $renews = ne (first $running.spec.template.spec.containers).image (include "sandstore.image" .) -}}
+{{- end -}}
+{{- end -}}
+{{- $renews -}}
 {{- end -}}
 
 {{- define "sandstore.service" -}}
@@ -124,7 +180,12 @@ because a sole founder that lost its volume would start a second cluster.
 {{- end -}}
 
 {{- define "sandstore.caSecret" -}}
-{{ .Values.tls.existingSecret | default (printf "%s-ca" (include "sandstore.name" .)) }}
+{{ coalesce .Values.tls.certificateSecret .Values.tls.existingSecret (printf "%s-ca" (include "sandstore.name" .)) }}
+{{- end -}}
+
+{{/* The key of that Secret that holds the CA's certificate. */}}
+{{- define "sandstore.caKey" -}}
+{{ .Values.tls.certificateSecret | empty | ternary "tls.crt" "ca.crt" }}
 {{- end -}}
 
 {{/* Empty without encryption. */}}
@@ -153,4 +214,17 @@ persistence.size={{ .persistence.size }},persistence.storageClass={{ .persistenc
 {{- define "sandstore.backupDirectory" -}}
 {{- $suffix := .Values.encryption.enabled | ternary "-encrypted" "" -}}
 {{ .Values.backup.directory | default (print (include "sandstore.name" .) $suffix) }}
+{{- end -}}
+
+{{/*
+Non-empty if going from the Secret OLD to NEW changes KEY. Takes (list $ KEY OLD NEW OWN). NEW is generated unless OWN
+is set. A Secret of the user's that does not exist yet cannot be compared.
+*/}}
+{{- define "sandstore.changesKey" -}}
+{{- $values := list -}}
+{{- range slice . 2 4 -}}
+{{- $secret := lookup "v1" "Secret" (first $).Release.Namespace . -}}
+{{- $values = append $values (dig "data" (index $ 1) "" $secret | b64dec | trim) -}}
+{{- end -}}
+{{- if and (first $values) (ne (first $values) (last $values)) (or (last $values) (not (last .))) }}true{{ end -}}
 {{- end -}}

@@ -4,13 +4,15 @@
 {{- $set := .set -}}
 {{- $pod := dict "root" $ "tls" (include "sandstore.tls" $) -}}
 {{- $_ := set $pod "encryptionSecret" (include "sandstore.encryptionSecret" $) -}}
+{{- $issues := and $.Values.tls.enabled (not $.Values.tls.certificateSecret) -}}
+{{- $_ := set $pod "renews" (and $issues (eq (include "sandstore.renews" $) "true")) -}}
 {{- $serves := contains "coordination" $set.roles -}}
 {{- $stores := ne $set.roles "coordination" -}}
 {{- $scheme := include "sandstore.scheme" $ | upper -}}
 metadata:
   labels:
-    {{- with $.Values.podLabels }}
-    {{- toYaml . | nindent 4 }}
+    {{- with include "sandstore.userLabels" (list $ $.Values.podLabels) }}
+    {{- . | nindent 4 }}
     {{- end }}
     {{- include "sandstore.selector" $ | nindent 4 }}
     app.kubernetes.io/component: {{ $set.component }}
@@ -41,10 +43,15 @@ spec:
           {{- include "sandstore.selector" $ | nindent 10 }}
           app.kubernetes.io/component: {{ $set.component }}
     {{- end }}
-  {{- if $.Values.tls.enabled }}
+  {{- if or $issues $.Values.extraInitContainers }}
   initContainers:
+    {{- if $issues }}
     {{- $subject := list "node" "--node-id=$(POD_NAME)" (printf "--hosts=%s" (include "sandstore.hosts" $)) }}
     {{- include "sandstore.issueCertificate" (merge (dict "subject" $subject) $pod) | nindent 4 }}
+    {{- end }}
+    {{- with $.Values.extraInitContainers }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   {{- end }}
   containers:
     - name: sandstore
@@ -71,6 +78,10 @@ spec:
         {{- with $.Values.extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+      {{- with $.Values.extraEnvFrom }}
+      envFrom:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       ports:
         {{- range $name, $port := include "sandstore.ports" $ | fromJson }}
         {{- if or $serves (has $name (list "native" "console")) }}
@@ -114,8 +125,17 @@ spec:
       volumeMounts:
         - {name: data, mountPath: /var/lib/sandstore}
         {{- include "sandstore.mounts" $pod | nindent 8 }}
+        {{- with $.Values.extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    {{- with $.Values.extraContainers }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   volumes:
     {{- include "sandstore.volumes" $pod | nindent 4 }}
+    {{- with $.Values.extraVolumes }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 {{- end -}}
 
 {{- define "sandstore.nodeArguments" -}}

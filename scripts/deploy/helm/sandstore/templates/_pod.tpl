@@ -5,17 +5,31 @@ What the nodes, the jobs and the test have in common. These templates take a dic
   tls               off, optional or required
   encryptionSecret  the Secret to mount as /etc/sandstore/encryption-key; optional
   claim             the volume claim to mount at /backups; optional
+  renews            whether a sidecar renews the certificate; optional
+  early             whether the pod may run before the release's objects exist; optional
 */}}
 
 {{- define "sandstore.podSettings" -}}
-automountServiceAccountToken: false
+{{- $account := .root.Values.serviceAccount | default dict -}}
+automountServiceAccountToken: {{ $account.automount | default false }}
+{{- if not (and .early $account.create) }}
+{{- with include "sandstore.serviceAccount" .root }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+{{- end }}
 enableServiceLinks: false
 securityContext:
   {{- toYaml .root.Values.podSecurityContext | nindent 2 }}
 {{- with .root.Values.priorityClassName }}
 priorityClassName: {{ . }}
 {{- end }}
-{{- with .root.Values.image.pullSecrets }}
+{{- $secrets := list }}
+{{- range list .root.Values.image.pullSecrets .root.Values.imagePullSecrets (.root.Values.global).imagePullSecrets }}
+{{- range . }}
+{{- if kindIs "map" . }}{{ $secrets = append $secrets .name }}{{ else }}{{ $secrets = append $secrets . }}{{ end }}
+{{- end }}
+{{- end }}
+{{- with uniq $secrets }}
 imagePullSecrets:
   {{- range . }}
   - name: {{ . }}
@@ -41,7 +55,7 @@ securityContext:
   value: {{ .tls | quote }}
 {{- if ne .tls "off" }}
 - name: SANDSTORE_TLS_CA
-  value: /etc/sandstore/ca.crt
+  value: {{ .renews | empty | ternary "/etc/sandstore" "/run/tls" }}/ca.crt
 - name: SANDSTORE_TLS_CERT
   value: /run/tls/pod.crt
 - name: SANDSTORE_TLS_KEY
@@ -96,7 +110,16 @@ securityContext:
       - secret:
           name: {{ include "sandstore.caSecret" .root }}
           items:
-            - {key: tls.crt, path: ca.crt}
+            - {key: {{ include "sandstore.caKey" .root }}, path: ca.crt}
+{{- with .root.Values.tls.certificateSecret }}
+- name: tls
+  secret:
+    secretName: {{ . }}
+    defaultMode: 288
+    items:
+      - {key: tls.crt, path: pod.crt}
+      - {key: tls.key, path: pod.key}
+{{- else }}
 - name: ca
   secret:
     secretName: {{ include "sandstore.caSecret" .root }}
@@ -107,6 +130,7 @@ securityContext:
 - name: tls
   emptyDir: {medium: Memory, sizeLimit: 1Mi}
 {{- end }}
+{{- end }}
 {{- with .claim }}
 - name: backups
   persistentVolumeClaim:
@@ -115,8 +139,8 @@ securityContext:
 {{- end -}}
 
 {{/*
-The init container that issues the pod's certificate, and the only container that sees the CA's key. `subject` holds the
-arguments of `sandstore cert`. Kubernetes may run it again on the same volume, hence --replace.
+The init container that issues the pod's certificate, and the sidecar that renews it. No other container sees the CA's
+key. `subject` holds the arguments of `sandstore cert`. Kubernetes may run it again on the same volume, hence --replace.
 */}}
 {{- define "sandstore.issueCertificate" -}}
 - name: certificate
@@ -136,9 +160,34 @@ arguments of `sandstore cert`. Kubernetes may run it again on the same volume, h
   volumeMounts:
     - {name: ca, mountPath: /run/ca, readOnly: true}
     - {name: tls, mountPath: /run/tls}
+{{- if .renews }}
+- name: renewal
+  {{- include "sandstore.containerSettings" . | nindent 2 }}
+  restartPolicy: Always
+  args:
+    - cert
+    - watch
+    - /run/tls/pod.crt
+    - --dir=/run/ca
+    - --ca-out=/run/tls/ca.crt
+    - --days={{ int .root.Values.tls.days }}
+    - --overlap={{ .root.Values.tls.overlap | default "10m" }}
+  # The node needs this file.
+  startupProbe:
+    exec:
+      command: [/usr/local/bin/sandstore, cert, show, /run/tls/ca.crt]
+    periodSeconds: 1
+    timeoutSeconds: 10
+    failureThreshold: 60
+  resources:
+    {{- toYaml .root.Values.jobResources | nindent 4 }}
+  volumeMounts:
+    - {name: ca, mountPath: /run/ca, readOnly: true}
+    - {name: tls, mountPath: /run/tls}
+{{- end }}
 {{- end -}}
 
-{{/* A container that runs `sandstore` with `step.args`. */}}
+{{/* A container that runs `sandstore` with `step.args`, and with `step.env` if that is set. */}}
 {{- define "sandstore.step" -}}
 - name: {{ .step.name }}
   {{- include "sandstore.containerSettings" . | nindent 2 }}
@@ -146,6 +195,9 @@ arguments of `sandstore cert`. Kubernetes may run it again on the same volume, h
     {{- toYaml .step.args | nindent 4 }}
   env:
     {{- include "sandstore.clientEnv" . | nindent 4 }}
+    {{- with .step.env }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   resources:
     {{- toYaml .root.Values.jobResources | nindent 4 }}
   volumeMounts:
@@ -153,8 +205,8 @@ arguments of `sandstore cert`. Kubernetes may run it again on the same volume, h
 {{- end -}}
 
 {{- define "sandstore.jobLabels" -}}
-{{- with .Values.podLabels }}
-{{- toYaml . }}
+{{- with include "sandstore.userLabels" (list . .Values.podLabels) }}
+{{- . }}
 {{ end }}
 {{- include "sandstore.selector" . }}
 app.kubernetes.io/component: job
@@ -166,9 +218,10 @@ app.kubernetes.io/component: job
 restartPolicy: Never
 nodeSelector: {{ toJson .root.Values.nodeSelector }}
 tolerations: {{ toJson .root.Values.tolerations }}
-{{- if or (ne .tls "off") (initial .steps) }}
+{{- $issues := and (ne .tls "off") (not .root.Values.tls.certificateSecret) }}
+{{- if or $issues (initial .steps) }}
 initContainers:
-  {{- if ne .tls "off" }}
+  {{- if $issues }}
   {{- include "sandstore.issueCertificate" (merge (dict "subject" (list "client" "--name=root")) .) | nindent 2 }}
   {{- end }}
   {{- range initial .steps }}
@@ -197,11 +250,10 @@ template:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "sandstore.metadata" (list .root .suffix) | nindent 2 }}
-  annotations:
-    helm.sh/hook: {{ .hook }}
-    helm.sh/hook-delete-policy: before-hook-creation{{ if not .keep }},hook-succeeded{{ end }}
+  {{- $policy := .keep | empty | ternary "before-hook-creation,hook-succeeded" "before-hook-creation" }}
+  {{- $annotations := dict "helm.sh/hook" .hook "helm.sh/hook-delete-policy" $policy }}
+  {{- include "sandstore.metadata" (list .root .suffix $annotations) | nindent 2 }}
 spec:
   ttlSecondsAfterFinished: 86400
-  {{- include "sandstore.jobSpec" . | nindent 2 }}
+  {{- include "sandstore.jobSpec" (merge (dict "early" (hasPrefix "pre-" .hook)) .) | nindent 2 }}
 {{- end -}}

@@ -21,9 +21,7 @@ spec:
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  {{- include "sandstore.metadata" (list . "-backups") | nindent 2 }}
-  annotations:
-    helm.sh/resource-policy: keep
+  {{- include "sandstore.metadata" (list . "-backups" (dict "helm.sh/resource-policy" "keep")) | nindent 2 }}
 spec:
   accessModes: [ReadWriteOnce]
   {{- with .Values.backup.storageClass }}

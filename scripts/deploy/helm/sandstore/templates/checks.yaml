@@ -17,10 +17,20 @@
 {{- end }}
 
 {{- range $feature := list "tls" "encryption" }}
-{{- range $key, $secret := pick (get $.Values $feature) "existingSecret" "formerSecret" }}
+{{- range $key, $secret := pick (get $.Values $feature) "existingSecret" "formerSecret" "certificateSecret" }}
 {{- if and $secret (not (get $.Values $feature).enabled) }}
 {{- fail (printf "%s.%s needs %s.enabled" $feature $key $feature) }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{- if and .Values.tls.existingSecret .Values.tls.certificateSecret }}
+{{- fail "set either tls.existingSecret (a CA that issues certificates) or tls.certificateSecret, not both" }}
+{{- end }}
+
+{{- range .Values.extraVolumes }}
+{{- if has .name (list "data" "tmp" "secrets" "ca" "tls") }}
+{{- fail (printf "extraVolumes: the chart uses the name %s itself; choose another" .name) }}
 {{- end }}
 {{- end }}
 
@@ -41,7 +51,7 @@
 {{- end }}
 {{- end }}
 
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (first (include "sandstore.sets" . | fromJson).sets).name }}
+{{- with include "sandstore.running" . | fromJson }}
 {{- $modes := list (dig "metadata" "annotations" "sandstore/tls" "" .) (include "sandstore.tls" $) }}
 {{- if and (has "off" $modes) (has "required" $modes) }}
 {{- fail "old and new pods could not connect: upgrade with tls.enabled=true and tls.mode=optional first" }}
@@ -54,9 +64,39 @@
 {{- $mounted := dig "metadata" "annotations" "sandstore/secrets" "" . | splitList "," }}
 {{- range $secret := include "sandstore.secrets" $ | splitList "," }}
 {{- $isGenerated := not (has $secret (list $.Values.auth.existingSecret $.Values.tls.existingSecret
-  $.Values.encryption.existingSecret)) }}
+  $.Values.tls.certificateSecret $.Values.encryption.existingSecret)) }}
 {{- if and $isGenerated (has $secret $mounted) (not (lookup "v1" "Secret" $.Release.Namespace $secret)) }}
 {{- fail (printf "the Secret %s is missing, and new keys would not fit the cluster: restore it" $secret) }}
+{{- end }}
+{{- end }}
+
+{{- /* Another Secret must fit the running cluster. */}}
+{{- $auth := list $ "cluster-key" (first $mounted) (include "sandstore.authSecret" $) $.Values.auth.existingSecret }}
+{{- if include "sandstore.changesKey" $auth }}
+{{- fail (printf "another cluster-key would split the cluster and invalidate all access keys: copy it from %s"
+  (first $mounted)) }}
+{{- end }}
+{{- $isEncrypted := eq (dig "metadata" "annotations" "sandstore/encryption" "" .) "true" }}
+{{- if and $isEncrypted (not $.Values.encryption.formerSecret) }}
+{{- $new := include "sandstore.encryptionSecret" $ }}
+{{- $own := $.Values.encryption.existingSecret }}
+{{- if include "sandstore.changesKey" (list $ "encryption-key" (last $mounted) $new $own) }}
+{{- fail (printf "the volumes need their present key: also set encryption.formerSecret=%s" (last $mounted)) }}
+{{- end }}
+{{- end }}
+{{- if and (not (has "off" $modes)) (gt (len $mounted) 1) (or $.Values.roles.enabled (gt (int .spec.replicas) 1)) }}
+{{- $old := index $mounted 1 }}
+{{- $new := include "sandstore.caSecret" $ }}
+{{- $own := coalesce $.Values.tls.certificateSecret $.Values.tls.existingSecret }}
+{{- $shares := false }}
+{{- $before := (lookup "v1" "Secret" $.Release.Namespace $old).data | default dict }}
+{{- $after := (lookup "v1" "Secret" $.Release.Namespace $new).data | default dict }}
+{{- $trusted := get $after (include "sandstore.caKey" $) | b64dec | nospace }}
+{{- range print (get $before "tls.crt" | b64dec) (get $before "ca.crt" | b64dec) | nospace | splitList "-----" }}
+{{- $shares = or $shares (and (gt (len .) 64) (contains . $trusted)) }}
+{{- end }}
+{{- if and (not $shares) (include "sandstore.changesKey" (list $ "tls.key" $old $new $own)) }}
+{{- fail (printf "old and new pods would not trust each other: to renew the CA, put it into the Secret %s" $old) }}
 {{- end }}
 {{- end }}
 {{- end }}

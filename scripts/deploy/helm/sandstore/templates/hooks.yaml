@@ -32,7 +32,8 @@ not depend on a working cluster. Where Helm cannot look, as in `helm template`, 
 {{- end }}
 {{- end }}
 
-{{- $step := dict "name" "scale-down" "args" $scaleDown }}
+{{- /* `replicas` declares the size (--shrink). Images before 0.4 refuse the flag, but ignore the variable. */}}
+{{- $step := dict "name" "scale-down" "args" $scaleDown "env" (list (dict "name" "SANDSTORE_SHRINK" "value" "true")) }}
 {{- with and $shrinks .Values.scaleDown.enabled | ternary (prepend $checks $step) $checks }}
 ---
 {{ include "sandstore.hook" (dict "root" $ "tls" $runningTls "suffix" "-pre-upgrade" "hook" "pre-upgrade"

@@ -2,10 +2,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  {{- include "sandstore.metadata" (list . "") | nindent 2 }}
-    {{- with .Values.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "sandstore.metadata" (list . "" dict .Values.serviceMonitor.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -19,7 +16,7 @@ spec:
       tlsConfig:
         serverName: {{ include "sandstore.service" . }}
         ca:
-          secret: {name: {{ include "sandstore.caSecret" . }}, key: tls.crt}
+          secret: {name: {{ include "sandstore.caSecret" . }}, key: {{ include "sandstore.caKey" . }}}
       {{- end }}
       # The labels that the alert rules and dashboards expect.
       relabelings:

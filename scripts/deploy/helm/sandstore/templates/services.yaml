@@ -17,11 +17,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "sandstore.metadata" (list . "") | nindent 2 }}
-  {{- with .Values.service.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "sandstore.metadata" (list . "" .Values.service.annotations .Values.service.labels) | nindent 2 }}
 spec:
   type: {{ .Values.service.type }}
   selector:

@@ -1,17 +1,18 @@
 {{- range $set := (include "sandstore.sets" . | fromJson).sets }}
 {{- $template := include "sandstore.nodePod" (dict "root" $ "set" $set) }}
+{{- /* The next upgrade reads these, in checks.yaml and hooks.yaml. */}}
+{{- $annotations := dict
+  "sandstore/tls" (include "sandstore.tls" $)
+  "sandstore/renews" (include "sandstore.renews" $)
+  "sandstore/encryption" (toString $.Values.encryption.enabled)
+  "sandstore/claim" (include "sandstore.claimSettings" $set)
+  "sandstore/secrets" (include "sandstore.secrets" $)
+  "sandstore/pod-checksum" (sha256sum $template) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  {{- include "sandstore.metadata" (list $ $set.suffix) | nindent 2 }}
-  # The next upgrade reads these, in checks.yaml and hooks.yaml.
-  annotations:
-    sandstore/tls: {{ include "sandstore.tls" $ | quote }}
-    sandstore/encryption: {{ $.Values.encryption.enabled | quote }}
-    sandstore/claim: {{ include "sandstore.claimSettings" $set | quote }}
-    sandstore/secrets: {{ include "sandstore.secrets" $ | quote }}
-    sandstore/pod-checksum: {{ sha256sum $template | quote }}
+  {{- include "sandstore.metadata" (list $ $set.suffix $annotations) | nindent 2 }}
 spec:
   replicas: {{ int $set.replicas }}
   serviceName: {{ include "sandstore.name" $ }}-headless

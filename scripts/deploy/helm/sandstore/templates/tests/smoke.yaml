@@ -6,8 +6,8 @@ metadata:
   labels:
     {{- include "sandstore.jobLabels" . | nindent 4 }}
   annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation
+    {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" }}
+    {{- merge $hook (.Values.commonAnnotations | default dict) | toYaml | nindent 4 }}
 spec:
   {{- $servers := printf "--servers=%s:8080" (include "sandstore.service" .) }}
   {{- $smoke := dict "name" "smoke" "args" (list "smoke" $servers) }}
