@@ -30,6 +30,7 @@
 #include "apps/terminal/units.h"
 #include "net/address.h"
 #include "runtime/disk/disk_cipher.h"
+#include "runtime/flag_environment.h"
 #include "runtime/flags.h"
 #include "runtime/input_text.h"
 #include "runtime/message_of.h"
