@@ -8,7 +8,7 @@ PREFIX ?= /usr/local
 
 .DEFAULT_GOAL := help
 .PHONY: help run setup build test test-all test-containers asan tsan image up logs smoke down clean format tidy \
-        profiles check \
+        profiles check test-packages \
         bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients s3-up s3-health s3-down \
         programs install package lint reference sim-up sim-down sim-status sim-test test-clouds \
         search-up search-down health shell-master shell-coordination shell-data scan test-search-clients \
@@ -158,11 +158,14 @@ test-search-clients: build ## test search with opensearch-py, opensearch-js, Lan
 	@build/clients/bin/python3 -B tests/search/clients_test.py
 	@build/clients/bin/python3 -B tests/search/task_clients_test.py
 
-test-containers: programs ## run the tests that need Docker: the image, docker-compose.yaml and the packages
+test-containers: programs ## test the image, docker-compose.yaml and the README's Compose tour; needs Docker
+	@$(SETUP) --package
+	@SANDSTORE_TEST_LINK_IMAGE=1 tests/containers/run $(ARGS)
+
+test-packages: programs ## install, upgrade and remove the packages in clean containers; needs Docker
 	@$(SETUP) --package
 	@scripts/package build/$(PRESET)
-	@SANDSTORE_TEST_LINK_IMAGE=1 tests/containers/run $(ARGS)
-	@tests/containers/package
+	@tests/containers/package build/$(PRESET)
 
 # The README's commands build and run the release program, whatever the preset: they are left to `make test`.
 asan: setup ## run the tests under AddressSanitizer and UndefinedBehaviorSanitizer
