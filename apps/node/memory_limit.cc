@@ -7,6 +7,7 @@
 #include <fstream>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "runtime/message_of.h"
 #include "runtime/text.h"
@@ -41,35 +42,52 @@ uint64_t process_status_bytes(std::string_view name) {
     return 0;
 }
 
-}  // namespace
-
-std::optional<uint64_t> cgroup_memory_limit(const std::string& root) {
-    std::optional<uint64_t> lowest;
-    // In a container the group's own path may not exist, and the mount point is the group.
-    const auto read_up_from = [&](std::string_view mount, std::string path, std::string_view file) {
-        while (true) {
-            uint64_t bytes = 0;
-            if (std::ifstream(str_cat(root, mount, path, "/", file)) >> bytes && bytes < kNoCgroupLimitFrom) {
-                lowest = std::min(bytes, lowest.value_or(bytes));
-            }
-            const size_t slash = path.rfind('/');
-            if (slash == std::string::npos) return;
-            path.resize(slash);
-        }
-    };
+// The folders of this process's control group and of its ancestors, in cgroup v2 and in v1's `controller`.
+// In a container the group's own path may not exist, and the mount point is the group.
+std::vector<std::string> cgroup_folders(const std::string& root, std::string_view controller) {
+    std::vector<std::string> folders;
     std::ifstream groups(root + "/proc/self/cgroup");
     for (std::string line; std::getline(groups, line);) {  // "0::/path" in v2, "7:memory:/path" in v1.
         const size_t first = line.find(':');
         const size_t second = first == std::string::npos ? first : line.find(':', first + 1);
         if (second == std::string::npos) continue;
         const std::string controllers = str_cat(",", line.substr(first + 1, second - first - 1), ",");
-        const std::string path = line.substr(second + 1);
-        if (controllers == ",,") {
-            read_up_from("/sys/fs/cgroup", path, "memory.max");
-            read_up_from("/sys/fs/cgroup", path, "memory.high");
-        } else if (controllers.find(",memory,") != std::string::npos) {
-            read_up_from("/sys/fs/cgroup/memory", path, "memory.limit_in_bytes");
+        const bool is_v2 = controllers == ",,";
+        if (!is_v2 && controllers.find(str_cat(",", controller, ",")) == std::string::npos) continue;
+        for (std::string path = line.substr(second + 1);; path.resize(path.rfind('/'))) {
+            folders.push_back(str_cat(root, "/sys/fs/cgroup/", is_v2 ? "" : controller, path, "/"));
+            if (path.find('/') == std::string::npos) break;
         }
+    }
+    return folders;
+}
+
+}  // namespace
+
+std::optional<uint64_t> cgroup_memory_limit(const std::string& root) {
+    std::optional<uint64_t> lowest;
+    for (const std::string& folder : cgroup_folders(root, "memory")) {
+        for (const char* file : {"memory.max", "memory.high", "memory.limit_in_bytes"}) {
+            uint64_t bytes = 0;
+            if (std::ifstream(folder + file) >> bytes && bytes < kNoCgroupLimitFrom)
+                lowest = std::min(bytes, lowest.value_or(bytes));
+        }
+    }
+    return lowest;
+}
+
+std::optional<uint64_t> cgroup_cpu_limit(const std::string& root) {
+    std::optional<uint64_t> lowest;
+    for (const std::string& folder : cgroup_folders(root, "cpu")) {
+        int64_t quota_us = 0;
+        int64_t period_us = 0;
+        if (!(std::ifstream(folder + "cpu.max") >> quota_us >> period_us)) {
+            std::ifstream(folder + "cpu.cfs_quota_us") >> quota_us;
+            std::ifstream(folder + "cpu.cfs_period_us") >> period_us;
+        }
+        if (quota_us <= 0 || period_us <= 0) continue;
+        const auto cpus = static_cast<uint64_t>((quota_us - 1) / period_us + 1);
+        lowest = std::min(cpus, lowest.value_or(cpus));
     }
     return lowest;
 }

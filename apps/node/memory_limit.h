@@ -20,6 +20,8 @@ struct AvailableMemory {
 // The lowest memory limit of this process's control group and its ancestors, in cgroup v1 or v2. `root` is put in
 // front of /proc and /sys. Nothing: there is no limit, or it cannot be read.
 std::optional<uint64_t> cgroup_memory_limit(const std::string& root = "");
+// Likewise the lowest CPU quota, rounded up to whole CPUs.
+std::optional<uint64_t> cgroup_cpu_limit(const std::string& root = "");
 
 // Sets the memory fields of `limits`. `wanted_bytes` is the flag: absent for the default, 0 for no limit.
 void fill_memory_limits(std::optional<uint64_t> wanted_bytes, const AvailableMemory& available,

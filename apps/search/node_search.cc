@@ -54,7 +54,7 @@ size_t search_threads() {
     cpu_set_t cpus;
     CPU_ZERO(&cpus);
     const int count = sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) : kSearchThreadsDefaultMax;
-    return std::clamp(count, 1, kSearchThreadsDefaultMax);
+    return std::min<uint64_t>(std::clamp(count, 1, kSearchThreadsDefaultMax), cgroup_cpu_limit().value_or(UINT64_MAX));
 }
 
 // A default is lowered to a quarter of the cgroup's limit.

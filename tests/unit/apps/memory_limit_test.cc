@@ -37,6 +37,18 @@ TEST_F(CgroupLimit, a_v1_container_sees_its_group_at_the_mount_point) {
     EXPECT_EQ(cgroup_memory_limit(root), 7000u);
 }
 
+TEST_F(CgroupLimit, the_lowest_cpu_quota_counts_and_is_rounded_up) {
+    write("/proc/self/cgroup", "0::/pod/container\n3:cpu,cpuacct:/docker/1\n");
+    write("/sys/fs/cgroup/pod/container/cpu.max", "max 100000\n");
+    write("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1\n");
+    write("/sys/fs/cgroup/cpu/cpu.cfs_period_us", "100000\n");
+    EXPECT_EQ(cgroup_cpu_limit(root), std::nullopt);
+    write("/sys/fs/cgroup/pod/cpu.max", "250000 100000\n");
+    EXPECT_EQ(cgroup_cpu_limit(root), 3u);
+    write("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "200000\n");
+    EXPECT_EQ(cgroup_cpu_limit(root), 2u);
+}
+
 TEST(MemoryLimits, the_default_leaves_a_reserve_and_the_flag_overrides_it) {
     constexpr uint64_t kMiB = uint64_t{1} << 20;
     pb::ResourceLimits limits;
