@@ -27,6 +27,15 @@ bool selects_path(const std::vector<std::string>& patterns, std::string_view pat
     }
 }
 
+// Whether a pattern may match something inside the object whose path, with its final dot, is `inside`.
+bool may_select_inside(const std::vector<std::string>& patterns, std::string_view inside) {
+    return std::ranges::any_of(patterns, [inside](std::string_view pattern) {
+        const size_t star = pattern.find('*');
+        return pattern.starts_with(inside) ||
+               (star != std::string_view::npos && inside.starts_with(pattern.substr(0, star)));
+    });
+}
+
 // Copies the selected members of an object or the selected items of an array. `path` is empty or ends with a dot.
 Json filter_container(const SourceFilter& filter, Json container, std::string* path, bool is_included, uint64_t* work) {
     const auto is_container = [](const Json& value) { return value.is_object() || value.is_array(); };
@@ -48,10 +57,13 @@ Json filter_container(const SourceFilter& filter, Json container, std::string* p
         const bool is_selected = is_included || selects_path(filter.includes, *path, parent, work);
         if (!is_container(member.value)) {
             if (is_selected) kept.add(std::move(member.key), std::move(member.value));
-        } else if (is_selected && filter.excludes.empty()) {
+            continue;
+        }
+        path->push_back('.');
+        // As in OpenSearch, an array loses its empty items only if an exclusion may reach into it.
+        if (is_selected && !may_select_inside(filter.excludes, *path)) {
             kept.add(std::move(member.key), std::move(member.value));
         } else {
-            path->push_back('.');
             Json inner = filter_container(filter, std::move(member.value), path, is_selected, work);
             if (is_selected || !is_empty(inner)) kept.add(std::move(member.key), std::move(inner));
         }

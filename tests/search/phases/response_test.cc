@@ -109,6 +109,14 @@ TEST(SearchPhases, an_unfiltered_source_keeps_its_bytes) {
     EXPECT_EQ(SourceFilter::parse("b").apply(source).dump(), R"({"b":1.50})");
 }
 
+TEST(SearchPhases, an_exclusion_changes_only_the_fields_that_it_can_reach) {
+    const std::string source = R"({"v":1,"rows":[[],[1]],"steps":[{},{"n":1,"m":2}]})";
+    const auto without = [&](const char* pattern) { return SourceFilter{true, {}, {pattern}}.apply(source).dump(); };
+    EXPECT_EQ(without("v*"), R"({"rows":[[],[1]],"steps":[{},{"n":1,"m":2}]})");
+    EXPECT_EQ(without("steps.n"), R"({"v":1,"rows":[[],[1]],"steps":[{"m":2}]})");
+    EXPECT_EQ(without("*.n"), R"({"v":1,"rows":[[1]],"steps":[{"m":2}]})");
+}
+
 TEST(SearchPhases, the_mapping_and_the_alias_limit_what_is_returned) {
     TestIndex index(1, R"({"_source": {"excludes": ["secret"]},
                            "properties": {"n": {"type": "long"}, "secret": {"type": "keyword"}}})");
