@@ -137,7 +137,7 @@ class ClassicParser {
         }
         if (term.kind == Kind::kPrefix) {
             text.pop_back();
-            return on_fields(field, [&](const Field& on) { return typed_prefix(builder_, on, text, options_); });
+            return on_fields(field, [&](const Field& on) { return of_prefix(on, text); });
         }
         if (tilde == nullptr) return of_text(field, text);
         FuzzyOptions fuzzy = options_.text.fuzzy;
@@ -196,6 +196,12 @@ class ClassicParser {
 
     PatternOptions pattern_options() const { return {false, options_.rewrite, kRegexpAll}; }
 
+    QueryPtr of_prefix(const Field& field, const std::string& text) {
+        if (field.type != FieldType::kText) return builder_->prefix(field, text, pattern_options());
+        if (options_.analyzes_wildcards) return analyzed_prefix(builder_, field, text, options_, false);
+        return builder_->prefix(field, normalized(field, text, options_), pattern_options());
+    }
+
     QueryPtr of_wildcard(const std::string& field, const std::string& pattern) {
         if (pattern == "*" && !field.empty()) return field == "*" ? builder_->all() : builder_->exists(field);
         if (pattern == "*") return on_fields(field, [&](const Field& on) { return builder_->exists(on.path); });
@@ -203,7 +209,9 @@ class ClassicParser {
             syntax_error("'*' or '?' not allowed as first character in WildcardQuery");
         }
         return on_fields(field, [&](const Field& on) {
-            const Analyzer* analyzer = options_.text.analyzer ? options_.text.analyzer : on.search_analyzer;
+            const bool is_analyzed = on.type == FieldType::kText || options_.analyzes_wildcards;
+            const Analyzer* analyzer =
+                options_.text.analyzer && is_analyzed ? options_.text.analyzer : on.search_analyzer;
             return builder_->wildcard(on, analyzer ? normalize_wildcard(pattern, *analyzer) : pattern,
                                       pattern_options());
         });
@@ -229,14 +237,34 @@ std::string normalized(const Field& field, const std::string& text, const QueryS
     return analyzer != nullptr && field.is_string() ? analyzer->normalize(text) : text;
 }
 
-QueryPtr typed_prefix(QueryBuilder* builder, const Field& field, const std::string& text,
-                      const QueryStringOptions& options) {
-    if (!options.analyzes_wildcards || field.type != FieldType::kText) {
-        return builder->prefix(field, normalized(field, text, options), {false, options.rewrite, kRegexpAll});
+QueryPtr analyzed_prefix(QueryBuilder* builder, const Field& field, const std::string& text,
+                         const QueryStringOptions& options, bool normalizes_terms) {
+    const Analyzer& analyzer = options.text.analyzer ? *options.text.analyzer : *field.search_analyzer;
+    builder->budget()->work(1 + text.size());
+    TokenList list;
+    analyzer.analyze(text, &list);
+    if (list.tokens.size() > kClausesMax) fail_too_many_clauses();
+    std::vector<Clause> clauses;
+    for (size_t at = 0; at < list.tokens.size();) {
+        std::vector<std::string> terms;
+        for (const uint32_t position = list.tokens[at].position;
+             at < list.tokens.size() && list.tokens[at].position == position; ++at) {
+            const std::string_view term = list.term(list.tokens[at]);
+            terms.push_back(normalizes_terms ? analyzer.normalize(term) : std::string(term));
+        }
+        if (at < list.tokens.size()) {
+            clauses.push_back({builder->analyzed_terms(field, std::move(terms)), options.text.occur});
+            continue;
+        }
+        std::vector<Clause> prefixes;
+        prefixes.reserve(terms.size());
+        for (const std::string& term : terms)
+            prefixes.push_back({builder->prefix(field, term, {false, options.rewrite, kRegexpAll})});
+        clauses.push_back(
+            {prefixes.size() == 1 ? prefixes[0].query : builder->boolean(std::move(prefixes)), options.text.occur});
     }
-    TextOptions analyzed = options.text;
-    analyzed.type = TextOptions::Type::kBoolPrefix;
-    return text_query(builder, {{&field, 1}}, text, analyzed);
+    if (clauses.empty()) return nullptr;
+    return clauses.size() == 1 ? clauses[0].query : builder->boolean(std::move(clauses));
 }
 
 QueryPtr on_each_field(QueryBuilder* builder, const FieldList& fields, const TextOptions& options,

@@ -44,11 +44,12 @@ enum SimpleOperator : uint32_t {
 QueryPtr simple_query(QueryBuilder* builder, std::string_view text, const QueryStringOptions& options,
                       uint32_t operators);
 
-// What both languages do with "text*" and "text~" on one field. `normalized` applies the analyzer's character-level
-// filters. The prefix query is null if analysis leaves no term.
+// Applies the analyzer's character-level filters, as both languages do with "text*" and "text~".
 std::string normalized(const Field& field, const std::string& text, const QueryStringOptions& options);
-QueryPtr typed_prefix(QueryBuilder* builder, const Field& field, const std::string& text,
-                      const QueryStringOptions& options);
+// "text*" with `analyze_wildcard`, on a field that has an analyzer: the terms at the last position are prefixes,
+// whatever follows them. Null if analysis leaves no term.
+QueryPtr analyzed_prefix(QueryBuilder* builder, const Field& field, const std::string& text,
+                         const QueryStringOptions& options, bool normalizes_terms);
 
 // The best of the queries that `build` returns for the fields, leaving out null ones.
 QueryPtr on_each_field(QueryBuilder* builder, const FieldList& fields, const TextOptions& options,

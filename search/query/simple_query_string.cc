@@ -133,10 +133,14 @@ class SimpleParser {
         if (is_prefix) word.pop_back();
         FuzzyOptions fuzzy = options_.text.fuzzy;
         fuzzy.fuzziness = Fuzziness::fixed(edits);
-        return on_each_field(builder_, fields_, options_.text, [&](const Field& field) {
-            if (is_prefix) return typed_prefix(builder_, field, word, options_);
-            return builder_->fuzzy(field, normalized(field, word, options_), fuzzy);
+        QueryPtr query = on_each_field(builder_, fields_, options_.text, [&](const Field& field) {
+            if (!is_prefix) return builder_->fuzzy(field, normalized(field, word, options_), fuzzy);
+            if (!options_.analyzes_wildcards) return builder_->prefix(field, normalized(field, word, options_), {});
+            if (field.search_analyzer == nullptr && !field.is_metadata) return builder_->none("the field has no terms");
+            if (field.search_analyzer == nullptr) return builder_->prefix(field, word, {});
+            return analyzed_prefix(builder_, field, word, options_, true);
         });
+        return query != nullptr ? query : builder_->none("the prefix has no terms");
     }
 
     QueryPtr of_text(const FieldList& fields, const std::string& text, const TextOptions& options) {
