@@ -1,7 +1,7 @@
 #include "actors/raft/feature_level.h"
 
 #ifndef SANDSTORE_FEATURE_LEVEL
-#define SANDSTORE_FEATURE_LEVEL 11
+#define SANDSTORE_FEATURE_LEVEL 12
 #endif
 
 namespace sandstore {

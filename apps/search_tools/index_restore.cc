@@ -132,6 +132,7 @@ class ClusterIndexRestore final : public IndexRestore {
     MetadataPointer change(Catalog::Edit edit) { return connection_->wait(catalog_->change(std::move(edit))); }
 
     void stage(IndexDefinition saved, Item* item) {
+        saved.settings().require_analysis_version(analysis_version_at(connection_->feature_level()));
         item->saved = std::make_shared<IndexDefinition>(std::move(saved));
         const std::string uuid = item->staged ? item->staged->uuid : catalog_->new_uuid();
         IndexDefinition next = while_restoring(with_identity(*item->saved, item->target, uuid), item->mark);

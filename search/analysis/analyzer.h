@@ -49,10 +49,21 @@ class Analyzer {
     Chain chain_;
 };
 
+// An index keeps the version of analysis that it was created with, so that its queries produce the terms that its
+// documents have. Any change to the terms of some text needs a new version, and a feature level (index_settings.h).
+enum class AnalysisVersion : uint8_t {
+    // RE2 runs all patterns, with its own meaning where Java's or Lucene's differs. Mapping rules do not join the
+    // halves of a surrogate pair. A text without terms does not exist in a field with `fielddata`.
+    kOriginal = 1,
+    kExactPatterns = 2,
+    kLatest = kExactPatterns,
+};
+
 struct AnalysisLimits {
     int max_ngram_diff = 1;       // index.max_ngram_diff
     int max_shingle_diff = 3;     // index.max_shingle_diff
     int max_token_count = 10000;  // index.analyze.max_token_count
+    AnalysisVersion version = AnalysisVersion::kLatest;
 };
 
 // The analyzers and normalizers of one index: the built-in ones and those that its settings define.

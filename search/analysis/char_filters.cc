@@ -21,13 +21,14 @@ class MappingCharFilter : public CharFilter {
         if (!settings.has("mappings")) {
             illegal_argument("mapping requires either `mappings` or `mappings_path` to be configured");
         }
+        const AnalysisVersion version = settings.limits().version;
         for (const std::string_view rule : settings.list("mappings")) {
             const size_t arrow = rule.rfind("=>");
             if (arrow == std::string_view::npos) illegal_argument("Invalid mapping rule : [", rule, "]");
-            const std::string from = unescape_rule(trim_whitespace(rule.substr(0, arrow)));
+            const std::string from = unescape_rule(trim_whitespace(rule.substr(0, arrow)), version);
             if (from.empty()) illegal_argument("cannot match the empty string");
             if (from.size() > kMappedBytesMax) unsupported("mapping rules of more than ", kMappedBytesMax, " bytes");
-            if (!replacements_.emplace(from, unescape_rule(trim_whitespace(rule.substr(arrow + 2)))).second) {
+            if (!replacements_.emplace(from, unescape_rule(trim_whitespace(rule.substr(arrow + 2)), version)).second) {
                 illegal_argument("match \"", from, "\" was already added");
             }
             uint16_t& longest = longest_[static_cast<uint8_t>(from[0])];
@@ -58,7 +59,8 @@ class MappingCharFilter : public CharFilter {
 class PatternCharFilter : public CharFilter {
  public:
     explicit PatternCharFilter(const ComponentSettings& settings)
-        : regex_(settings.text("pattern"), settings.text("flags")), replacement_(settings.text("replacement")) {
+        : regex_(settings.text("pattern"), settings.text("flags"), settings.limits().version),
+          replacement_(settings.text("replacement")) {
         is_per_character = true;
         if (settings.text("pattern").empty()) {
             illegal_argument("pattern is missing for [", settings.name(), "] char filter of type 'pattern_replace'");
@@ -86,8 +88,15 @@ class PatternCharFilter : public CharFilter {
 
 }  // namespace
 
-std::string unescape_rule(std::string_view text) {
+std::string unescape_rule(std::string_view text, AnalysisVersion version) {
     constexpr std::string_view kEscapes = "ntrbf";
+    const auto unit_at = [text](size_t at) {
+        const std::string_view digits = text.substr(at, 4);
+        uint32_t unit = 0;
+        const char* end = std::from_chars(digits.data(), digits.data() + digits.size(), unit, 16).ptr;
+        if (end - digits.data() != 4) illegal_argument("Invalid escaped char in [", text, "]");
+        return unit;
+    };
     std::string out;
     for (size_t at = 0; at < text.size(); ++at) {
         if (text[at] != '\\') {
@@ -96,12 +105,14 @@ std::string unescape_rule(std::string_view text) {
         }
         if (++at == text.size()) illegal_argument("Invalid escaped char in [", text, "]");
         if (text[at] == 'u') {
-            const std::string_view digits = text.substr(at + 1, 4);
-            uint32_t character = 0;
-            const char* end = std::from_chars(digits.data(), digits.data() + digits.size(), character, 16).ptr;
-            if (end - digits.data() != 4) illegal_argument("Invalid escaped char in [", text, "]");
-            append_character(&out, character);
+            char32_t character = unit_at(at + 1);
             at += 4;
+            if (version != AnalysisVersion::kOriginal && (character & 0xFC00U) == 0xD800 &&
+                text.substr(at + 1).starts_with("\\u") && (unit_at(at + 3) & 0xFC00U) == 0xDC00) {
+                character = code_point_of_surrogates(character, unit_at(at + 3));
+                at += 6;
+            }
+            append_character(&out, character);
         } else {
             const size_t known = kEscapes.find(text[at]);
             out += known == std::string_view::npos ? text[at] : "\n\t\r\b\f"[known];

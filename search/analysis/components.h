@@ -142,7 +142,8 @@ struct GramSizes {
 };
 
 void porter_stem(std::string* word);
-std::string unescape_rule(std::string_view text);  // Decodes \n, \u0020 and the like. Throws 400.
+// Decodes \n, \u0020 and the like. Throws 400.
+std::string unescape_rule(std::string_view text, AnalysisVersion version = AnalysisVersion::kLatest);
 
 // Throws 400 if `name` is an analyzer, tokenizer or filter that OpenSearch has and Sandstore lacks.
 void refuse_if_unsupported_analysis(std::string_view kind, std::string_view name);

@@ -4,6 +4,8 @@
 #include <algorithm>
 
 #include "search/analysis/components.h"
+#include "search/analysis/regex_program.h"
+#include "search/analysis/regexp_syntax.h"
 #include "search/analysis/unicode.h"
 #include "search/base/error.h"
 #include "search/base/values.h"
@@ -12,9 +14,11 @@ namespace sandstore::search {
 namespace {
 
 constexpr int64_t kRegexMemoryBytesMax = 2 << 20;
-constexpr size_t kRegexGroupsMax = 32;
+constexpr size_t kRegexGroupsMax = RegexProgram::kGroupsMax;
 constexpr size_t kJavaRegexBytesMax = 8 << 10;  // RE2's limit on memory does not cover its parser.
 constexpr size_t kRegexStatesPerScan = 32;      // With more states RE2 may have to leave its fast automaton.
+
+// The translation to RE2 defines AnalysisVersion::kOriginal, so its differences from Java must stay as they are.
 
 // Java's named classes, as the content of a character class of RE2.
 constexpr std::pair<std::string_view, std::string_view> kJavaClasses[] = {
@@ -104,9 +108,53 @@ size_t repetition_factor(std::string_view pattern) {
 
 }  // namespace
 
-JavaRegex::JavaRegex(std::string_view pattern, std::string_view flags) {
+JavaRegex::JavaRegex(std::string_view pattern, std::string_view flags, AnalysisVersion version) {
     if (pattern.size() > kJavaRegexBytesMax)
         unsupported("regular expressions of more than ", kJavaRegexBytesMax, " bytes");
+    if (version == AnalysisVersion::kOriginal) {
+        use_original_translation(pattern, flags);
+        return;
+    }
+    try {
+        program_ = std::make_shared<const RegexProgram>(RegexProgram::compile(pattern, flags));
+    } catch (const Error& error) {
+        if (error.type != kPatternSyntaxError) throw;
+        try {
+            use_original_translation(pattern, flags);  // Stored templates may have RE2's syntax, such as (?P<name>x).
+        } catch (const Error&) {
+            throw Error(error);
+        }
+    }
+}
+
+JavaRegex JavaRegex::of_lucene_syntax(std::string_view pattern) {
+    if (pattern.size() > kJavaRegexBytesMax)
+        unsupported("regular expressions of more than ", kJavaRegexBytesMax, " bytes");
+    queries::PatternFormula formula;
+    try {
+        formula = queries::translate_regexp(pattern, queries::kRegexpAll, false);
+    } catch (const Error& error) {
+        if (error.reason.starts_with("Sandstore does not support")) throw;
+        return JavaRegex(pattern, {}, AnalysisVersion::kOriginal);  // Stored templates may have escapes such as \t.
+    }
+    if (formula.kind != queries::PatternFormula::Kind::kPattern)
+        unsupported("the operators [~] and [&] in the pattern [", pattern, "]; escape them with a backslash");
+    re2::RE2::Options options;
+    options.set_log_errors(false);
+    options.set_max_mem(kRegexMemoryBytesMax);
+    options.set_dot_nl(true);
+    options.set_longest_match(true);
+    JavaRegex regex;
+    regex.compiled_ = std::make_shared<re2::RE2>(formula.pattern, options);
+    if (!regex.compiled_->ok()) unsupported("the pattern [", pattern, "]: ", regex.compiled_->error());
+    regex.width_ =
+        std::min(1 + pattern.size() * repetition_factor(pattern), static_cast<size_t>(regex.compiled_->ProgramSize()));
+    regex.may_rescan_ = has_inner_repetition(formula.pattern);
+    regex.skips_empty_matches_ = true;
+    return regex;
+}
+
+void JavaRegex::use_original_translation(std::string_view pattern, std::string_view flags) {
     re2::RE2::Options options;
     options.set_log_errors(false);
     options.set_max_mem(kRegexMemoryBytesMax);
@@ -131,38 +179,56 @@ JavaRegex::JavaRegex(std::string_view pattern, std::string_view flags) {
     }
     compiled_ = std::make_shared<re2::RE2>(
         options.literal() ? std::string(pattern) : prefix + translate_java_regex(pattern, has_comments), options);
-    if (!compiled_->ok()) fail(400, "pattern_syntax_exception", compiled_->error(), " in [", pattern, "]");
+    if (!compiled_->ok()) fail(400, kPatternSyntaxError, compiled_->error(), " in [", pattern, "]");
     if (group_count() > kRegexGroupsMax) unsupported("more than ", kRegexGroupsMax, " groups in [", pattern, "]");
     width_ = std::min(1 + pattern.size() * repetition_factor(pattern), static_cast<size_t>(compiled_->ProgramSize()));
     may_rescan_ = !options.literal() && has_inner_repetition(compiled_->pattern());
 }
 
 size_t JavaRegex::group_count() const {
-    return static_cast<size_t>(compiled_->NumberOfCapturingGroups());
+    return program_ ? program_->group_count : static_cast<size_t>(compiled_->NumberOfCapturingGroups());
 }
 
-bool JavaRegex::matches(std::string_view text) const {
+bool JavaRegex::matches(std::string_view text, AnalysisWork* work) const {
+    uint32_t slots[2 * (kRegexGroupsMax + 1)];
+    if (program_) return program_->search(text, 0, true, slots, work);
+    work->add(text.size() * width_);
     return compiled_->Match({text.data(), text.size()}, 0, text.size(), re2::RE2::ANCHOR_BOTH, nullptr, 0);
 }
 
-bool JavaRegex::find(std::string_view text, size_t* at, Groups* groups, AnalysisWork* work) const {
-    if (*at > text.size()) return false;
-    if (*at == 0) work->add(scan_work(text.size()));
-    work->add(width_ + (may_rescan_ ? (text.size() - *at) * (1 + width_ / kRegexStatesPerScan) : 0));
-    re2::StringPiece found[kRegexGroupsMax + 1];
+bool JavaRegex::search(std::string_view text, size_t from, Groups* groups, AnalysisWork* work) const {
     const size_t count = group_count() + 1;
-    if (!compiled_->Match({text.data(), text.size()}, *at, text.size(), re2::RE2::UNANCHORED, found,
+    groups->assign(count, {});
+    if (program_) {
+        uint32_t slots[2 * (kRegexGroupsMax + 1)];
+        if (!program_->search(text, from, false, slots, work)) return false;
+        for (size_t group = 0; group < count; ++group) {
+            const uint32_t start = slots[2 * group];
+            if (start != RegexProgram::kNoOffset) (*groups)[group] = text.substr(start, slots[2 * group + 1] - start);
+        }
+        return true;
+    }
+    if (from == 0) work->add(text.size() * width_);
+    work->add(width_ + (may_rescan_ ? (text.size() - from) * (1 + width_ / kRegexStatesPerScan) : 0));
+    re2::StringPiece found[kRegexGroupsMax + 1];
+    if (!compiled_->Match({text.data(), text.size()}, from, text.size(), re2::RE2::UNANCHORED, found,
                           static_cast<int>(count))) {
         return false;
     }
-    groups->resize(count);
     for (size_t group = 0; group < count; ++group) (*groups)[group] = {found[group].data(), found[group].size()};
-    *at = static_cast<size_t>(found[0].data() - text.data()) + found[0].size();
-    if (found[0].empty()) {
+    return true;
+}
+
+bool JavaRegex::find(std::string_view text, size_t* at, Groups* groups, AnalysisWork* work) const {
+    while (*at <= text.size() && search(text, *at, groups, work)) {
+        const std::string_view match = groups->front();
+        *at = static_cast<size_t>(match.data() - text.data()) + match.size();
+        if (!match.empty()) return true;
         do ++*at;
         while (*at < text.size() && is_continuation_byte(text[*at]));
+        if (!skips_empty_matches_) return true;
     }
-    return true;
+    return false;
 }
 
 void JavaRegex::expand(std::string_view replacement, const Groups& groups, std::string* out) const {
@@ -181,7 +247,7 @@ void JavaRegex::expand(std::string_view replacement, const Groups& groups, std::
                 group = group * 10 + digit_at(++at);
             }
         } else if (const size_t end = replacement.find('}', at); end != std::string::npos && replacement[at] == '{') {
-            const auto& names = compiled_->NamedCapturingGroups();
+            const auto& names = program_ ? program_->group_numbers : compiled_->NamedCapturingGroups();
             const auto found = names.find(std::string(replacement.substr(at + 1, end - at - 1)));
             if (found != names.end()) group = found->second;
             at = end;

@@ -17,16 +17,29 @@ constexpr std::string_view kSnowballLanguages[] = {"armenian",   "basque",  "cat
                                                    "lithuanian", "italian", "norwegian", "portuguese", "romanian",
                                                    "russian",    "spanish", "swedish",   "turkish"};
 
+// Snowball 3 changed the stems of many languages, so with it queries would miss the documents that are indexed already.
+// The library has no version number, but this algorithm is new in version 3.
+bool has_later_snowball() {
+    for (const char** name = sb_stemmer_list(); *name != nullptr; ++name) {
+        if (std::string_view(*name) == "dutch_porter") return true;
+    }
+    return false;
+}
+
 // A Snowball stemmer has state, so each call borrows one from a pool, which grows to the number of threads.
 class SnowballFilter : public TokenFilter {
  public:
     explicit SnowballFilter(std::string language) : language_(std::move(language)) {
-        is_bounded = true;
+        is_bounded = !is_refused_;  // Documents get a trial run, which refuses them.
         idle_.push_back(create());
         if (!idle_.back()) illegal_argument("Invalid stemmer class specified: ", language_);
     }
 
     void filter(TokenList* list) const override {
+        if (is_refused_) {
+            unsupported("the [", language_, "] stemmer of Snowball 3 or later, whose stems differ from those in ",
+                        "existing indices and in OpenSearch; install version 2 of libstemmer");
+        }
         Stemmer stemmer = borrow();
         if (!stemmer) throw std::bad_alloc();
         for (Token& token : list->tokens) {
@@ -54,6 +67,7 @@ class SnowballFilter : public TokenFilter {
     }
 
     std::string language_;
+    bool is_refused_ = has_later_snowball();
     mutable std::mutex mutex_;
     mutable std::vector<Stemmer> idle_;
 };

@@ -164,7 +164,7 @@ FilterPtr make_pattern_replace_filter(const ComponentSettings& settings) {
     if (!settings.has("pattern")) {
         illegal_argument("pattern is missing for [", settings.name(), "] token filter of type 'pattern_replace'");
     }
-    const JavaRegex regex(settings.text("pattern"), settings.text("flags"));
+    const JavaRegex regex(settings.text("pattern"), settings.text("flags"), settings.limits().version);
     const std::string replacement = settings.text("replacement");
     regex.check_replacement(replacement);
     return std::make_shared<FunctionFilter>([regex, replacement, all = settings.flag("all", true)](TokenList* list) {
@@ -207,10 +207,10 @@ FilterPtr make_keyword_marker_filter(const ComponentSettings& settings) {
             "configured");
     }
     if (settings.has("keywords")) return make_keyword_marker(settings.list("keywords"), settings.flag("ignore_case"));
-    return std::make_shared<FunctionFilter>([regex = JavaRegex(settings.text("keywords_pattern"))](TokenList* list) {
+    const JavaRegex regex(settings.text("keywords_pattern"), {}, settings.limits().version);
+    return std::make_shared<FunctionFilter>([regex](TokenList* list) {
         for (Token& token : list->tokens) {
-            list->work.add(regex.scan_work(token.length));
-            token.is_keyword = token.is_keyword || regex.matches(list->term(token));
+            token.is_keyword = token.is_keyword || regex.matches(list->term(token), &list->work);
         }
     });
 }

@@ -238,7 +238,13 @@ std::shared_ptr<Tokenizer> make_tokenizer(std::string_view type, const Component
     if (is_edge || type == "ngram" || type == "nGram") return std::make_shared<GramTokenizer>(settings, is_edge);
     if (type == "path_hierarchy" || type == "PathHierarchy") return std::make_shared<PathTokenizer>(settings);
     if (type == "pattern" || type == "simple_pattern" || type == "simple_pattern_split") {
-        JavaRegex regex(settings.text("pattern", type == "pattern" ? "\\W+" : "[^\\s\\S]"), settings.text("flags"));
+        const AnalysisVersion version = settings.limits().version;
+        if (type != "pattern" && version != AnalysisVersion::kOriginal) {
+            return std::make_shared<PatternTokenizer>(JavaRegex::of_lucene_syntax(settings.text("pattern")),
+                                                      type == "simple_pattern" ? 0 : -1);
+        }
+        JavaRegex regex(settings.text("pattern", type == "pattern" ? "\\W+" : "[^\\s\\S]"), settings.text("flags"),
+                        version);
         const int group = type == "simple_pattern" ? 0 : settings.integer("group", -1);
         return std::make_shared<PatternTokenizer>(std::move(regex), group);
     }

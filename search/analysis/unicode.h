@@ -18,6 +18,9 @@ inline char32_t next_character(std::string_view text, size_t* at) {
 }
 
 void append_character(std::string* out, char32_t character);
+inline char32_t code_point_of_surrogates(char32_t high, char32_t low) {
+    return 0x10000 + ((high & 0x3FFU) << 10 | (low & 0x3FFU));
+}
 inline bool is_continuation_byte(char byte) {
     return (static_cast<uint8_t>(byte) & 0xC0) == 0x80;
 }

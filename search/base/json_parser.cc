@@ -16,6 +16,7 @@
 
 #include "search/base/error.h"
 #include "search/base/json.h"
+#include "search/base/json_size.h"
 #include "search/base/utf8.h"
 
 namespace sandstore::search {
@@ -167,7 +168,46 @@ std::string_view with_lone_surrogates_replaced(std::string_view text, std::strin
          ", column: ", before.size() - line_start + 1, "]");
 }
 
+constexpr unsigned kJsonParseFlags = rapidjson::kParseCommentsFlag | rapidjson::kParseNumbersAsStringsFlag;
+
 }  // namespace
+}  // namespace sandstore::search
+
+// RapidJSON refuses a number beyond the range of a double even when it returns only the text. This checks the syntax.
+template <>
+template <>
+void rapidjson::GenericReader<sandstore::search::JsonInputEncoding, rapidjson::UTF8<>>::ParseNumber<
+    sandstore::search::kJsonParseFlags>(MemoryStream& in, sandstore::search::TreeBuilder& builder) {
+    const char* const start = in.src_;
+    const auto skip_digits = [&in] {
+        const char* const first = in.src_;
+        while (in.Peek() >= '0' && in.Peek() <= '9') in.Take();
+        return in.src_ != first;
+    };
+    Consume(in, '-');
+    if (!Consume(in, '0') && !skip_digits()) return SetParseError(kParseErrorValueInvalid, in.Tell());
+    if (Consume(in, '.') && !skip_digits()) return SetParseError(kParseErrorNumberMissFraction, in.Tell());
+    if (Consume(in, 'e') || Consume(in, 'E')) {
+        if (!Consume(in, '+')) Consume(in, '-');
+        if (!skip_digits()) return SetParseError(kParseErrorNumberMissExponent, in.Tell());
+    }
+    if (!builder.RawNumber(start, static_cast<SizeType>(in.src_ - start), true))
+        SetParseError(kParseErrorTermination, static_cast<size_t>(start - in.begin_));
+}
+
+namespace sandstore::search {
+
+void refuse_huge_numbers(const Json& json) {
+    for (const Json& item : json.items()) refuse_huge_numbers(item);
+    for (const Json::Member& member : json.members()) refuse_huge_numbers(member.value);
+    constexpr size_t kSafeDigitsMax = 300;
+    const std::string& text = json.text();
+    if (!json.is_number() || (text.size() <= kSafeDigitsMax && text.find_first_of("eE") == std::string::npos)) return;
+    rapidjson::StringStream stream(text.c_str());
+    rapidjson::BaseReaderHandler<> ignored;
+    if (rapidjson::Reader().Parse<rapidjson::kParseNumbersAsStringsFlag>(stream, ignored).IsError())
+        fail(400, kJsonParseFailure, "Number too big to be stored in double: ", text.substr(0, kKeyBytesShown));
+}
 
 Json Json::parse(std::string_view text) {
     if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
@@ -178,8 +218,7 @@ Json Json::parse(std::string_view text) {
     rapidjson::GenericReader<JsonInputEncoding, rapidjson::UTF8<>> reader;
     TreeBuilder builder;
     // The builder limits the depth, and with it the reader's recursion.
-    const rapidjson::ParseResult result =
-        reader.Parse<rapidjson::kParseCommentsFlag | rapidjson::kParseNumbersAsStringsFlag>(stream, builder);
+    const rapidjson::ParseResult result = reader.Parse<kJsonParseFlags>(stream, builder);
     if (!builder.problem.empty()) fail_at(text, result.Offset(), builder.problem);
     if (result.IsError()) fail_at(text, result.Offset(), rapidjson::GetParseError_En(result.Code()));
     if (stream.Tell() < text.size()) fail_at(text, stream.Tell(), "Illegal character (code 0)");

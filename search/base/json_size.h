@@ -17,4 +17,7 @@ struct JsonSize {
 
 JsonSize json_size(const Json& json);  // Visits every value.
 
+// Throws json_parse_exception if `json` has a number beyond the range of a double, such as 1e309.
+void refuse_huge_numbers(const Json& json);
+
 }  // namespace sandstore::search

@@ -132,7 +132,7 @@ void check_untyped_mappings(const Json& mappings) {
 }
 
 IndexDefinition plan_index(const Metadata& metadata, const std::string& name, std::string uuid, const Json& request,
-                           int64_t now_ms) {
+                           int64_t now_ms, AnalysisVersion analysis) {
     if (!request.is_null()) {
         for (const Json::Member& member : request.as_object("request body")) {
             if (member.key == "settings" || member.key == "mappings" || member.key == "aliases") continue;
@@ -148,12 +148,13 @@ IndexDefinition plan_index(const Metadata& metadata, const std::string& name, st
     const FlatSettings requested = flatten_settings(request.get("settings"), "index.");
     check_index_settings(requested);
     const auto hidden = requested.find("index.hidden");
-    const bool is_hidden = hidden != requested.end() && hidden->second.text() == "true";
+    std::optional<bool> is_hidden;
+    if (hidden != requested.end()) is_hidden = hidden->second.text() == "true";
 
     Json composed = compose_templates(templates_for(metadata, name, is_hidden), name, request);
     Json& replicas = composed["settings"]["index.number_of_replicas"];
     if (replicas.is_null()) replicas = metadata.settings.default_replicas;
-    IndexDefinition index = IndexDefinition::create(name, std::move(uuid), composed, now_ms);
+    IndexDefinition index = IndexDefinition::create(name, std::move(uuid), composed, now_ms, analysis);
     for (Alias& alias : std::exchange(index.aliases, {})) {
         alias.name = resolve_date_math(alias.name, now_ms);
         check_alias_name(alias.name);

@@ -17,7 +17,7 @@ inline constexpr std::string_view kIndexExists = "resource_already_exists_except
 // Makes the definition of a new index from the matching templates and `request`, the body of the PUT or null, and
 // checks it with check_can_add().
 IndexDefinition plan_index(const Metadata& metadata, const std::string& name, std::string uuid, const Json& request,
-                           int64_t now_ms);
+                           int64_t now_ms, AnalysisVersion analysis = AnalysisVersion::kLatest);
 // Checks that the index's name and aliases fit with those in `metadata`.
 void check_can_add(const Metadata& metadata, const IndexDefinition& index);
 

@@ -21,7 +21,7 @@ constexpr std::string_view kVersionCreated = "136408427";  // OpenSearch's numbe
 std::shared_ptr<const AnalyzerSet> analyzers_of(const IndexSettings& settings) {
     return AnalyzerSet::make(settings.analysis(),
                              {static_cast<int>(settings.max_ngram_diff), static_cast<int>(settings.max_shingle_diff),
-                              static_cast<int>(settings.analyze_max_token_count)});
+                              static_cast<int>(settings.analyze_max_token_count), settings.analysis_version});
 }
 
 MappingSettings mapping_settings_of(const IndexSettings& settings) {
@@ -42,7 +42,7 @@ FlatSettings mapping_inputs(const IndexSettings& settings) {
     FlatSettings inputs;
     for (const auto& [name, value] : settings.values) {
         if (name.starts_with("index.analy") || name.starts_with("index.mapping.") || name.ends_with("_diff") ||
-            name == "index.knn.space_type") {
+            name == "index.knn.space_type" || name == kAnalysisVersionSetting) {
             inputs.emplace(name, value);
         }
     }
@@ -109,7 +109,8 @@ struct IndexDefinition::LazyMapping {
 
 IndexDefinition::IndexDefinition() : mapping_(std::make_shared<LazyMapping>(std::make_shared<std::string>("{}"))) {}
 
-IndexDefinition IndexDefinition::create(std::string name, std::string uuid, const Json& body, int64_t now_ms) {
+IndexDefinition IndexDefinition::create(std::string name, std::string uuid, const Json& body, int64_t now_ms,
+                                        AnalysisVersion analysis) {
     const FlatSettings given = flatten_settings(body.get("settings"), "index.");
     check_index_settings(given);
     FlatSettings values;
@@ -121,6 +122,7 @@ IndexDefinition IndexDefinition::create(std::string name, std::string uuid, cons
     values.try_emplace("index.replication.type", "DOCUMENT");
     values.try_emplace("index.uuid", uuid);
     values.try_emplace("index.version.created", kVersionCreated);
+    if (analysis != AnalysisVersion::kOriginal) values[kAnalysisVersionSetting] = str_cat(static_cast<int>(analysis));
 
     IndexDefinition index;
     index.name = std::move(name);

@@ -24,7 +24,8 @@ class IndexDefinition {
 
     // A definition of version 1 from the body of a request to create an index ("settings", "mappings" and "aliases"),
     // without templates. Checks everything and throws 400.
-    static IndexDefinition create(std::string name, std::string uuid, const Json& body, int64_t now_ms = 0);
+    static IndexDefinition create(std::string name, std::string uuid, const Json& body, int64_t now_ms = 0,
+                                  AnalysisVersion analysis = AnalysisVersion::kLatest);
 
     std::string encode() const;
     // Does not parse the mapping. Throws corrupt() if the bytes are not from encode().

@@ -184,6 +184,9 @@ void read_setting(std::string_view name, const Json& value, IndexSettings* setti
         settings->auto_expand_replicas = parse_replica_range(text_setting(name, value));
     } else if (key == "creation_date") {
         settings->creation_date_ms = integer_setting(name, value, -1, int64_t{1} << 47);
+    } else if (name == kAnalysisVersionSetting) {
+        settings->analysis_version = static_cast<AnalysisVersion>(
+            integer_setting(name, value, 1, static_cast<int64_t>(AnalysisVersion::kLatest)));
     } else if (key == "refresh_interval") {
         settings->refresh_interval_ms = parse_duration_ms(text_setting(name, value), name);
     } else if (key == "gc_deletes") {
@@ -247,7 +250,7 @@ Mutability check_setting_name(std::string_view name, const Json& value) {
 }
 
 bool is_reserved_setting(std::string_view name) {
-    return name == "index.uuid" || name == "index.provided_name" || name == "index.version.created" ||
+    return name == "index.uuid" || name == "index.provided_name" || name.starts_with("index.version.") ||
            name.starts_with(kSourceSettings);
 }
 
@@ -277,6 +280,18 @@ uint32_t IndexSettings::replicas_wanted(size_t data_nodes) const {
     if (!auto_expand_replicas) return replicas;
     return std::clamp<size_t>(std::max<size_t>(data_nodes, 1) - 1, auto_expand_replicas->min,
                               auto_expand_replicas->max);
+}
+
+FlatSettings IndexSettings::shown() const {
+    FlatSettings result = values;
+    result.erase(kAnalysisVersionSetting);
+    return result;
+}
+
+void IndexSettings::require_analysis_version(AnalysisVersion supported) const {
+    if (analysis_version <= supported) return;
+    illegal_argument("the index needs feature level ", kExactPatternsLevel,
+                     ": upgrade all nodes, then run `sandstore cluster raise-features`");
 }
 
 Json IndexSettings::analysis() const {

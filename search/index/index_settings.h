@@ -7,11 +7,21 @@
 #include <string_view>
 #include <vector>
 
+#include "search/analysis/analyzer.h"
 #include "search/base/json.h"
 #include "search/index/flat_settings.h"
 #include "search/mapping/vector_field.h"
 
 namespace sandstore::search {
+
+// Set when an index is created, unless its version is AnalysisVersion::kOriginal. Requests cannot set it.
+inline constexpr const char* kAnalysisVersionSetting = "index.version.analysis";
+inline constexpr uint32_t kExactPatternsLevel = 12;  // actors/raft/feature_level.h
+
+// The latest version that all nodes of a cluster at this feature level know.
+constexpr AnalysisVersion analysis_version_at(uint32_t feature_level) {
+    return feature_level >= kExactPatternsLevel ? AnalysisVersion::kExactPatterns : AnalysisVersion::kOriginal;
+}
 
 struct IndexSettings {
     static constexpr uint32_t kShardsMax = 1024;
@@ -36,6 +46,11 @@ struct IndexSettings {
     uint32_t replicas_wanted(size_t data_nodes) const;
     Json analysis() const;  // The object "index.analysis", nested; its scalars are strings. Null if there is none.
 
+    // `values` as responses show them: without kAnalysisVersionSetting, because tools copy them into new indices.
+    FlatSettings shown() const;
+    // Throws 400 if a cluster that supports only `supported` cannot hold this index.
+    void require_analysis_version(AnalysisVersion supported) const;
+
     FlatSettings values;  // Those that were set.
 
     uint32_t shards = 1;
@@ -43,6 +58,7 @@ struct IndexSettings {
     uint32_t replicas = 1;
     std::optional<ReplicaRange> auto_expand_replicas;
     std::vector<std::string> tiers;  // Storage tiers in the order of preference, such as "hot". Empty: any.
+    AnalysisVersion analysis_version = AnalysisVersion::kOriginal;
     bool hidden = false;
     Blocks blocks;
     int64_t creation_date_ms = 0;

@@ -177,6 +177,20 @@ std::vector<const Template*> users_of_component(const Metadata& metadata, const 
     return users;
 }
 
+bool is_global_template(const Template* candidate) {
+    return std::ranges::count(candidate->patterns, "*") > 0;
+}
+
+// Whether legacy templates, in ascending order, make an index hidden. A template for all indices has no say in that.
+bool hides_index(const std::vector<const Template*>& templates) {
+    for (auto next = templates.rbegin(); next != templates.rend(); ++next) {
+        const Json json = (*next)->to_json(true);
+        const Json& hidden = json.get("settings").get("index.hidden");
+        if (!hidden.is_null()) return hidden.text() == "true" && !is_global_template(*next);
+    }
+    return false;
+}
+
 }  // namespace
 
 Template Template::parse(TemplateKind kind, std::string name, const Json& request) {
@@ -316,15 +330,19 @@ std::vector<const Template*> with_components(const Metadata& metadata, const Tem
     return templates;
 }
 
-std::vector<const Template*> templates_for(const Metadata& metadata, std::string_view index, bool is_hidden) {
+std::vector<const Template*> templates_for(const Metadata& metadata, std::string_view index,
+                                           std::optional<bool> is_hidden) {
     for (const TemplateKind kind : {TemplateKind::kComposable, TemplateKind::kLegacy}) {
         std::vector<const Template*> matching;
         for (const auto& entry : metadata.templates(kind)) {
-            const bool is_global = std::ranges::count(entry.second->patterns, "*") > 0;
-            if (entry.second->matches(index) && !(is_hidden && is_global)) matching.push_back(entry.second.get());
+            if (entry.second->matches(index) && !(is_hidden == true && is_global_template(entry.second.get())))
+                matching.push_back(entry.second.get());
         }
         std::ranges::stable_sort(matching, {}, &Template::priority);
-        if (kind == TemplateKind::kLegacy) return matching;
+        if (kind == TemplateKind::kLegacy) {
+            if (!is_hidden && hides_index(matching)) std::erase_if(matching, is_global_template);
+            return matching;
+        }
         if (!matching.empty()) return with_components(metadata, *matching.back());
     }
     return {};
@@ -332,11 +350,11 @@ std::vector<const Template*> templates_for(const Metadata& metadata, std::string
 
 Json compose_templates(const std::vector<const Template*>& templates, std::string_view index, const Json& request) {
     FlatSettings settings;
-    Json mappings;
+    std::vector<Json> all_mappings;
     FlatSettings aliases;  // By name.
     const auto overlay = [&](const Json& parts, bool is_template) {
         apply_settings(flatten_settings(parts.get("settings"), "index."), &settings);
-        mappings = overlay_mappings(mappings, parts.get("mappings"));
+        all_mappings.push_back(parts.get("mappings"));
         for (Alias& alias : parse_aliases(parts.get("aliases"))) {
             constexpr std::string_view kPlaceholder = "{index}";
             size_t at = 0;
@@ -352,6 +370,13 @@ Json compose_templates(const std::vector<const Template*>& templates, std::strin
         overlay(next->kind == TemplateKind::kLegacy ? json : json.get("template"), true);
     }
     overlay(request, false);
+    Json mappings;
+    if (!templates.empty() && templates[0]->kind == TemplateKind::kLegacy) {
+        for (auto next = all_mappings.rbegin(); next != all_mappings.rend(); ++next)
+            mappings = with_default_mappings(mappings, *next);
+    } else {
+        for (const Json& next : all_mappings) mappings = overlay_mappings(mappings, next);
+    }
     Json composed = Json::object();
     composed.add("settings", render_settings(settings, true));
     composed.add("mappings", std::move(mappings));

@@ -40,7 +40,9 @@ void remove_templates(Metadata* metadata, TemplateKind kind, std::string_view pa
 
 // The templates for a new index, the weakest first: the matching composable template of the highest priority after its
 // components or, if there is none, all matching legacy templates. Templates for "*" do not apply to a hidden index.
-std::vector<const Template*> templates_for(const Metadata& metadata, std::string_view index, bool is_hidden);
+// `is_hidden` is the request's setting. Without one, a legacy template's setting counts.
+std::vector<const Template*> templates_for(const Metadata& metadata, std::string_view index,
+                                           std::optional<bool> is_hidden);
 std::vector<const Template*> with_components(const Metadata& metadata, const Template& composable);
 
 // Merges `templates` and then `request` into one object of "settings" (with dotted names), "mappings" and "aliases".

@@ -102,7 +102,8 @@ Json canonical_dynamic_templates(const Json& templates) {
     return result;
 }
 
-DynamicRules::DynamicRules(const Json& mapping) : detects_numbers_(mapping.get("numeric_detection").text() == "true") {
+DynamicRules::DynamicRules(const Json& mapping, AnalysisVersion version)
+    : detects_numbers_(mapping.get("numeric_detection").text() == "true") {
     if (mapping.get("date_detection").text() != "false") {
         static const std::vector<DateFormat> defaults = {DateFormat(),
                                                          DateFormat("yyyy/MM/dd HH:mm:ss||yyyy/MM/dd||epoch_millis")};
@@ -125,7 +126,7 @@ DynamicRules::DynamicRules(const Json& mapping) : detects_numbers_(mapping.get("
             if (!given.find("match_pattern")) continue;
             if (++regexes > kTemplateRegexesMax)
                 unsupported("more than ", kTemplateRegexesMax, " regular expressions in dynamic templates");
-            pattern.regex.emplace(pattern.text);
+            pattern.regex.emplace(pattern.text, "", version);
         }
     }
 }
@@ -146,9 +147,10 @@ DynamicRules::Kind DynamicRules::kind_of(const Json& value) const {
 
 Json DynamicRules::from_template(const std::string& path, const Kind& kind) const {
     const std::string_view name = std::string_view(path).substr(path.rfind('.') + 1);
+    AnalysisWork work;
     const auto holds = [&](const Pattern& pattern) {
         const std::string_view text = pattern.is_of_path ? path : name;
-        return (pattern.regex ? pattern.regex->matches(text) : matches_pattern(pattern.text, text)) ==
+        return (pattern.regex ? pattern.regex->matches(text, &work) : matches_pattern(pattern.text, text)) ==
                pattern.must_match;
     };
     for (const Template& candidate : templates_) {

@@ -21,7 +21,7 @@ class DynamicRules {
     };
 
     DynamicRules() = default;
-    explicit DynamicRules(const Json& mapping);  // In canonical form.
+    DynamicRules(const Json& mapping, AnalysisVersion version);  // `mapping` is in canonical form.
 
     Kind kind_of(const Json& value) const;  // Of an object or a scalar.
     // The mapping of the first dynamic template that applies, with its placeholders filled in, or null.

@@ -10,8 +10,8 @@
 //   completion               terms (completion.h)
 //   binary                   nothing
 // has_terms(), has_numbers() and has_strings() take the parameters into account. A field with neither numbers nor
-// strings also adds its path as a term to kFieldNamesField. So `exists` is: the document has a number, has a string, or
-// has that term. An object exists if any of Mapping::fields_matching(path + ".*") does.
+// strings also adds its path as a term to kFieldNamesField, as does a text without terms. So `exists` is: the document
+// has a number, has a string, or has that term. An object exists if any of Mapping::fields_matching(path + ".*") does.
 //
 // Each value of a nested field is a document of the next level (store/nested_objects.h), which holds the fields below.
 #pragma once
@@ -143,6 +143,7 @@ struct Field {
     bool has_doc_values = true;  // `doc_values`, or `fielddata` of text.
     bool is_stored = false;      // `store`. The values come from Mapping::fetch().
     bool has_norms = false;
+    bool has_offsets = false;  // By `index_options` or `term_vector`. None are stored, but highlighting has no limit.
     IndexedField::Postings postings = IndexedField::Postings::kDocuments;
     float boost = 1;                      // Multiplies the scores of term and match queries.
     bool has_boolean_similarity = false;  // A matching term scores its boost instead of BM25.

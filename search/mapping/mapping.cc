@@ -141,6 +141,8 @@ bool Mapping::check(const Json& source, Json* new_fields, std::string_view id) c
     // A source that an update has merged was never parsed as a whole, and every replica must parse it after the commit.
     if (json_size(source).values > Json::kValuesMax)
         illegal_argument("document [", id, "] would have more than ", Json::kValuesMax, " values");
+    // A replica of such an index may run a release that cannot parse these.
+    if (analyzers().limits().version == AnalysisVersion::kOriginal) refuse_huge_numbers(source);
     DocumentWalker walker(*tree_, nullptr, id);
     walker.walk(source);
     if (!walker.has_new_fields()) return true;

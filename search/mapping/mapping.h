@@ -95,8 +95,13 @@ class Mapping {
     std::unique_ptr<const MappingTree> tree_;
 };
 
-// Combines the mappings of templates and of a create-index request, without validating them. `overlay` wins: its fields
-// replace those of the same path, objects merge, and dynamic templates merge by name. Either may be null.
+// These combine the mappings of templates and of a create-index request, without validating them. Either argument may
+// be null.
+// For composable templates. `overlay` wins: its fields replace those of the same path, objects merge, and its dynamic
+// templates replace those of the same name or follow the others.
 Json overlay_mappings(const Json& base, const Json& overlay);
+// For legacy templates. `defaults` adds whatever `mappings` lacks, down to the parameters of a field or of a dynamic
+// template. The dynamic templates of `mappings` come first.
+Json with_default_mappings(const Json& mappings, const Json& defaults);
 
 }  // namespace sandstore::search

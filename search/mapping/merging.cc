@@ -60,28 +60,78 @@ bool is_object_definition(const Json& definition) {
     return definition.is_object() && (type.empty() || type == "object" || type == "nested");
 }
 
-void overlay_object(Json* base, const Json& overlay);
-
-void overlay_properties(Json* base, const Json& overlay) {
-    std::map<std::string, size_t, std::less<>> places;
-    for (const Json::Member& member : base->members()) places.emplace(member.key, places.size());
-    for (const auto& [name, definition] : overlay.members()) {
-        const auto place = places.find(name);
-        Json& field = place == places.end() ? base->add(name, Json()) : base->members()[place->second].value;
-        if (is_object_definition(field) && is_object_definition(definition)) {
-            overlay_object(&field, definition);
-        } else {
-            field = definition;
-        }
-    }
-}
-
 // Overlays search their base one entry at a time.
 void check_overlay_width(size_t entries) {
     constexpr size_t kEntriesMax = 4096;
     if (entries > kEntriesMax)
         illegal_argument("cannot merge the mappings of templates: an object or list has more than ", kEntriesMax,
                          " entries");
+}
+
+void add_defaults(Json* content, const Json& defaults);
+
+// Lists of objects with one member each, such as dynamic templates, merge by the members' names.
+void add_default_items(Json* content, const Json& defaults) {
+    check_overlay_width(content->items().size() + defaults.items().size());
+    const auto is_named = [](const Json& item) { return item.members().size() == 1; };
+    if (!std::ranges::all_of(content->items(), is_named) || !std::ranges::all_of(defaults.items(), is_named)) {
+        Json own = std::exchange(*content, defaults);
+        for (Json& item : own.items()) {
+            if (std::ranges::count(content->items(), item) == 0) content->push(std::move(item));
+        }
+        return;
+    }
+    for (const Json& item : defaults.items()) {
+        const auto same = std::ranges::find_if(
+            content->items(), [&](const Json& own) { return own.members()[0].key == item.members()[0].key; });
+        if (same == content->items().end()) {
+            content->push(item);
+        } else {
+            add_defaults(&*same, item);
+        }
+    }
+}
+
+void add_defaults(Json* content, const Json& defaults) {
+    if (content->is_array() && defaults.is_array()) return add_default_items(content, defaults);
+    if (!content->is_object()) return;
+    std::map<std::string, size_t, std::less<>> places;
+    for (const Json::Member& member : content->members()) places.emplace(member.key, places.size());
+    for (const auto& [key, value] : defaults.members()) {
+        if (const auto place = places.find(key); place != places.end()) {
+            add_defaults(&content->members()[place->second].value, value);
+        } else {
+            content->add(key, value);
+        }
+    }
+}
+
+void overlay_object(Json* base, const Json& overlay, int depth);
+
+// The name "a.b" means the field b of the object a.
+Json::Member without_first_dot(Json::Member field) {
+    const size_t dot = field.key.find('.');
+    if (dot == std::string::npos || dot == 0 || dot + 1 == field.key.size()) return field;
+    Json object;
+    object["properties"].add(field.key.substr(dot + 1), std::move(field.value));
+    return {field.key.substr(0, dot), std::move(object)};
+}
+
+void overlay_properties(Json* base, const Json& overlay, int depth) {
+    if (depth > Json::kDepthMax) illegal_argument("cannot merge the mappings of templates: the fields nest too deeply");
+    std::vector<Json::Member> fields = std::exchange(base->members(), {});
+    fields.insert(fields.end(), overlay.members().begin(), overlay.members().end());
+    std::map<std::string, size_t, std::less<>> places;
+    for (Json::Member& given : fields) {
+        auto [name, definition] = without_first_dot(std::move(given));
+        const auto [place, is_new] = places.emplace(name, places.size());
+        Json& field = is_new ? base->add(name, Json()) : base->members()[place->second].value;
+        if (is_object_definition(field) && is_object_definition(definition)) {
+            overlay_object(&field, definition, depth + 1);
+        } else {
+            field = std::move(definition);
+        }
+    }
 }
 
 void overlay_templates(Json* base, const Json& overlay) {
@@ -94,16 +144,17 @@ void overlay_templates(Json* base, const Json& overlay) {
     }
 }
 
-void overlay_object(Json* base, const Json& overlay) {
+void overlay_object(Json* base, const Json& overlay, int depth) {
     if (!overlay.members().empty()) check_overlay_width(base->members().size() + overlay.members().size());
     for (const auto& [key, value] : overlay.members()) {
         Json& existing = (*base)[key];
         if (key == "properties" && existing.is_object() && value.is_object()) {
-            overlay_properties(&existing, value);
+            overlay_properties(&existing, value, depth);
         } else if (key == "dynamic_templates" && existing.is_array() && value.is_array()) {
             overlay_templates(&existing, value);
-        } else if (existing.is_object() && value.is_object()) {
-            overlay_object(&existing, value);
+        } else if (key == "_meta") {
+            const Json earlier = std::exchange(existing, value);
+            add_defaults(&existing, earlier);
         } else {
             existing = value;
         }
@@ -176,7 +227,14 @@ Json overlay_mappings(const Json& base, const Json& overlay) {
     if (!base.is_object() || !overlay.is_object()) return without_type_name(overlay);
     Json merged = without_type_name(base);
     if (!merged.is_object()) return merged;
-    overlay_object(&merged, without_type_name(overlay));
+    overlay_object(&merged, without_type_name(overlay), 0);
+    return merged;
+}
+
+Json with_default_mappings(const Json& mappings, const Json& defaults) {
+    if (mappings.is_null()) return without_type_name(defaults);
+    Json merged = without_type_name(mappings);
+    add_defaults(&merged, without_type_name(defaults));
     return merged;
 }
 

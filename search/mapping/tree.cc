@@ -55,6 +55,8 @@ void read_leaf_parameters(const Json& definition, const MappingTree& tree, Field
         node->has_norms = flag("norms", false);
         const std::string_view options = parameter_text(definition, "index_options");
         if (node->type == FieldType::kText && options != "docs") node->postings = IndexedField::Postings::kPositions;
+        node->has_offsets =
+            options == "offsets" || definition.get("term_vector").text().find("offsets") != std::string::npos;
         if (options == "freqs") node->postings = IndexedField::Postings::kFrequencies;
         // The types without index_options give every match the same score.
         node->has_boolean_similarity = options.empty() || definition.get("similarity").text() == "boolean";
@@ -90,7 +92,10 @@ std::string scope_name(const Field* scope) {
 }  // namespace
 
 MappingTree::MappingTree(Json canonical, std::shared_ptr<const AnalyzerSet> analyzer_set, const MappingSettings& limits)
-    : json(std::move(canonical)), analyzers(std::move(analyzer_set)), settings(limits), dynamic_rules(json) {
+    : json(std::move(canonical)),
+      analyzers(std::move(analyzer_set)),
+      settings(limits),
+      dynamic_rules(json, analyzers->limits().version) {
     const Json& source = json.get("_source");
     source_options.is_enabled = !source.find("enabled");
     for (const Json& pattern : source.get("includes").items()) source_options.includes.push_back(pattern.text());

@@ -194,7 +194,8 @@ void ValueIndexer::add_text(const FieldNode& field, std::string_view text) {
     }
     if (out_ == nullptr) return;
 
-    if (!field.has_doc_values) mark_present(field);
+    const bool marks_empty_text = tree_.analyzers->limits().version != AnalysisVersion::kOriginal;
+    if (!field.has_doc_values || (tokens_.tokens.empty() && marks_empty_text)) mark_present(field);
     IndexedField& indexed = output(field);
     uint32_t& base_position = target_->slots[field.number].next_position;
     const auto base_offset = static_cast<uint32_t>(indexed.bytes.size());

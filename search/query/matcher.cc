@@ -17,10 +17,10 @@ MatcherPtr match_exists(const Query& query, uint32_t depth, Workspace* workspace
     for (const std::string& path : query.terms) {
         MatcherPtr matcher = match_column(segment.numbers(path), kEveryNumber, workspace);
         if (matcher == nullptr) matcher = match_column(segment.strings(path).ordinals(), kEveryNumber, workspace);
-        if (matcher == nullptr) {
-            matcher = match_term(segment.find_term(kFieldNamesField, path).value_or(TermInfo{}), nullptr, workspace);
-        }
         fields.push_back(std::move(matcher));
+        // A field with `fielddata` has both: its column lacks the texts without terms.
+        const std::optional<TermInfo> named = segment.find_term(kFieldNamesField, path);
+        if (named) fields.push_back(match_term(*named, nullptr, workspace));
     }
     return match_any(std::move(fields), {}, depth, workspace);
 }

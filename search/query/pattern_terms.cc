@@ -1,8 +1,8 @@
 // The terms that match a wildcard or a regular expression.
 #include <re2/re2.h>
 
+#include "search/analysis/regexp_syntax.h"
 #include "search/base/error.h"
-#include "search/query/regexp_syntax.h"
 #include "search/query/term_set.h"
 #include "search/store/dictionary.h"
 

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "search/analysis/regexp_syntax.h"
 #include "search/query/query.h"
 
 namespace sandstore::search {
@@ -45,16 +46,6 @@ struct FuzzyTerm {
     bool has_transpositions = true;
 };
 TermSetPtr fuzzy_terms(const FuzzyTerm& term);
-
-// The optional operators of Lucene's regular expressions, with the values of the `flags_value` parameter.
-enum RegexpFlag : uint32_t {
-    kRegexpIntersection = 1,
-    kRegexpComplement = 2,
-    kRegexpEmpty = 4,
-    kRegexpAnyString = 8,
-    kRegexpInterval = 32,
-    kRegexpAll = 255,
-};
 
 // Patterns match whole terms in linear time. `ignores_case` applies to ASCII letters, as in Lucene. These throw 400
 // for a pattern that is invalid or too large, and charge the budget for its memory.

@@ -169,6 +169,32 @@ class Requests(SearchTest):
         self.assertEqual(counts(found["aggregations"]["2"]),
                          [("2024-03-31T00:00:00.000+01:00", 1), ("2024-04-01T00:00:00.000+02:00", 1)])
 
+    def test_legacy_templates_add_what_higher_orders_lack(self):
+        keyword = {"type": "keyword"}
+        low = {"dynamic_templates": [{"strings": {"match_mapping_type": "string", "mapping": keyword}}],
+               "properties": {"title": {"type": "text", "copy_to": ["a"], "fields": {"raw": keyword}}}}
+        high = {"dynamic_templates": [{"messages": {"match": "message", "mapping": {"type": "text"}}}],
+                "properties": {"title": {"type": "text", "analyzer": "english", "copy_to": ["b"]}}}
+        for order, mappings in enumerate([low, high]):
+            self.search.ok("PUT", f"/_template/layer{order}",
+                           {"index_patterns": ["layered"], "order": order, "mappings": mappings})
+        self.search.load("layered", {1: {"message": "disk full", "title": "Night jobs"}})
+        for query in [{"match": {"message": "disk"}}, {"term": {"title.raw": "Night jobs"}},
+                      {"match": {"title": "job"}}, {"exists": {"field": "a"}}, {"exists": {"field": "b"}}]:
+            self.assertEqual(ids(self.find("layered", query)), ["1"], query)
+
+    def test_texts_and_prefixes_that_end_in_punctuation_match(self):
+        self.search.ok("PUT", "/marks", {"mappings": {"properties": {
+            "path": {"type": "text"}, "note": {"type": "text", "fielddata": True}, "raw": {"enabled": False}}}})
+        self.search.load("marks", {1: '{"path": "errors.log", "note": "?!", "raw": 1e309}', 2: {"note": "words"}})
+        for kind in ("query_string", "simple_query_string"):
+            query = {kind: {"query": "error.*", "fields": ["path"], "analyze_wildcard": True}}
+            self.assertEqual(ids(self.find("marks", query)), ["1"], kind)
+        self.assertEqual(sorted(ids(self.find("marks", {"exists": {"field": "note"}}))), ["1", "2"])
+        settings = self.search.ok("GET", "/marks/_settings?include_defaults&flat_settings")["marks"]
+        self.assertEqual(settings["defaults"]["index.version.analysis"], "2")
+        self.assertNotIn("index.version.analysis", settings["settings"])
+
     def test_less_common_endpoints(self):
         self.assertEqual(self.search.ok("GET", "/_resolve/index/rec*")["aliases"],
                          [{"name": "recent", "indices": ["events"]}])

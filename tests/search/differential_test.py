@@ -1,7 +1,9 @@
 """Compares Sandstore's answers with those of the OpenSearch 2.19 at $OPENSEARCH_PEER_URL, which must be on 127.0.0.1.
 
-It creates and deletes the indices "differential-*" there. SANDSTORE_SEED selects the documents and the searches, and
-SANDSTORE_SEARCH_ROUNDS sets the number of each kind. Errors are compared by status and type, not by wording."""
+It creates and deletes the indices and templates "differential-*" there. SANDSTORE_SEED selects the documents and the
+requests, and SANDSTORE_SEARCH_ROUNDS sets the number of each kind. Errors are compared by status and type, not by
+wording."""
+import contextlib
 import json
 import math
 import os
@@ -9,6 +11,7 @@ import random
 import unittest
 import urllib.parse
 
+from random_definitions import STRING_INDEX, DefinitionGenerator
 from random_searches import MAPPINGS, TEXTS, Generator
 from search_kit import Search, SearchTest, ndjson
 
@@ -74,6 +77,16 @@ def best_scores(body):
     return [hit["_score"] for hit in body["hits"]["hits"]]
 
 
+def matching_ids(body):
+    return sorted(hit["_id"] for hit in body["hits"]["hits"])
+
+
+def index_definition(body):
+    (index,) = body.values()
+    settings = {name: index["settings"]["index"].get(name) for name in ("max_result_window", "query", "hidden")}
+    return {**index, "settings": settings}
+
+
 @unittest.skipUnless(PEER.port, "OPENSEARCH_PEER_URL is not set")
 class Differential(SearchTest):
     @classmethod
@@ -98,7 +111,7 @@ class Differential(SearchTest):
                     ndjson(*({"delete": {"_id": str(n)}} for n in range(0, DOCUMENTS, 11))))
 
     def setUp(self):
-        self.generator = Generator(random.Random(f"{SEED} {self._testMethodName}"))
+        self.generator = DefinitionGenerator(random.Random(f"{SEED} {self._testMethodName}"))
         self.differences = []
         self.addCleanup(self.report)
 
@@ -156,6 +169,61 @@ class Differential(SearchTest):
             query = {kind: {field: self.generator.words(1, 2)}}
             highlight = {"fields": {"*": {}}, **self.generator.some(number_of_fragments=[0, 2], fragment_size=[30])}
             self.compare(f"/{ONE}/_search", {"query": query, "highlight": highlight, "sort": "_id", "_source": False})
+
+    def on_both(self, method, path, body=None):
+        for side in (self.search, self.peer):
+            side.ok(method, path, body)
+
+    def test_templates(self):
+        index = "differential-templated"
+        for number in range(ROUNDS // 10):
+            parts = self.generator.several(self.generator.index_parts, 3, 3)
+            names = [f"differential-{letter}" for letter in self.generator.random.sample("abc", 3)]
+            if number % 2 == 0:
+                templates = {f"/_template/{name}": {"index_patterns": [index], "order": order, **parts[order]}
+                             for order, name in enumerate(names)}
+            else:
+                templates = {f"/_component_template/{names[n]}": {"template": parts[n]} for n in range(2)}
+                templates[f"/_index_template/{names[2]}"] = {
+                    "index_patterns": [index], "composed_of": names[:2], "template": parts[2]}
+            request = {"mappings": self.generator.pick([{}, self.generator.index_parts()["mappings"]]),
+                       "settings": {"number_of_replicas": 0}}
+            known = len(self.differences)
+            with contextlib.ExitStack() as cleanup:
+                for path, body in templates.items():
+                    self.on_both("PUT", path, body)
+                    cleanup.callback(self.on_both, "DELETE", path)
+                cleanup.callback(self.on_both, "DELETE", f"/{index}?ignore_unavailable=true")
+                if self.compare(f"/{index}", request, method="PUT"):
+                    self.compare(f"/{index}", view=index_definition)
+            self.differences[known:] = [f"{json.dumps([templates, request])} {text}" for text in self.differences[known:]]
+
+    def test_source_filters(self):
+        index = "differential-sources"
+        self.on_both("PUT", f"/{index}", {"mappings": {"enabled": False}, "settings": {"number_of_replicas": 0}})
+        documents = {number: self.generator.source_object() for number in range(10)}
+        for side in (self.search, self.peer):
+            side.load(index, documents)
+        for number in range(ROUNDS // 2):
+            patterns = {"includes": self.generator.source_patterns(), "excludes": self.generator.source_patterns()}
+            parameters = "&".join(f"_source_{key}={','.join(value)}" for key, value in patterns.items() if value)
+            self.compare(f"/{index}/_search", {"_source": patterns}, hits_by_id)
+            self.compare(f"/{index}/_doc/{number % len(documents)}?{parameters}")
+
+    def test_patterns(self):
+        for _ in range(ROUNDS):
+            self.compare("/_analyze", self.generator.pattern_analysis(),
+                         lambda body: [token["token"] for token in body["tokens"]])
+
+    def test_query_strings(self):
+        index = "differential-strings"
+        self.on_both("PUT", f"/{index}", STRING_INDEX)
+        documents = {number: self.generator.string_document() for number in range(80)}
+        for side in (self.search, self.peer):
+            side.load(index, documents)
+        for _ in range(ROUNDS):
+            body = {"query": self.generator.string_query(), "_source": False, "size": len(documents)}
+            self.compare(f"/{index}/_search", body, matching_ids)
 
 
 if __name__ == "__main__":

@@ -19,7 +19,7 @@ Json index_state(const IndexView& view, bool is_flat) {
     Json out = Json::object({{"version", index.version},
                              {"routing_num_shards", index.settings().routing_shards},
                              {"state", index.is_open() ? "open" : "close"},
-                             {"settings", render_settings(index.settings().values, is_flat)}});
+                             {"settings", render_settings(index.settings().shown(), is_flat)}});
     Json& mappings = out.add("mappings", Json::object());
     if (index.mapping_text() != "{}") mappings.add("_doc", Json::raw(index.mapping_text()));
     Json& aliases = out.add("aliases", Json::array());
@@ -94,11 +94,13 @@ Json nodes_summary_stats(const ClusterView& view) {
     uint64_t disk_free = 0;
     uint64_t memory_used = 0;
     uint64_t memory_limit = 0;
+    uint64_t uptime_us = 0;
     for (const pb::NodeStatus* node : nodes) {
         disk_total += holds_shards(*node) ? node->chunks().disk_total_bytes() : 0;
         disk_free += holds_shards(*node) ? node->chunks().disk_free_bytes() : 0;
         memory_used += node->memory().used_bytes();
         memory_limit += node->memory().limit_bytes();
+        uptime_us = std::max(uptime_us, node->uptime_us());
     }
     Json out = Json::object();
     out.add("count", Json::object({{"total", nodes.size()},
@@ -106,8 +108,10 @@ Json nodes_summary_stats(const ClusterView& view) {
                                    {"coordinating_only", view.select_nodes("coordinating_only:true").size()},
                                    {"data", view.data_nodes_up()},
                                    {"ingest", 0},
-                                   {"master", managers}}));
+                                   {"master", managers},
+                                   {"remote_cluster_client", 0}}));
     out.add("versions", Json::array({kOpenSearchVersion}));
+    out.add("jvm", Json::object({{"max_uptime_in_millis", uptime_us / 1000}, {"threads", 0}}));
     out["jvm"].add("mem", Json::object({{"heap_used_in_bytes", memory_used}, {"heap_max_in_bytes", memory_limit}}));
     out.add("fs",
             Json::object(

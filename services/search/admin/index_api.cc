@@ -23,9 +23,11 @@ struct SettingsFormat {
 
     // Adds "settings" and "defaults", and returns whether they have anything.
     bool add_to(const IndexDefinition& index, Json* out) const {
-        FlatSettings values = index.settings().values;
+        FlatSettings values = index.settings().shown();
         values["index.number_of_replicas"] = str_cat(index.settings().replicas_wanted(data_nodes));
         FlatSettings defaults = has_defaults ? default_index_settings(values) : FlatSettings();
+        if (has_defaults)
+            defaults[kAnalysisVersionSetting] = str_cat(static_cast<int>(index.settings().analysis_version));
         const auto is_left_out = [&](const auto& setting) { return !is_selected(names, setting.first); };
         std::erase_if(values, is_left_out);
         std::erase_if(defaults, is_left_out);

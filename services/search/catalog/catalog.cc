@@ -1,5 +1,6 @@
 #include "services/search/catalog/catalog.h"
 
+#include "actors/table/search_tables.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "search/index/index_changes.h"
@@ -11,6 +12,8 @@ namespace {
 
 constexpr size_t kUuidLetters = 22;
 constexpr int kCreateAttemptsMax = 8;  // Each further one follows a concurrent creation or deletion of the same name.
+constexpr int kLevelReadsMax = 40;
+constexpr uint64_t kLevelReadPauseUs = 50'000;
 
 MetadataPointer metadata_of(const CatalogPointer& state) {
     return {state, &state->metadata};
@@ -41,6 +44,7 @@ struct Catalog::Parts {
     // `body` stands for an automatic creation, which does nothing if the name exists.
     Task<CatalogPointer> try_to_create(std::string name, std::string uuid, std::shared_ptr<const Json> body,
                                        size_t data_nodes);
+    Task<AnalysisVersion> analysis_version();
 
     s3::Router& router;
     const Options options;
@@ -77,16 +81,32 @@ Task<size_t> Catalog::count_data_nodes() {
     co_return nodes.size();
 }
 
+Task<AnalysisVersion> Catalog::analysis_version() {
+    return parts_->analysis_version();
+}
+
+// A node that has just started may not know the cluster's level yet, and would give the index too early a version.
+Task<AnalysisVersion> Catalog::Parts::analysis_version() {
+    co_await mirror.read(false);
+    for (int reads = 1;; ++reads) {
+        const Message reply = co_await router.ask_node("", pb::ACTOR_RAFT, 0, message_of(pb::RaftStatusRequest()));
+        const uint32_t level = reply->raft_status().configuration().feature_level();
+        if (level >= kSearchLevel || reads == kLevelReadsMax) co_return analysis_version_at(level);
+        co_await router.world().sleep(kLevelReadPauseUs);
+    }
+}
+
 // --- Creating
 
 Task<CatalogPointer> Catalog::Parts::try_to_create(std::string name, std::string uuid, std::shared_ptr<const Json> body,
                                                    size_t data_nodes) {
     const auto now_ms = static_cast<int64_t>(router.wall_us() / 1000);
-    const auto record = [name, uuid, body, data_nodes, now_ms](CatalogState* draft) {
+    const AnalysisVersion analysis = co_await analysis_version();
+    const auto record = [name, uuid, body, data_nodes, now_ms, analysis](CatalogState* draft) {
         if (draft->creating.contains(name) || (!body && has_name(draft->metadata, name))) return;
         if (!body) draft->metadata.settings.check_auto_create(name);
-        auto index =
-            std::make_shared<IndexDefinition>(plan_index(draft->metadata, name, uuid, body ? *body : Json(), now_ms));
+        auto index = std::make_shared<IndexDefinition>(
+            plan_index(draft->metadata, name, uuid, body ? *body : Json(), now_ms, analysis));
         Metadata with_pending = draft->metadata;
         for (const auto& pending : draft->creating) with_pending.put(pending.second);
         check_shard_limit(with_pending, shards_counted(*index), data_nodes);

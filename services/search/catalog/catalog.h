@@ -62,6 +62,8 @@ class Catalog {
 
     // The members that may hold shard data, whether they are up or not. 0 if this node does not know them yet.
     Task<size_t> count_data_nodes();
+    // The version that new indices get: the latest that the cluster's feature level allows.
+    Task<AnalysisVersion> analysis_version();
 
  private:
     struct Parts;

@@ -1,6 +1,7 @@
 // Call: the request's body.
 #include <algorithm>
 
+#include "search/base/json_size.h"
 #include "services/objects/router.h"
 #include "services/policy/request_context.h"
 #include "services/search/core/call.h"
@@ -84,7 +85,9 @@ Task<std::string> Call::text_body() {
 Task<Json> Call::json_body() {
     const std::string text = co_await text_body();
     const auto parse = [&text] {
-        return text.find_first_not_of(" \t\r\n") == std::string::npos ? Json() : Json::parse(text);
+        Json body = text.find_first_not_of(" \t\r\n") == std::string::npos ? Json() : Json::parse(text);
+        refuse_huge_numbers(body);  // They could reach the catalog, which nodes of earlier releases must parse.
+        return body;
     };
     if (text.size() <= kInlineBytesMax) co_return parse();
     const auto count = [&text] { return json_values_in(text); };

@@ -112,9 +112,10 @@ Task<> attach_index(Call& call) {
         const size_t data_nodes = co_await catalog.count_data_nodes();
         const std::string uuid = catalog.new_uuid();
         const int64_t now_ms = admin::wall_ms(call);
+        const AnalysisVersion analysis = co_await catalog.analysis_version();
         const std::function<void()> define = [&] {
             index = std::make_shared<IndexDefinition>(
-                define_attached_index(name, uuid, source, body.get("settings"), now_ms));
+                define_attached_index(name, uuid, source, body.get("settings"), now_ms, analysis));
             check_can_attach(*metadata, *index, data_nodes);
         };
         co_await call.compute(Call::kInlineBytesMax + 1, define);

@@ -98,10 +98,10 @@ const char* add_content(const SourceItem& item, Json* document) {
 }  // namespace
 
 IndexDefinition define_attached_index(std::string name, std::string uuid, const AttachedSource& source,
-                                      const Json& settings, int64_t now_ms) {
+                                      const Json& settings, int64_t now_ms, AnalysisVersion analysis) {
     Json body = Json::parse(kAttachedDefaults);
     for (const auto& [setting, value] : flatten_settings(settings, "index.")) body["settings"][setting] = value;
-    IndexDefinition index = IndexDefinition::create(std::move(name), std::move(uuid), body, now_ms);
+    IndexDefinition index = IndexDefinition::create(std::move(name), std::move(uuid), body, now_ms, analysis);
     set_source(&index, source);
     return index;
 }

@@ -17,7 +17,7 @@ inline constexpr const char* kUnreadableStatus = "unreadable";
 
 // `settings` are the user's, or null. No template applies. Throws 400.
 IndexDefinition define_attached_index(std::string name, std::string uuid, const AttachedSource& source,
-                                      const Json& settings, int64_t now_ms);
+                                      const Json& settings, int64_t now_ms, AnalysisVersion analysis);
 
 // The file's path or the object's key. If that cannot be an id, "~" and a hash of it.
 std::string source_document_id(const AttachedSource& source, const std::string& key);

@@ -64,9 +64,10 @@ Task<IndexPointer> plan_rollover(Call& call, MetadataPointer metadata, std::stri
         call.authorize(Permission::kManageIndex, resolve_date_math(added.key, now_ms));
     old->check_access(IndexDefinition::Access::kWriteMetadata);
     const std::string uuid = call.shared.catalog.new_uuid();
+    const AnalysisVersion analysis = co_await call.shared.catalog.analysis_version();
     const auto plan = [&]() -> IndexPointer {
         if (body.find("aliases") != nullptr) admin::check_alias_filters(body.get("aliases"));
-        IndexDefinition index = plan_index(*metadata, resolved, uuid, body, now_ms);
+        IndexDefinition index = plan_index(*metadata, resolved, uuid, body, now_ms, analysis);
         if (index.find_alias(alias) != nullptr) {
             illegal_argument("Rollover alias [", alias, "] can point to multiple indices, found duplicated alias [",
                              alias, "] in the request or in an index template");

@@ -97,6 +97,7 @@ IndexDefinition restored_definition(const RestorePlan& plan, const std::string& 
     FlatSettings values = flatten_settings(saved.get("settings"), "index.");
     const std::optional<AttachedSource> source = source_in(values);
     const Json shards = values["index.number_of_shards"];
+    const AnalysisVersion analysis = IndexSettings::from(values).analysis_version;
     std::vector<std::string> ignored = split_list("index.uuid,index.provided_name,index.version.*,index.source.*");
     if (const Json& list = plan.request.get("ignore_index_settings"); !list.is_null()) {
         for (std::string& pattern : list_setting(list)) ignored.push_back(std::move(pattern));
@@ -114,7 +115,7 @@ IndexDefinition restored_definition(const RestorePlan& plan, const std::string& 
     }
     admin::check_alias_filters(aliases);
     saved["aliases"] = std::move(aliases);
-    IndexDefinition index = IndexDefinition::create(name, uuid, saved);
+    IndexDefinition index = IndexDefinition::create(name, uuid, saved, 0, analysis);
     if (source) set_source(&index, *source);
     return index;
 }
@@ -244,6 +245,8 @@ class RestoreJob {
         const IndexDefinition& saved = *index->saved;
         const size_t data_nodes = co_await catalog_.count_data_nodes();
         check_shard_limit(*catalog_.last_known(), shards_counted(saved), data_nodes);
+        const AnalysisVersion supported = co_await catalog_.analysis_version();
+        saved.settings().require_analysis_version(supported);
         const std::string name = index->replaced ? ".restoring-" + to_hex(saved.uuid) : saved.name;
         index->staged = std::make_shared<IndexDefinition>(
             while_restoring(with_identity(saved, name, saved.uuid), str_cat(kSnapshotMark, task_.id())));

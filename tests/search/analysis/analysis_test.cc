@@ -1,4 +1,5 @@
 #include <gtest/gtest.h>
+#include <libstemmer.h>
 
 #include <fstream>
 
@@ -6,6 +7,13 @@
 #include "search/analysis/word_break.h"
 #include "search/mapping/mapping.h"
 #include "tests/search/kit/recorded_cases.h"
+
+static const char* snowball_algorithms[] = {"german", nullptr, nullptr};
+
+// Replaces the library's function, so that a test can pose as another version of it.
+extern "C" const char** sb_stemmer_list() {
+    return snowball_algorithms;
+}
 
 namespace sandstore::search {
 namespace {
@@ -58,6 +66,33 @@ TEST(Analysis, normalize_applies_only_filters_of_single_characters) {
     EXPECT_EQ(set->find("a")->normalize("Café Runners*"), "cafe runners*");
 }
 
+TEST(Analysis, patterns_that_only_re2_accepts_keep_working) {
+    const Json reply = analyze_request(Json::parse(R"j({"text": "aβ", "tokenizer": "keyword", "filter": [
+        {"type": "pattern_replace", "pattern": "(?P<g>\\p{Greek})", "replacement": "<${g}>"}]})j"));
+    EXPECT_EQ(reply.get("tokens").items().at(0).get("token").text(), "a<β>");
+}
+
+TEST(Analysis, nested_repetitions_do_not_backtrack) {
+    const std::string text(20'000, 'a');
+    const Json tokenizer = Json::object({{"type", "pattern"}, {"pattern", "(a*)*(a|aa)+b"}});
+    const Json reply = analyze_request(Json::object({{"text", text}, {"tokenizer", tokenizer}}));
+    EXPECT_EQ(reply.get("tokens").items().at(0).get("token").text(), text);
+}
+
+TEST(Analysis, a_later_snowball_is_refused_because_its_stems_differ) {
+    const Json analysis = Json::parse(R"({"analyzer.default": {"tokenizer": "standard", "filter": "stem"},
+                                          "filter.stem": {"type": "stemmer", "language": "german"}})");
+    const Json mappings = Json::parse(R"({"properties": {"f": {"type": "text"}}})");
+    const auto with_version_2 = Mapping::make(mappings, AnalyzerSet::make(analysis));
+    snowball_algorithms[1] = "dutch_porter";
+    const auto with_version_3 = Mapping::make(mappings, AnalyzerSet::make(analysis));
+    snowball_algorithms[1] = nullptr;
+    Json new_fields;
+    EXPECT_TRUE(with_version_2->check(Json::object({{"f", "Häuser"}}), &new_fields));
+    EXPECT_THROW(with_version_3->check(Json::object({{"f", "Häuser"}}), &new_fields), Error);
+    EXPECT_THROW(with_version_3->analyze(Json::object({{"text", "Häuser"}})), Error);
+}
+
 TEST(Analysis, explain_shows_each_stage) {
     const Json detail = analyze_request(Json::parse(R"({"text": "<b>Runs</b>", "explain": true, "attributes": ["x"],
         "char_filter": ["html_strip"], "tokenizer": "keyword", "filter": ["lowercase", "porter_stem"]})"))
@@ -73,7 +108,14 @@ TEST(Analysis, missing_features_and_excessive_output_are_refused) {
         {R"("analyzer": "french")", "does not support the [french] analyzer"},
         {R"("tokenizer": "standard", "filter": [{"type": "stop", "stopwords": "_german_"}])", "does not support"},
         {R"("tokenizer": "standard", "filter": [{"type": "synonym", "synonyms_path": "x"}])", "does not support"},
-        {R"j("tokenizer": {"type": "pattern", "pattern": "(?=a)"})j", "does not support look-ahead"},
+        {R"j("tokenizer": {"type": "pattern", "pattern": "(a)\\1"})j", "does not support backreferences"},
+        {R"j("tokenizer": {"type": "pattern", "pattern": "(?>a)"})j", "does not support atomic groups"},
+        {R"j("tokenizer": {"type": "pattern", "pattern": "(ab)++"})j", "does not support a possessive"},
+        {R"j("tokenizer": {"type": "pattern", "pattern": "(?=(a))"})j", "does not support a capturing group"},
+        {R"j("tokenizer": {"type": "pattern", "pattern": "(?<=a+)"})j", "does not support an unbounded"},
+        {R"j("tokenizer": {"type": "pattern", "pattern": "(?:a{999}){999}"})j", "too many repetitions"},
+        {R"j("tokenizer": {"type": "pattern", "pattern": "[a"})j", "Unclosed character class"},
+        {R"j("tokenizer": {"type": "simple_pattern", "pattern": "a&b"})j", "does not support the operators"},
         {R"("tokenizer": {"type": "edge_ngram", "max_gram": 20000}, "filter": ["reverse"])", "more than"},
         {R"("tokenizer": "ngram")", "index.analyze.max_token_count"},
     };

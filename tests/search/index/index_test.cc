@@ -282,6 +282,49 @@ TEST(Templates, composable_ones_silence_legacy_ones) {
     EXPECT_THROW(remove_templates(&metadata, TemplateKind::kComponent, "c1"), Error);
 }
 
+TEST(Templates, a_legacy_template_that_hides_an_index_silences_the_global_ones) {
+    Metadata metadata;
+    add_template(&metadata, TemplateKind::kLegacy, "all", R"({"index_patterns":"*","aliases":{"every":{}}})");
+    add_template(&metadata, TemplateKind::kLegacy, "own", R"({"index_patterns":"h*","settings":{"hidden":true}})");
+    EXPECT_TRUE(add_index(&metadata, "h1")->aliases.empty());
+    EXPECT_EQ(add_index(&metadata, "h2", R"({"settings":{"hidden":false}})")->aliases.size(), 1U);
+}
+
+TEST(IndexDefinition, an_index_keeps_the_analysis_that_it_was_created_with) {
+    const Json body = Json::parse(R"({"settings": {"analysis": {
+        "char_filter": {"dot": {"type": "pattern_replace", "pattern": "[.]$"},
+                        "face": {"type": "mapping", "mappings": ["\\uD83D\\uDE00 => !"]}},
+        "tokenizer": {"first": {"type": "simple_pattern", "pattern": "a|a.+"}},
+        "analyzer": {"dot": {"tokenizer": "keyword", "char_filter": ["dot", "face"]}, "first": {"tokenizer": "first"}}}},
+        "mappings": {"enabled": false}})");
+    const auto stored_at = [&](uint32_t level) {
+        return IndexDefinition::decode(
+            IndexDefinition::create("a", "id", body, 0, analysis_version_at(level)).encode());
+    };
+    const auto first_term = [](const IndexDefinition& index, const char* analyzer) {
+        const Json reply = index.mapping()->analyze(Json::object({{"analyzer", analyzer}, {"text", "a😀.\n"}}));
+        return reply.get("tokens").items().at(0).get("token").text();
+    };
+    IndexDefinition old = stored_at(kExactPatternsLevel - 1);
+    const IndexDefinition recent = stored_at(kExactPatternsLevel);
+    EXPECT_EQ(old.settings().values, recent.settings().shown());  // Earlier releases stored no version.
+    old.set_settings(updated_index_settings(old.settings().values, {{"index.max_ngram_diff", "2"}}, true, "a", "id"));
+    EXPECT_EQ(first_term(old, "dot"), "a😀.\n");
+    EXPECT_EQ(first_term(recent, "dot"), "a!\n");
+    EXPECT_EQ(first_term(old, "first"), "a");
+    EXPECT_EQ(first_term(recent, "first"), "a😀.\n");
+    const FlatSettings reset =
+        updated_index_settings(recent.settings().values, {{"index.*", Json()}}, false, "a", "id");
+    EXPECT_TRUE(reset.contains(kAnalysisVersionSetting));
+
+    // Nodes of earlier releases may hold replicas of the old index, but must not get one of the recent index.
+    const Json huge = Json::parse(R"({"n": [1e309]})");
+    Json new_fields;
+    EXPECT_THROW(old.mapping()->check(huge, &new_fields), Error);
+    EXPECT_TRUE(recent.mapping()->check(huge, &new_fields));
+    EXPECT_THROW(recent.settings().require_analysis_version(old.settings().analysis_version), Error);
+}
+
 TEST(ClusterSettings, control_automatic_creation) {
     expect_cases(
         {{R"({"persistent":{"action.auto_create_index":"+lo*,-*"}})", "allowed"},

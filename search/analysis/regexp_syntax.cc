@@ -1,10 +1,10 @@
-#include "search/query/regexp_syntax.h"
+#include "search/analysis/regexp_syntax.h"
 
 #include <algorithm>
 
+#include "search/analysis/unicode.h"
 #include "search/base/error.h"
 #include "search/base/values.h"
-#include "search/query/term_set.h"
 
 namespace sandstore::search::queries {
 namespace {
@@ -47,7 +47,9 @@ std::string digits_between(std::string_view low, std::string_view high) {
 class RegexpTranslator {
  public:
     RegexpTranslator(std::string_view pattern, uint32_t flags, bool ignores_case)
-        : letters_(code_points(pattern)), flags_(flags), ignores_case_(ignores_case) {}
+        : flags_(flags), ignores_case_(ignores_case) {
+        for (size_t at = 0; at < pattern.size();) letters_ += next_character(pattern, &at);
+    }
 
     PatternFormula translate() {
         if (letters_.empty()) return {};
@@ -186,9 +188,10 @@ class RegexpTranslator {
             return group;
         }
         const std::string named = named_class();
-        return plain(named.empty() ? literal_pattern(take_unescaped(), ignores_case_) : named);
+        return plain(named.empty() ? literal_pattern(take_unescaped(), ignores_case_) : str_cat("[", named, "]"));
     }
 
+    // Returns the content of a character class, or nothing if no escape such as \d follows.
     std::string named_class() {
         if (!sees('\\') || at_ + 1 == letters_.size() || !is_ascii_letter(letters_[at_ + 1])) return "";
         const auto name = static_cast<char>(letters_[at_ + 1]);
@@ -196,6 +199,9 @@ class RegexpTranslator {
             illegal_argument("invalid character class \\", name);
         }
         at_ += 2;
+        // Unlike RE2's, Lucene's white space has no form feed.
+        if (name == 's') return R"(\t\n\r\x{20})";
+        if (name == 'S') return R"(\S\f)";
         return {'\\', name};
     }
 
@@ -264,12 +270,12 @@ PatternFormula translate_regexp(std::string_view pattern, uint32_t flags, bool i
 std::string translate_wildcard(std::string_view pattern, bool ignores_case) {
     std::string translated;
     for (size_t offset = 0; offset < pattern.size();) {
-        char32_t letter = read_code_point(pattern, &offset);
+        char32_t letter = next_character(pattern, &offset);
         if (letter == '*' || letter == '?') {
             translated += letter == '*' ? ".*" : ".";
             continue;
         }
-        if (letter == '\\' && offset < pattern.size()) letter = read_code_point(pattern, &offset);
+        if (letter == '\\' && offset < pattern.size()) letter = next_character(pattern, &offset);
         translated += literal_pattern(letter, ignores_case);
     }
     return translated;

@@ -8,6 +8,16 @@
 
 namespace sandstore::search::queries {
 
+// The optional operators of Lucene's regular expressions, with the values of the `flags_value` parameter.
+enum RegexpFlag : uint32_t {
+    kRegexpIntersection = 1,
+    kRegexpComplement = 2,
+    kRegexpEmpty = 4,
+    kRegexpAnyString = 8,
+    kRegexpInterval = 32,
+    kRegexpAll = 255,
+};
+
 // RE2 has neither intersection nor complement, so a pattern becomes a Boolean formula over RE2 patterns.
 struct PatternFormula {
     enum class Kind : uint8_t { kPattern, kAnd, kOr, kNot };
