@@ -129,7 +129,7 @@ Json Highlighter::highlight(const Json& source, Budget* budget) const {
                 analyzed.push_back(limit == 0 ? values.back() : utf16_prefix(values.back(), limit - size));
             size += utf16_length(value.text()) + 1;
         }
-        if (size > plan_->analyzed_size_max + 1 &&
+        if (size > plan_->analyzed_size_max + 1 && !target.field->has_offsets &&
             (options.analyzed_size == 0 || static_cast<size_t>(options.analyzed_size) > plan_->analyzed_size_max)) {
             illegal_argument("The length of [", name, "] field of a doc of [", plan_->index_name,
                              "] index has exceeded [", plan_->analyzed_size_max,

@@ -99,7 +99,7 @@ Json canonical_properties(const std::string& parent, const Json& properties, int
     return merged;
 }
 
-// For `_source`, `_routing` and `_field_names`.
+// For metadata fields such as `_source`.
 const Json& metadata_options(const Json& mappings, std::string_view name, std::string_view known) {
     const Json& options = mappings.get(name);
     if (!options.is_null() && !options.is_object()) mapping_error("[", name, "] must be an object");
@@ -117,6 +117,9 @@ void add_metadata_options(const Json& mappings, Json* root) {
         if (!enabled->as_bool("enabled")) unsupported("disabling [_field_names]");
         (*root)["_field_names"].add("enabled", true);
     }
+    // It only makes OpenSearch refuse documents without a timestamp, so it is checked and dropped.
+    const Json& timestamp = metadata_options(mappings, "_data_stream_timestamp", " enabled timestamp_field ");
+    if (const Json* enabled = timestamp.find("enabled")) enabled->as_bool("enabled");
     Json routing;
     add_flag_unless(metadata_options(mappings, "_routing", " required "), "required", false, &routing);
     if (!routing.is_null()) root->add("_routing", std::move(routing));
@@ -221,7 +224,7 @@ Json canonical_mapping(const Json& mappings, DefinitionContext* context) {
     if (mappings.find("derived")) unsupported("derived fields");
     refuse_unknown_parameters(mappings,
                               " dynamic enabled properties _meta _source _routing _field_names dynamic_templates "
-                              "dynamic_date_formats date_detection numeric_detection ",
+                              "dynamic_date_formats date_detection numeric_detection _data_stream_timestamp ",
                               "Root mapping definition");
     Json root = Json::object();
     add_dynamic(mappings, &root);

@@ -57,6 +57,9 @@ constexpr std::string_view kUnsupportedTypes =
     "join long_range percolator rank_feature rank_features search_as_you_type token_count unsigned_long "
     "xy_point xy_shape ";
 
+// OpenSearch ignores these on a type that does not have them.
+constexpr std::string_view kToleratedParameters = " store meta boost index doc_values index_options similarity ";
+
 enum class ParameterKind : uint8_t { kFlag, kInteger, kText, kOther };
 
 struct FieldParameter {
@@ -350,6 +353,9 @@ Json canonical_leaf(std::string_view name, const Json& definition, int64_t depth
         if (key == "type") continue;
         if (key == "fielddata_frequency_filter" || key == "contexts") unsupported("the mapping parameter [", key, "]");
         if (!find_parameter(*type, key)) {
+            if (kToleratedParameters.find(str_cat(" ", key, " ")) != std::string_view::npos &&
+                type->type != FieldType::kAlias)
+                continue;
             mapping_error("unknown parameter [", key, "] on mapper [", name, "] of type [", type_name, "]");
         }
         if (!value.is_null()) {

@@ -10,7 +10,7 @@ constexpr std::string_view kIndexDocumentParameters =
     "require_alias pipeline";
 constexpr std::string_view kUpdateDocumentParameters =
     "routing refresh timeout wait_for_active_shards version version_type if_seq_no if_primary_term retry_on_conflict "
-    "require_alias _source _source_includes _source_excludes";
+    "require_alias doc_as_upsert _source _source_includes _source_excludes";
 constexpr std::string_view kDeleteDocumentParameters =
     "routing refresh timeout wait_for_active_shards version version_type if_seq_no if_primary_term";
 constexpr std::string_view kBulkParameters =

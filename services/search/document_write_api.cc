@@ -22,6 +22,15 @@ DocumentWrite write_of_parameters(const Call& call, WriteItem::Action action) {
     return write;
 }
 
+// The shard reads only the body, in which the option overrides the URL's.
+void default_to_doc_as_upsert(std::string* text) {
+    if (text->size() > kDocumentBytesMax || text->find_first_not_of(" \t\r\n") == std::string::npos) return;
+    Json body = Json::parse(*text);
+    if (!body.is_object() || body.find("doc_as_upsert") != nullptr) return;
+    body.add("doc_as_upsert", true);
+    *text = body.dump();
+}
+
 Task<> write_one_document(Call& call, WriteItem::Action action) {
     DocumentWriter writer(call);
     DocumentWrite write = write_of_parameters(call, action);
@@ -35,7 +44,11 @@ Task<> write_one_document(Call& call, WriteItem::Action action) {
     co_await writer.check_target(call.path_value("index"));
     write.item.body = co_await call.text_body();
     if (action == WriteItem::Action::kUpdate) {
-        const auto read_body = [&write] { write.read_update_body(); };
+        const bool is_doc_the_upsert = call.bool_parameter("doc_as_upsert", false);
+        const auto read_body = [&] {
+            if (is_doc_the_upsert) default_to_doc_as_upsert(&write.item.body);
+            write.read_update_body();
+        };
         co_await call.compute(write.item.body.size(), read_body);
     } else if (action != WriteItem::Action::kDelete && write.item.body.empty()) {
         fail(400, "parse_exception", "request body is required");

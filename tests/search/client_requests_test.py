@@ -195,6 +195,39 @@ class Requests(SearchTest):
         self.assertEqual(settings["defaults"]["index.version.analysis"], "2")
         self.assertNotIn("index.version.analysis", settings["settings"])
 
+    def test_what_opensearch_tolerates_is_accepted(self):
+        vector = {"type": "knn_vector", "dimension": 3}
+        self.search.ok("PUT", "/tolerant", {"mappings": {"_data_stream_timestamp": {"enabled": True}, "properties": {
+            "embedding": {**vector, "index": True}, "n": {"type": "long", "similarity": "BM25"}}}})
+        self.assertEqual(self.search.ok("GET", "/tolerant/_mapping")["tolerant"]["mappings"],
+                         {"properties": {"embedding": vector, "n": {"type": "long"}}})
+        for key, options, status in [(1, {}, 201), (2, {"doc_as_upsert": True}, 201), (3, {"doc_as_upsert": False}, 404)]:
+            path = f"/tolerant/_update/{key}?doc_as_upsert=true"
+            self.assertEqual(self.search.request("POST", path, {"doc": {"n": key}, **options}).status, status, options)
+        self.assertEqual(self.search.ok("GET", "/tolerant/_source/1"), {"n": 1})
+
+    def test_fields_with_offsets_are_highlighted_at_any_length(self):
+        fields = {"vectors": {"type": "text", "term_vector": "with_positions_offsets"},
+                  "postings": {"type": "text", "index_options": "offsets"}, "plain": {"type": "text"}}
+        self.search.ok("PUT", "/long", {"settings": {"highlight.max_analyzed_offset": 20},
+                                        "mappings": {"properties": fields}})
+        self.search.load("long", {1: dict.fromkeys(fields, "More words follow. " * 9 + "A walrus.")})
+        for field in fields:
+            body = {"query": {"match": {field: "walrus"}}, "highlight": {"fields": {field: {}}}}
+            response = self.search.request("POST", "/long/_search", body)
+            self.assertIn(b"has exceeded [20]" if field == "plain" else b"<em>walrus</em>", response.raw)
+
+    def test_statistics_have_the_members_that_typed_clients_require(self):
+        stats = self.search.ok("GET", "/events/_stats")["_all"]["primaries"]
+        self.assertEqual(stats["indexing"]["index_total"], len(EVENTS))
+        self.assertIs(stats["indexing"]["is_throttled"], False)
+        self.assertEqual((stats["segments"]["file_sizes"], stats["get"]["missing_total"]), ({}, 0))
+        cluster = self.search.ok("GET", "/_cluster/stats")
+        self.assertEqual(cluster["indices"]["query_cache"]["hit_count"], 0)
+        self.assertGreater(cluster["nodes"]["jvm"]["max_uptime_in_millis"], 0)
+        for node in self.search.ok("GET", "/_nodes")["nodes"].values():
+            self.assertEqual(set(node["settings"]), {"client", "cluster", "http", "node", "path", "transport"})
+
     def test_less_common_endpoints(self):
         self.assertEqual(self.search.ok("GET", "/_resolve/index/rec*")["aliases"],
                          [{"name": "recent", "indices": ["events"]}])

@@ -42,10 +42,18 @@ Json node_info(const ClusterView& view, const pb::NodeStatus& node, const std::v
         return Json::object({{"bound_address", Json::array({address})}, {"publish_address", address}});
     };
     if (has_metric(metrics, "settings")) {
-        out.add("settings",
-                render_settings({{"cluster.name", view.status.cluster_id()}, {"node.name", node.id()}}, is_flat));
+        // Typed clients require all of these. A node's paths are not reported to other nodes.
+        const FlatSettings settings = {{"client.type", "node"},
+                                       {"cluster.name", view.status.cluster_id()},
+                                       {"http.type", "sandstore"},
+                                       {"node.name", node.id()},
+                                       {"path.home", ""},
+                                       {"path.logs", ""},
+                                       {"transport.type", "sandstore"}};
+        out.add("settings", render_settings(settings, is_flat));
     }
-    if (has_metric(metrics, "transport")) out.add("transport", listener(node.address()));
+    if (has_metric(metrics, "transport"))
+        out.add("transport", listener(node.address())).add("profiles", Json::object());
     if (const std::string address = node_http_address(node); !address.empty() && has_metric(metrics, "http")) {
         out.add("http", listener(address)).add("max_content_length_in_bytes", Call::kBodyBytesMax);
     }

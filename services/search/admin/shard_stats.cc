@@ -4,6 +4,8 @@
 #include <deque>
 #include <tuple>
 
+#include "search/base/values.h"
+
 namespace sandstore::search::admin {
 namespace {
 
@@ -11,35 +13,60 @@ constexpr uint64_t kStatsTimeoutUs = 10'000'000;
 constexpr size_t kListedFailuresMax = 100;
 
 struct StatsField {
-    std::string_view metric;
     std::string_view section;
     std::string_view name;
-    uint64_t ShardStats::*value;  // Null: Sandstore has no such thing, so it is always 0.
+    uint64_t ShardStats::*value;
 };
 constexpr StatsField kStatsFields[] = {
-    {"docs", "docs", "count", &ShardStats::documents},
-    {"docs", "docs", "deleted", &ShardStats::deleted_documents},
-    {"store", "store", "size_in_bytes", &ShardStats::disk_bytes},
-    {"store", "store", "reserved_in_bytes", nullptr},
-    {"indexing", "indexing", "index_total", &ShardStats::index_total},
-    {"indexing", "indexing", "delete_total", &ShardStats::delete_total},
-    {"get", "get", "total", &ShardStats::get_total},
-    {"search", "search", "query_total", &ShardStats::search_total},
-    {"merge", "merges", "total", &ShardStats::merge_total},
-    {"refresh", "refresh", "total", &ShardStats::refresh_total},
-    {"flush", "flush", "total", &ShardStats::flush_total},
-    {"query_cache", "query_cache", "memory_size_in_bytes", nullptr},
-    {"fielddata", "fielddata", "memory_size_in_bytes", nullptr},
-    {"completion", "completion", "size_in_bytes", nullptr},
-    {"segments", "segments", "count", &ShardStats::segments},
-    {"segments", "segments", "memory_in_bytes", &ShardStats::memory_bytes},
-    {"request_cache", "request_cache", "memory_size_in_bytes", nullptr},
+    {"docs", "count", &ShardStats::documents},
+    {"docs", "deleted", &ShardStats::deleted_documents},
+    {"store", "size_in_bytes", &ShardStats::disk_bytes},
+    {"indexing", "index_total", &ShardStats::index_total},
+    {"indexing", "delete_total", &ShardStats::delete_total},
+    {"get", "total", &ShardStats::get_total},
+    {"search", "query_total", &ShardStats::search_total},
+    {"merges", "total", &ShardStats::merge_total},
+    {"refresh", "total", &ShardStats::refresh_total},
+    {"flush", "total", &ShardStats::flush_total},
+    {"segments", "count", &ShardStats::segments},
+    {"segments", "memory_in_bytes", &ShardStats::memory_bytes},
+};
+
+// Typed clients refuse a section that lacks a member, so those that Sandstore does not have or measure are 0.
+struct StatsSection {
+    std::string_view metric;
+    std::string_view name;
+    std::string_view zeros;
+};
+constexpr StatsSection kStatsSections[] = {
+    {"docs", "docs", ""},
+    {"store", "store", "reserved_in_bytes"},
+    {"indexing", "indexing",
+     "index_time_in_millis index_current index_failed delete_time_in_millis delete_current noop_update_total "
+     "throttle_time_in_millis"},
+    {"get", "get", "time_in_millis exists_total exists_time_in_millis missing_total missing_time_in_millis current"},
+    {"search", "search",
+     "query_time_in_millis query_current fetch_total fetch_time_in_millis fetch_current scroll_total "
+     "scroll_time_in_millis scroll_current suggest_total suggest_time_in_millis suggest_current"},
+    {"merge", "merges",
+     "current current_docs current_size_in_bytes total_time_in_millis total_docs total_size_in_bytes "
+     "total_stopped_time_in_millis total_throttled_time_in_millis total_auto_throttle_in_bytes"},
+    {"refresh", "refresh", "total_time_in_millis external_total_time_in_millis listeners"},
+    {"flush", "flush", "periodic total_time_in_millis"},
+    {"warmer", "warmer", "current total total_time_in_millis"},
+    {"query_cache", "query_cache",
+     "memory_size_in_bytes total_count hit_count miss_count cache_size cache_count evictions"},
+    {"fielddata", "fielddata", "memory_size_in_bytes evictions"},
+    {"completion", "completion", "size_in_bytes"},
+    {"segments", "segments",
+     "terms_memory_in_bytes stored_fields_memory_in_bytes term_vectors_memory_in_bytes norms_memory_in_bytes "
+     "points_memory_in_bytes doc_values_memory_in_bytes index_writer_memory_in_bytes version_map_memory_in_bytes "
+     "fixed_bit_set_memory_in_bytes"},
+    {"request_cache", "request_cache", "memory_size_in_bytes evictions hit_count miss_count"},
 };
 
 void add_stats(const ShardStats& more, ShardStats* sum) {
-    for (const StatsField& field : kStatsFields) {
-        if (field.value != nullptr) sum->*field.value += more.*field.value;
-    }
+    for (const StatsField& field : kStatsFields) sum->*field.value += more.*field.value;
 }
 
 std::string_view status_name(int status) {
@@ -132,9 +159,18 @@ Task<GatheredStats> gather_stats(Call& call, const Indices& indices) {
 
 Json stats_to_json(const ShardStats& stats, const std::vector<std::string>& metrics) {
     Json out = Json::object();
-    for (const StatsField& field : kStatsFields) {
-        if (!has_metric(metrics, field.metric)) continue;
-        out[field.section].add(std::string(field.name), field.value == nullptr ? 0 : stats.*field.value);
+    for (const StatsSection& section : kStatsSections) {
+        if (!has_metric(metrics, section.metric)) continue;
+        Json& members = out.add(std::string(section.name), Json::object());
+        for (const StatsField& field : kStatsFields) {
+            if (field.section == section.name) members.add(std::string(field.name), stats.*field.value);
+        }
+        for (std::string& name : split_list(section.zeros, ' ')) members.add(std::move(name), 0);
+        if (section.name == "indexing") members.add("is_throttled", false);
+        if (section.name == "refresh") members.add("external_total", stats.refresh_total);
+        if (section.name != "segments") continue;
+        members.add("max_unsafe_auto_id_timestamp", -1);
+        members.add("file_sizes", Json::object());
     }
     return out;
 }
