@@ -30,6 +30,7 @@
 //           Commands carry the default replication factor, and shared chunks keep the strongest protection that any
 //           owner asks for (actors/fs/protection.h). Fragments of stripes can have several replicas.
 //           The configuration records the expected number of nodes, and candidates for a vote.
+//           New search indices record their analysis version.
 //
 // A new cluster starts at the highest level that all its founders support (StartRaft.founded_level).
 // Table groups follow the root group's level (actors/groups/group_host_levels.cc).

@@ -169,6 +169,65 @@ class Requests(SearchTest):
         self.assertEqual(counts(found["aggregations"]["2"]),
                          [("2024-03-31T00:00:00.000+01:00", 1), ("2024-04-01T00:00:00.000+02:00", 1)])
 
+    def test_legacy_templates_add_what_higher_orders_lack(self):
+        keyword = {"type": "keyword"}
+        low = {"dynamic_templates": [{"strings": {"match_mapping_type": "string", "mapping": keyword}}],
+               "properties": {"title": {"type": "text", "copy_to": ["a"], "fields": {"raw": keyword}}}}
+        high = {"dynamic_templates": [{"messages": {"match": "message", "mapping": {"type": "text"}}}],
+                "properties": {"title": {"type": "text", "analyzer": "english", "copy_to": ["b"]}}}
+        for order, mappings in enumerate([low, high]):
+            self.search.ok("PUT", f"/_template/layer{order}",
+                           {"index_patterns": ["layered"], "order": order, "mappings": mappings})
+        self.search.load("layered", {1: {"message": "disk full", "title": "Night jobs"}})
+        for query in [{"match": {"message": "disk"}}, {"term": {"title.raw": "Night jobs"}},
+                      {"match": {"title": "job"}}, {"exists": {"field": "a"}}, {"exists": {"field": "b"}}]:
+            self.assertEqual(ids(self.find("layered", query)), ["1"], query)
+
+    def test_texts_and_prefixes_that_end_in_punctuation_match(self):
+        self.search.ok("PUT", "/marks", {"mappings": {"properties": {
+            "path": {"type": "text"}, "note": {"type": "text", "fielddata": True}, "raw": {"enabled": False}}}})
+        self.search.load("marks", {1: '{"path": "errors.log", "note": "?!", "raw": 1e309}', 2: {"note": "words"}})
+        for kind in ("query_string", "simple_query_string"):
+            query = {kind: {"query": "error.*", "fields": ["path"], "analyze_wildcard": True}}
+            self.assertEqual(ids(self.find("marks", query)), ["1"], kind)
+        self.assertEqual(sorted(ids(self.find("marks", {"exists": {"field": "note"}}))), ["1", "2"])
+        settings = self.search.ok("GET", "/marks/_settings?include_defaults&flat_settings")["marks"]
+        self.assertEqual(settings["defaults"]["index.version.analysis"], "2")
+        self.assertNotIn("index.version.analysis", settings["settings"])
+
+    def test_what_opensearch_tolerates_is_accepted(self):
+        vector = {"type": "knn_vector", "dimension": 3}
+        self.search.ok("PUT", "/tolerant", {"mappings": {"_data_stream_timestamp": {"enabled": True}, "properties": {
+            "embedding": {**vector, "index": True}, "n": {"type": "long", "similarity": "BM25"}}}})
+        self.assertEqual(self.search.ok("GET", "/tolerant/_mapping")["tolerant"]["mappings"],
+                         {"properties": {"embedding": vector, "n": {"type": "long"}}})
+        for key, options, status in [(1, {}, 201), (2, {"doc_as_upsert": True}, 201), (3, {"doc_as_upsert": False}, 404)]:
+            path = f"/tolerant/_update/{key}?doc_as_upsert=true"
+            self.assertEqual(self.search.request("POST", path, {"doc": {"n": key}, **options}).status, status, options)
+        self.assertEqual(self.search.ok("GET", "/tolerant/_source/1"), {"n": 1})
+
+    def test_fields_with_offsets_are_highlighted_at_any_length(self):
+        fields = {"vectors": {"type": "text", "term_vector": "with_positions_offsets"},
+                  "postings": {"type": "text", "index_options": "offsets"}, "plain": {"type": "text"}}
+        self.search.ok("PUT", "/long", {"settings": {"highlight.max_analyzed_offset": 20},
+                                        "mappings": {"properties": fields}})
+        self.search.load("long", {1: dict.fromkeys(fields, "More words follow. " * 9 + "A walrus.")})
+        for field in fields:
+            body = {"query": {"match": {field: "walrus"}}, "highlight": {"fields": {field: {}}}}
+            response = self.search.request("POST", "/long/_search", body)
+            self.assertIn(b"has exceeded [20]" if field == "plain" else b"<em>walrus</em>", response.raw)
+
+    def test_statistics_have_the_members_that_typed_clients_require(self):
+        stats = self.search.ok("GET", "/events/_stats")["_all"]["primaries"]
+        self.assertEqual(stats["indexing"]["index_total"], len(EVENTS))
+        self.assertIs(stats["indexing"]["is_throttled"], False)
+        self.assertEqual((stats["segments"]["file_sizes"], stats["get"]["missing_total"]), ({}, 0))
+        cluster = self.search.ok("GET", "/_cluster/stats")
+        self.assertEqual(cluster["indices"]["query_cache"]["hit_count"], 0)
+        self.assertGreater(cluster["nodes"]["jvm"]["max_uptime_in_millis"], 0)
+        for node in self.search.ok("GET", "/_nodes")["nodes"].values():
+            self.assertEqual(set(node["settings"]), {"client", "cluster", "http", "node", "path", "transport"})
+
     def test_less_common_endpoints(self):
         self.assertEqual(self.search.ok("GET", "/_resolve/index/rec*")["aliases"],
                          [{"name": "recent", "indices": ["events"]}])
