@@ -170,7 +170,11 @@ std::optional<CallEnd> Calls::on_reply(Message reply, Context& context) {
 Calls::Next Calls::judge(Call& call, const pb::Status& status, bool from_runtime, Context& context) {
     const uint64_t now_us = context.now_us();
     const bool repeated = call.request.target != CallRequest::Target::kOneServer;
-    if (status.code() != pb::STATUS_OK) call.last_error = str_cat(call.server, ": ", status.message());
+    // A redirect is only a step towards the leader, so it must not hide why the leader refused or was not reached.
+    const bool is_redirect = repeated && status.code() == pb::STATUS_NOT_LEADER && !status.leader_address().empty();
+    if (status.code() != pb::STATUS_OK && (!is_redirect || call.last_error.empty())) {
+        call.last_error = str_cat(call.server, ": ", status.message());
+    }
     switch (status.code()) {
         case pb::STATUS_UNAVAILABLE:
         case pb::STATUS_DEADLINE_EXCEEDED:

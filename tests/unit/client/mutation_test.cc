@@ -91,6 +91,23 @@ TEST(ClientActor, without_a_leader_the_servers_are_tried_in_turn_until_the_deadl
     EXPECT_EQ(kit->take_answer(query)->query_result().status().code(), pb::STATUS_DEADLINE_EXCEEDED);
 }
 
+TEST(ClientActor, a_redirect_does_not_hide_why_the_leader_refused) {
+    auto kit = client_kit({"a:1", "b:1"});
+    const uint64_t query = kit->request(stat_query("/"), kProgram, 2 * kSecond);
+    const Message first = kit->take(pb::Envelope::kQuery);
+    Message refusal = query_result(pb::STATUS_UNAVAILABLE);
+    refusal->mutable_query_result()->mutable_status()->set_message("too few nodes are up");
+    kit->answer(first, std::move(refusal));
+    while (answers(*kit, query) == 0) {
+        ASSERT_TRUE(kit->fire_next_timer());
+        while (auto sent = kit->try_take(pb::Envelope::kQuery)) {
+            kit->answer(*sent, query_result(pb::STATUS_NOT_LEADER, first->to_node().substr(1)));
+        }
+    }
+    const std::string message = kit->take_answer(query)->query_result().status().message();
+    EXPECT_NE(message.find("too few nodes are up"), std::string::npos) << message;
+}
+
 TEST(ClientActor, a_retry_after_a_lost_reply_repeats_session_and_sequence) {
     auto kit = client_kit({"a:1", "b:1"});
     const uint64_t request = kit->request(make_directory("/a"), kProgram, 10 * kSecond);
