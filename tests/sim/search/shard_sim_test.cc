@@ -51,11 +51,15 @@ class ShardRun {
     }
 
     // Returns what went wrong, or nothing.
-    std::string run_with_faults() {
+    std::string run_with_faults(bool only_power_cuts = false) {
         try {
             for (int step = 0; step < 8 && problem_.empty(); ++step) {
                 keep_busy(dice_.below(2 * kSecond));
-                dice_.below(3) == 0 ? destroy_a_copy() : disturb();
+                if (only_power_cuts) {
+                    cut_all_power();
+                } else {
+                    dice_.below(3) == 0 ? destroy_a_copy() : disturb();
+                }
             }
             check_everything();
         } catch (const std::exception& error) {
@@ -188,6 +192,14 @@ class ShardRun {
             }
             keep_busy(dice_.below(kind == 5 ? kMs : 5 * kSecond));
         }
+        heal();
+    }
+
+    // Only the log has the writes that no replica has flushed.
+    void cut_all_power() {
+        keep_busy(4 * kSecond);
+        faults_ += " power-cut";
+        for (const std::string& id : cluster_.ids()) stop(id, &SimCluster::power_cut);
         heal();
     }
 
@@ -380,6 +392,10 @@ TEST(SimShard, no_acknowledged_document_is_lost_and_no_deleted_one_returns) {
     }
 }
 
+TEST(SimShard, unflushed_writes_survive_power_cuts_on_all_nodes) {
+    for (uint64_t seed = 1; seed <= 2; ++seed) EXPECT_EQ(ShardRun(seed).run_with_faults(true), "") << "seed " << seed;
+}
+
 TEST(SimShard, a_witness_keeps_writes_going_without_one_data_node) {
     for (uint64_t seed = 1; seed <= 4; ++seed) ShardRun(seed).lose_a_data_node_and_write();
 }
@@ -393,7 +409,8 @@ TEST(SimShard, injected_bugs_are_found) {
          {"shard-append-without-condition", "shard-read-without-waiting", "shard-drops-unflushed-batches"}) {
         planted_fault = bug;
         uint64_t seed = 1;
-        while (seed <= 40 && ShardRun(seed).run_with_faults().empty()) ++seed;
+        const bool needs_power_cuts = planted_fault == "shard-drops-unflushed-batches";
+        while (seed <= 40 && ShardRun(seed).run_with_faults(needs_power_cuts).empty()) ++seed;
         planted_fault.clear();
         EXPECT_LE(seed, 40U) << bug;
     }
