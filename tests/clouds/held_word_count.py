@@ -1,6 +1,6 @@
 """Word count's map function with a pause, so that faults_test.py can inject its fault in the middle of a job.
 
-While a worker has the directory /tmp/hold, its first task runs and all later ones wait. Each task is a process.
+While a worker has the directory /tmp/hold, its first task runs and all later ones wait. Each task imports this file.
 """
 import contextlib
 import functools

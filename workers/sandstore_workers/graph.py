@@ -13,7 +13,7 @@ from distributed import Client, Future
 
 from .bundle import task_archive
 from .errors import JobError, UnavailableError
-from .inputs import Split
+from .inputs import Split, batch_tasks
 from .launcher import make_launch
 from .manifest import Manifest
 from .outages import patience_s, wait_out
@@ -48,6 +48,13 @@ def _pack(value: object) -> bytes:
     return zlib.compress(pickle.dumps(value, protocol=5))
 
 
+def _slots_of(client: Client) -> int:
+    try:
+        return int(sum(client.nthreads().values()))
+    except OSError as error:
+        raise UnavailableError(f"lost the connection to the Dask scheduler: {error}") from None
+
+
 class TaskGraph:
     """Runs all map tasks, and a reduce task for each file in `uploads`. Closing the client cancels them.
 
@@ -62,8 +69,8 @@ class TaskGraph:
         self._launch = make_launch()
         job = {**manifest.task_settings(), **storage.trusted_cas()}
         self._archive = client.submit(bytes, task_archive(manifest.files, job), key=self._new_key("code"))
-        self._splits = manifest.map_tasks()
-        self._maps = [_Task(index) for index in range(len(self._splits))]
+        self._batches = batch_tasks(manifest.map_tasks(), _slots_of(client))
+        self._maps = [_Task(index) for index in range(len(self._batches))]
         self._names = manifest.part_names()
         self._reduces = [_Task(index) for index, name in enumerate(self._names) if name in uploads]
         self._schema: Schema | None = None  # The columns that all files of a table must have.
@@ -75,7 +82,7 @@ class TaskGraph:
 
     @property
     def maps_done(self) -> int:
-        return sum(self.done or task.result is not None for task in self._maps)
+        return sum(len(self._batches[task.index]) for task in self._maps if self.done or task.result is not None)
 
     @staticmethod
     def _new_key(kind: str) -> str:
@@ -85,6 +92,9 @@ class TaskGraph:
         url = S3Url(split.source.bucket, split.source.key)
         return {"name": str(url), "url": wait_out(lambda: self._storage.presign("get_object", url)),
                 "etag": split.source.etag, "size": split.source.size, "start": split.start, "end": split.end}
+
+    def _map_request(self, task: _Task) -> dict[str, Any]:
+        return {"batch": [list(map(self._describe, splits)) for splits in self._batches[task.index]]}
 
     def _reduce_request(self, task: _Task) -> dict[str, Any]:
         name = self._names[task.index]
@@ -99,8 +109,7 @@ class TaskGraph:
 
     def _submit_waiting(self) -> None:
         if maps := [task for task in self._maps if task.future is None]:
-            self._submit("map", maps, [_pack({"splits": list(map(self._describe, self._splits[task.index]))})
-                                       for task in maps])
+            self._submit("map", maps, [_pack(self._map_request(task)) for task in maps])
         reduces = [task for task in self._reduces if task.future is None and task.result is None]
         if reduces and all(task.result for task in self._maps):
             places = self._client.submit(bytes, _pack([task.result for task in self._maps]),

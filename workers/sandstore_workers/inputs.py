@@ -1,5 +1,6 @@
 """Selects a job's input objects, and divides them among map tasks."""
 import itertools
+import math
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -14,6 +15,9 @@ MAP_TASKS_MAX = 10_000
 _TASKS_WANTED = 64
 # A request costs about as much as reading this many bytes.
 _OBJECT_COST_BYTES = 64 << 10
+# Consecutive small map tasks travel as one Dask task, but each slot gets several of those, to even out slow ones.
+_BATCHES_PER_SLOT = 3
+_BATCH_COST_BYTES_MAX = 1 << 20
 # What Hadoop, Spark and file managers write beside data. Other hidden files may be data, so they are read.
 _SIDE_FILE = re.compile(rf"{SUCCESS_NAME}|\..+\.crc|_(common_)?metadata|_(started|committed)_\d+|"
                         r"\.DS_Store|\._.+|Thumbs\.db|desktop\.ini")
@@ -102,3 +106,18 @@ def plan_tasks(objects: list[StoredObject], split_bytes: int, cut: bool = True) 
             tasks[-1].append(Split(item, start, end))
             cost += split_cost
     return tasks
+
+
+def batch_tasks(tasks: list[list[Split]], slots: int) -> list[list[list[Split]]]:
+    """Groups consecutive map tasks for a cluster that runs `slots` at a time. Without slots, each stays alone."""
+    tasks_max = math.ceil(len(tasks) / (_BATCHES_PER_SLOT * slots)) if slots else 1
+    batches: list[list[list[Split]]] = []
+    cost = 0
+    for task in tasks:
+        task_cost = sum(split.end - split.start + _OBJECT_COST_BYTES for split in task)
+        if not batches or len(batches[-1]) == tasks_max or cost + task_cost > _BATCH_COST_BYTES_MAX:
+            batches.append([])
+            cost = 0
+        batches[-1].append(task)
+        cost += task_cost
+    return batches

@@ -245,31 +245,46 @@ class Launcher:
         outcome: Outcome = pickle.loads((directory / "response").read_bytes())
         return outcome
 
+    def _run_process(self, request: dict[str, Any], places: list[list[str]] | None,
+                     cancelled: Callable[[], bool]) -> Outcome:
+        with tempfile.TemporaryDirectory(prefix="task-", dir=self._directory, ignore_cleanup_errors=True) as name:
+            directory = Path(name)
+            self._extract(directory, user_code=True)
+            try:
+                if places is not None:
+                    request["runs"] = self._gather(places, request["reducer"], directory, cancelled)
+                (directory / "request").write_bytes(pickle.dumps(request))
+                return self._execute(directory, cancelled)
+            except _EarlyOutcome as early:
+                return early.args
+
+    def _run_maps(self, batches: list[list[Any]], cancelled: Callable[[], bool]) -> Outcome:
+        """Runs each batch in a process. All append to one output."""
+        output = secrets.token_hex(8)
+        for index, batch in enumerate(batches):
+            if index and cancelled():
+                return "retry", f"a task on {self._worker.name} was cancelled"
+            outcome = self._run_process({"batch": batch, "output": str(self._directory / output)}, None, cancelled)
+            if outcome[0] != "done":
+                return outcome
+        self._outputs.add(output)
+        return "done", (self._worker.contact_address or self._worker.address, output)
+
     def run(self, key: str, packed_request: bytes, packed_places: bytes | None) -> Outcome:
-        """Runs a map task, whose result is its worker and output, or with `packed_places` a reduce task."""
+        """Runs a batch of map tasks, whose result is their worker and output, or with `packed_places` a reduce task."""
         state = self._worker.state.tasks.get(key)
 
         def cancelled() -> bool:
             return (state and state.state == "cancelled") or self._worker.status.name in ("closing", "closed")
 
-        request, output = pickle.loads(zlib.decompress(packed_request)), secrets.token_hex(8)
-        with tempfile.TemporaryDirectory(prefix="task-", dir=self._directory, ignore_cleanup_errors=True) as name:
-            directory = Path(name)
-            self._extract(directory, user_code=True)
-            try:
-                if packed_places is None:
-                    request["output"] = str(self._directory / output)
-                else:
-                    places = pickle.loads(zlib.decompress(packed_places))
-                    request["runs"] = self._gather(places, request["reducer"], directory, cancelled)
-                (directory / "request").write_bytes(pickle.dumps(request))
-                outcome = self._execute(directory, cancelled)
-            except _EarlyOutcome as early:
-                outcome = early.args
-        if packed_places is not None or outcome[0] != "done":
-            return outcome
-        self._outputs.add(output)
-        return "done", (self._worker.contact_address or self._worker.address, output)
+        request = pickle.loads(zlib.decompress(packed_request))
+        if packed_places is not None:
+            return self._run_process(request, pickle.loads(zlib.decompress(packed_places)), cancelled)
+        outcome = self._run_maps([request["batch"]], cancelled)
+        if outcome[0] in ("failed", "retry") and len(request["batch"]) > 1 and not cancelled():
+            # Some code works only once in a process, for example because it registers a name with a library.
+            return self._run_maps([[task] for task in request["batch"]], cancelled)
+        return outcome
 
 
 def make_launch() -> Callable[..., tuple[str, Outcome]]:

@@ -31,6 +31,18 @@ def test_real_input_gives_the_same_bytes_as_clean_input(bucket, cli):
     assert "cannot cancel" in cli("cancel", record["id"], status=1).err
 
 
+def test_batched_map_tasks_keep_their_count_order_and_own_variables(bucket, cli, tmp_path, monkeypatch):
+    monkeypatch.setattr("sandstore_workers.clusters.CPU_COUNT", 1)
+    bucket.put({f"in/{number}": f"header\n{number}\n".encode() for number in range(9)})
+    (tmp_path / "state").mkdir()
+    (tmp_path / "state/lines.py").write_text("seen = []")
+    (tmp_path / "job.py").write_text("from state.lines import seen\n"
+                                     "def rows(line): return seen.append(line) or [('k', line)] * (len(seen) > 1)\n"
+                                     "def join(key, lines): return ''.join(lines)\n")
+    record = json.loads(cli(*bucket.job(), "--map=job.py:rows", "--reduce=job.py:join", "--json").out)
+    assert (record["maps_done"], record["maps_total"], bucket.result("out/")) == (9, 9, {"k": "012345678"})
+
+
 @pytest.mark.slow
 def test_empty_objects_give_an_empty_result_without_a_gateway(bucket, cli, monkeypatch):
     monkeypatch.delenv("ORCHESTRATOR_ADDR")

@@ -27,12 +27,12 @@ def task(monkeypatch, tmp_path):
         extension.close()
 
 
-def launch(source):
-    """Returns the outcome of a map task without input, which only imports `source`."""
+def launch(source, tasks=1):
+    """Returns the outcome of a batch of map tasks without input, which only import `source`."""
     job = {"map": "job.py:f", "reduce": "job.py:f", "combine": None, "reducers": 1, "output_format": "tsv",
            "ca_pem": "", "system_cas": True}
     archive = task_archive({"job.py": f"f = max\n{source}".encode()}, job)
-    return launcher.make_launch()(zlib.compress(pickle.dumps({"splits": []})), "token", archive)[1]
+    return launcher.make_launch()(zlib.compress(pickle.dumps({"batch": [[]] * tasks})), "token", archive)[1]
 
 
 def start_program(link, options=""):
@@ -89,3 +89,11 @@ def test_long_error_keeps_its_beginning_and_end():
 def test_code_that_gives_no_result_fails_the_task(source, message):
     outcome, text = launch(source)
     assert outcome == "failed" and message in text
+
+
+@pytest.mark.parametrize(("check", "processes"), [("", 1), ("assert not hasattr(os, 'used'); os.used = 1", 3)])
+def test_batch_imports_the_code_for_each_task_and_shares_a_process_if_it_can(tmp_path, check, processes):
+    source = f"import os\n{check}\nwith open({str(tmp_path / 'pids')!r}, 'a') as log: print(os.getpid(), file=log)"
+    assert launch(source, tasks=3)[0] == "done"
+    pids = (tmp_path / "pids").read_text().split()[-3:]
+    assert (len(pids), len(set(pids))) == (3, processes)

@@ -8,7 +8,7 @@ import pytest
 from kit import map_step, reduce_step
 
 from sandstore_workers.examples import log_stats, word_count
-from sandstore_workers.inputs import plan_tasks
+from sandstore_workers.inputs import batch_tasks, plan_tasks
 from sandstore_workers.storage import StoredObject
 from sandstore_workers.task import TaskError, mapper, shuffle
 
@@ -85,6 +85,13 @@ def test_plan_cuts_large_objects_and_groups_small_ones():
     small = [StoredObject("b", f"{number:05}", 10, "") for number in range(6400)]
     tasks = plan_tasks(small, 64 << 20)
     assert len(tasks) == 64 and [split.source for task in tasks for split in task] == small
+
+
+@pytest.mark.parametrize(("size", "slots", "batches"), [(10, 2, 6), (10, 32, 64), (10, 0, 64), (1 << 20, 2, 64)])
+def test_small_tasks_are_batched_without_idling_a_slot(size, slots, batches):
+    tasks = plan_tasks([StoredObject("b", str(number), size, "") for number in range(64)], 64 << 20)
+    found = batch_tasks(tasks, slots)
+    assert len(found) == batches and [task for batch in found for task in batch] == tasks
 
 
 @pytest.mark.parametrize("combined", [False, True])

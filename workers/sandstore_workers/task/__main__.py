@@ -23,7 +23,7 @@ from .readers import read_records
 from .reducer import reduce_groups
 from .shuffle import merge_runs
 from .transfer import Transfers
-from .user_code import failure, load, use_directory
+from .user_code import failure, forget_modules, load, use_directory
 from .writers import WRITERS
 
 PART_BYTES_MAX = 5 << 30  # S3's limit for one upload.
@@ -31,11 +31,11 @@ _MESSAGE_CHARACTERS_MAX = 16_000
 _ALLOCATIONS_PER_COLLECTION = 20_000  # At the default of 700, the collector mostly rescans the mapper's buffer.
 
 
-def _map(job: dict[str, Any], request: dict[str, Any], transfers: Transfers) -> None:
+def _map(job: dict[str, Any], splits: list[dict[str, Any]], output: Path, transfers: Transfers) -> None:
     load(job["reduce"])  # A misspelled name should fail the job now, and not after all map tasks.
     combiner = load(job["combine"]) if job["combine"] else None
-    mapper = Mapper(load(job["map"]), combiner, job["reducers"], WRITERS[job["output_format"]], Path(request["output"]))
-    for split in request["splits"]:
+    mapper = Mapper(load(job["map"]), combiner, job["reducers"], WRITERS[job["output_format"]], output)
+    for split in splits:
         read = functools.partial(transfers.download, split["name"], split["url"], split["etag"])
         mapper.feed(split["name"], *read_records(job, split["name"], read, split["size"], split["start"], split["end"]))
     mapper.flush()
@@ -61,8 +61,11 @@ def _run_task(job: dict[str, Any], transfers: Transfers, directory: Path) -> Non
     outcome = "done"
     result: object = None
     try:
-        if "splits" in request:
-            _map(job, request, transfers)
+        if "batch" in request:
+            for index, splits in enumerate(request["batch"]):
+                if index:
+                    forget_modules(directory / "code")
+                _map(job, splits, Path(request["output"]), transfers)
         else:
             result = _reduce(job, request, transfers, directory)
     except Exception as error:

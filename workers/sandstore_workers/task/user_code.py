@@ -1,4 +1,5 @@
 """Loads the user's functions, and describes their failures."""
+import gc
 import importlib
 import importlib.util
 import inspect
@@ -11,6 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from . import TaskError
+
+_PRELOADED = frozenset(sys.modules)
 
 
 def failure(what: str, error: BaseException) -> TaskError:
@@ -47,6 +50,18 @@ def use_directory(directory: Path) -> None:
     os.chdir(directory)
     sys.path.insert(0, os.getcwd())
     sys.meta_path.append(FileFinder(Path.cwd()))
+
+
+def forget_modules(directory: Path) -> None:
+    """Makes the next load() import the job's files again, so that a task does not see the variables of the last one."""
+    os.chdir(directory)
+    inside = os.getcwd() + os.sep
+    for name in sorted(sys.modules.keys() - _PRELOADED, reverse=True):  # A namespace package's path needs its parent.
+        spec = inspect.getattr_static(sys.modules[name], "__spec__", None)  # getattr() would load a lazy module.
+        places = (spec.submodule_search_locations or [spec.origin]) if isinstance(spec, ModuleSpec) else []
+        if any(str(place).startswith(inside) for place in places):
+            del sys.modules[name]
+    gc.collect()  # A module's functions and variables refer to each other.
 
 
 def _module_of(file: str) -> str:
