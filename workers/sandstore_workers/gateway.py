@@ -16,6 +16,7 @@ from etcd3gw.exceptions import Etcd3Exception
 from etcd3gw.lease import Lease
 
 from .errors import JobError, OutageError, UnavailableError, UsageError
+from .outages import announce_wait
 
 T = TypeVar("T")
 
@@ -27,6 +28,7 @@ _PAGE_ROWS = 100
 # gRPC status codes, which etcd puts in its error responses.
 _PERMANENT_CODES = {3, 5, 6, 7, 9, 11, 12, 16}
 _UNAUTHENTICATED = 16
+_NOT_A_GATEWAY = "the response is not from an etcd gateway"
 
 
 @dataclass(frozen=True)
@@ -42,6 +44,12 @@ def _encode(data: str | bytes) -> str:
     return base64.b64encode(data.encode(errors="replace") if isinstance(data, str) else data).decode()
 
 
+def _require_gateway(response: requests.Response, **_: object) -> None:
+    refused = 400 <= response.status_code < 500 and response.status_code not in (408, 429)
+    if refused and _describe(ValueError(response.text))[0] is None:
+        raise ValueError(_NOT_A_GATEWAY)
+
+
 def _client_for(address: str, ca_file: str, timeout_s: float) -> Etcd3Client:
     try:
         url = urlsplit(address if "://" in address else f"{'https' if ca_file else 'http'}://{address}")
@@ -53,6 +61,7 @@ def _client_for(address: str, ca_file: str, timeout_s: float) -> Etcd3Client:
     session = requests.Session()
     session.trust_env = False  # REQUESTS_CA_BUNDLE would override our CA, and a proxy would hide which gateway is down.
     session.verify = ca_file or True
+    session.hooks["response"].append(_require_gateway)
     return Etcd3Client(url.hostname, port, url.scheme, timeout=timeout_s, api_path="/v3/", session=session)
 
 
@@ -84,6 +93,7 @@ class Gateway:
         self._patience_s = patience_s
         self._current = 0
         self._failed_over_at = 0.0
+        self._has_responded = False
 
     @staticmethod
     def configured() -> bool:
@@ -124,29 +134,41 @@ class Gateway:
         return request(client)
 
     def _call(self, request: Callable[[Etcd3Client], T]) -> T:
+        if self._has_responded or not self._patience_s:
+            return self._try_all(request)
+        addresses = ", ".join(client.base_url for client in self._clients)
+        with announce_wait(f"waiting for an etcd gateway at {addresses}. Check that the store is up, and that "
+                           "ORCHESTRATOR_ADDR is right.", lambda: self._has_responded):
+            return self._try_all(request)
+
+    def _try_all(self, request: Callable[[Etcd3Client], T]) -> T:
         deadline = time.monotonic() + self._patience_s
         if time.monotonic() - self._failed_over_at > RETURN_TO_NEAREST_S:
             self._current = 0
         while True:
             reasons = []
-            untrusted = 0
+            untrusted = foreign = 0
             first = self._current
             for index in (*range(first, len(self._clients)), *range(first)):
                 client = self._clients[index]
                 try:
-                    return self._authenticated(client, request)
+                    result = self._authenticated(client, request)
+                    self._has_responded = True
+                    return result
                 except (Etcd3Exception, OSError, KeyError, ValueError) as error:
                     code, reason = _describe(error)
                 if reason == "certificate verify failed":
                     untrusted += 1
+                foreign += reason == _NOT_A_GATEWAY
                 if code in _PERMANENT_CODES:
                     hint = ". Check ORCHESTRATOR_USER and ORCHESTRATOR_PASSWORD."
                     raise JobError(f"the gateway {client.base_url} refused a request: {reason}"
                                    + (hint if "auth" in reason or "user" in reason else ""))
                 reasons.append(f"{client.base_url}: {reason}")
                 self._current, self._failed_over_at = (index + 1) % len(self._clients), time.monotonic()
-            if time.monotonic() >= deadline:
-                kind = UnavailableError if untrusted == len(reasons) else OutageError  # Waiting would not help.
+            mistyped = untrusted + foreign == len(reasons) and not self._has_responded
+            if mistyped or time.monotonic() >= deadline:
+                kind = UnavailableError if mistyped or untrusted == len(reasons) else OutageError  # Waiting won't help.
                 raise kind(f"no gateway in ORCHESTRATOR_ADDR is available ({'; '.join(reasons)})")
             time.sleep(_RETRY_DELAY_S)
 
@@ -154,7 +176,7 @@ class Gateway:
         def request(client: Etcd3Client) -> tuple[list[Row], bool]:
             response = client.post(client.get_url("/kv/range"), json=fields)
             if "header" not in response:
-                raise ValueError("the response is not from an etcd gateway")
+                raise ValueError(_NOT_A_GATEWAY)
             return [self._row(item) for item in response.get("kvs", [])], bool(response.get("more"))
 
         return self._call(request)

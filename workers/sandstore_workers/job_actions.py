@@ -5,6 +5,7 @@ import json
 import logging
 import signal
 import sys
+import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator, Sequence
 
@@ -16,6 +17,8 @@ from .registry import describe_pool
 from .runner import Placement, Runner, connect_gateway, follow
 from .storage import S3Url, Storage
 from .submission import JobRequest
+
+_REPEATED_SIGNAL_S = 2
 
 
 def _note(text: str) -> None:
@@ -70,9 +73,14 @@ def _silence_dask() -> None:
 @contextlib.contextmanager
 def _signals_interrupt() -> Iterator[None]:
     """Makes SIGTERM and SIGHUP act as Ctrl-C does, unless they are ignored, as under nohup."""
+    quiet_until = 0.0
+
     def interrupt(*_: object) -> None:
+        nonlocal quiet_until
         signal.signal(signal.SIGHUP, signal.SIG_IGN)  # The shell and the kernel each send one when a terminal closes.
-        raise KeyboardInterrupt
+        if time.monotonic() >= quiet_until:  # `timeout` sends SIGTERM twice, and the second would end the cleanup.
+            quiet_until = time.monotonic() + _REPEATED_SIGNAL_S
+            raise KeyboardInterrupt
 
     previous = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
     try:

@@ -271,7 +271,7 @@ class Launcher:
         return "done", (self._worker.contact_address or self._worker.address, output)
 
     def run(self, key: str, packed_request: bytes, packed_places: bytes | None) -> Outcome:
-        """Runs a batch of map tasks, whose result is their worker and output, or with `packed_places` a reduce task."""
+        """Runs a batch of map tasks, whose result is its worker and output, or with `packed_places` a reduce task."""
         state = self._worker.state.tasks.get(key)
 
         def cancelled() -> bool:

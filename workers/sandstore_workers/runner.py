@@ -38,9 +38,11 @@ class Placement:
     task_endpoint: str | None = None
 
     def _on_workers(self, gateway: Gateway | None, note: Note) -> bool:
+        # Every job asks, so that a wrong or silent gateway shows before the output is claimed.
+        registered = gateway and wait_out(lambda: next(gateway.scan(WORKERS_FOLDER), None))
         if self.local or self.scheduler:
             return False
-        if gateway and wait_out(lambda: next(gateway.scan(WORKERS_FOLDER), None)):
+        if registered:
             return True
         if self.workers:
             note("No worker is registered. The job waits until one is.")

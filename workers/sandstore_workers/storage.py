@@ -16,6 +16,7 @@ from botocore.config import Config
 from botocore.httpsession import get_cert_path
 
 from .errors import JobError, OutageError, UsageError
+from .outages import announce_wait
 from .s3_settings import configured_endpoint, with_scheme
 
 URL_VALIDITY_S = 7 * 24 * 3600  # The longest that Signature Version 4 allows.
@@ -83,6 +84,7 @@ class Storage:
         os.environ.setdefault("AWS_EC2_METADATA_DISABLED", "true")
         self._task_endpoint = with_scheme(task_endpoint) if task_endpoint else self.endpoint
         self._lock = threading.Lock()
+        self._has_responded = False
         self._regions: dict[str, str] = {}  # By bucket: the region in which the server accepted a signature.
         try:
             self._settings = botocore.session.Session()
@@ -107,6 +109,7 @@ class Storage:
 
     def _note_region(self, http_response: Any, context: dict[str, Any], **_: object) -> None:
         """boto3 corrects a wrong region from the server's response, but presigns with the configured one."""
+        self._has_responded |= http_response.status_code < 300
         if http_response.status_code < 300 and (region := context.get("signing", {}).get("region")):
             self._regions[context["sandstore_bucket"]] = region
 
@@ -120,14 +123,18 @@ class Storage:
     @contextlib.contextmanager
     def _errors(self, action: str, url: S3Url) -> Iterator[None]:
         what = f"cannot {action} {url} at {self.endpoint}"
+        advice = "Check that the store is up, and that this is its S3 address (AWS_ENDPOINT_URL)"
         try:
-            yield
+            with announce_wait(f"waiting for S3 at {self.endpoint}. {advice}.", lambda: self._has_responded):
+                yield
         except exceptions.ClientError as error:
             code = error.response.get("Error", {}).get("Code", "")
             status = error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
             message = f"{what}: {code} ({error.response.get('Error', {}).get('Message', '')})"
             if (status >= 500 and status != 501) or status in (408, 409, 429) or code == "RequestTimeout":
                 raise OutageError(message) from None
+            if code.isdigit() and not self._has_responded:  # The response had no S3 error code.
+                message += f". {advice}."
             raise S3Error(message, code, status) from None
         except exceptions.NoCredentialsError:
             raise UsageError(f"{what}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY") from None
@@ -136,7 +143,8 @@ class Storage:
                 raise JobError(f"{what}: {error}. Name the server's CA in AWS_CA_BUNDLE.") from None
             if isinstance(error, exceptions.SSLError) and not re.search("EOF|reset|closed|timed out", str(error)):
                 raise JobError(f"{what}: {error}") from None
-            raise OutageError(f"{what}: {error}") from None
+            hint = "" if self._has_responded else f". {advice}"
+            raise OutageError(f"{what}: {str(error).rstrip('.')}{hint}") from None
         except exceptions.BotoCoreError as error:
             raise JobError(f"{what}: {error}") from None
 

@@ -53,6 +53,18 @@ def test_closed_terminal_cancels_the_job(monkeypatch, hangup):
     assert table.get("id").state == "aborting"
 
 
+def test_repeated_sigterm_does_not_interrupt_the_cleanup(monkeypatch):
+    monkeypatch.setattr(job_actions, "_REPEATED_SIGNAL_S", 3600)
+    interrupts = 0
+    with job_actions._signals_interrupt():
+        for _ in range(2):
+            try:
+                signal.raise_signal(signal.SIGTERM)
+            except KeyboardInterrupt:
+                interrupts += 1
+    assert interrupts == 1
+
+
 def test_nohup_is_respected(hangup):
     hangup(signal.SIG_IGN)
     with job_actions._responsibility(Runner(None, None, clusters.embedded_cluster)):
