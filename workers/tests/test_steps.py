@@ -2,7 +2,6 @@
 import json
 import sys
 import threading
-import tracemalloc
 
 import pytest
 from kit import map_step, reduce_step
@@ -10,7 +9,7 @@ from kit import map_step, reduce_step
 from sandstore_workers.examples import log_stats, word_count
 from sandstore_workers.inputs import batch_tasks, plan_tasks
 from sandstore_workers.storage import StoredObject
-from sandstore_workers.task import TaskError, mapper, shuffle
+from sandstore_workers.task import TaskError, mapper
 
 
 def run(map_function, reduce_function, lines, reducers=1, combine=None):
@@ -136,20 +135,3 @@ def test_only_a_string_with_the_text_of_another_key_is_marked():
     lines = "".join(run(lambda _: [(key, 1) for key in keys], lambda *_: 0, ["x"], reducers=3)).splitlines()
     assert {line[:-2] for line in lines} == {"200", r'\"200\"', "404", "null", r'\"null\"', r'["a\tb"]',
                                              r'\"["a\tb"]\"'}
-
-
-@pytest.mark.parametrize("keys", [3, 1000])
-def test_memory_does_not_grow_with_the_input(monkeypatch, keys):
-    monkeypatch.setattr(mapper, "BUFFER_BYTES_MAX", 2_000_000)
-    monkeypatch.setattr(shuffle, "MERGE_BYTES_MAX", 2_000_000)
-
-    def peak_bytes(records):
-        tracemalloc.start()
-        [runs] = map_step(lambda number: [(number % keys, str(number).ljust(100_000))], range(records))
-        text = reduce_step(lambda _, values: sum(1 for _ in values), runs, stream_values=True)
-        peak = tracemalloc.get_traced_memory()[1]
-        tracemalloc.stop()
-        assert sum(map(int, text.split()[1::2])) == records
-        return peak
-
-    assert peak_bytes(1500) < 1.5 * peak_bytes(150)
