@@ -20,8 +20,8 @@ _BATCHES_PER_SLOT = 3
 _BATCH_COST_BYTES_MAX = 1 << 20
 # What Hadoop, Spark and file managers write beside data. Other hidden files may be data, so they are read.
 _SIDE_FILE = re.compile(rf"{SUCCESS_NAME}|\..+\.crc|_(common_)?metadata|_(started|committed)_\d+|"
-                        r"\.DS_Store|\._.+|Thumbs\.db|desktop\.ini")
-_SIDE_FOLDERS = frozenset(("_temporary", "_spark_metadata", "__MACOSX", ".ipynb_checkpoints"))
+                        r".+\._COPYING_|\.DS_Store|\._.+|Thumbs\.db|desktop\.ini|\.~lock\..+#|~\$.+\.(xls|doc|ppt)\w?")
+_SIDE_FOLDER = re.compile(r"_temporary|_spark_metadata|\.(spark|hive)-staging.*|__MACOSX|\.ipynb_checkpoints")
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +48,7 @@ def _select(storage: Storage, url: S3Url) -> tuple[S3Url, list[StoredObject]]:
 
 def _is_side_file(url: S3Url, key: str) -> bool:
     """Only the part of the key that the user did not name counts."""
-    if not _SIDE_FOLDERS.isdisjoint(key.removeprefix(url.key).split("/")[:-1]):
+    if any(map(_SIDE_FOLDER.fullmatch, key.removeprefix(url.key).split("/")[:-1])):
         return True
     return key != url.key and _SIDE_FILE.fullmatch(key.rpartition("/")[2]) is not None
 

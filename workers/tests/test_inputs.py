@@ -32,3 +32,10 @@ def test_side_files_are_skipped_unless_they_are_named():
     stored = [*data, "b/in/.part-00000.crc", "b/in/._SUCCESS.crc", "b/in/._a", "b/in/_temporary/0/part-00000"]
     assert select(stored, "b/in") == data
     assert select(stored, "b/in/._a", "b/in/_temporary") == ["b/in/._a", "b/in/_temporary/0/part-00000"]
+
+
+def test_staged_copies_and_lock_files_are_skipped():
+    stored = ["b/in/a.csv", "b/in/a.csv._COPYING_", "b/in/.~lock.a.csv#", "b/in/~$a.xlsx",
+              "b/in/.spark-staging-9f1c/day=1/part-00000", "b/in/.hive-staging_hive_2026-03-01_1/-ext-10000/000000_0"]
+    assert select(stored, "b/in") == ["b/in/a.csv"]
+    assert select(stored, "b/in/.spark-staging-9f1c") == [stored[4]]
