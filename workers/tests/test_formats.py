@@ -1,4 +1,8 @@
-"""CSV and JSON Lines as people save them."""
+"""CSV, JSON Lines and Parquet as people save them."""
+import io
+from datetime import datetime
+
+import pyarrow.parquet
 import pytest
 
 from sandstore_workers.task import TaskError
@@ -34,7 +38,24 @@ def test_ambiguous_csv_is_refused(text, message):
         read(text.encode())
 
 
+def test_each_parquet_row_belongs_to_one_split():
+    rows, file = [{"number": number} for number in range(10)], io.BytesIO()
+    pyarrow.parquet.write_table(pyarrow.Table.from_pylist(rows), file, row_group_size=3)
+    data = file.getvalue()
+    for step in (50, 300, len(data)):
+        splits = [read_records({"input_format": "parquet"}, "s3://b/k", lambda start, end: iter([data[start:end]]),
+                               len(data), at, at + step)[0] for at in range(0, len(data), step)]
+        assert [row for split in splits for _, row in split] == rows
+
+
 def test_json_lines():
     assert read(b'\xef\xbb\xbf{"a":1}\r\n \r\n[2]', "jsonl") == [{"a": 1}, [2]]
     with pytest.raises(TaskError, match="line 2 of s3://b/k is not JSON"):
         read(b'{}\n{"a":', "jsonl")
+
+
+def test_spark_timestamps_outside_the_range_of_nanoseconds_keep_their_value():
+    rows, file = [{"until": datetime(9999, 12, 31, 23, 59, 59, 999999)}, {"until": datetime(1600, 1, 1)}], io.BytesIO()
+    pyarrow.parquet.write_table(pyarrow.Table.from_pylist(rows), file, use_deprecated_int96_timestamps=True,
+                                store_schema=False)
+    assert read(file.getvalue(), "parquet") == rows

@@ -54,8 +54,9 @@ def read_rows(name: str, read: Reader, size: int, start: int, end: int) -> Itera
     try:
         # A small object takes one request instead of one for each column.
         source = io.BytesIO(b"".join(read(0, size))) if size <= _READ_BYTES else _RangeFile(read, size)
+        # As nanoseconds, Spark's INT96 timestamps would silently wrap around outside the years 1677 to 2262.
         file = arrow.parquet.ParquetFile(source, buffer_size=_READ_BYTES, pre_buffer=False,
-                                         page_checksum_verification=True)
+                                         page_checksum_verification=True, coerce_int96_timestamp_unit="us")
         if len(set(names := file.schema_arrow.names)) < len(names):
             raise ValueError("two columns have the same name")
         rows_before = 0
