@@ -54,6 +54,13 @@ def test_json_lines():
         read(b'{}\n{"a":', "jsonl")
 
 
+def test_decimal_comma_covers_padded_numbers_and_millions():
+    cells = {" 1.234 ": "1234", " -12,5 ": "-12.5", "1.234.567": "1234567", "1\xa0234,5": "1234.5",
+             "10.100.200.250": "10.100.200.250", " a, b ": " a, b "}
+    text = "name;amount\n" + "".join(f"x;{cell}\n" for cell in cells)
+    assert [row["amount"] for row in read(text.encode(), decimal_comma=True)] == list(cells.values())
+
+
 def test_spark_timestamps_outside_the_range_of_nanoseconds_keep_their_value():
     rows, file = [{"until": datetime(9999, 12, 31, 23, 59, 59, 999999)}, {"until": datetime(1600, 1, 1)}], io.BytesIO()
     pyarrow.parquet.write_table(pyarrow.Table.from_pylist(rows), file, use_deprecated_int96_timestamps=True,

@@ -13,7 +13,9 @@ from .lines import LINE_CHARACTERS_MAX
 _DELIMITERS = ",;\t|"
 _SAMPLE_LINES = 50
 _SAMPLE_CHARACTERS = 1 << 20
-_COMMA_NUMBER = re.compile(r"[-+]?(\d+,\d+([eE][-+]?\d+)?|[1-9]\d{0,2}(([. \xa0\u202f]\d{3})+,\d+|\.\d{3}))")
+# Accounting formats pad numbers with spaces. Three points without a comma may be an IP address.
+_COMMA_NUMBER = re.compile(r"[ \xa0]*[-+]?(\d+,\d+([eE][-+]?\d+)?|"
+                           r"[1-9]\d{0,2}(([. \xa0\u202f]\d{3})+,\d+|(\.\d{3}){1,2}))[ \xa0]*")
 _TO_POINT = str.maketrans(",", ".", ". \xa0\u202f")
 _TITLE_ADVICE = "If there are lines above the header, give their number with --skip-lines."
 
