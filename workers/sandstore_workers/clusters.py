@@ -83,10 +83,26 @@ def checked_cluster(address: str) -> contextlib.AbstractContextManager[Client]:
 
 
 @contextlib.contextmanager
+def _only_warnings() -> Iterator[None]:
+    """Dask's `silence_logs` covers only its own handler, and not those of a program that has configured logging."""
+    logger = logging.getLogger("distributed")
+    level = logger.level
+    if level != logging.INFO:  # That is Dask's default. Any other was chosen, or set by a concurrent job.
+        yield
+        return
+    logger.setLevel(logging.WARNING)
+    try:
+        yield
+    finally:
+        logger.setLevel(level)
+
+
+@contextlib.contextmanager
 def embedded_cluster() -> Iterator[Client]:
     """Starts a cluster inside this process, with one slot for each CPU. It has no port that accepts tasks."""
     inproc.global_manager._ip = "127.0.0.1"  # Otherwise Dask looks up the route to a public address.
-    with (dask.config.set(SETTINGS), tempfile.TemporaryDirectory(prefix="sandstore-dask-") as directory,
+    with (dask.config.set(SETTINGS), _only_warnings(),
+          tempfile.TemporaryDirectory(prefix="sandstore-dask-") as directory,
           LocalCluster(n_workers=1, threads_per_worker=CPU_COUNT, processes=False, protocol="inproc://",
                        name="local", memory_limit=0, local_directory=directory, silence_logs=logging.CRITICAL,
                        dashboard_address=None, scheduler_kwargs={"dashboard_address": HTTP_ADDRESS, "dashboard": False},

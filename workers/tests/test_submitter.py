@@ -1,5 +1,6 @@
 """The submitter with a wrong scheduler address, and without its terminal."""
 import errno
+import logging
 import signal
 import socket
 from types import SimpleNamespace
@@ -69,3 +70,13 @@ def test_nohup_is_respected(hangup):
     hangup(signal.SIG_IGN)
     with job_actions._responsibility(Runner(None, None, clusters.embedded_cluster)):
         assert signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
+
+
+def test_embedded_cluster_keeps_its_progress_out_of_the_callers_log(caplog, monkeypatch):
+    caplog.set_level(logging.INFO, "distributed")
+    monkeypatch.setattr(logging.getLogger("distributed"), "propagate", True)  # As after logging.basicConfig().
+    with clusters.embedded_cluster():
+        pass
+    logging.getLogger("distributed.scheduler").info("from the caller's own cluster")
+    assert {record.message for record in caplog.records if record.levelno < logging.WARNING} == {
+        "from the caller's own cluster"}
