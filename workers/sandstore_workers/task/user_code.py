@@ -58,7 +58,7 @@ def forget_modules(directory: Path) -> None:
     inside = os.getcwd() + os.sep
     for name in sorted(sys.modules.keys() - _PRELOADED, reverse=True):  # A namespace package's path needs its parent.
         spec = inspect.getattr_static(sys.modules[name], "__spec__", None)  # getattr() would load a lazy module.
-        places = (spec.submodule_search_locations or [spec.origin]) if isinstance(spec, ModuleSpec) else []
+        places = (spec.submodule_search_locations or [spec.origin or ""]) if isinstance(spec, ModuleSpec) else []
         if any(str(place).startswith(inside) for place in places):
             del sys.modules[name]
     gc.collect()  # A module's functions and variables refer to each other.
