@@ -12,8 +12,8 @@ import io, pathlib, sys, tracemalloc
 from sandstore_workers.task import mapper, reducer, shuffle, writers
 mapper.BUFFER_BYTES_MAX = shuffle.MERGE_BYTES_MAX = 200_000
 shuffle.BLOCK_BYTES = 8000
-keys = int(sys.argv[1])
-for records in (500, 5000):
+keys, few = map(int, sys.argv[1:])
+for records in (few, 10 * few):
     path, file = pathlib.Path(f"output-{records}"), io.BytesIO()
     tracemalloc.start()
     step = mapper.Mapper(lambda number: [(number % keys, str(number).ljust(20_000))], None, 1, writers.TsvWriter, path)
@@ -59,8 +59,9 @@ def python(program, *arguments):
 
 
 @pytest.mark.parametrize("keys", ["3", "100"])
-def test_map_and_reduce_steps(keys):
-    small_map, small_reduce, large_map, large_reduce = python(STEPS, keys)
+@pytest.mark.parametrize("records", ["120", pytest.param("500", marks=pytest.mark.slow)])
+def test_map_and_reduce_steps(keys, records):
+    small_map, small_reduce, large_map, large_reduce = python(STEPS, keys, records)
     assert large_map < 1.3 * small_map and large_reduce < 1.3 * small_reduce
 
 
