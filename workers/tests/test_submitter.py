@@ -1,5 +1,6 @@
 """The submitter with a wrong scheduler address, and without its terminal."""
 import errno
+import logging
 import signal
 import socket
 from types import SimpleNamespace
@@ -53,7 +54,29 @@ def test_closed_terminal_cancels_the_job(monkeypatch, hangup):
     assert table.get("id").state == "aborting"
 
 
+def test_repeated_sigterm_does_not_interrupt_the_cleanup(monkeypatch):
+    monkeypatch.setattr(job_actions, "_REPEATED_SIGNAL_S", 3600)
+    interrupts = 0
+    with job_actions._signals_interrupt():
+        for _ in range(2):
+            try:
+                signal.raise_signal(signal.SIGTERM)
+            except KeyboardInterrupt:
+                interrupts += 1
+    assert interrupts == 1
+
+
 def test_nohup_is_respected(hangup):
     hangup(signal.SIG_IGN)
     with job_actions._responsibility(Runner(None, None, clusters.embedded_cluster)):
         assert signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
+
+
+def test_embedded_cluster_keeps_its_progress_out_of_the_callers_log(caplog, monkeypatch):
+    caplog.set_level(logging.INFO, "distributed")
+    monkeypatch.setattr(logging.getLogger("distributed"), "propagate", True)  # As after logging.basicConfig().
+    with clusters.embedded_cluster():
+        pass
+    logging.getLogger("distributed.scheduler").info("from the caller's own cluster")
+    assert {record.message for record in caplog.records if record.levelno < logging.WARNING} == {
+        "from the caller's own cluster"}
