@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/objects/object_keys.h"
 #include "runtime/message_of.h"
 
 namespace sandstore::s3 {
@@ -13,6 +14,19 @@ constexpr uint64_t kIdleUs = 600'000'000;
 constexpr uint64_t kMoveMinUs = 1'000;   // Rows on their way to another group are asked for again after this,
 constexpr uint64_t kMoveMaxUs = 50'000;  // then after twice as long, up to this.
 constexpr uint64_t kRetryMinMs = 2, kRetryMaxMs = 50;
+constexpr uint64_t kDropCheckUs = 1'000'000;
+
+// A dropped group never responds, and `s3 reattach` or a restore recreates the list of buckets under the same name.
+// Fails the request with ESTALE if it still waits for a group that the list no longer has.
+Task<> fail_if_dropped(Router& router, uint32_t group, std::weak_ptr<std::function<void(Message)>> waiting) {
+    while (true) {
+        co_await router.world().sleep(kDropCheckUs);
+        if (waiting.expired()) co_return;
+        const std::vector<pb::Group> found = co_await router.groups(kBucketsTable);
+        if (std::ranges::count(found, group, &pb::Group::id) == 0) break;
+    }
+    if (const auto finish = waiting.lock()) (*finish)(request_failed(pb::STATUS_ESTALE, "the table was dropped"));
+}
 
 void note_staleness(const pb::QueryResult& result, Reading* reading) {
     if (!result.has_staleness_us()) reading->staleness_us.reset();
@@ -95,6 +109,13 @@ Task<Message> Router::ask_range(Route route, const Message& request) {
     }
     const Awaited<Message> answer;
     send(route, request.clone(), answer);
+    std::shared_ptr<std::function<void(Message)>> finish;
+    const auto list = request->query().has_read_rows() ? tables_.find(kBucketsTable) : tables_.end();
+    if (list != tables_.end() && !list->second.ranges.empty() &&
+        list->second.ranges.begin()->second.group == route.group) {
+        finish = std::make_shared<std::function<void(Message)>>(answer.callback());
+        errands_.add(fail_if_dropped(*this, route.group, finish));
+    }
     co_return co_await answer;
 }
 
