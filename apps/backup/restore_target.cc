@@ -181,6 +181,13 @@ bool RestoreTarget::move_into_place(const pb::BackupEntry& root) {
         const ClientStatus moved = client_.rename(work_, name);
         if (!moved.ok()) return fail(str_cat(name, ": ", moved.text()));
     }
+    // The root's settings come first: data that moves below a higher replication factor is raised to it.
+    if (is_merged && !is_for_buckets_ && (root.copies() != 0 || root.has_coding())) {
+        pb::SetAttributes storage = storage_of(root);
+        storage.mutable_at()->set_path(into_);
+        const Result<pb::Attributes> set = client_.set_attributes(std::move(storage));
+        if (!set.ok()) return fail(str_cat(into_, ": ", set.text()));
+    }
     return !is_merged || merge(done_, into_);
 }
 
