@@ -2,6 +2,7 @@
 
 #include "actors/table/restore_mark.h"
 #include "messages/buckets.pb.h"
+#include "messages/objects.pb.h"
 
 namespace sandstore {
 
@@ -32,12 +33,19 @@ bool only_marks(const pb::ChangeRows& request, const RowTable& rows) {
     return range.from() == kRestoreMark && range.to() == range.from() + '\0';
 }
 
+// The key of any row but an object's current version has a NUL byte (actors/objects/object_keys.h).
+bool is_row_of_bucket(const pb::TableRow& row) {
+    pb::ObjectVersion object;
+    return row.key().find('\0') != std::string::npos || (object.ParseFromString(row.value()) && object.sequence() != 0);
+}
+
 // A resumed restore writes the same row again, or asks that the key is absent.
 bool only_adds(const pb::ChangeRows& request, const RowTable& rows) {
     const auto& conditions = request.conditions();
     for (int i = 0; i < request.changes_size(); ++i) {
         if (!request.changes(i).has_put() || request.changes(i).put().lease_id() != 0) return false;
         const pb::TableRow& row = request.changes(i).put();
+        if (!is_row_of_bucket(row)) return false;
         const bool needs_absence = i < conditions.size() && conditions[i].key() == row.key() &&
                                    conditions[i].has_version() && conditions[i].version() == 0;
         const PackedRow* existing = rows.rows().find(std::string_view(row.key()));

@@ -128,14 +128,14 @@ ClientStatus read_bucket_records(Client& client, std::map<std::string, BucketRec
     return status.code == pb::STATUS_ENOENT ? ClientStatus() : status;
 }
 
-ClientOptions options_for_removal(const Client& client) {
+ClientOptions unguarded_options(const Client& client) {
     ClientOptions options = client.options();
     options.changes_service_storage = true;
     return options;
 }
 
 ClientStatus remove_bucket_storage(const Client& client, const std::string& table) {
-    Client remover(options_for_removal(client));
+    Client remover(unguarded_options(client));
     ClientStatus status = Table(remover, table).remove();
     if (status.ok() || status.code == pb::STATUS_ENOENT) status = remover.remove_tree(blob_directory(table));
     return status.code == pb::STATUS_ENOENT ? ClientStatus() : status;
@@ -144,7 +144,7 @@ ClientStatus remove_bucket_storage(const Client& client, const std::string& tabl
 ClientStatus remove_deleted_bucket(Client& client, const BucketRecord& record) {
     ClientStatus status = remove_bucket_storage(client, bucket_table(record.settings.name(), record.settings.id()));
     if (!status.ok()) return status;
-    Client remover(options_for_removal(client));
+    Client remover(unguarded_options(client));
     status = swap_bucket_row(remover, record.settings.name(), record.version, "").status();
     // A gateway that has already read the row removes the same table and directory after this delay.
     client.run_until([] { return false; }, 2 * kBucketCacheExpiryUs);
@@ -181,7 +181,7 @@ ClientStatus make_blob_directory(Client& client, const std::string& path) {
 ClientStatus remove_lost_objects(Client& client, const pb::Bucket& settings, const std::set<std::string>& blobs) {
     if (blobs.empty()) return {};
     const std::string name = bucket_table(settings.name(), settings.id());
-    Client remover(options_for_removal(client));
+    Client remover(unguarded_options(client));
     Table table(remover, name);
     return for_each_row(table, [&](const pb::TableRow& row) {
         const std::vector<pb::ObjectPart> parts = blob_parts_of(row);

@@ -34,9 +34,9 @@ struct BucketRecord {
 // The buckets of the cluster by name, including those whose deletion is in progress.
 ClientStatus read_bucket_records(Client& client, std::map<std::string, BucketRecord>* records);
 
-// The options of `client`, for one that may remove the tables and content of buckets. The rest of a restore only adds,
-// and stays subject to the cluster's guard.
-ClientOptions options_for_removal(const Client& client);
+// The options of `client`, for one that may change the tables and content of buckets. A restore's files stay subject
+// to the cluster's guard.
+ClientOptions unguarded_options(const Client& client);
 
 // Removes a bucket's table and directory, if they exist.
 ClientStatus remove_bucket_storage(const Client& client, const std::string& table);

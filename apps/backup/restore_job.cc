@@ -343,7 +343,7 @@ Result<bool> RestoreJob::select(pb::BackupEntry* entry) {
 void RestoreJob::abandon() {
     if (target_ != nullptr) target_->abandon();
     if (indices_ != nullptr) indices_->abandon();
-    Client remover(options_for_removal(client_));
+    Client remover(unguarded_options(client_));
     for (const auto& [source, item] : items_) {
         if (item.is_new) (void)Table(remover, item.table).remove();
     }

@@ -2,10 +2,18 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
+#include "actors/objects/object_keys.h"
+#include "apps/backup/bucket_restore.h"
 #include "apps/backup/table_export.h"
 
 namespace sandstore {
+
+TableRestore::TableRestore(Client& client, const std::string& name, std::string mark)
+    : unguarded_(is_bucket_table(name) ? std::make_unique<Client>(unguarded_options(client)) : nullptr),
+      table_(unguarded_ ? *unguarded_ : client, name),
+      mark_(std::move(mark)) {}
 
 Result<TableRestore::State> TableRestore::state() {
     const Result<std::optional<pb::TableRow>> mark = table_.get(kRestoreMark);

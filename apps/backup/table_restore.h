@@ -3,9 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "client/table.h"
 
@@ -22,8 +22,7 @@ class TableRestore {
     };
 
     // `mark` identifies the backup and the table in it. The client must outlive this object.
-    TableRestore(Client& client, const std::string& name, std::string mark)
-        : table_(client, name), mark_(std::move(mark)) {}
+    TableRestore(Client& client, const std::string& name, std::string mark);
 
     Result<State> state();                                                 // Writes nothing.
     const std::string& foreign_backup() const { return foreign_backup_; }  // Its ID, after kForeign.
@@ -40,6 +39,8 @@ class TableRestore {
     ClientStatus insert(pb::RowsRead rows);
     ClientStatus drop_existing(pb::RowsRead* rows);
 
+    // For a bucket's table. The cluster's guard would refuse rows that `kv put --force` had written to it.
+    std::unique_ptr<Client> unguarded_;
     Table table_;
     const std::string mark_;
     std::string foreign_backup_;

@@ -24,7 +24,7 @@ def seal(node, group):
     """As a deletion of the bucket does that gets no further. The numbers are those of messages/*.proto."""
     with contextlib.closing(RawClient(node.port)) as raw:
         raw.log_in({})
-        to_group = field(2, 20) + field(5, 5) + field(6, group) + field(7, 1)
+        to_group = field(2, 20) + field(5, 5) + field(6, group) + field(7, 1) + field(11, 2)  # STORAGE_ACCESS_FORCED.
         session = raw.exchange(to_group + field(72, field(10, b"")))[2]
         raw.exchange(to_group + field(72, field(1, session) + field(2, 1) + field(90, field(2, 1) + field(20, 1))))
         assert raw.code == 0
