@@ -19,6 +19,8 @@ constexpr std::string_view kStagingPrefix = ".restore";
 constexpr std::string_view kStagedPrefix = ".restored-";
 constexpr int kStagingNamesMax = 64;  // That are examined in one directory.
 constexpr int kGuardedHomesMax = 64;  // Likewise, directories with a hard link to one file.
+// With more buckets, /.objects keeps its erasure coding whatever the root's becomes.
+constexpr uint32_t kComparedBucketsMax = 4096;
 
 constexpr std::string_view kObjectsRefusal =
     "/.objects holds the content of S3 objects, and only S3 may change it; see `sandstore s3 --help`";
@@ -242,22 +244,36 @@ Outcome StorageGuard::check(const pb::Mutation& mutation) const {
     return allows(mutation) ? Outcome() : Outcome(pb::STATUS_EPERM, kObjectsRefusal);
 }
 
+// Whether a bucket that inherits the root's erasure coding would survive fewer failures with `coding`. That depends on
+// the bucket's own replication factor.
+bool StorageGuard::weakens_buckets(const FileCoding& coding, uint32_t default_copies) const {
+    if (files_.inodes_.coding_of(objects_).data != 0) return false;
+    const auto is_weakened = [&](uint64_t directory) {
+        if (!files_.inodes_.at(directory).is_directory() || files_.inodes_.coding_of(directory).data != 0) return false;
+        const Protection now = files_.protection_in(directory, 0, default_copies);
+        return (is_coded(coding) ? coding.parity : replicas_for(now.copies, default_copies) - 1) < now.parity;
+    };
+    if (files_.inodes_.at(objects_).entries > kComparedBucketsMax || is_weakened(objects_)) return true;
+    auto at = files_.inodes_.entries().lower_bound(EntryView{objects_, ""});
+    for (; at.valid() && at.key().directory == objects_; at.next()) {
+        if (is_weakened(at.value())) return true;
+    }
+    return false;
+}
+
 std::optional<pb::SetAttributes> StorageGuard::settings_to_keep(const pb::SetAttributes& request,
                                                                 uint32_t default_copies) const {
     if (objects_ == 0 || (!request.has_copies() && !request.has_coding())) return std::nullopt;
     uint64_t inode = 0;
     if (!files_.locate_existing(request.at(), &inode).ok() || inode != kRootInode) return std::nullopt;
     if (is_restore_finishing()) return std::nullopt;  // The restored buckets had the restored root's settings.
-    const Protection now = files_.protection_in(objects_, 0, default_copies);
-    const uint32_t replicas = replicas_for(now.copies, default_copies);
+    const uint32_t replicas = replicas_for(files_.protection_in(objects_, 0, default_copies).copies, default_copies);
     pb::SetAttributes keep;
     if (request.has_copies() && files_.inodes_.copies_of(objects_) == 0 &&
         replicas_for(request.copies(), default_copies) < replicas) {
         keep.set_copies(std::min(replicas, kOwnCopiesMax));
     }
-    const FileCoding wanted = coding_of(request.coding());
-    if (request.has_coding() && files_.inodes_.coding_of(objects_).data == 0 &&
-        (is_coded(wanted) ? wanted.parity : replicas - 1) < now.parity) {
+    if (request.has_coding() && weakens_buckets(coding_of(request.coding()), default_copies)) {
         const FileCoding coding = files_.inodes_.coding_of(kRootInode);
         keep.mutable_coding()->set_data(std::max<uint32_t>(coding.data, 1));  // 1: off.
         keep.mutable_coding()->set_parity(coding.parity);

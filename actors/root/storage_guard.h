@@ -23,8 +23,8 @@ class StorageGuard {
     // EPERM if the mutation would change a service's storage. Other errors are left to the operation.
     Outcome check(const pb::Mutation& mutation) const;
 
-    // If `request` lowers the root's replication factor or erasure coding, and /.objects inherits that setting, returns
-    // the change that gives /.objects the current one as its own.
+    // If `request` changes the root's replication factor or erasure coding, and that would weaken a bucket that inherits
+    // the setting, returns the change that gives /.objects the current one as its own.
     std::optional<pb::SetAttributes> settings_to_keep(const pb::SetAttributes& request, uint32_t default_copies) const;
 
     // The inode of /.objects if `directory` is the root, or of its copy if `directory` is a snapshot of the root that an
@@ -60,6 +60,7 @@ class StorageGuard {
     bool may_set(const pb::SetAttributes& request) const;
     bool may_set(const pb::SetExtendedAttribute& request) const;
     bool allows(const pb::Mutation& mutation) const;
+    bool weakens_buckets(const FileCoding& coding, uint32_t default_copies) const;
 
     const Namespace& files_;
     const GroupTable& groups_;
