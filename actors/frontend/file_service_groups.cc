@@ -58,7 +58,8 @@ void FileService::choose_replicas(pb::MakeTable* table) const {
 Outcome FileService::check_search_access(const Message& request) const {
     const pb::Mutation& mutation = request->mutation();
     if (mutation.has_open_session() || mutation.has_close_session()) return {};
-    const bool from_client = request->from_node().starts_with('~');
+    const bool from_client =
+        request->from_node().starts_with('~') || request->storage_access() == pb::STORAGE_ACCESS_GUARDED;
     if (settings_.is_shard() || mutation.has_change_shard_rows()) {
         const bool from_shards = !from_client && request->from_actor() == pb::ACTOR_SHARDS;
         if (settings_.is_shard() && mutation.has_change_shard_rows() && from_shards) return {};
