@@ -96,7 +96,7 @@ class World:
     def connect(self):
         self.clients.close()
         self.node = self.random.choice(self.cluster.running())
-        self.s3, self.console = S3(self.node.s3_port), Console(self.node, None)
+        self.s3, self.console = S3(self.node.s3_port), Console(self.node, None).with_session(KEY, SECRET)
         self.search, self.etcd, self.raw = (
             self.clients.enter_context(contextlib.closing(client))
             for client in (Search(self.node.search_port), Gateway(self.node.etcd_port), RawClient(self.node.port)))

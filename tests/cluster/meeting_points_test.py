@@ -343,15 +343,15 @@ def with_storage_names(world, text):
 
 def attempt_commands(*lines):
     def attempt(world):
-        for line in lines:
-            world.attempt(*with_storage_names(world, line), input=b"junk")
+        for words in [with_storage_names(world, line) for line in lines]:
+            world.attempt(*words, input=b"junk")
     return attempt
 
 
 def attempt_requests(*lines):
     def attempt(world):
-        for line in lines:
-            world.console.send(" ".join(with_storage_names(world, line)), b"junk" if line.startswith("PUT") else None)
+        for words in [with_storage_names(world, line) for line in lines]:
+            world.console.send(" ".join(words), b"junk" if words[0] == "PUT" else None)
     return attempt
 
 

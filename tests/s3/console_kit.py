@@ -23,6 +23,14 @@ class Console:
         self.session = {"Cookie": self.headers["Set-Cookie"].split(";")[0], "X-CSRF-Token": token}
         return self
 
+    def with_session(self, key, secret):
+        """As log_in(), without the check against /openapi.json."""
+        status, content = self.send("POST /session", {"access_key": key, "secret_key": secret})
+        assert status == 200, content
+        self.session = {"Cookie": self.headers["Set-Cookie"].split(";")[0],
+                        "X-CSRF-Token": json.loads(content)["csrf_token"]}
+        return self
+
     def connect(self):
         if self.tls:
             return http.client.HTTPSConnection("127.0.0.1", self.node.http_port, timeout=PATIENCE_S, context=self.tls)

@@ -1,11 +1,10 @@
 """File and table commands cannot harm buckets, and the commands that administer a bucket's storage."""
-import http.client
 import os
 import pathlib
 import re
-import urllib.parse
 
-from s3_kit import S3, S3Test, blobs_of, start_with_s3, xml
+from console_kit import Console
+from s3_kit import KEY, S3, SECRET, S3Test, blobs_of, start_with_s3, xml
 
 # isort: split
 import harness
@@ -34,12 +33,8 @@ class Isolation(S3Test):
         self.assertEqual(done.returncode, 1, words)
         self.assertIn(why, done.stderr.decode(), words)
 
-    def rest(self, method, route, body=b"", **query):
-        connection = http.client.HTTPConnection("127.0.0.1", self.nodes.nodes[0].http_port, timeout=harness.PATIENCE_S)
-        self.addCleanup(connection.close)
-        connection.request(method, f"{route}?{urllib.parse.urlencode(query)}", body)
-        response = connection.getresponse()
-        return response.status, response.read()
+    def rest(self, method, route, body=None, **query):
+        return Console(self.nodes.nodes[0], None).with_session(KEY, SECRET).send(f"{method} {route}", body, **query)
 
     def assert_intact(self):
         self.assertEqual(self.nodes.cat(self.blob), CONTENT)
@@ -79,6 +74,9 @@ class Isolation(S3Test):
         self.assertRegex(self.succeeds("fs", "stat", self.directory), r"(?s)Copies: 2\b.*4\+2")
         self.refused("NoSuchBucket", "s3", "redundancy", "s3://missing", "--copies=2")
         self.assertEqual(self.nodes.sandstore("s3", "redundancy", "s3://records", "--copies=9").returncode, 2)
+        self.succeeds("s3", "redundancy", "s3://records", "--copies=5", "--coding=inherit")
+        self.succeeds("fs", "setcoding", "8+3", "/")  # That is enough for /.objects, but not for this bucket.
+        self.assertIn("coding: off (inherited from /.objects)", self.succeeds("s3", "redundancy", "s3://records"))
         self.assert_intact()
 
     def test_a_bucket_without_settings_is_reattached_with_its_versions_and_locks(self):
