@@ -23,8 +23,8 @@ class StorageGuard {
     // EPERM if the mutation would change a service's storage. Other errors are left to the operation.
     Outcome check(const pb::Mutation& mutation) const;
 
-    // If `request` changes the root's replication factor or erasure coding, and that would weaken a bucket that inherits
-    // the setting, returns the change that gives /.objects the current one as its own.
+    // If `request` changes the root's replication factor or erasure coding, and that would weaken a bucket that
+    // inherits the setting, returns the change that gives /.objects the current one as its own.
     std::optional<pb::SetAttributes> settings_to_keep(const pb::SetAttributes& request, uint32_t default_copies) const;
 
     // The inode of /.objects if `directory` is the root, or of its copy if `directory` is a snapshot of the root that an
