@@ -117,6 +117,8 @@ void RaftNode::receive(Message message, Context& context) {
         case pb::Envelope::kSnapshotRestored:
         case pb::Envelope::kRequestFailed:
             return on_answer(message, context);
+        case pb::Envelope::kStatusReply:
+            return on_piece_charged(message->status_reply().status(), context);
         case pb::Envelope::kApplied:
             return on_applied(message->mutable_applied(), context);
         case pb::Envelope::kPeerUp:
@@ -126,6 +128,7 @@ void RaftNode::receive(Message message, Context& context) {
         case pb::Envelope::kTimerFired:
             if (message->timer_fired().tag() == kFactsTimer) return on_facts_timer(context);
             if (message->timer_fired().tag() == kReclaimTimer) return on_reclaim_timer(context);
+            if (message->timer_fired().tag() == kPacingTimer) return on_pacing_timer(context);
             return on_timer(context);
         case pb::Envelope::kClusterFacts:
             return on_cluster_facts(message, context);
@@ -315,12 +318,14 @@ void RaftNode::on_applied(pb::Applied* applied, Context& context) {
 }
 
 void RaftNode::on_peer_up(const pb::PeerUp& up, Context& context) {
+    peer_is_up_[up.node_id()] = true;
     if (core_ == nullptr) return;
     core_->on_peer_up(input(context), up.node_id());
     carry_out(context);
 }
 
 void RaftNode::on_peer_down(const pb::PeerDown& down, Context& context) {
+    peer_is_up_[down.node_id()] = false;
     if (core_ == nullptr) return;
     core_->on_peer_down(input(context), down.node_id());
     carry_out(context);

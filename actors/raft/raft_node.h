@@ -19,7 +19,8 @@
 // It talks to the neighbours of its own instance: a node may hold several groups.
 // Files: raft_node.cc (start, peers, proposals, effects), raft_node_requests.cc (reads, operators, status),
 // raft_node_snapshots.cc, raft_node_hosts.cc (members without the log), raft_node_resources.cc (memory and disk space:
-// NodeResources and ReleaseLogMemory from, GroupUsage to the ResourceMonitor; GroupLimits to FileService).
+// NodeResources and ReleaseLogMemory from, GroupUsage to the ResourceMonitor; GroupLimits to FileService),
+// raft_node_pacing.cc (RepairTraffic to the ChunkService for the snapshot pieces that it receives).
 #pragma once
 
 #include <map>
@@ -57,7 +58,7 @@ class RaftNode final : public Actor {
     bool is_restoring() const { return applier_.paused(); }
 
  private:
-    enum TimerTag : uint32_t { kTickTimer = 0, kFactsTimer = 1, kReclaimTimer = 60 };
+    enum TimerTag : uint32_t { kTickTimer = 0, kFactsTimer = 1, kPacingTimer = 2, kReclaimTimer = 60 };
 
     void on_start_raft(const pb::StartRaft& start, Context& context);
     void on_log_recovered(const pb::LogRecovered& recovered, Context& context);
@@ -145,6 +146,7 @@ class RaftNode final : public Actor {
         std::string leader;
         uint64_t term;
         uint64_t sequence;
+        bool is_urgent;  // The group cannot commit until this node has the snapshot.
     };
     void on_snapshot_received(const Message& message, const Sender& sender, Context& context);
     void install(const pb::SnapshotReceived& received, Context& context);
@@ -164,6 +166,17 @@ class RaftNode final : public Actor {
     std::optional<uint64_t> transferred_index(uint64_t now_us) const;
     bool is_older_one_travelling(uint64_t now_us) const;
     bool is_kept(const pb::SnapshotMeta& meta) const;
+
+    // raft_node_pacing.cc
+    struct PieceReply {
+        Sender sender;
+        pb::InstallSnapshotReply reply;
+    };
+    void charge_snapshot_piece(uint64_t bytes, Context& context);
+    void on_piece_charged(const pb::Status& status, Context& context);
+    void on_pacing_timer(Context& context);
+    void acknowledge_piece(PieceReply piece, Context& context);
+    bool is_needed_for_quorum(const pb::SnapshotMeta& meta, const Context& context) const;
 
     struct Held {
         std::string to;
@@ -246,6 +259,9 @@ class RaftNode final : public Actor {
     uint64_t installing_index_ = 0;  // Of the leader's snapshot that is being received or restored; 0: none.
     uint64_t install_began_us_ = 0;  // With its first piece.
     std::map<RequestId, Sender> receiving_;
+    TimerId pacing_timer_ = 0;  // Runs while the node is ahead of its repair rate.
+    std::optional<PieceReply> withheld_;
+    std::map<std::string, bool> peer_is_up_;  // By the last PeerUp or PeerDown, even one from before the start.
     std::map<std::string, SnapshotTransfer> transfers_;     // By peer, on the leader.
     std::map<std::string, TransferBackoff> backoffs_;       // Of peers whose last transfer failed.
     std::map<RequestId, std::string> reads_for_transfers_;  // By peer.

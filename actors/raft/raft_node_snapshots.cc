@@ -203,12 +203,13 @@ void RaftNode::on_install_snapshot(const Message& message, Context& context) {
         installing_index_ = request.meta().index();
         install_began_us_ = context.now_us();
     }
+    charge_snapshot_piece(message.payload.size(), context);
     pb::SnapshotReceive receive;
     *receive.mutable_meta() = request.meta();
     receive.set_offset(request.offset());
     const Address store = neighbour(pb::ACTOR_SNAPSHOTS, context);
     receiving_[context.ask(store, message_of(std::move(receive), message.payload), kAnswerTimeoutUs)] = {
-        message->from_node(), request.term(), request.sequence()};
+        message->from_node(), request.term(), request.sequence(), is_needed_for_quorum(request.meta(), context)};
 }
 
 void RaftNode::on_snapshot_received(const Message& message, const Sender& sender, Context& context) {
@@ -229,8 +230,7 @@ void RaftNode::on_snapshot_received(const Message& message, const Sender& sender
     reply.set_installed(received.complete());
     reply.set_failed(is_bad);
     reply.set_sequence(sender.sequence);
-    core_->reply_to_install(input(context), sender.leader, sender.term, std::move(reply));
-    carry_out(context);
+    acknowledge_piece({sender, std::move(reply)}, context);
 }
 
 void RaftNode::install(const pb::SnapshotReceived& received, Context& context) {

@@ -33,6 +33,7 @@ class RaftNodeTest : public ::testing::Test {
         start.set_snapshot_log_bytes(1'000);
         start.set_snapshot_piece_bytes(100);
         start.set_cache_bytes(cache_bytes);
+        start.set_reports_usage(runs_in_a_node);
         start.set_uncommitted_bytes_max(uncommitted_bytes);
         kit.deliver(message_of(std::move(start)), pb::ACTOR_BOOTSTRAP);
         kit.deliver(message_of(pb::LogRecovered(recovered)), pb::ACTOR_LOG);
@@ -163,6 +164,7 @@ class RaftNodeTest : public ::testing::Test {
     }
 
     StepKit kit;
+    bool runs_in_a_node = false;
     uint64_t cache_bytes = 0;  // 0: as it is without a setting. Likewise:
     uint64_t uncommitted_bytes = 0;
     std::vector<std::string> hosts;  // That belong to the cluster from the beginning.

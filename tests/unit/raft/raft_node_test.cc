@@ -231,6 +231,52 @@ TEST_F(RaftNodeTest, a_leaders_snapshot_is_stored_piece_by_piece_installed_and_r
     EXPECT_FALSE(kit.has(Body::kSnapshotReceive));
 }
 
+TEST_F(RaftNodeTest, a_snapshot_waits_for_the_repair_rate_unless_a_quorum_depends_on_it) {
+    runs_in_a_node = true;
+    const auto connect = [this](const char* name) {
+        pb::PeerUp up;
+        up.set_node_id(name);
+        kit.deliver(message_of(std::move(up)));
+    };
+    connect("node-2");
+    begin(empty_log());
+    persist_all();
+    follow("node-2", 3);
+    uint64_t offset = 0;
+    const auto is_acknowledged_at_once = [&](uint64_t bytes) {
+        pb::InstallSnapshot install;
+        install.set_term(3);
+        *install.mutable_meta() = meta(90, 2, 1'000);
+        install.set_offset(offset);
+        pb::SnapshotReceived received;
+        *received.mutable_meta() = install.meta();
+        received.set_next_offset(offset += bytes);
+        kit.deliver(message_of(std::move(install), Payload(std::string(bytes, 'b'))), peer("node-2"));
+        if (bytes > 0) {
+            const Message traffic = kit.take(Body::kRepairTraffic);
+            EXPECT_EQ(traffic->repair_traffic().bytes(), bytes);
+            pb::StatusReply wait;
+            wait.mutable_status()->set_retry_after_ms(600);
+            kit.answer(traffic, message_of(std::move(wait)));
+        }
+        kit.answer(kit.take(Body::kSnapshotReceive), message_of(std::move(received)));
+        return kit.try_take(Body::kInstallSnapshotReply).has_value();
+    };
+    EXPECT_TRUE(is_acknowledged_at_once(100)) << "node-3 has never been connected";
+    connect("node-3");
+    EXPECT_FALSE(is_acknowledged_at_once(100));
+    EXPECT_FALSE(is_acknowledged_at_once(0));
+    kit.advance(100'000);
+    EXPECT_EQ(kit.take(Body::kInstallSnapshotReply)->install_snapshot_reply().next_offset(), 200u);
+    EXPECT_FALSE(kit.has(Body::kInstallSnapshotReply));
+
+    EXPECT_FALSE(is_acknowledged_at_once(100));
+    pb::PeerDown down;
+    down.set_node_id("node-3");
+    kit.deliver(message_of(std::move(down)));
+    EXPECT_TRUE(is_acknowledged_at_once(0));
+}
+
 TEST_F(RaftNodeTest, a_follower_asks_the_leader_for_the_read_index) {
     begin(empty_log());
     persist_all();
