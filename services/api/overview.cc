@@ -122,7 +122,7 @@ void add_cluster_problems(const pb::ClusterStatus& status, const pb::CopiesRepor
 }
 
 // In bytes of user data at the default replication factor.
-Json::Value capacity_of(const pb::ClusterStatus& status, const pb::NodeStatus* informed) {
+Json::Value usable_capacity_of(const pb::ClusterStatus& status, const pb::NodeStatus* informed) {
     const pb::NodeStatus& leader = informed == nullptr ? pb::NodeStatus::default_instance() : *informed;
     const pb::RaftConfiguration& members = leader.raft().configuration();
     const std::set<std::string> data_nodes = data_nodes_of(members);
@@ -134,9 +134,8 @@ Json::Value capacity_of(const pb::ClusterStatus& status, const pb::NodeStatus* i
     const uint64_t total = usable.total_bytes(leader.copies());
     const uint64_t free = std::min(usable.free_bytes(leader.copies()), total);
     Json::Value json;
-    json["total_bytes"] = total;
-    json["used_bytes"] = total - free;
-    json["free_bytes"] = free;
+    json["usable_total_bytes"] = total;
+    json["usable_free_bytes"] = free;
     return json;
 }
 
@@ -167,9 +166,10 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
     json["leader"] = has_leader ? Json::Value(status.leader_id()) : Json::Value();
     json["nodes"] = nodes;
     json["nodes_up"] = nodes_up;
-    Json::Value& capacity = json["capacity"] = capacity_of(status, informed);
-    capacity["disk_total_bytes"] = total;
-    capacity["disk_free_bytes"] = free;
+    Json::Value& capacity = json["capacity"] = usable_capacity_of(status, informed);
+    capacity["total_bytes"] = total;
+    capacity["used_bytes"] = total - std::min(total, free);
+    capacity["free_bytes"] = free;
     capacity["data_bytes"] = data;
     Json::Value& replication = json["replication"];
     replication["intact"] = copies_are_intact(status).yes;

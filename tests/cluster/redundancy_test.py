@@ -71,10 +71,11 @@ class Redundancy(ClusterTest):
         leader = cluster.await_ready()
 
         def capacity():
-            found = json.loads(leader.get("/cluster/overview")[1])["capacity"]
-            return found if all(node["disk_total_bytes"] for node in cluster.status()["nodes"]) else None
+            is_measured = all(node["disk_total_bytes"] for node in cluster.status()["nodes"])
+            return is_measured and json.loads(leader.get("/cluster/overview")[1])["capacity"]
         found = wait_until("all nodes have measured their disks", capacity)
-        self.assertTrue(0 < found["free_bytes"] <= found["total_bytes"] <= found["disk_total_bytes"] / 3, found)
+        self.assertTrue(0 < found["usable_free_bytes"] <= found["usable_total_bytes"] <= found["total_bytes"] / 3)
+        self.assertEqual(found["total_bytes"], sum(node["disk_total_bytes"] for node in cluster.status()["nodes"]))
 
         # The limit is that of the receiving node, although the leader has a higher one.
         late = next(node for node in cluster.nodes if node is not leader)

@@ -18,7 +18,7 @@ import { actions, badge, button, card, heading, link, named, polled, progress, t
  * @property {string | null} leader
  * @property {number} nodes
  * @property {number} nodes_up
- * @property {{total_bytes: number, used_bytes: number, free_bytes: number, data_bytes: number}} capacity
+ * @property {{usable_total_bytes: number, usable_free_bytes: number, data_bytes: number}} capacity
  * @property {{intact: boolean, chunks: number, under_replicated_chunks: number, unreadable_chunks: number,
  *   under_replicated_ranges: number, unavailable_ranges: number}} replication
  * @property {Problem[]} problems
@@ -89,6 +89,7 @@ function replicationTile({ replication: state, nodes, nodes_up: nodesUp, problem
 /** @param {[Overview, ClusterNode[]]} data */
 function render([overview, nodes]) {
   const { capacity, problems } = overview;
+  const { usable_total_bytes: total, usable_free_bytes: free } = capacity;
   const rate = nodes.reduce((sum, node) => sum + (node.figures?.requests_per_second ?? 0), 0);
   return [
     h(
@@ -112,9 +113,9 @@ function render([overview, nodes]) {
       "tiles",
       tile(
         "Capacity",
-        `${size(capacity.free_bytes)} free`,
-        progress("Disk space in use", capacity.used_bytes, capacity.total_bytes),
-        h("p", "soft", `${size(capacity.used_bytes)} of ${size(capacity.total_bytes)} used, after replication`),
+        `${size(free)} free`,
+        progress("Disk space in use", total - free, total),
+        h("p", "soft", `${size(total - free)} of ${size(total)} used, after replication`),
       ),
       replicationTile(overview),
       tile(
