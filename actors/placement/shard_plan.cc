@@ -144,7 +144,11 @@ ShardTarget shard_target(const pb::ShardPlacement& placement, const GroupNodes& 
         if (may_keep(node, true)) ++voting_nodes;
     }
     const size_t data = std::min(data_replicas_of(placement), data_nodes);
-    return {data, data > 0 && data % 2 == 0 && voting_nodes > data, data_replicas_of(placement), tier};
+    // An index with auto_expand_replicas "0-all" follows the number of nodes, so a smaller cluster is no loss to it
+    // while it has three replicas like other data.
+    constexpr uint32_t kOnEveryNode = 1024;
+    const size_t configured = placement.data_replicas() >= kOnEveryNode ? 3 : data_replicas_of(placement);
+    return {data, data > 0 && data % 2 == 0 && voting_nodes > data, configured, tier};
 }
 
 std::string shard_exposure(const pb::Group& shard, const GroupNodes& nodes) {

@@ -88,6 +88,14 @@ TEST_F(ShardPlanTest, an_even_number_of_data_replicas_gets_a_witness_on_a_master
     EXPECT_EQ(step(), "d1 d2 (m1+)");
 }
 
+TEST_F(ShardPlanTest, an_index_on_every_node_is_fully_redundant_with_three) {
+    pb::ShardPlacement placement;
+    placement.set_data_replicas(5);
+    EXPECT_EQ(shard_target(placement, nodes_).configured, 5U);
+    placement.set_data_replicas(1024);  // auto_expand_replicas "0-all"
+    EXPECT_EQ(shard_target(placement, nodes_).configured, 3U);
+}
+
 TEST_F(ShardPlanTest, replicas_are_spread_over_zones) {
     add_nodes({"d1", "d2", "d3", "m1", "m2", "m3"});
     for (const auto& [node, zone] :
