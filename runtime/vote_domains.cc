@@ -1,5 +1,7 @@
 #include "runtime/vote_domains.h"
 
+#include <algorithm>
+
 #include "runtime/redundancy.h"
 #include "runtime/text.h"
 
@@ -18,6 +20,19 @@ std::map<std::string, size_t> voters_by_domain(const std::vector<std::string>& v
         if (!rack.empty()) ++counts[str_cat("rack ", rack, zone.empty() ? "" : " of zone ", zone)];
     }
     return counts;
+}
+
+// Those with the fewest voters in their own zone and rack come first.
+std::vector<std::string> by_crowding(std::vector<std::string> candidates, const std::vector<std::string>& voters,
+                                     const NodeDomains& domains) {
+    std::map<std::string, size_t> counts = voters_by_domain(voters, domains);
+    std::map<std::string, size_t> neighbours;
+    for (const std::string& node : candidates) {
+        for (const auto& [domain, one] : voters_by_domain({node}, domains)) neighbours[node] += counts[domain];
+    }
+    std::stable_sort(candidates.begin(), candidates.end(),
+                     [&](const std::string& a, const std::string& b) { return neighbours[a] < neighbours[b]; });
+    return candidates;
 }
 
 }  // namespace
@@ -42,12 +57,13 @@ std::vector<std::string> choose_new_voters(const std::vector<std::string>& voter
         after.insert(after.end(), chosen.begin(), chosen.end());
         return after.size() <= voters_max && weakened_by_votes(voters, after, domains).empty();
     };
-    for (const std::string& candidate : candidates) {
+    const std::vector<std::string> ranked = by_crowding(candidates, voters, domains);
+    for (const std::string& candidate : ranked) {
         if (are_safe({candidate})) return {candidate};
     }
-    for (size_t first = 0; first < candidates.size(); ++first) {
-        for (size_t second = first + 1; second < candidates.size(); ++second) {
-            std::vector<std::string> pair{candidates[first], candidates[second]};
+    for (size_t first = 0; first < ranked.size(); ++first) {
+        for (size_t second = first + 1; second < ranked.size(); ++second) {
+            std::vector<std::string> pair{ranked[first], ranked[second]};
             if (are_safe(pair)) return pair;
         }
     }

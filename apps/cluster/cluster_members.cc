@@ -228,9 +228,8 @@ int cluster_add(int argc, char** argv) {
         "Add a node as a learner, and promote it to voter once it has caught up. If the cluster already has --voters "
         "voters, the node becomes a non-voting data node (host), which stores chunks and tables but not the root "
         "group's log. It remains a learner while its vote would make the cluster depend on one zone or rack. For a "
-        "member "
-        "that is down, the command corrects the address. Start the new node with --join. HOST:PORT is required unless "
-        "discovery provides it.",
+        "member that is down, the command corrects the address. Start the new node with --join. HOST:PORT is required "
+        "unless discovery provides it.",
         "sandstore cluster add NODE [HOST:PORT] [flags]", 1, 2, "NODE [HOST:PORT]", {"learner"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return cluster.add(words[0], word(words, 1), FLAGS_learner);

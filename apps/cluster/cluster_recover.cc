@@ -107,6 +107,7 @@ void print_next_steps(const pb::Identity& identity) {
         "3. Run sandstore cluster add NODE HOST:PORT for each of them.\n",
         "4. Before admitting clients, run sandstore cluster recover-tables. Ranges of tables and buckets that\n",
         "   changed after the end of this log stay offline until then.\n",
+        "5. /health fails while too few nodes remain. Add nodes, or accept the size with sandstore cluster shrink.\n"
         "Former members that skip step 2 are rejected; empty their data directories before restarting them.\n");
     std::fputs(text.c_str(), stdout);
 }

@@ -356,11 +356,11 @@ std::string ClusterOperator::remove(const std::string& node, bool force) {
     if (!problem.empty()) return problem;
     note(str_cat(node, was_member ? " is no longer a member" : " is not a member; nothing was changed"));
     const pb::RaftConfiguration& now = leader().configuration();
-    const auto master =
-        std::ranges::find_if(now.hosts(), [&now](const std::string& id) { return !profile_of(now, id).no_master(); });
-    if (static_cast<uint32_t>(now.voters_size()) < status_.voters() && master != now.hosts().end()) {
+    const std::vector<std::string> masters = next_voters(status_, now, {now.hosts().begin(), now.hosts().end()});
+    if (!masters.empty()) {
         note(str_cat(now.voters_size(), " voters remain, of a target of ", status_.voters(),
-                     "; run `sandstore cluster promote ", *master, "` to make that non-voting data node a voter"));
+                     "; run `sandstore cluster promote ", masters.front(),
+                     "` to make that non-voting data node a voter"));
     }
     return "";
 }

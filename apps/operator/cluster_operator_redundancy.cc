@@ -22,7 +22,10 @@ bool ClusterOperator::announce(std::vector<std::string> nodes, pb::RaftConfigura
 
 bool ClusterOperator::announce(const std::string& node, Departure departure) {
     const pb::RaftConfiguration& members = leader().configuration();
-    if (standing_of(members, node) == Standing::kNone) return !departure_options_.dry_run;
+    if (standing_of(members, node) == Standing::kNone) {
+        if (departure_options_.dry_run) note(str_cat("--dry-run: ", node, " is not a member"));
+        return !departure_options_.dry_run;
+    }
     return announce({node}, after_departure(members, {node}, departure));
 }
 

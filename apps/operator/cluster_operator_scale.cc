@@ -58,10 +58,7 @@ std::string ClusterOperator::scale_down(const std::vector<NodeSetSize>& sizes) {
     if (surplus.empty()) note("no member is beyond the given sizes");
     if (surplus.empty()) return departure_options_.dry_run ? "" : fill_voters();
     pb::RaftConfiguration after = after_departure(members, surplus, Departure::kRemove);
-    for (const std::string& host : after.hosts()) {  // As fill_voters() will do.
-        if (static_cast<uint32_t>(after.voters_size()) >= status_.voters()) break;
-        if (!profile_of(members, host).no_master()) after.add_voters(host);
-    }
+    after.mutable_candidates()->MergeFrom(after.hosts());  // As fill_voters() will do.
     if (!announce(surplus, std::move(after))) return "";
 
     // All are marked first, so that no data moves to a node that leaves next. None is removed until all are empty, so
@@ -81,14 +78,13 @@ std::string ClusterOperator::scale_down(const std::vector<NodeSetSize>& sizes) {
 // Nodes get their votes in the order in which they join, so the ones that left may have had votes that others lack.
 std::string ClusterOperator::fill_voters() {
     const pb::RaftConfiguration members = leader().configuration();
-    for (const std::string& host : members.hosts()) {
-        if (static_cast<uint32_t>(leader().configuration().voters_size()) >= status_.voters()) break;
-        const auto line = std::ranges::find(status_.nodes(), host, &pb::NodeStatus::id);
-        if (profile_of(members, host).no_master() || line == status_.nodes().end() || !not_ready(*line).empty()) {
-            continue;
-        }
-        if (std::string problem = add_learner(host, ""); !problem.empty()) return problem;
-        if (std::string problem = promote_if_safe(host); !problem.empty()) return problem;
+    std::vector<std::string> ready(members.candidates().begin(), members.candidates().end());
+    for (const pb::NodeStatus& line : status_.nodes()) {
+        if (standing_of(members, line.id()) == Standing::kHost && not_ready(line).empty()) ready.push_back(line.id());
+    }
+    for (const std::string& node : next_voters(status_, members, std::move(ready))) {
+        if (std::string problem = add_learner(node, ""); !problem.empty()) return problem;
+        if (std::string problem = promote_if_safe(node); !problem.empty()) return problem;
     }
     return "";
 }

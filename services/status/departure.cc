@@ -5,6 +5,7 @@
 
 #include "runtime/members.h"
 #include "runtime/node_pools.h"
+#include "runtime/node_profile.h"
 #include "runtime/redundancy.h"
 #include "runtime/text.h"
 #include "services/status/replicated_data.h"
@@ -57,6 +58,7 @@ pb::RaftConfiguration after_departure(const pb::RaftConfiguration& members, cons
     if (departure != Departure::kDrain) {
         drop_from(after.mutable_voters());
         drop_from(after.mutable_rejoining());
+        drop_from(after.mutable_candidates());
     }
     if (departure == Departure::kRemove) {
         for (auto* list : {after.mutable_learners(), after.mutable_hosts(), after.mutable_leaving()}) drop_from(list);
@@ -66,7 +68,7 @@ pb::RaftConfiguration after_departure(const pb::RaftConfiguration& members, cons
 }
 
 std::vector<std::string> departure_warnings(const pb::ClusterStatus& status, const std::vector<std::string>& nodes,
-                                            const pb::RaftConfiguration& after) {
+                                            pb::RaftConfiguration after) {
     std::vector<std::string> warnings;
     const pb::NodeStatus* leader = best_informed(status);
     if (leader == nullptr || leader->id() != status.leader_id()) return warnings;
@@ -74,6 +76,9 @@ std::vector<std::string> departure_warnings(const pb::ClusterStatus& status, con
     std::string names;
     for (const std::string& node : nodes) str_append(&names, names.empty() ? "" : ", ", node);
 
+    for (const std::string& node : next_voters(status, after, {after.candidates().begin(), after.candidates().end()})) {
+        after.add_voters(node);
+    }
     std::vector<Shortfall> found = shortfalls(after, node_demands({status, *leader}));
     const PoolSizes now = member_nodes(before);
     std::erase_if(found, [&now](const Shortfall& each) { return each.left >= pool_size(now, each.demand.pool()); });
@@ -90,6 +95,25 @@ std::vector<std::string> departure_warnings(const pb::ClusterStatus& status, con
         warnings.push_back(str_cat("without ", names, ", ", crowded, ", so losing it would stop the cluster"));
     }
     return warnings;
+}
+
+std::vector<std::string> next_voters(const pb::ClusterStatus& status, const pb::RaftConfiguration& members,
+                                     std::vector<std::string> nodes) {
+    std::erase_if(nodes, [&](const std::string& node) {
+        const auto line = std::ranges::find(status.nodes(), node, &pb::NodeStatus::id);
+        return line == status.nodes().end() || !line->up() || profile_of(members, node).no_master() ||
+               std::ranges::count(members.leaving(), node) > 0;
+    });
+    const NodeDomains domains = domains_of(status);
+    std::vector<std::string> voters(members.voters().begin(), members.voters().end());
+    while (true) {
+        const std::vector<std::string> chosen = choose_new_voters(voters, nodes, status.voters(), domains);
+        if (chosen.empty()) return {voters.begin() + members.voters_size(), voters.end()};
+        for (const std::string& node : chosen) {
+            voters.push_back(node);
+            std::erase(nodes, node);
+        }
+    }
 }
 
 NodeDomains domains_of(const pb::ClusterStatus& status) {

@@ -16,9 +16,15 @@ pb::RaftConfiguration after_departure(const pb::RaftConfiguration& members, cons
                                       Departure departure);
 
 // One sentence for each way in which `after`, the members without `nodes`, would be less redundant than configured or
-// survive fewer failures of a zone or rack. Empty if nothing is lost, or if the status has no leader.
+// survive fewer failures of a zone or rack. Candidates take the votes that become free. Empty if nothing is lost, or
+// if the status has no leader.
 std::vector<std::string> departure_warnings(const pb::ClusterStatus& status, const std::vector<std::string>& nodes,
-                                            const pb::RaftConfiguration& after);
+                                            pb::RaftConfiguration after);
+
+// Returns those of `nodes` that can take the free votes of `members` without weakening a zone or rack, in the order of
+// their promotion. Nodes that are down, draining or without the master role are left out.
+std::vector<std::string> next_voters(const pb::ClusterStatus& status, const pb::RaftConfiguration& members,
+                                     std::vector<std::string> nodes);
 
 NodeDomains domains_of(const pb::ClusterStatus& status);
 

@@ -136,7 +136,8 @@ TEST(Rollout, waits_until_the_restarted_node_itself_is_counted) {
     report_of(status).mutable_nodes(1)->set_counted(false);
     ASSERT_FALSE(may_be_stopped(status, "node-2").yes);
     EXPECT_EQ(rollout_hold(status, "node-2"), "the leader has not counted this node's chunks yet");
-    EXPECT_NE(rollout_hold(status, "node-3"), "");
+    status.mutable_nodes(2)->set_uptime_us(1);
+    EXPECT_TRUE(rollout_hold(status, "node-3").starts_with("node-2 cannot be stopped yet"));
 }
 
 TEST(Rollout, does_not_wait_for_redundancy_that_was_never_configured) {

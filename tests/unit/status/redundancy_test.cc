@@ -90,6 +90,7 @@ TEST(VoteDomains, a_vote_never_makes_the_root_group_depend_on_one_more_domain) {
     EXPECT_EQ(new_voters({"a1", "b1", "c1"}, {"a2", "b2"}, 4), Nodes{});
     EXPECT_EQ(new_voters({"a1", "b1", "c1"}, {"a2", "d1"}), Nodes{"d1"});
     EXPECT_EQ(new_voters({"a1", "a2", "b1"}, {"b2"}), Nodes{}) << "it survives the loss of zone b now";
+    EXPECT_EQ(new_voters({"a1", "b1"}, {"a2", "c1"}, 3), Nodes{"c1"});
     EXPECT_EQ(new_voters({"a1", "a2", "a3"}, {"a4"}), Nodes{"a4"});
 
     NodeDomains racks;
