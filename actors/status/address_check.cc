@@ -48,6 +48,8 @@ bool AddressCheck::on_answer(const Message& message, Context& context) {
 
 void AddressCheck::consider(const pb::ClusterStatus& answer, Context& context) {
     if (answer.nodes_size() != 1 || answer.cluster_id() != self_.cluster_id) return;
+    // This node may have taken over another member's address, and always finds itself.
+    if (answer.nodes(0).id() == self_.start.node_id()) return;
     const pb::RaftConfiguration& members = answer.nodes(0).raft().configuration();
     if (!self_.founding.empty() && members.founding() != self_.founding) return;
     const pb::NodeStatus& probed = answer.probed();

@@ -207,7 +207,7 @@ std::string StatusService::standing_of(const pb::RaftStatus& raft) const {
         return str_cat("waiting to be added: run `sandstore cluster add ", self_id(), known ? " " : "",
                        known ? self->second.address() : "", "`");
     }
-    if (std::ranges::count(raft.configuration().candidates(), self_id()) > 0 &&
+    if (!raft.leader_id().empty() && std::ranges::count(raft.configuration().candidates(), self_id()) > 0 &&
         static_cast<uint32_t>(raft.voters_size()) < config_.voters()) {
         return "gets a vote once that does not make the cluster depend on one zone or rack";
     }

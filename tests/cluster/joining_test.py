@@ -124,6 +124,8 @@ class Joining(ClusterTest):
         self.assertIn(b"remains a learner, because 2 of 4 voters would be in zone a",
                       self.ok(cluster, "cluster", "add", "node-5", added.address).stderr)
         self.await_members(cluster, FOUNDERS, ["node-4", "node-5"])
+        self.assertIn(b"would be kept", self.ok(cluster, "cluster", "remove", "node-1", "--dry-run").stderr)
+        self.assertIn(b"last node of zone b", self.ok(cluster, "cluster", "remove", "node-2", "--dry-run").stderr)
         self.unlisted(cluster, "node-6", zone="b").start()
         self.await_members(cluster, [*FOUNDERS, "node-4", "node-6"], ["node-5"])
         for name in ("node-1", "node-4", "node-5"):
@@ -157,11 +159,14 @@ class Joining(ClusterTest):
         old = founder.address
         for node in (*members, founder):
             node.kill()
+        # One node gets the address that another had, as happens with DHCP and with pods.
+        members[1].address = members[0].address
+        for node in (members[0], founder):
             node.address = f"127.0.0.1:{free_port()}"
         founder.flags["peers"] = founder.flags["peers"].replace(old, founder.address)
-        for node in members:
+        for node in reversed(members):
             node.start()
-        wait_until("the new addresses are adopted", lambda: all(addresses().get(n.node_id) == n.address for n in members))
+            wait_until("the new address is adopted", lambda n=node: addresses().get(n.node_id) == n.address)
         founder.start()
         wait_until("node-3 says what to correct", lambda: re.search(
             f"looks for node-3 at {old}.* in the other nodes' --peers", founder.get("/readyz")[1].decode()))
