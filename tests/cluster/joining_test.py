@@ -154,19 +154,19 @@ class Joining(ClusterTest):
         self.assertFalse(os.path.exists(f"{twins[0][0].data_dir}/identity.json"), "it can be used with another id")
         wait_until("all are where they were", lambda: addresses() == {n.node_id: n.address for n in cluster.nodes})
 
-        # The other founders' --peers name node-3, so only an operator can move it.
-        founder = cluster.nodes[2]
-        old = founder.address
-        for node in (*members, founder):
-            node.kill()
         # One node gets the address that another had, as happens with DHCP and with pods.
-        members[1].address = members[0].address
-        for node in (members[0], founder):
-            node.address = f"127.0.0.1:{free_port()}"
-        founder.flags["peers"] = founder.flags["peers"].replace(old, founder.address)
+        for node in members:
+            node.kill()
+        members[1].address, members[0].address = members[0].address, f"127.0.0.1:{free_port()}"
         for node in reversed(members):
             node.start()
             wait_until("the new address is adopted", lambda n=node: addresses().get(n.node_id) == n.address)
+
+        # The other founders' --peers name node-3, so only an operator can move it.
+        founder = cluster.nodes[2]
+        founder.kill()
+        old, founder.address = founder.address, f"127.0.0.1:{free_port()}"
+        founder.flags["peers"] = founder.flags["peers"].replace(old, founder.address)
         founder.start()
         wait_until("node-3 says what to correct", lambda: re.search(
             f"looks for node-3 at {old}.* in the other nodes' --peers", founder.get("/readyz")[1].decode()))

@@ -115,17 +115,18 @@ class Api(WithApi):
         self.node, other, _ = (node for node in self.nodes.nodes if node is not leader)
         self.s3, path = S3(self.node.s3_port), f"/cluster/nodes/{other.node_id}"
         self.call(f"DELETE {path}", 409)
-        self.assertIn("2 of 3 replicas", self.call(f"GET {path}")["drain_warnings"][0])
-        self.assertIn("2 of 3 replicas", self.call(f"POST {path}/drain", 202)["warnings"][0])
+        self.assertEqual(self.call(f"GET {path}")["drain_warnings"], [], "three nodes remain")
+        self.assertEqual(self.call(f"POST {path}/drain", 202)["warnings"], [])
         self.assertEqual(self.call(f"DELETE {path}/drain")["state"], "active")
         self.call(f"POST {path}/drain", 202)
         self.assertEqual(self.await_field(f"GET {path}", "state", "drained")["remaining"], {"chunks": 0, "ranges": 0})
         self.assertEqual(self.await_remedies("drained"), [path, f"{path}/drain"])
+        self.call(f"DELETE {path}", again=(409,))  # A new leader must first count the node's chunks itself.
+        warnings = self.call(f"POST /cluster/nodes/{leader.node_id}/decommission", 202)["warnings"]
+        self.assertIn("the root group: 2 of 3 voters", warnings[0])
+        wait_until("two are left", lambda: len(self.call("GET /cluster/status")["configuration"]["voters"]) == 2)
         self.assertIn("/cluster/shrink", self.await_remedies("under_replicated"))
         self.call("POST /cluster/shrink")
-        self.call(f"DELETE {path}", again=(409,))  # A new leader must first count the node's chunks itself.
-        self.call(f"POST /cluster/nodes/{leader.node_id}/decommission", 202)
-        wait_until("two are left", lambda: len(self.call("GET /cluster/status")["configuration"]["voters"]) == 2)
         other.kill()
         leader.kill()
 

@@ -31,7 +31,7 @@ void expect_five_voters_of_six(SimCluster& cluster, RandomStream& random) {
     }
     const auto has_settled = [&] {
         const pb::RaftConfiguration members = committed_members(cluster);
-        return members_of(members).size() == 6 && members.rejoining().empty();
+        return members_of(members).size() == 6 && members.rejoining().empty() && members.voters_size() >= 5;
     };
     ASSERT_TRUE(cluster.runtime().run_until(has_settled, 60 * kSecond)) << cluster.describe();
     EXPECT_EQ(committed_members(cluster).voters_size(), 5);
