@@ -124,6 +124,8 @@ class Joining(ClusterTest):
         self.assertIn(b"remains a learner, because 2 of 4 voters would be in zone a",
                       self.ok(cluster, "cluster", "add", "node-5", added.address).stderr)
         self.await_members(cluster, FOUNDERS, ["node-4", "node-5"])
+        self.assertIn(b"would be kept", self.ok(cluster, "cluster", "remove", "node-1", "--dry-run").stderr)
+        self.assertIn(b"last node of zone b", self.ok(cluster, "cluster", "remove", "node-2", "--dry-run").stderr)
         self.unlisted(cluster, "node-6", zone="b").start()
         self.await_members(cluster, [*FOUNDERS, "node-4", "node-6"], ["node-5"])
         for name in ("node-1", "node-4", "node-5"):
@@ -152,16 +154,19 @@ class Joining(ClusterTest):
         self.assertFalse(os.path.exists(f"{twins[0][0].data_dir}/identity.json"), "it can be used with another id")
         wait_until("all are where they were", lambda: addresses() == {n.node_id: n.address for n in cluster.nodes})
 
+        # One node gets the address that another had, as happens with DHCP and with pods.
+        for node in members:
+            node.kill()
+        members[1].address, members[0].address = members[0].address, f"127.0.0.1:{free_port()}"
+        for node in reversed(members):
+            node.start()
+            wait_until("the new address is adopted", lambda n=node: addresses().get(n.node_id) == n.address)
+
         # The other founders' --peers name node-3, so only an operator can move it.
         founder = cluster.nodes[2]
-        old = founder.address
-        for node in (*members, founder):
-            node.kill()
-            node.address = f"127.0.0.1:{free_port()}"
+        founder.kill()
+        old, founder.address = founder.address, f"127.0.0.1:{free_port()}"
         founder.flags["peers"] = founder.flags["peers"].replace(old, founder.address)
-        for node in members:
-            node.start()
-        wait_until("the new addresses are adopted", lambda: all(addresses().get(n.node_id) == n.address for n in members))
         founder.start()
         wait_until("node-3 says what to correct", lambda: re.search(
             f"looks for node-3 at {old}.* in the other nodes' --peers", founder.get("/readyz")[1].decode()))
