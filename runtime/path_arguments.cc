@@ -52,8 +52,13 @@ constexpr auto kLocalFlagEndings = std::to_array<std::string_view>({"file", "dir
 constexpr auto kLocalFlags = std::to_array<std::string_view>({"ca_bundle", "config", "etcd_key", "tls_key"});
 
 bool is_path_address(std::string_view text) {
-    const size_t slash = text.find('/');
-    return slash != std::string_view::npos && text.substr(0, slash).ends_with(':');
+    const std::string_view first = text.substr(0, text.find('/'));
+    const size_t colon = first.find(':');
+    if (colon == std::string_view::npos) return false;
+    if (colon == 0 || (first.ends_with(':') && first.size() < text.size())) return true;
+    // A time of day, as in dump@12:30, is no host.
+    const size_t at = first.find('@');
+    return at < colon && first.find_first_of("0123456789", colon) != colon + 1;
 }
 
 std::string problem_with_local_path(std::string_view text) {
@@ -65,9 +70,9 @@ std::string problem_with_local_path(std::string_view text) {
 
 std::string problem_with_cluster_path(std::string_view text) {
     if (!is_path_address(text)) return "";
-    if (text.starts_with(":/")) {
+    if (text.starts_with(':')) {
         return str_cat("\"", text, "\": only `fs sync` marks a path in the cluster with a colon; write ",
-                       text.substr(1));
+                       text.starts_with(":/") ? "" : "/", text.substr(1));
     }
     return str_cat("\"", text, "\" is an address, but a path in the cluster is needed here; for a file of that name, ",
                    "write /", text, text.starts_with("s3:") ? ", and for a bucket use `sandstore s3`" : "");

@@ -1,7 +1,7 @@
 // Refuses addresses where a command takes a path. Otherwise `backup create s3://vault/nightly` would write a local
 // directory named "s3:". parse_flags() applies these checks to every command.
 //
-// An address is a text whose first component ends with a colon: s3://bucket, https://host/a, host:/path, :/path.
+// An address is a URL or has one of the forms host:/path, user@host:path, :/path and :path.
 // Such a file is named as ./s3:/bucket, or in the cluster as /s3:/bucket.
 #pragma once
 

@@ -5,7 +5,8 @@ import tempfile
 
 from harness import SANDSTORE, ClusterTest, clean_environment, free_port, main, run
 
-ADDRESSES = ("s3://vault/nightly", "https://localhost/a", ":/path", "file:///tmp/a", "localhost:/srv", "s3:/vault")
+ADDRESSES = ("s3://vault/nightly", "https://localhost/a", ":/path", "file:///tmp/a", "localhost:/srv", "s3:/vault",
+             "ada@localhost:backups", ":path")
 # Each @ is a path, which is replaced by an address in turn.
 ARGUMENTS = {
     "audit verify": "--cluster-key-file=key @", "backup create": "@", "backup delete": "@ 1", "backup list": "@",
@@ -21,7 +22,7 @@ ARGUMENTS = {
     "s3 policy": "s3://b @", "s3 sync": "@ @", "scrub": "@", "trace diff": "@ @", "trace print": "@",
     "trace replay": "@ --actor=RaftNode", "trace sequence": "@ @", "trace stat": "@", "umount": "@",
 }
-UNDERSTOOD = {"fs sync": ":/path", "s3 cp": ADDRESSES[0], "s3 mv": ADDRESSES[0], "s3 sync": ADDRESSES[0]}
+UNDERSTOOD = {"fs sync": ":", "s3 cp": "s3://", "s3 mv": "s3://", "s3 sync": "s3://"}
 PATH_WORD = re.compile(r"[ \[](FILE|DIR|DIRECTORY|PATH|LOCAL|REMOTE|FROM|LEFT|PROGRAM)\b")
 PATH_FLAG = re.compile(r"^  --([a-z-]+) .*\n +(?:the node's YAML|also write the log|write \w+ settings|write PREFIX|"
                        r"(?:PEM |audit log )?file (?:of|with|that|in|to)|audit log file|"
@@ -64,7 +65,7 @@ class Addresses(ClusterTest):
         turn = 0
         for command in sorted(ARGUMENTS.keys() & helps.keys()):
             parts = ARGUMENTS[command].split("@")
-            addresses = [address for address in ADDRESSES if address != UNDERSTOOD.get(command)]
+            addresses = [address for address in ADDRESSES if not address.startswith(UNDERSTOOD.get(command, ()))]
             for place in range(1, len(parts)):
                 for address in (addresses[0], addresses[1 + (turn := turn + 1) % (len(addresses) - 1)]):
                     words = "a".join(parts[:place]) + address + "a".join(parts[place:])
@@ -87,7 +88,8 @@ class Addresses(ClusterTest):
         nodes.fs("mkdir", "/s3:")
         nodes.put("/s3:/a", b"content")
         for words in (("fs", "get", "/s3:/a", "./s3://a"), ("fs", "get", "./s3:/a", "12:30.log"),
-                      ("fs", "put", "12:30.log", "a:b"), ("fs", "sync", "./s3:", ":/copy"),
+                      ("fs", "put", "12:30.log", "a:b"), ("fs", "get", "a:b", "dump@12:30"),
+                      ("fs", "sync", "./s3:", ":/copy"),
                       ("fs", "ln", "-s", "https://localhost/a", "/link"), ("kv", "put", "s3://key", "s3://value")):
             done = nodes.sandstore(*words, cwd=self.folder)
             self.assertEqual(done.returncode, 0, done.stderr)
