@@ -240,7 +240,10 @@ std::string apply_mount_source(std::string_view source, MountSettings* settings)
     if (!directory.empty() && servers.ends_with(':')) servers.remove_suffix(1);
     settings->servers = split_list(std::string(servers));
     const bool are_servers = std::ranges::all_of(settings->servers, host_and_port().accepts);
-    if (source.starts_with('/') || (!directory.empty() && !are_servers)) {
+    // With SERVER:PORT:name the other servers would answer, and the root would be mounted instead.
+    const std::string last = settings->servers.empty() ? "" : settings->servers.back();
+    const bool has_suffix = !host_and_port().accepts(last) && host_and_port().accepts(last.substr(0, last.rfind(':')));
+    if (source.starts_with('/') || has_suffix || (!directory.empty() && !are_servers)) {
         return str_cat("bad source \"", source, "\": expected SERVER:PORT,...[:/DIRECTORY]");
     }
     if (directory.size() <= 1) return "";

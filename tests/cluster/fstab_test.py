@@ -106,7 +106,8 @@ class Mounting(unittest.TestCase):
             self.assertEqual(os.listdir(self.mnt), ["inner"])
             succeed("umount", self.mnt)
         for source, why in ((f"{self.servers}:/missing", b"No such file"), (f"{self.servers}:/file", b"Not a dir"),
-                            ("s3://bucket", b"bad source")):
+                            ("s3://bucket", b"bad source"), (f"{self.servers}:short", b"bad source"),
+                            (f"{self.servers}:", b"bad source")):
             refused = run([self.helper, source, self.mnt, "-o", self.security])
             self.assertEqual((refused.returncode, mounts_on(self.mnt)), (32, []))
             self.assertIn(why, refused.stderr)
