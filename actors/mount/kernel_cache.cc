@@ -74,6 +74,10 @@ void KernelCache::add_attributes(const pb::Attributes& attributes, bool is_curre
     if (is_current) node.is_plain = !attributes.extended();
 }
 
+void KernelCache::note_emptied(uint64_t inode) {
+    if (const auto found = nodes_.find(inode); found != nodes_.end()) found->second.size = 0;
+}
+
 void KernelCache::set_open(uint64_t inode, bool is_open) {
     nodes_[inode].is_open = is_open || inode == traits_.root_inode();
     erase_if_unused(inode);

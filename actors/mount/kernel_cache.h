@@ -46,6 +46,7 @@ class KernelCache {
     // --- What the kernel is given. `is_current`: no change has overtaken the attributes.
     void add_entry(const EntryName& name, const pb::Attributes& attributes, bool is_current);  // Counts one lookup.
     void add_attributes(const pb::Attributes& attributes, bool is_current);
+    void note_emptied(uint64_t inode);  // By an open with O_TRUNC, whose reply has no attributes.
     void set_open(uint64_t inode, bool is_open);
     void release(uint64_t inode, uint64_t lookups);
     // The kernel makes these three changes to its entries itself.

@@ -148,6 +148,7 @@ void MountActor::truncate_opened(const Call& call, uint64_t handle, const std::o
         const pb::Status status = status_of_answer(reply);
         if (status.code() != pb::STATUS_OK) return fail_open(call, handle, status, turn);
         Handle& opened = handles_.at(handle);
+        kernel_.note_emptied(opened.inode);
         opened.errors_synced = opened.errors_at_open = files_.at(opened.inode).error.count;
         finish_open(call, handle, reply->mutation_result().attributes(), name, turn);
     };

@@ -101,11 +101,14 @@ void MountActor::on_block(uint64_t inode, uint64_t offset, uint64_t generation, 
 
 // The kernel fills up a short reply with zeros. It also takes it for the end of the file, but not during a truncation or
 // after a concurrent stat(2), and then a program reads those zeros. So the reply waits until the kernel has the new size.
+// It does not get one for another client's truncation, which the FUSE adapter detects by the size in the reply.
 void MountActor::answer_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
+    if (bytes.size() == read.length) return answer(read.call, pb::KernelReply(), context, std::move(bytes));
     const auto truncation = truncations_.find(inode);
-    if (truncation == truncations_.end() || bytes.size() == read.length ||
-        read.offset + bytes.size() >= truncation->second.old_size) {
-        return answer(read.call, pb::KernelReply(), context, std::move(bytes));
+    if (truncation == truncations_.end() || read.offset + bytes.size() >= truncation->second.old_size) {
+        pb::KernelReply reply;
+        reply.mutable_attributes()->set_size(kernel_.size_of(inode));
+        return answer(read.call, std::move(reply), context, std::move(bytes));
     }
     truncation->second.short_reads.emplace_back([this, call = read.call, bytes = std::move(bytes)](Context& turn) {
         answer(call, pb::KernelReply(), turn, bytes);

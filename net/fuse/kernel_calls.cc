@@ -1,5 +1,6 @@
 #include "net/fuse/kernel_calls.h"
 
+#include <fcntl.h>
 #include <linux/falloc.h>
 #include <sys/file.h>
 
@@ -252,12 +253,17 @@ void create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
     ask(request, std::move(call), reply_create);
 }
 
-void read(fuse_req_t request, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
+void read(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset, fuse_file_info* info) {
     pb::KernelCall call;
     call.mutable_read()->set_handle(info->fh);
     call.mutable_read()->set_offset(static_cast<uint64_t>(offset));
     call.mutable_read()->set_length(size);
-    ask(request, std::move(call), reply_bytes);
+    // A read that bypasses the page cache names its caller's locks.
+    if ((info->flags & O_DIRECT) != 0 || info->lock_owner != 0) return ask(request, std::move(call), reply_bytes);
+    KernelDoor& door = door_of(request);
+    const ShortReads::Read begun = door.short_reads().begin({request, inode, static_cast<uint64_t>(offset), size});
+    const auto answered = [&door, begun](const Message& answer) { door.short_reads().end(begun, answer); };
+    let_interrupt(request, door.ask(std::move(call), {}, answered));
 }
 
 // The request has the descriptor's flags, which pwritev2(2) can override for one write.

@@ -47,10 +47,12 @@ KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options
     readable_.reset(event_new(base, descriptor, EV_READ | EV_PERSIST, on_readable, this));
     event_add(readable_.get(), nullptr);
     invalidator_ = std::make_unique<Invalidator>(base, session_, options_.directory, options_.root_inode);
+    short_reads_ = std::make_unique<ShortReads>(base, *invalidator_);
 }
 
 KernelDoor::~KernelDoor() {
     readable_.reset();
+    short_reads_.reset();
     invalidator_.reset();
     fuse_session_unmount(session_);
     fuse_session_destroy(session_);
@@ -143,7 +145,7 @@ void KernelDoor::tell(pb::KernelCall call) {
 
 void KernelDoor::handle(Message message) {
     if (!message->has_forget_cached()) return;
-    invalidator_->run(std::move(*message->mutable_forget_cached()), [this, asker = reply_to(message)] {
+    short_reads_->invalidate(std::move(*message->mutable_forget_cached()), [this, asker = reply_to(message)] {
         dispatcher_.reply(asker, LocalAddress{pb::PORT_KERNEL}, message_of(pb::StatusReply()));
     });
 }

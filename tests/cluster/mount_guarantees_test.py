@@ -76,7 +76,7 @@ class Guarantees(MountTest):
     def test_writes(self):
         self.check_all(self.errors_stick, self.flags_count_per_write, self.appends_are_atomic,
                        self.fragments_are_read, self.old_times_are_kept, self.sigterm_stores_mapped_pages,
-                       self.truncation_shows_no_zeros)
+                       self.truncation_shows_no_zeros, self.truncation_elsewhere_shows_no_zeros)
 
     def test_coherence(self):
         self.check_all(self.close_to_open, self.create_checks_permissions, self.replaced_files_open,
@@ -149,6 +149,33 @@ class Guarantees(MountTest):
             finally:
                 done.set()
         self.assertEqual(counted.result(), 0)
+
+    def truncation_elsewhere_shows_no_zeros(self, one, _):
+        directory = os.path.join(self.nodes.folder, "reading")
+        os.mkdir(directory)
+        mount = spawn([SANDSTORE, "mount", self.nodes.servers(), directory, "-f"], env=clean_environment(),
+                      stdout=subprocess.DEVNULL)
+        self.addCleanup(mount.wait)
+        self.addCleanup(mount.kill)
+        self.addCleanup(run, ["umount", "-l", "-c", directory])
+        wait_until("it is mounted", lambda: os.path.ismount(directory))
+        with ThreadPoolExecutor(1) as pool:
+            state = f"/proc/self/task/{pool.submit(threading.get_native_id).result()}/status"
+            for size, left in (100, 0), (100, 30), (300_000, 0), (300_000, 5000), (20_000, 8192):
+                put(f"{one}/{size}-{left}", b"x" * size)
+                path = f"{directory}/{os.path.basename(one)}/{size}-{left}"
+                reader, direct = self.opened(path, os.O_RDONLY), self.opened(path, os.O_RDONLY | os.O_DIRECT)
+                self.assertEqual(os.pread(direct, 100, size), b"")
+                os.fstat(reader)
+                # The stopped mount finds the read and the news of the truncation at the same time.
+                mount.send_signal(signal.SIGSTOP)
+                try:
+                    read = pool.submit(os.pread, reader, size, 0)
+                    wait_until("the read waits", lambda: b"disk sleep" in get(state))
+                    os.truncate(f"{one}/{size}-{left}", left)
+                finally:
+                    mount.send_signal(signal.SIGCONT)
+                self.assertEqual((len(read.result()), read.result().count(0)), (left, 0))
 
     def flags_count_per_write(self, one, two):
         put(f"{one}/file", b"." * 8192)
