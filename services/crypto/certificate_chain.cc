@@ -55,19 +55,25 @@ bool has_issued(X509* issuer, X509* certificate) {
     return result;
 }
 
-std::string intermediates_of(X509* certificate, std::string_view ca_file) {
+std::vector<X509Pointer> issuers_of(X509* certificate, std::string_view ca_file) {
     std::vector<X509Pointer> candidates = parse_certificates(ca_file);
-    std::string chain;
-    X509Pointer last;
-    while (true) {
-        X509* subject = last ? last.get() : certificate;
+    std::vector<X509Pointer> issuers;
+    for (X509* subject = certificate; !has_issued(subject, subject); subject = issuers.back().get()) {
         const auto issuer =
             std::ranges::find_if(candidates, [&](const X509Pointer& one) { return has_issued(one.get(), subject); });
-        if (issuer == candidates.end() || has_issued(issuer->get(), issuer->get())) return chain;
-        last = std::move(*issuer);
+        if (issuer == candidates.end()) break;
+        issuers.push_back(std::move(*issuer));
         candidates.erase(issuer);
-        chain += certificate_pem(last.get());
     }
+    return issuers;
+}
+
+std::string intermediates_of(X509* certificate, std::string_view ca_file) {
+    std::string chain;
+    for (const X509Pointer& issuer : issuers_of(certificate, ca_file)) {
+        if (!has_issued(issuer.get(), issuer.get())) chain += certificate_pem(issuer.get());
+    }
+    return chain;
 }
 
 const EVP_MD* signature_digest(const EVP_PKEY* key) {

@@ -21,7 +21,10 @@ X509Pointer certificate_with_key(std::string_view pem, const EVP_PKEY* key);
 // Whether `certificate` names `issuer` and carries its signature. The name alone may also fit a renewed CA.
 bool has_issued(X509* issuer, X509* certificate);
 
-// Returns the intermediate CAs of `ca_file` that lead from `certificate` towards a root, nearest first, as PEM.
+// Returns the CAs of `ca_file` that lead from `certificate` towards a root, nearest first, and the root if it is there.
+std::vector<X509Pointer> issuers_of(X509* certificate, std::string_view ca_file);
+
+// Returns the same without the root, as PEM.
 std::string intermediates_of(X509* certificate, std::string_view ca_file);
 
 // Returns the digest for signatures with `key`: SHA-256, or null for EdDSA, which takes none.

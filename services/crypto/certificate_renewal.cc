@@ -4,6 +4,7 @@
 #include <optional>
 #include <set>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "runtime/text.h"
@@ -27,6 +28,35 @@ std::set<std::string> pem_blocks(std::string_view pem) {
         begin = end;
     }
     return blocks;
+}
+
+bool have_same_key(const X509Pointer& a, const X509Pointer& b) {
+    return EVP_PKEY_eq(X509_get0_pubkey(a.get()), X509_get0_pubkey(b.get())) == 1;
+}
+
+// A CA's file often continues with the company's CAs above it, whose other certificates must not open this cluster.
+std::string without_issuers_of(const std::string& ca, const std::string& ca_file) {
+    const X509Pointer own = std::move(parse_certificates(ca).at(0));
+    const std::vector<X509Pointer> above = issuers_of(own.get(), ca_file);
+    const auto is_above = [&](const X509Pointer& one) {
+        return !have_same_key(one, own) &&
+               std::ranges::any_of(above, [&](const X509Pointer& issuer) { return have_same_key(one, issuer); });
+    };
+    std::string result;
+    for (const std::string& block : pem_blocks(ca_file)) {
+        if (std::ranges::none_of(parse_certificates(block), is_above)) result += block;
+    }
+    return result;
+}
+
+// The former chain stays for clients that trust only its root: Go's count the cross-signature against a path length.
+std::string with_cross_signature(const std::vector<X509Pointer>& chain, const std::string& cross_signed, X509* new_ca) {
+    std::string result = certificate_pem(chain.front().get()) + cross_signed;
+    for (const X509Pointer& one : chain) {
+        const std::string pem = certificate_pem(one.get());
+        if (!has_issued(new_ca, one.get()) && result.find(pem) == std::string::npos) result += pem;
+    }
+    return result;
 }
 
 bool is_due_for_renewal(const CertificateFacts& own, int64_t ca_until_s, int64_t now_s, int64_t wanted_s) {
@@ -58,7 +88,7 @@ std::string CertificateRenewal::update(const Certificate& authority, int64_t now
     const std::string leaf = certificate_pem(chain.front().get());
     const CertificateFacts own = read_certificate_facts(leaf).at(0);
     if (own.is_authority) return "it is a CA certificate";
-    files->trusted = with_retired(authority.certificate, files->trusted, now_s);
+    files->trusted = with_retired(without_issuers_of(*issuer, authority.certificate), files->trusted, now_s);
 
     const auto has_issued_own = [&](const X509Pointer& ca) { return has_issued(ca.get(), chain.front().get()); };
     const std::vector<X509Pointer> trusted = parse_certificates(files->trusted);
@@ -69,7 +99,8 @@ std::string CertificateRenewal::update(const Certificate& authority, int64_t now
     }
 
     const int64_t wanted_s = int64_t{days_} * kSecondsPerDay;
-    if (has_issued_own(parse_certificates(*issuer).at(0))) {
+    const X509Pointer signer = std::move(parse_certificates(*issuer).at(0));
+    if (has_issued_own(signer)) {
         const int64_t ca_until_s = read_certificate_facts(*issuer).at(0).until_s;
         if (next_issuer_.empty() && !is_due_for_renewal(own, ca_until_s, now_s, wanted_s)) return "";
     } else if (former != trusted.end()) {
@@ -78,7 +109,7 @@ std::string CertificateRenewal::update(const Certificate& authority, int64_t now
             switch_at_s_ = std::min(now_s + overlap_s_, own.until_s - kReloadMarginS);
             const std::optional<std::string> cross_signed = reissue_certificate(
                 authority, certificate_pem(former->get()), now_s, switch_at_s_ + kReloadMarginS, &error);
-            const std::string bridged = leaf + cross_signed.value_or("");
+            const std::string bridged = with_cross_signature(chain, cross_signed.value_or(""), signer.get());
             if (verify_certificate(bridged, *issuer, CertificateUse::kAny, now_s).empty()) files->certificate = bridged;
         }
         if (now_s < switch_at_s_) return "";

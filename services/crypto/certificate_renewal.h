@@ -24,7 +24,7 @@ class CertificateRenewal {
     // The contents of two PEM files.
     struct Files {
         std::string certificate;  // With its chain.
-        std::string trusted;      // What its owner uses as the CA file. Empty at first.
+        std::string trusted;      // Its owner's CA file, without the CAs above the signing one. Empty at first.
     };
 
     CertificateRenewal(uint32_t days, int64_t overlap_s) : days_(days), overlap_s_(overlap_s) {}

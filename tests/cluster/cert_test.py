@@ -151,6 +151,35 @@ class Certificates(unittest.TestCase):
                         f"--tls-key={own}.key"], env=clean_environment())
             self.assertRegex(done.stdout.decode(), expected, done.stderr)
 
+    def test_watch_presents_the_cas_above_its_own_but_does_not_trust_them(self):
+        root = issue(self.path("root"), "root", *CA)
+        company = issue(self.path("company"), "company", *CA, by=root)
+        above = Path(f"{company}.crt").read_text() + Path(f"{root}.crt").read_text()
+        own, trusted = Path(self.path("node-1.crt")), Path(self.path("trusted.crt"))
+
+        def write_ca():
+            made = issue(self.path("new/ca"), "cluster", "basicConstraints=critical,CA:TRUE,pathlen:0", by=company)
+            certificate = Path(f"{made}.crt").read_text()
+            Path(f"{made}.crt").write_text(certificate + above)
+            for suffix in ("crt", "key"):
+                os.replace(f"{made}.{suffix}", self.path(f"ca.{suffix}"))
+            return certificate
+
+        first = write_ca()
+        self.cert("node", f"--dir={self.folder}", "--node-id=node-1")
+        watcher = harness.Process("watch", [harness.SANDSTORE, "cert", "watch", f"--dir={self.folder}",
+                                            f"--ca-out={trusted}", str(own)], self.path("watch.log"))
+        self.addCleanup(watcher.kill)
+        watcher.start()
+        wait_until("the CA file is there", trusted.exists)
+        self.assertEqual(trusted.read_text(), first)
+
+        second = write_ca()
+        wait_until("the old CA is cross-signed", lambda: second in own.read_text())
+        self.assertEqual(trusted.read_text(), second + first)
+        self.assertIn(first, own.read_text())
+        self.assertEqual(self.openssl("verify", "-CAfile", f"{root}.crt", "-untrusted", own, own).stderr, "")
+
     def test_watch_overwrites_no_other_file(self):
         self.make_all()
         Path(self.path("notes")).write_text("mine\n")

@@ -75,7 +75,8 @@ tls:
   mode: required
   # A Secret with the certificate (tls.crt) and key (tls.key) of a CA for this cluster alone. Empty: generate one.
   existingSecret: ""
-  # Instead of a CA: a Secret with one certificate for all pods (tls.crt, tls.key) and its CA (ca.crt).
+  # Instead of a CA: a Secret with one certificate for all pods (tls.crt, tls.key) and its CA (ca.crt), which must
+  # also be for this cluster alone.
   certificateSecret: ""
   # Validity of a pod's certificate, which is issued whenever the pod starts.
   days: 825
