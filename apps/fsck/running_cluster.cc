@@ -5,7 +5,9 @@
 
 #include "runtime/members.h"
 #include "runtime/message_of.h"
+#include "runtime/node_pools.h"
 #include "runtime/text.h"
+#include "services/status/maintenance.h"
 #include "services/status/status_json.h"
 
 namespace sandstore {
@@ -21,10 +23,13 @@ std::string RunningCluster::look() {
     std::set<std::string> members = members_of(configuration);
     if (members.empty()) members.insert(informed->id());  // A node without consensus.
     members_.assign(members.begin(), members.end());
-    homes_ = members_.size() - std::min<size_t>(members_.size(), static_cast<size_t>(configuration.leaving_size()));
+    homes_ = std::max<size_t>(pool_size(staying_nodes(configuration), kDataPool), 1);
     for (const pb::NodeStatus& node : status->nodes()) addresses_[node.id()] = node.address();
     leader_ = status->leader_id();
     exposure_ = informed->copies_report().exposure();
+    if (const std::string shortage = node_shortage(*status); !shortage.empty()) {
+        str_append(&exposure_, exposure_.empty() ? "" : "; ", shortage, "; only the remaining nodes are checked");
+    }
     return "";
 }
 

@@ -21,8 +21,8 @@ class RunningCluster final : public FsckCluster {
     // Who belongs to it, and who leads. Empty: done. Else why it is not known.
     [[nodiscard]] std::string look();
     const std::vector<std::string>& members() const { return members_; }
-    size_t homes() const { return homes_; }  // Members that do not leave.
-    // The leader's sentence about data that is not spread over failure domains; empty if there is none.
+    size_t homes() const { return homes_; }  // Data nodes that are not draining.
+    // A sentence about data that has too few nodes or is not spread over failure domains; empty if there is none.
     const std::string& exposure() const { return exposure_; }
 
     std::vector<Message> ask(std::vector<Question> questions) override;
