@@ -16,8 +16,8 @@ namespace sandstore {
 // `command` is CommandSpec::name. Arguments that are not paths, and addresses that the command understands, pass.
 std::string problem_with_path_arguments(std::string_view command, std::span<const std::string> arguments);
 
-// `flag` has underscores. A flag takes a local path if its name ends in file, dir, dirs, ca, cert or out, or if it is listed
-// in path_arguments.cc.
+// `flag` has underscores. A flag takes a local path if its name ends in file, dir, dirs, ca, cert or out, or if it is
+// listed in path_arguments.cc.
 std::string problem_with_path_flag(std::string_view flag, std::string_view value);
 
 }  // namespace sandstore

@@ -65,8 +65,8 @@ class Namespace {
     // A copy, ContentMove or ProtectionWalk is incomplete: until then nothing else may change or look at the whole.
     bool is_copying() const { return copying_.has_value() || moving_.has_value() || !raising_.stack.empty(); }
     void go_on_copying();
-    // Right after copy_tree() or snapshot_directory(): the directory that is being copied, or 0 for a file, and an entry
-    // of it that the copy leaves out.
+    // Right after copy_tree() or snapshot_directory(): the directory that is being copied, or 0 for a file, and an
+    // entry of it that the copy leaves out.
     uint64_t copied_directory() const;
     void leave_out_of_copy(uint64_t inode);
     // Takes at most so many names out of trees that were removed.

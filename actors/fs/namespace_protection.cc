@@ -236,7 +236,8 @@ Outcome Namespace::find_mismatches(const pb::Query& query, pb::QueryResult* resu
     for (auto at = inodes_.inodes().lower_bound(first); at.valid(); at.next()) {
         if (at.key() != first && is_of_one_file) break;
         if (at.key() != first) offset = 0;
-        if (++looked_at <= kMismatchScanMax && add_mismatches(at.key(), query, &offset, &looked_at, &page)) continue;
+        ++looked_at;
+        if (looked_at <= kMismatchScanMax && add_mismatches(at.key(), query, &offset, &looked_at, &page)) continue;
         page.mutable_next()->set_inode(at.key());
         page.mutable_next()->set_offset(offset);
         break;

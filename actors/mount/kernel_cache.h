@@ -77,9 +77,9 @@ class KernelCache {
 
     // Returns the next batch for the kernel; nothing if the queue is empty or a batch is not acknowledged yet.
     std::optional<pb::ForgetCached> take_batch();
-    // A kernel that cannot expire entries drops them, which for a directory breaks getcwd(3) and detaches the mounts below
-    // it. Batches leave such entries out. The caller takes them here, up to `count_max` at a time, and invalidates those
-    // that have changed before it acknowledges the batch.
+    // A kernel that cannot expire entries drops them, which for a directory breaks getcwd(3) and detaches the mounts
+    // below it. Batches leave such entries out. The caller takes them here, up to `count_max` at a time, and
+    // invalidates those that have changed before it acknowledges the batch.
     std::vector<Doubt> take_doubts(size_t count_max);
     // `oldest_call_us`: when the oldest unanswered lookup or open arrived; `now_us` if there is none.
     void acknowledge_batch(uint64_t now_us, uint64_t oldest_call_us);

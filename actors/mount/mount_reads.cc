@@ -99,9 +99,9 @@ void MountActor::on_block(uint64_t inode, uint64_t offset, uint64_t generation, 
     ahead_bytes_ += file->ahead.bytes() - before;
 }
 
-// The kernel fills up a short reply with zeros. It also takes it for the end of the file, but not during a truncation or
-// after a concurrent stat(2), and then a program reads those zeros. So the reply waits until the kernel has the new size.
-// It does not get one for another client's truncation, which the FUSE adapter detects by the size in the reply.
+// The kernel fills up a short reply with zeros. It also takes it for the end of the file, but not during a truncation
+// or after a concurrent stat(2), and then a program reads those zeros. So the reply waits until the kernel has the new
+// size. It does not get one for another client's truncation, which the FUSE adapter detects by the size in the reply.
 void MountActor::answer_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
     if (bytes.size() == read.length) return answer(read.call, pb::KernelReply(), context, std::move(bytes));
     const auto truncation = truncations_.find(inode);

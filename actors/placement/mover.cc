@@ -311,7 +311,8 @@ void Mover::end_round(Context& context) {
     }
     plan_balance(round, context);
     const bool leaving = !configuration_.configuration().leaving().empty();
-    // A node that is connected but did not respond is probably still starting, and cannot be stopped until it is counted.
+    // A node that is connected but did not respond is probably still starting, and cannot be stopped until it is
+    // counted.
     const bool lacks_list = round.nodes.answering != up_;
     const bool urgent = lacks_list || report.fewer() > 0 || leaving || job_ || !report.problem().empty();
     const bool more = round.changed > 0 || count_again_ || round.least_left > 0 || plan_;

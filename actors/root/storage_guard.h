@@ -3,7 +3,8 @@
 // marked with STORAGE_ACCESS_GUARDED, after permissions have been checked.
 //
 // Such a mutation can still set replication factors, erasure coding and quotas in /.objects. It can also add what is
-// missing there in the way that `backup restore` does, because the restore of an earlier release cannot identify itself.
+// missing there in the way that `backup restore` does, because the restore of an earlier release cannot identify
+// itself.
 #pragma once
 
 #include <cstdint>
@@ -27,8 +28,8 @@ class StorageGuard {
     // inherits the setting, returns the change that gives /.objects the current one as its own.
     std::optional<pb::SetAttributes> settings_to_keep(const pb::SetAttributes& request, uint32_t default_copies) const;
 
-    // The inode of /.objects if `directory` is the root, or of its copy if `directory` is a snapshot of the root that an
-    // earlier release made. Otherwise 0. Listings, clones and snapshots of `directory` leave that inode out.
+    // The inode of /.objects if `directory` is the root, or of its copy if `directory` is a snapshot of the root that
+    // an earlier release made. Otherwise 0. Listings, clones and snapshots of `directory` leave that inode out.
     uint64_t hidden_in(uint64_t directory) const;
     // As Namespace::list_directory() and stat(), but /.objects is found only by its path from the root. A mount looks
     // names up in an inode, so it never finds it.

@@ -169,16 +169,14 @@ int fs_find(int argc, char** argv) {
 }
 
 int fs_du(int argc, char** argv) {
-    const CommandSpec spec = command_spec(
-        {.name = "fs du",
-         .summary = "Show the space used by directories and their contents.",
-         .usage = "sandstore fs du [-sb] [PATH...]",
-         .flags = {"summarize=du_summarize", "bytes=du_bytes"},
-         .letters = {{'s', "summarize"}, {'b', "bytes"}},
-         .positionals_max = kAnyNumber,
-         .positionals_name = "PATH",
-         .notes =
-             "Stored bytes are counted once, and holes are not counted.\n"});
+    const CommandSpec spec = command_spec({.name = "fs du",
+                                           .summary = "Show the space used by directories and their contents.",
+                                           .usage = "sandstore fs du [-sb] [PATH...]",
+                                           .flags = {"summarize=du_summarize", "bytes=du_bytes"},
+                                           .letters = {{'s', "summarize"}, {'b', "bytes"}},
+                                           .positionals_max = kAnyNumber,
+                                           .positionals_name = "PATH",
+                                           .notes = "Stored bytes are counted once, and holes are not counted.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& given, FsErrors& errors) {
         Usage usage(client, errors);
         for_each(client, given, errors,

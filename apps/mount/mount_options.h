@@ -26,8 +26,8 @@ MountArguments expand_mount_options(std::span<const std::string> arguments, cons
 // asks. Returns an empty string, or what is wrong; never the value of an unknown option, which may be a secret.
 std::string apply_mount_options(const std::vector<std::string>& options, bool is_sloppy, MountSettings* settings);
 
-// Reads SERVER:PORT,...[:/DIRECTORY] into the settings. The servers may be left out before the colon, and the colon after
-// them. Returns an empty string, or what is wrong.
+// Reads SERVER:PORT,...[:/DIRECTORY] into the settings. The servers may be left out before the colon, and the colon
+// after them. Returns an empty string, or what is wrong.
 std::string apply_mount_source(std::string_view source, MountSettings* settings);
 
 // Overwrites secret keys in the process's own arguments, which every user can read with ps.

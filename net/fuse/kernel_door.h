@@ -55,7 +55,8 @@ class KernelDoor final : public Port {
     void tell(pb::KernelCall call);          // For calls without an answer.
     unsigned max_read_bytes() const;         // The option max_read; 0 without it.
     uint64_t inode_of(uint64_t node) const;  // The kernel calls the mounted directory 1, whatever its inode.
-    // Tells the MountActor what the kernel can do. `may_inspect`: reading /proc/PID/syscall of a caller cannot deadlock.
+    // Tells the MountActor what the kernel can do. `may_inspect`: reading /proc/PID/syscall of a caller cannot
+    // deadlock.
     void begin(bool can_expire, bool may_inspect);
     // Call before passing on a step of a path walk. Lowers the caching of names for good if the thread, or its system
     // call, is unknown: the kernel shares cached names among all callers.

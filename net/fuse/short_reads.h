@@ -1,11 +1,11 @@
 // Keeps zeros out of the page cache when another client truncates a file that is being read.
 //
-// The kernel pads a short reply to a read with zeros, and takes it for the new end of the file only if it has heard nothing
-// else about the inode since it made the request (fuse_read_update_size() in Linux). The invalidation for the truncation
-// usually arrives in just that time. The kernel then keeps the old size, and the program reads the padding.
+// The kernel pads a short reply to a read with zeros, and takes it for the new end of the file only if it has heard
+// nothing else about the inode since it made the request (fuse_read_update_size() in Linux). The invalidation for the
+// truncation usually arrives in just that time. The kernel then keeps the old size, and the program reads the padding.
 //
-// So a reply that ends before the kernel's size is replaced by ESTALE. For read-ahead the kernel ignores the error and asks
-// for the page again, and this retry gets its reply while invalidations of the file are held back.
+// So a reply that ends before the kernel's size is replaced by ESTALE. For read-ahead the kernel ignores the error and
+// asks for the page again, and this retry gets its reply while invalidations of the file are held back.
 #pragma once
 
 #include <cstdint>
@@ -43,7 +43,8 @@ class ShortReads {
 
     // Call when the request arrives, and pass the result to end().
     Read begin(Read read);
-    // Replies to the kernel, now or later. `answer` is the MountActor's; with attributes, it has the kernel's last known size.
+    // Replies to the kernel, now or later. `answer` is the MountActor's; with attributes, it has the kernel's last
+    // known size.
     void end(const Read& read, const Message& answer);
     // As Invalidator::run(), but waits for the retries of the files that it names. Takes one request at a time.
     void invalidate(pb::ForgetCached request, std::function<void()> done);

@@ -24,8 +24,8 @@ Verdict may_be_stopped(const pb::ClusterStatus& status, std::string_view node_id
 // is at its memory limit.
 Verdict cluster_serves(const pb::ClusterStatus& status);
 
-// Whether all data has as many replicas as configured. A node that is down for less than --repair-delay counts as having
-// its replicas, unless no reachable node has one.
+// Whether all data has as many replicas as configured. A node that is down for less than --repair-delay counts as
+// having its replicas, unless no reachable node has one.
 Verdict copies_are_intact(const pb::ClusterStatus& status);
 
 // The two ways in which that can fail; both are empty without a leader. Repair ends the first, and only an operator the

@@ -13,7 +13,8 @@ namespace sandstore {
 inline constexpr uint64_t kRolloutPatienceUs = 30'000'000;
 
 // Returns why `self` must not report ready yet, or an empty string. It waits until its own chunks are counted and every
-// other member may be stopped (maintenance.h), with two exceptions that keep a working cluster reachable through its load balancer:
+// other member may be stopped (maintenance.h), with two exceptions that keep a working cluster reachable through its
+// load balancer:
 //
 // - No repair is pending and nothing is catching up. What still depends on one node, such as an index
 //   without replicas, will do so however long the rollout waits.

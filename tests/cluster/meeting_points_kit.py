@@ -299,7 +299,8 @@ class World:
             for chunk in chunks:
                 assert chunk.promised_tolerance() >= tolerance, \
                     f"{path} must survive {tolerance} lost nodes, but is kept to survive {chunk.promised_tolerance()}"
-                if not all(chunk.is_readable_on(nodes - set(lost)) for lost in itertools.combinations(nodes, tolerance)):
+                losses = itertools.combinations(nodes, tolerance)
+                if not all(chunk.is_readable_on(nodes - set(lost)) for lost in losses):
                     found.append(f"{path} must survive {tolerance} lost nodes, but is on {sorted(chunk.nodes)}")
         for group in self.groups():
             replicas = {replica["node"] for replica in group["replicas"]} & nodes

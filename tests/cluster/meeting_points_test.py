@@ -5,7 +5,7 @@ Each round runs every row of COMMANDS once, in random order, and half of them wh
 the model for the data that it names. After each, everything in the model must be intact and as redundant as configured.
 A new destructive command adds a row here.
 
-SANDSTORE_TEST_SEED and SANDSTORE_TEST_ROUNDS choose the sequence and its length; SANDSTORE_TEST_LONG=1 draws a new seed.
+SANDSTORE_TEST_SEED and SANDSTORE_TEST_ROUNDS choose the sequence and its length; SANDSTORE_TEST_LONG=1 draws a seed.
 SANDSTORE_TEST_COMMANDS is a regular expression that selects rows by name.
 
 Not covered: commands with a flag that accepts the loss, restricted users, zones, and concurrent commands.
@@ -25,7 +25,8 @@ from harness import ClusterTest, main, wait_until
 from meeting_points_kit import COPIES, LOCKED, LONG_S, Content, Setting, World
 from mount_test import can_mount, unmount
 
-SEED = int(os.environ.get("SANDSTORE_TEST_SEED", random.randrange(1 << 30) if "SANDSTORE_TEST_LONG" in os.environ else 1))
+DEFAULT_SEED = random.randrange(1 << 30) if "SANDSTORE_TEST_LONG" in os.environ else 1
+SEED = int(os.environ.get("SANDSTORE_TEST_SEED", DEFAULT_SEED))
 ROUNDS = int(os.environ.get("SANDSTORE_TEST_ROUNDS", "1"))
 
 # Name -> a function of the World. If it is a generator, it cleans up after its `yield`, where the checks run.
@@ -362,13 +363,14 @@ COMMANDS.update({
     "storage_fs_write": attempt_commands("fs put - {blob}", "fs truncate -s 1 {blob}"),
     "storage_fs_write_through_links": attempt_commands(
         "fs ln {blob} /hard", "fs put - /hard", "fs ln -s {blob} /soft", "fs put - /soft", "fs rm -f /hard /soft"),
-    "storage_fs_weaken_a_clone": attempt_commands("fs clone {directory} /copy", "fs setcopies 1 /copy", "fs rm -r /copy"),
+    "storage_fs_weaken_a_clone": attempt_commands(
+        "fs clone {directory} /copy", "fs setcopies 1 /copy", "fs rm -r /copy"),
     "storage_rest_files": attempt_requests(
         "PUT /api/files/content?path={blob}", "POST /api/files/rename?path={directory}&to=/bucket",
         "DELETE /api/files?path=/.objects&recursive=1"),
     "storage_rest_tables": attempt_requests(
-        f"DELETE /api/tables/s3.buckets/row?key={LOCKED}", "DELETE /api/tables/{table}", "DELETE /api/tables/etcd.keyspace",
-        "DELETE /api/tables/search:catalog"),
+        f"DELETE /api/tables/s3.buckets/row?key={LOCKED}", "DELETE /api/tables/{table}",
+        "DELETE /api/tables/etcd.keyspace", "DELETE /api/tables/search:catalog"),
     "storage_kv_delete": attempt_commands(f"kv del --table=s3.buckets {LOCKED}", "kv del --table={table} ! ~",
                                           "kv del --table=etcd.keyspace ! ~", "kv del --table=search:catalog ! ~"),
     "storage_kv_drop": attempt_commands("kv drop s3.buckets {table} etcd.keyspace search:catalog {shard}"),

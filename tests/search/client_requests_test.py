@@ -201,7 +201,8 @@ class Requests(SearchTest):
             "embedding": {**vector, "index": True}, "n": {"type": "long", "similarity": "BM25"}}}})
         self.assertEqual(self.search.ok("GET", "/tolerant/_mapping")["tolerant"]["mappings"],
                          {"properties": {"embedding": vector, "n": {"type": "long"}}})
-        for key, options, status in [(1, {}, 201), (2, {"doc_as_upsert": True}, 201), (3, {"doc_as_upsert": False}, 404)]:
+        for key, options, status in [(1, {}, 201), (2, {"doc_as_upsert": True}, 201),
+                                     (3, {"doc_as_upsert": False}, 404)]:
             path = f"/tolerant/_update/{key}?doc_as_upsert=true"
             self.assertEqual(self.search.request("POST", path, {"doc": {"n": key}, **options}).status, status, options)
         self.assertEqual(self.search.ok("GET", "/tolerant/_source/1"), {"n": 1})

@@ -196,7 +196,8 @@ class Differential(SearchTest):
                 cleanup.callback(self.on_both, "DELETE", f"/{index}?ignore_unavailable=true")
                 if self.compare(f"/{index}", request, method="PUT"):
                     self.compare(f"/{index}", view=index_definition)
-            self.differences[known:] = [f"{json.dumps([templates, request])} {text}" for text in self.differences[known:]]
+            given = json.dumps([templates, request])
+            self.differences[known:] = [f"{given} {text}" for text in self.differences[known:]]
 
     def test_source_filters(self):
         index = "differential-sources"

@@ -295,7 +295,8 @@ TEST(IndexDefinition, an_index_keeps_the_analysis_that_it_was_created_with) {
         "char_filter": {"dot": {"type": "pattern_replace", "pattern": "[.]$"},
                         "face": {"type": "mapping", "mappings": ["\\uD83D\\uDE00 => !"]}},
         "tokenizer": {"first": {"type": "simple_pattern", "pattern": "a|a.+"}},
-        "analyzer": {"dot": {"tokenizer": "keyword", "char_filter": ["dot", "face"]}, "first": {"tokenizer": "first"}}}},
+        "analyzer": {"dot": {"tokenizer": "keyword", "char_filter": ["dot", "face"]},
+                     "first": {"tokenizer": "first"}}}},
         "mappings": {"enabled": false}})");
     const auto stored_at = [&](uint32_t level) {
         return IndexDefinition::decode(
