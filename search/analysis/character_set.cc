@@ -170,7 +170,7 @@ std::string plain_class_definition(std::string_view name) {
 
 std::string listed_class_definition(std::string_view kind, std::string_view name) {
     const std::string loose = loose_property_name(name);
-    const std::string line = str_cat(kind, "=", loose);
+    std::string line = str_cat(kind, "=", loose);
     if (!ranges_of_property(line).empty()) return line;
     return std::string(kind == "blk" ? definition_in(kRenamedBlocks, loose) : "");
 }

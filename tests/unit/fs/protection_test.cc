@@ -4,7 +4,7 @@
 #include "actors/fs/extent_digest.h"
 #include "actors/root/file_state_restorer.h"
 #include "actors/root/file_state_writer.h"
-#include "replica.h"
+#include "tests/unit/fs/replica.h"
 
 namespace sandstore {
 namespace {
