@@ -175,7 +175,7 @@ class ClassicParser {
 
     QueryPtr of_phrase(const std::string& field, const std::string& text, uint32_t slop) {
         if (field == "_exists_") return builder_->exists(text);
-        if (is_date_in_zone(field)) return of_range(field, {text, text, true, true});
+        // As in OpenSearch, time_zone does not apply to a quoted date.
         TextOptions options = options_.text;
         options.type = TextOptions::Type::kPhrase;
         options.blends_fields = false;

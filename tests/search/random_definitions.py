@@ -168,5 +168,8 @@ class DefinitionGenerator(Generator):
                    **self.pick([{}, {}, self.some(analyzer=["standard", "whitespace"], minimum_should_match=[2])])}
         simple = "".join(self.pick(["", "", "-"]) + self.query_word() + self.pick([" ", " ", " + ", " | "])
                          for _ in range(self.pick([1, 1, 2, 3])))
-        classic = {"query_string": {"query": self.classic_text(), **options, **self.some(time_zone=["+05:00"])}}
+        text = self.classic_text()
+        if "analyzer" in options:  # OpenSearch would split a quoted date into words, and then fail or match nothing.
+            text = text.replace('"2024-03-11"', "2024-03-11")
+        classic = {"query_string": {"query": text, **options, **self.some(time_zone=["+05:00"])}}
         return self.pick([classic, classic, {"simple_query_string": {"query": simple, **options}}])
