@@ -101,7 +101,7 @@ REFUSALS = [
     ("many multi-fields", "total fields",
      create({"properties": {"a": {"type": "text", "fields": {key: {"type": "text"} for key in MANY_KEYS}}}})),
     ("many copies", "copy_to", create({"properties": {"a": {"type": "text", "copy_to": ["b"] * 2000}}})),
-    ("wide overlay", "cannot merge", ("PUT", "/templated", {"mappings": {"_meta": MANY_KEYS}})),
+    ("wide overlay", "cannot merge", ("PUT", "/templated", {"mappings": {"_meta": {"a": list(MANY_KEYS)}}})),
     ("many placeholders", "placeholders", write({"p" * 1000: "v"}, "loose")),
     ("many aliases", "aliases", create(aliases=MANY_KEYS)),
     ("deep alias filter", "levels deep",
@@ -136,7 +136,7 @@ class LimitsTest(SearchTest):
             settings = {"number_of_replicas": 0, "max_regex_length": 10**9 if name == "loose" else 1000}
             cls.search.ok("PUT", f"/{name}", {"mappings": mappings, "settings": settings})
             cls.search.load(name, {1: document})
-        cls.search.ok("PUT", "/_template/meta", {"index_patterns": ["templated"], "mappings": {"_meta": {"a": 1}}})
+        cls.search.ok("PUT", "/_template/meta", {"index_patterns": ["templated"], "mappings": {"_meta": {"a": [1]}}})
         cls.cap_address_space(cls.nodes.nodes[0].child.pid)
 
     @staticmethod
