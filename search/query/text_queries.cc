@@ -99,7 +99,9 @@ class TokenQueries {
         return builder_->leniently(options_.is_lenient, field, [&] {
             if (is_prefix) return builder_->prefix(field, term, {});
             if (options_.is_fuzzy) return builder_->fuzzy(field, term, options_.fuzzy);
-            const bool is_analyzed = field.is_string() && field.analyzer != nullptr;
+            // A keyword's normalizer also applies to the tokens of an analyzer that the query names.
+            const bool needs_normalizer = field.has_normalizer && options_.analyzer != nullptr;
+            const bool is_analyzed = field.is_string() && field.analyzer != nullptr && !needs_normalizer;
             return is_analyzed ? builder_->analyzed_terms(field, {term}) : builder_->term(field, term);
         });
     }
