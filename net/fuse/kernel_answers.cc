@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "messages/envelope.pb.h"
+
 namespace sandstore {
 
 namespace {
