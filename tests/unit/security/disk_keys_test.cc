@@ -228,6 +228,7 @@ TEST_F(DiskKeys, a_folder_that_may_not_be_looked_into_is_in_nobody_s_way) {
     }
     const std::shared_ptr<DiskCipher> cipher = open(kFirst);
     ASSERT_EQ(seteuid(self), 0);
+    std::filesystem::permissions(closed, std::filesystem::perms::owner_all);  // Or only root could remove it.
     EXPECT_NE(cipher, nullptr) << error_;
 }
 
