@@ -129,6 +129,8 @@ class Election(AccessTest):
         # Every node is killed once, whichever groups it leads.
         for number, victim in enumerate(self.nodes.nodes):
             self.victim = victim
+            # The drain in the round before has taken replicas off its victim, and they must be back first.
+            wait_until("the node may be stopped", lambda: self.victim.get("/health?maintenance")[0] == 200)
             self.change_search_data(self.victim, number)
             busy, idle = (node for node in self.nodes.nodes if node is not self.victim)
             with concurrent.futures.ThreadPoolExecutor(2 * len(rows)) as pool:
