@@ -210,7 +210,10 @@ bool Router::reaches_majority(const std::vector<std::string>& nodes) const {
 bool Router::reaches_majority_of_table(const std::string& table) const {
     const auto found = tables_.find(table);
     if (found != tables_.end() && !found->second.ranges.empty()) {
-        return reaches_majority(found->second.ranges.begin()->second.nodes);
+        const std::vector<std::string>& replicas = found->second.ranges.begin()->second.nodes;
+        if (reaches_majority(replicas)) return true;
+        // The list is cached, and a group that had two replicas may have got its third one back since.
+        if (replicas.size() != 2) return false;
     }
     std::vector<std::string> all;
     all.reserve(world_.nodes.size());
