@@ -1,4 +1,4 @@
-// Bounds the repair traffic into one node (--repair-rate), whoever asks for it. A part of the ChunkService.
+// Bounds the repair traffic into one node (--repair-rate), for all requesters together. A part of the ChunkService.
 //
 // A transfer may begin unless the node is more than kBurstUs ahead of its rate, and is charged in full when it begins.
 // Over any period the node thus receives at most the rate, plus kBurstUs of it, plus one chunk.

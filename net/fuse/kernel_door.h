@@ -58,7 +58,7 @@ class KernelDoor final : public Port {
     // Tells the MountActor what the kernel can do. `may_inspect`: reading /proc/PID/syscall of a caller cannot
     // deadlock.
     void begin(bool can_expire, bool may_inspect);
-    // Call before passing on a step of a path walk. Lowers the caching of names for good if the thread, or its system
+    // Call before passing on a step of a path walk. Permanently reduces name caching if the thread, or its system
     // call, is unknown: the kernel shares cached names among all callers.
     void identify(uint32_t thread);
     // Where the next append to each inode is expected. Only a hint: it saves asking the kernel about most appends.
