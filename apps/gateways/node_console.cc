@@ -28,6 +28,11 @@ HttpDoor::Options console_door_options(const DescriptorPlan& descriptors) {
             .keep_alive = false};
 }
 
+std::shared_ptr<WebSessions> root_key_sessions(const NodeDoors& node, const s3::GatewayOptions& options) {
+    WebSessions::Options signing{options.console_key, {options.root.value()}};
+    return std::make_shared<WebSessions>(node.runtime.base(), node.runtime.dispatcher(), std::move(signing));
+}
+
 struct ConsoleService {
     ConsoleService(const NodeDoors& node, s3::Gateway& gateway, console::Options options)
         : api(gateway, std::move(options)),
@@ -43,15 +48,14 @@ struct ConsoleService {
 std::shared_ptr<void> open_console(const NodeDoors& node, s3::Gateway& gateway, ExchangeHandler search,
                                    std::function<void()> on_bucket_change) {
     const bool has_only_root_key = !node.keeper && gateway.options().root;
-    console::Options options{
-        .sessions = has_only_root_key ? std::make_shared<WebSessions>(node.runtime.dispatcher()) : node.sessions,
-        .hosts = node.http.hosts(),
-        .search = std::move(search),
-        .on_bucket_change = std::move(on_bucket_change),
-        .serves_data = FLAGS_http_data_api,
-        .listens_wider = http_listens_wider(node.options),
-        .has_search_port = !node.options.search_listen.empty(),
-        .open_to_all = node.options.open_to_all};
+    console::Options options{.sessions = has_only_root_key ? root_key_sessions(node, gateway.options()) : node.sessions,
+                             .hosts = node.http.hosts(),
+                             .search = std::move(search),
+                             .on_bucket_change = std::move(on_bucket_change),
+                             .serves_data = FLAGS_http_data_api,
+                             .listens_wider = http_listens_wider(node.options),
+                             .has_search_port = !node.options.search_listen.empty(),
+                             .open_to_all = node.options.open_to_all};
     auto service = std::make_shared<ConsoleService>(node, gateway, std::move(options));
     const auto adopt = std::bind_front(&HttpDoor::adopt, &service->door);
     node.http.hand_over("/api/", adopt);

@@ -101,7 +101,10 @@ NodeGates make_gates(EventRuntime& runtime, const NodeOptions& node) {
     }
     if (!FLAGS_audit_webhook.empty()) options.audit.webhook = std::bind_front(post, FLAGS_audit_webhook);
     const auto keeper = std::make_shared<Gatekeeper>(runtime.base(), runtime.dispatcher(), std::move(options));
-    const auto sessions = std::make_shared<WebSessions>(runtime.dispatcher());
+    const ClusterKey& key = keeper->options().key;
+    WebSessions::Options signing{[secret = key.for_sessions()] { return secret; }, {key.root()}, &keeper->cache()};
+    if (keeper->options().root) signing.root_keys.push_back(*keeper->options().root);
+    const auto sessions = std::make_shared<WebSessions>(runtime.base(), runtime.dispatcher(), std::move(signing));
     return {std::make_shared<FrameGate>(keeper),
             std::bind_front(&WebGate::take, std::make_shared<WebGate>(keeper, sessions)), keeper, sessions};
 }

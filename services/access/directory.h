@@ -40,7 +40,7 @@ class Directory {
         Json::Value fields;  // Null: this version cannot read it, and lets nobody in who depends on it.
         std::string sealed;  // Of a key: its secret.
         std::shared_ptr<const Policy> policy;
-        Json::Value retired;  // The content of a record of user_epochs.h.
+        Json::Value retired;  // The content of a record of user_epochs.h or logouts.h.
     };
     using Records = std::map<std::string, Record, std::less<>>;
 
@@ -50,7 +50,7 @@ class Directory {
 
     uint64_t version() const { return version_; }
     const Records& records() const { return records_; }
-    const Records& retired() const { return retired_; }  // Those of user_epochs.h, which records() leaves out.
+    const Records& retired() const { return retired_; }  // Of user_epochs.h and logouts.h; not in records().
     const Record* find(std::string_view collection, std::string_view name) const;  // Null: there is none,
     const Account* account(std::string_view user) const;                           // here too,
     const std::string* table_of(uint32_t group) const;                             // and here.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "services/access/logouts.h"
 #include "services/access/records.h"
 #include "services/policy/decision.h"
 
@@ -102,6 +103,10 @@ bool Gatekeeper::is_root(const Guest& guest) const {
 
 const Account* Gatekeeper::account_of(const Guest& guest, std::string* why) const {
     const Directory& directory = cache_.directory();
+    if (guest.session != 0 && is_logged_out(directory, guest.access_key, guest.session)) {
+        *why = kLoggedOut;
+        return nullptr;
+    }
     if (is_root(guest)) return directory.account(kRootUser);
     std::string name = guest.certified;
     if (!guest.access_key.empty()) {
@@ -178,7 +183,8 @@ bool Gatekeeper::may_use_last_known(const Guest& guest, const Need& need) const 
 }
 
 bool Gatekeeper::can_decide(const Guest& guest, const Need& need) {
-    if (is_root(guest) || (guest.access_key.empty() && guest.certified.empty()) || cache_.is_fresh()) return true;
+    if (is_root(guest) && guest.session == 0) return true;  // A session, even root's, can end on another node.
+    if ((guest.access_key.empty() && guest.certified.empty()) || cache_.is_fresh()) return true;
     return cache_.is_cut_off() && may_use_last_known(guest, need);
 }
 

@@ -46,6 +46,7 @@ struct Guest {
     std::string route;             // AuditEvent::route of all lines about this guest.
     std::string subject;           // AuditEvent::subject of the lines that note() writes, such as for a failed login.
     int64_t certified_from_s = 0;  // The start of that certificate's validity, in Unix time.
+    uint64_t session = 0;          // The id of the web console session (logouts.h) that stands for the key, or 0.
 };
 
 // Where from, how and when: what conditions of policies may ask at every door.

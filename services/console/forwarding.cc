@@ -13,6 +13,16 @@ void prepare_forwarding(Call& call, std::string target, uint64_t shared_at_us) {
     call.exchange.set_console_caller({call.guest.access_key, call.guest.route, shared_at_us});
 }
 
+// The other front ends check only the access key, and a node that is cut off has accepted the session provisionally.
+Task<> confirm_session(Call& call) {
+    if (call.guest.session == 0) co_return;
+    const Awaited<pb::Status> confirmed;
+    call.api.options.sessions->confirm(call.guest.access_key, call.guest.session, confirmed.callback());
+    const pb::Status status = co_await confirmed;
+    if (status.code() == pb::STATUS_EPERM) fail(kUnauthorized, status.message());
+    demand_ok(status);
+}
+
 // `key` is empty for the bucket itself.
 Task<> forward_to_s3(Call& call, const std::string& key, uint64_t shared_at_us) {
     if (!s3::is_bucket_name(call.name)) fail({400, "InvalidBucketName"}, "The specified bucket is not valid.");
@@ -40,6 +50,7 @@ Task<> forward_to_s3(Call& call, const std::string& key, uint64_t shared_at_us) 
                    "&response-content-disposition=", s3::url_encode(shown.disposition));
     }
     if (!query.empty()) query[0] = '?';
+    co_await confirm_session(call);
     if (!call.only_reads()) call.api.options.on_bucket_change();
     prepare_forwarding(call, str_cat("/", call.name, "/", s3::url_encode(key, true), query), shared_at_us);
     co_await call.api.gateway.serve(call.exchange);
@@ -65,8 +76,9 @@ Task<> forward_shared_object(Call& call, uint64_t shared_at_us) {
 
 Task<> forward_search(Call& call) {
     constexpr std::string_view kPrefix = "/api/search";
+    co_await confirm_session(call);
     prepare_forwarding(call, call.exchange.head().target.substr(kPrefix.size()), 0);
-    return call.api.options.search(call.exchange);
+    co_await call.api.options.search(call.exchange);
 }
 
 }  // namespace sandstore::console

@@ -127,6 +127,10 @@ Task<> get_me(Call& call) {
 
 Task<> serve_root_session(Call& call) {
     WebSessions& sessions = *call.api.options.sessions;
+    const Awaited<pb::Status> refreshed;
+    sessions.refresh(call.header("cookie"), refreshed.callback());
+    const pb::Status known = co_await refreshed;
+    demand_ok(known);
     const WebSessions::Session* session = sessions.find(call.header("cookie"));
     std::string csrf_token = session == nullptr ? "" : session->csrf_token;
     std::string cookie;
@@ -141,7 +145,11 @@ Task<> serve_root_session(Call& call) {
         cookie = sessions.open(shown.id, call.guest.secure, &csrf_token);
     } else if (call.method() == "DELETE") {
         co_await call.authenticate();
-        cookie = sessions.close(call.header("cookie"), call.guest.secure);
+        const Awaited<pb::Status> closed;
+        sessions.close(call.header("cookie"), closed.callback());
+        const pb::Status status = co_await closed;
+        cookie = sessions.cleared_cookie(call.guest.secure);
+        if (status.code() != pb::STATUS_OK) fail(s3::kUnavailable, status.message(), "", cookie);
         csrf_token.clear();
     } else if (!call.only_reads()) {
         fail(s3::kMethodNotAllowed, "method not allowed; use GET, POST or DELETE", "", "Allow: GET, POST, DELETE\r\n");
