@@ -92,11 +92,20 @@ void WebGate::take(WebRequest asked, WebDone done) {
         const std::string both = request.head.authorization.substr(kBearer.size());
         return log_in(visit, {both.substr(0, both.find(':')), both.substr(both.find(':') + 1)});
     }
+    sessions_->refresh(request.head.cookie, [this, visit](const pb::Status& status) {
+        if (status.code() != pb::STATUS_OK) return visit->done(refusal_of(status));
+        resume_session(visit);
+    });
+}
+
+void WebGate::resume_session(const std::shared_ptr<Visit>& visit) {
+    const WebRequest& request = visit->request;
     // SameSite does not keep the cookie from pages on other ports of this host, such as uploaded ones.
     const bool is_foreign = is_cross_origin_fetch(request.head.fetch_site);
     if (const WebSessions::Session* session = is_foreign ? nullptr : sessions_->find(request.head.cookie)) {
         visit->csrf_token = session->csrf_token;
         visit->guest.access_key = session->access_key;
+        visit->guest.session = session->id;
         if (!only_reads(request) && !same_secret(request.head.csrf_token, session->csrf_token)) {
             const pb::Status forged =
                 make_status(pb::STATUS_EACCES, "the session's X-CSRF-Token is missing or invalid");
@@ -127,6 +136,15 @@ void WebGate::log_in(const std::shared_ptr<Visit>& visit, AccessKey shown) {
     });
 }
 
+void WebGate::log_out(const std::shared_ptr<Visit>& visit) {
+    const std::string cookie = visit->csrf_token.empty() ? "" : visit->request.head.cookie;
+    sessions_->close(cookie, [this, visit](const pb::Status& status) {
+        HttpAnswerText answer = status.code() == pb::STATUS_OK ? answer_session(*visit, "") : refusal_of(status);
+        answer.headers = sessions_->cleared_cookie(visit->request.secure);
+        visit->done(std::move(answer));
+    });
+}
+
 void WebGate::serve(const std::shared_ptr<Visit>& visit) {
     const WebRequest& request = visit->request;
     const std::string id = str_cat("http-", ++requests_);
@@ -139,7 +157,7 @@ void WebGate::serve(const std::shared_ptr<Visit>& visit) {
                              });
     }
     const bool is_session = request.path == "/session";
-    if (is_session && request.head.first == "DELETE") return visit->done(answer_session(*visit, ""));
+    if (is_session && request.head.first == "DELETE") return log_out(visit);
     const Need need = need_of(request);
     const auto decide = [this, visit, need, id, is_session](bool known) {
         // A session needs no permission. Like the status, it is granted by the last known identities.
@@ -169,7 +187,7 @@ HttpAnswerText WebGate::answer_session(Visit& visit, const std::string& user) {
     HttpAnswerText answer{200, kJsonType, ""};
     const WebRequest& request = visit.request;
     if (request.head.first == "DELETE") {
-        answer.headers = sessions_->close(visit.csrf_token.empty() ? "" : request.head.cookie, request.secure);
+        answer.headers = sessions_->cleared_cookie(request.secure);
         visit.csrf_token.clear();
     } else if (request.head.first == "POST") {
         answer.headers = sessions_->open(visit.guest.access_key, request.secure, &visit.csrf_token);

@@ -33,6 +33,8 @@ class WebGate {
     };
 
     void log_in(const std::shared_ptr<Visit>& visit, AccessKey shown);
+    void resume_session(const std::shared_ptr<Visit>& visit);
+    void log_out(const std::shared_ptr<Visit>& visit);
     void serve(const std::shared_ptr<Visit>& visit);
     HttpAnswerText answer_session(Visit& visit, const std::string& user);
 

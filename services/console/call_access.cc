@@ -76,9 +76,13 @@ Task<> Call::authenticate() {
         demand_admitted(status);
         co_return;
     }
-    pb::Status refusal;
+    const Awaited<pb::Status> refreshed;
+    api.options.sessions->refresh(header("cookie"), refreshed.callback());
+    pb::Status refusal = co_await refreshed;
+    demand_ok(refusal);
     if (const WebSessions::Session* session = api.options.sessions->find(header("cookie"))) {
         guest.access_key = session->access_key;
+        guest.session = session->id;
         // As for the status: a node that is cut off goes by the last known identities here, and refuses data later.
         if (keeper != nullptr) refusal = keeper->recheck(guest, Need());
         if (!only_reads() && !same_secret(header("x-csrf-token"), session->csrf_token))
