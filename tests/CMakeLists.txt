@@ -329,6 +329,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
                 sandstore_process_test(search_${name} search/${name}_test.py)
             endforeach()
             sandstore_process_test(cluster_election cluster/election_test.py)
+            sandstore_process_test(cluster_ports cluster/ports_test.py)
             sandstore_process_test(cluster_meeting_points cluster/meeting_points_test.py)
         endif()
         sandstore_process_test(console console/console_test.py)

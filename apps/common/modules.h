@@ -18,7 +18,6 @@
 #include "runtime/descriptors.h"
 #include "runtime/flags.h"
 #include "runtime/task.h"
-#include "services/status/http_guard.h"
 
 namespace sandstore {
 
@@ -52,11 +51,10 @@ struct ReplayableActor {
     std::function<std::unique_ptr<Actor>()> make;
 };
 
-// Of a node with identities, for its two ports.
+// Of a node with identities.
 struct NodeGates {
     std::shared_ptr<Gate> frames;
-    HttpGuard http;
-    std::shared_ptr<Gatekeeper> keeper;  // Behind both.
+    std::shared_ptr<Gatekeeper> keeper;  // Behind `frames` and every HTTP port.
     std::shared_ptr<WebSessions> sessions;
 };
 

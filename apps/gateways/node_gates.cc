@@ -9,7 +9,7 @@
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
 #include "services/access/frame_gate.h"
-#include "services/access/web_gate.h"
+#include "services/access/web_sessions.h"
 
 DECLARE_string(cluster_key_file);
 DECLARE_string(s3_listen);
@@ -105,8 +105,7 @@ NodeGates make_gates(EventRuntime& runtime, const NodeOptions& node) {
     WebSessions::Options signing{[secret = key.for_sessions()] { return secret; }, {key.root()}, &keeper->cache()};
     if (keeper->options().root) signing.root_keys.push_back(*keeper->options().root);
     const auto sessions = std::make_shared<WebSessions>(runtime.base(), runtime.dispatcher(), std::move(signing));
-    return {std::make_shared<FrameGate>(keeper),
-            std::bind_front(&WebGate::take, std::make_shared<WebGate>(keeper, sessions)), keeper, sessions};
+    return {std::make_shared<FrameGate>(keeper), keeper, sessions};
 }
 
 }  // namespace sandstore

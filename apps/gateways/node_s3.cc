@@ -111,9 +111,16 @@ HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
     return options;
 }
 
+// Without authentication, the S3 root key can still log in.
+std::shared_ptr<WebSessions> sessions_of(const NodeDoors& node, const s3::GatewayOptions& options) {
+    if (node.keeper || !options.root) return node.sessions;
+    WebSessions::Options signing{options.console_key, {*options.root}};
+    return std::make_shared<WebSessions>(node.runtime.base(), node.runtime.dispatcher(), std::move(signing));
+}
+
 struct Doors {
     explicit Doors(const NodeDoors& node)
-        : store(world_of(node), store_options()), gateway(store, gateway_options(node)) {
+        : http(node.http), store(world_of(node), store_options()), gateway(store, gateway_options(node)) {
         std::string address;
         if (!FLAGS_s3_listen.empty()) {
             s3_door.emplace(node.runtime.base(), node.runtime.dispatcher(), door_options(node.descriptors),
@@ -127,17 +134,23 @@ struct Doors {
         }
         node.http.set_api(&api.emplace(store, gateway.options(), address));
         api->ask_status = &node.http.ask_status();
+        api->sessions = sessions_of(node, gateway.options());
+        api->open_to_all = node.options.open_to_all;
         etcd_api = open_etcd_api(node, store.router());
         ExchangeHandler search;
         if (search_module().open_search != nullptr) search_api = search_module().open_search(node, store, &search);
-        console = open_console(node, gateway, std::move(search), std::bind_front(&Doors::start_sweeper, this));
+        console =
+            open_console(node, gateway, api->sessions, std::move(search), std::bind_front(&Doors::start_sweeper, this));
     }
+    Doors(const Doors&) = delete;
+    ~Doors() { http.close_connections(); }
 
     // A node without --s3-listen has nothing to sweep until the console changes a bucket through it.
     void start_sweeper() {
         if (!sweeper) sweeper.emplace(s3::keep_sweeping(store));
     }
 
+    HttpServer& http;
     s3::ObjectStore store;
     s3::Gateway gateway;
     std::optional<HttpDoor> s3_door;

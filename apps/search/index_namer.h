@@ -35,7 +35,7 @@ class IndexNamer {
     CatalogPointer catalog_;  // From which `names_` was made.
     IndexNames names_;
     std::optional<Task<>> refresh_;
-    std::list<Task<>> answers_;  // HttpServerOptions::questions_max bounds them.
+    std::list<Task<>> answers_;  // The HttpServer's quotas bound them.
 };
 
 }  // namespace sandstore::search

@@ -113,9 +113,6 @@ bool HttpHeadParser::read_header() {
     const std::string name = lower(line.substr(0, colon));
     const std::string_view value = trimmed(line.substr(colon + 1));
     if (!is_text(value, true)) return false;
-    if (name == "if-match" || name == "if-none-match" || name == "if-modified-since" || name == "if-unmodified-since") {
-        head_.is_conditional = true;
-    }
     if (name == "transfer-encoding") {
         if (head_.chunked || lower(value) != "chunked") return false;
         head_.chunked = true;
@@ -123,24 +120,13 @@ bool HttpHeadParser::read_header() {
         if (head_.content_length) return false;
         head_.content_length = parse_digits(value, 10, kLengthDigitsMax);
         return head_.content_length.has_value();
-    } else if (name == "if-none-match") {
-        head_.if_none_match = value;
     } else if (name == "origin") {
         head_.has_origin = true;
-        head_.origin = value;
     } else if (name == "sec-fetch-site") {
         head_.fetch_site = value;
-    } else if (name == "user-agent") {
-        head_.user_agent = value;
     } else if (name == "host") {
         if (!head_.host.empty()) return false;
         head_.host = value;
-    } else if (name == "authorization") {
-        head_.authorization = value;
-    } else if (name == "cookie") {
-        head_.cookie = value;
-    } else if (name == "x-csrf-token") {
-        head_.csrf_token = value;
     }
     return true;
 }

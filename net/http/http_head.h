@@ -18,16 +18,8 @@ struct HttpHead {
     std::string third;   // "HTTP/1.1", or "OK" (a reason's first word is enough).
     bool chunked = false;
     std::optional<uint64_t> content_length;
-    std::string if_none_match;
     std::string host;
-    std::string authorization;
-    std::string cookie;
-    std::string csrf_token;  // X-CSRF-Token
-    std::string origin;
-    std::string fetch_site;  // Sec-Fetch-Site
-    std::string user_agent;
-    // If-Match, If-None-Match, If-Modified-Since or If-Unmodified-Since is present, even if empty.
-    bool is_conditional = false;
+    std::string fetch_site;   // Sec-Fetch-Site
     bool has_origin = false;  // A browser has sent it.
 };
 

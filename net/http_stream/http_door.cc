@@ -21,6 +21,7 @@ constexpr size_t kTurnBytes = 256 << 10;    // Then the other connections have t
 constexpr size_t kRequestBytes = 16 << 10;  // What a request counts for in that.
 constexpr size_t kPiecesPerWrite = 64;
 constexpr uint64_t kLingerUs = 5'000'000;
+constexpr uint64_t kEvictAfterUs = 100'000;  // A new connection has this long to send its request.
 constexpr int kNoContent = 204, kNotModified = 304, kBadRequest = 400, kHeadTooLarge = 431;
 
 }  // namespace
@@ -33,48 +34,67 @@ HttpDoor::HttpDoor(event_base* base, PortHost& host, Options options, Handler ha
       handler_(std::move(handler)),
       listener_(net_, std::bind_front(&HttpDoor::on_accept, this), options_.accepted_below),
       buffer_(kReadBytes, '\0'),
-      remove_timer_(base, [this] { remove_ended(); }) {}
-
-void HttpDoor::on_accept(int socket, std::string remote) {
-    adopt({socket, std::move(remote), nullptr, ""});
+      remove_timer_(base, [this] { remove_ended(); }) {
+    listener_.set_wait([this] { return wait_for_room_us(); });
 }
 
-void HttpDoor::adopt(HttpConnection connection) {
-    const int socket = connection.socket;
+HttpExchange* HttpDoor::next_to_evict() {
     remove_ended();
-    if (connections_.size() >= options_.connections_max) {
-        const auto idlest = std::ranges::min_element(connections_, {}, [](const auto& entry) {
-            return entry.second->idle_since_us_ == 0 ? UINT64_MAX : entry.second->idle_since_us_;
-        });
-        if (idlest->second->idle_since_us_ == 0) {
-            net_.count_refused("too_many_http_connections");
-            connection.channel.reset();
-            ::close(socket);
-            return;
-        }
+    if (connections_.size() < options_.connections_max) return nullptr;
+    const auto idlest = std::ranges::min_element(connections_, {}, [](const auto& entry) {
+        return entry.second->idle_since_us_ == 0 ? UINT64_MAX : entry.second->idle_since_us_;
+    });
+    return idlest->second->idle_since_us_ == 0 ? nullptr : idlest->second.get();
+}
+
+// Further connections wait in the system's queue, so that a flood of them cannot evict a probe before it is read.
+uint64_t HttpDoor::wait_for_room_us() {
+    const HttpExchange* idlest = next_to_evict();
+    const uint64_t due_us = idlest == nullptr ? 0 : idlest->accepted_us_ + kEvictAfterUs;
+    return due_us - std::min(due_us, net_.host.now_us());
+}
+
+void HttpDoor::on_accept(int socket, std::string remote) {
+    if (const HttpExchange* idlest = next_to_evict()) {
         net_.count_refused("idle_http_connection");
-        connections_.erase(idlest);
+        connections_.erase(connections_.find(idlest->socket_));
+    } else if (connections_.size() >= options_.connections_max) {
+        net_.count_refused("too_many_http_connections");
+        ::close(socket);
+        return;
     }
-    connections_.emplace(socket, std::make_unique<HttpExchange>(*this, std::move(connection)));
+    connections_.emplace(socket, std::make_unique<HttpExchange>(*this, socket, std::move(remote)));
+}
+
+void HttpDoor::drain() {
+    listener_.close();
+    is_draining_ = true;
+    remove_ended();
+    std::erase_if(connections_, [](const auto& entry) {
+        const HttpExchange& exchange = *entry.second;
+        return exchange.parser_ && !exchange.parser_->has_head() && exchange.input_.empty();
+    });
+}
+
+void HttpDoor::close_connections() {
+    ended_.clear();
+    connections_.clear();
 }
 
 void HttpDoor::remove_ended() {
     for (const int socket : std::exchange(ended_, {})) connections_.erase(socket);
 }
 
-HttpExchange::HttpExchange(HttpDoor& door, HttpConnection connection)
+HttpExchange::HttpExchange(HttpDoor& door, int socket, std::string remote)
     : door_(door),
-      socket_(connection.socket),
-      remote_(std::move(connection.remote)),
-      channel_(std::move(connection.channel)),
-      timer_(door.net_.base, [this] { wake(false); }),
-      input_(std::move(connection.received)) {
-    const int socket = socket_;
+      socket_(socket),
+      remote_(std::move(remote)),
+      accepted_us_(door.net_.host.now_us()),
+      timer_(door.net_.base, [this] { wake(false); }) {
     const int on = 1;
     setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
     Security* security = door.options_.security.get();
-    if (!channel_)
-        channel_ = security ? security->open(socket, Security::Side::kAcceptedHttp) : std::make_unique<Channel>(socket);
+    channel_ = security ? security->open(socket, Security::Side::kAcceptedHttp) : std::make_unique<Channel>(socket);
     const auto on_event = [](int, short events, void* self) {
         auto& exchange = *static_cast<HttpExchange*>(self);
         if ((events & exchange.awaited_events_) != 0) return exchange.wake(true);
@@ -87,6 +107,7 @@ HttpExchange::HttpExchange(HttpDoor& door, HttpConnection connection)
 
 HttpExchange::~HttpExchange() {
     task_.reset();
+    end_request();
     readable_.reset();
     writable_.reset();
     channel_.reset();
@@ -97,18 +118,18 @@ HttpExchange::~HttpExchange() {
 
 Task<> HttpExchange::serve() {
     try {
+        idle_since_us_ = accepted_us_;
+        patience_us_ = door_.options_.unwelcome_patience_us;
+        co_await greet();
         for (bool goes_on = true; goes_on;) {
-            idle_since_us_ = door_.net_.host.now_us();
-            patience_us_ = door_.options_.patience_us;
-            if (!parser_ && input_.empty()) co_await greet();
             goes_on = co_await read_head();
             if (!goes_on) break;
             idle_since_us_ = door_.net_.host.now_us();
-            patience_us_ = door_.options_.patience_us;
+            patience_us_ = door_.options_.unwelcome_patience_us;
             co_await door_.handler_(*this);
-            pacer_ = nullptr;
-            console_caller_.reset();
-            goes_on = is_answered_ && unsent_ == 0 && head().keep_alive;
+            end_request();
+            patience_us_ = door_.options_.patience_us;
+            goes_on = is_answered_ && unsent_ == 0 && head().keep_alive && !door_.is_draining_;
         }
         co_await linger();
     } catch (const ConnectionLost& lost) {
@@ -120,6 +141,29 @@ Task<> HttpExchange::serve() {
     door_.remove_timer_.start_us(0);
 }
 
+event_base* HttpExchange::loop() const {
+    return door_.net_.base;
+}
+
+void HttpExchange::welcome() {
+    if (idle_since_us_ == 0) return;
+    if (quota_ != nullptr) {
+        if (quota_->used >= quota_->max) throw QuotaExhausted();
+        ++quota_->used;
+    }
+    idle_since_us_ = 0;
+    patience_us_ = door_.options_.patience_us;
+}
+
+void HttpExchange::end_request() {
+    if (quota_ != nullptr && idle_since_us_ == 0) --quota_->used;
+    idle_since_us_ = door_.net_.host.now_us();
+    quota_ = nullptr;
+    headers_ = {};
+    pacer_ = nullptr;
+    console_caller_.reset();
+}
+
 Task<> HttpExchange::greet() {
     for (auto step = channel_->greet(); step != Channel::Greeting::kDone; step = channel_->greet()) {
         if (step == Channel::Greeting::kFailed) throw ConnectionLost(channel_->problem());
@@ -129,12 +173,14 @@ Task<> HttpExchange::greet() {
 }
 
 Task<bool> HttpExchange::read_head() {
+    bool has_deadline = !parser_;  // A head has one, however slowly it arrives.
     parser_.emplace();
     is_answered_ = false;
     bytes_in_turn_ += kRequestBytes;
     if (input_.empty() && input_.capacity() > kRequestBytes) input_.shrink_to_fit();
     RequestParser::Result result = parse(nullptr);
     while (result == RequestParser::Result::kGood && !parser_->has_head()) {
+        if (!input_.empty() && !std::exchange(has_deadline, true)) patience_us_ = door_.options_.unwelcome_patience_us;
         const bool has_more = co_await receive();
         if (!has_more) co_return false;
         result = parse(nullptr);
@@ -145,7 +191,11 @@ Task<bool> HttpExchange::read_head() {
     }
     head().keep_alive = false;
     const int code = result == RequestParser::Result::kBad ? kBadRequest : kHeadTooLarge;
-    co_await answer(code, "", 0, Payload());
+    if (door_.options_.refuse_malformed) {
+        co_await door_.options_.refuse_malformed(*this, code);
+    } else {
+        co_await answer(code, "", 0, Payload());
+    }
     co_return false;
 }
 
@@ -168,16 +218,26 @@ Task<std::string> HttpExchange::read() {
     }
 }
 
+Task<std::optional<std::string>> HttpExchange::read_all(size_t bytes_max) {
+    std::string body;
+    while (std::max<uint64_t>(body.size(), head().content_length.value_or(0)) <= bytes_max) {
+        if (parser_->is_done()) co_return body;
+        const std::string more = co_await read();
+        body += more;
+    }
+    co_return std::nullopt;
+}
+
 std::string HttpExchange::begin_head(int code, std::string_view headers) {
     is_answered_ = true;
-    if (!door_.options_.keep_alive) head().keep_alive = false;
+    if (door_.is_draining_) head().keep_alive = false;
     // A body that nobody wanted must not become the next request.
     if (std::string unwanted; head().keep_alive) {
         head().keep_alive =
             parse(&unwanted) == RequestParser::Result::kGood && parser_->is_done() && !expects_continue_;
     }
     return str_cat("HTTP/1.1 ", code, " ", http_reason(code), "\r\nDate: ", http_date(door_.net_.host.wall_us()),
-                   "\r\n", door_.options_.headers, headers, head().keep_alive ? "" : "Connection: close\r\n");
+                   "\r\n", headers_, headers, head().keep_alive ? "" : "Connection: close\r\n");
 }
 
 Task<> HttpExchange::answer(int code, std::string_view headers, uint64_t length, Payload first) {
@@ -282,7 +342,9 @@ Task<> HttpExchange::write(Payload bytes) {
 void HttpExchange::note_moved(size_t bytes) {
     const HttpDoor::Options& options = door_.options_;
     bytes_in_turn_ += bytes;
-    patience_us_ = std::min(options.patience_us, patience_us_ + bytes * 1'000'000 / options.bytes_per_s_min);
+    if (!parser_->has_head()) return;
+    const uint64_t limit_us = idle_since_us_ == 0 ? options.patience_us : options.unwelcome_patience_us;
+    patience_us_ = std::min(limit_us, patience_us_ + bytes * 1'000'000 / options.bytes_per_s_min);
 }
 
 // Without events: for the loop's next turn.

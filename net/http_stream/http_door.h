@@ -1,5 +1,5 @@
-// An HTTP/1.1 server for bodies of any length. Nothing is read from a socket before somebody asks for it, and sending
-// waits until the socket has taken all: so back pressure needs no code, and a connection holds one piece at a time.
+// The HTTP/1.1 server of every port, for bodies of any length. Nothing is read from a socket until a handler asks, and
+// sending waits until the socket has taken all: so back pressure needs no code, and a connection holds one piece.
 // Requests of one connection are served one after the other, however early they were sent.
 #pragma once
 
@@ -9,7 +9,6 @@
 #include <stdexcept>
 
 #include "net/channel.h"
-#include "net/http/http_connection.h"
 #include "net/http_stream/request_parser.h"
 #include "net/listener.h"
 #include "net/sleep.h"
@@ -22,6 +21,17 @@ struct ConnectionLost : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
 
+// Bounds the welcome requests of one kind, so that they cannot take the connections that other kinds need.
+struct RequestQuota {
+    size_t max = 0;
+    size_t used = 0;
+};
+
+// Thrown by HttpExchange::welcome(). Whoever has set the quota responds.
+struct QuotaExhausted : ConnectionLost {
+    QuotaExhausted() : ConnectionLost("too many concurrent requests") {}
+};
+
 class HttpDoor;
 
 // The caller of a request that the web console's API has authenticated and passes on to another front end.
@@ -29,23 +39,28 @@ struct ConsoleCaller {
     std::string access_key;     // Empty: the request needs none.
     std::string route;          // For the audit log.
     uint64_t shared_at_us = 0;  // When its share link was created, by the wall clock. 0: it has none.
+    uint64_t session = 0;       // Guest::session
 };
 
 // A connection, and the request that it is at. Whatever waits may throw ConnectionLost.
 class HttpExchange {
  public:
-    HttpExchange(HttpDoor& door, HttpConnection connection);
+    HttpExchange(HttpDoor& door, int socket, std::string remote);
     ~HttpExchange();
 
     RequestHead& head() { return parser_->head(); }
     const std::string& remote() const { return remote_; }
     bool is_secure() const { return channel_->secure(); }
+    event_base* loop() const;
     // Null unless set_console_caller() was called for this request.
     const ConsoleCaller* console_caller() const { return console_caller_ ? &*console_caller_ : nullptr; }
     void set_console_caller(ConsoleCaller caller) { console_caller_ = std::move(caller); }
 
     // Until this is said of a request, it may be ended to make room for another connection, as if that were idle.
-    void welcome() { idle_since_us_ = 0; }
+    void welcome();
+    // For this request: the quota that welcome() charges, and header lines for its response. Both must outlive it.
+    void set_quota(RequestQuota* quota) { quota_ = quota; }
+    void set_headers(std::string_view lines) { headers_ = lines; }
     void demand_client() const;  // For long work that neither reads nor sends: it still waits.
 
     // Limits the rate of this request's body and of its response's body. The pacer is offered a number of bytes, and
@@ -60,6 +75,8 @@ class HttpExchange {
 
     // The next bytes of the body; none: it is complete. A client that waits for "100 Continue" gets it now.
     Task<std::string> read();
+    // The whole body, or nothing if it exceeds `bytes_max`. An announced length is refused before anything is read.
+    Task<std::optional<std::string>> read_all(size_t bytes_max);
     // `headers`: lines, each with its end. The body has `length` bytes, which begin with `first`; it is left out where
     // HTTP has none. One that stays shorter ends the connection, so that the client knows.
     Task<> answer(int code, std::string_view headers, uint64_t length, Payload first);
@@ -78,6 +95,7 @@ class HttpExchange {
     Task<> serve();
     Task<> greet();
     Task<bool> read_head();
+    void end_request();
     Task<> linger();
     std::string begin_head(int code, std::string_view headers);
     RequestParser::Result parse(std::string* body);
@@ -92,6 +110,7 @@ class HttpExchange {
     HttpDoor& door_;
     const int socket_;
     const std::string remote_;
+    const uint64_t accepted_us_;
     std::unique_ptr<Channel> channel_;
     EventPointer readable_;
     EventPointer writable_;
@@ -102,6 +121,8 @@ class HttpExchange {
     std::string input_;
     Pacer pacer_;
     std::optional<ConsoleCaller> console_caller_;
+    RequestQuota* quota_ = nullptr;
+    std::string_view headers_;
     uint64_t patience_us_ = 0;  // Waiting for the client uses it up; bytes that move give it back.
     size_t bytes_in_turn_ = 0;
     uint64_t idle_since_us_ = 0;  // 0: a request is being served.
@@ -120,26 +141,34 @@ class HttpDoor {
         uint64_t patience_us = 60'000'000;  // For the next request, and for a body that stands still.
         uint64_t bytes_per_s_min = 1024;    // A slower body runs out of patience, too.
         std::shared_ptr<Security> security = {};
-        std::string_view headers = {};  // Lines for every response.
-        bool keep_alive = true;         // False: each connection serves one request.
+        // Replaces patience_us for a new connection, and from a request's first byte until it is welcome.
+        uint64_t unwelcome_patience_us = patience_us;
+        // Responds to a request that cannot be parsed. Null: the response has no body.
+        std::function<Task<>(HttpExchange&, int code)> refuse_malformed = {};
     };
 
     HttpDoor(event_base* base, PortHost& host, Options options, Handler handler);
 
     Listener& listener() { return listener_; }
-    void adopt(HttpConnection connection);  // Serves a connection that another listener has accepted.
+    void add_connections(size_t count) { options_.connections_max += count; }
+    // Stops accepting, and closes each connection once it has no request in progress.
+    void drain();
+    void close_connections();  // Destroys their handlers. Not from a handler.
 
  private:
     friend class HttpExchange;
 
+    HttpExchange* next_to_evict();  // Null if there is room, or if all requests are welcome.
+    uint64_t wait_for_room_us();
     void on_accept(int socket, std::string remote);
     void remove_ended();
 
     NetContext net_;
-    const Options options_;
+    Options options_;
     const Handler handler_;
     Listener listener_;
     std::string buffer_;  // That all connections read into: an idle one has none.
+    bool is_draining_ = false;
     std::vector<int> ended_;
     LoopTimer remove_timer_;
     std::map<int, std::unique_ptr<HttpExchange>> connections_;  // By socket.

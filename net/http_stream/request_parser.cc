@@ -24,12 +24,14 @@ class RequestParser::Reader final : public http::basic_parser<true> {
         head.keep_alive = head.accepts_chunks = version == 11;
     }
 
-    void on_field_impl(http::field, Text name, Text value, Error&) override {
+    void on_field_impl(http::field known, Text name, Text value, Error& error) override {
         if (has_head_) return;  // A trailer must not pass for a header.
         std::string lower(name.data(), name.size());
         for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
         const auto [field, is_new] = head.headers.try_emplace(std::move(lower));
-        field->second.append(is_new ? "" : ",").append(value.data(), value.size());
+        if (!is_new && known == http::field::host) error = http::error::bad_field;
+        if (!is_new) field->second.append(known == http::field::cookie ? "; " : ",");
+        field->second.append(value.data(), value.size());
     }
 
     void on_header_impl(Error& error) override {
@@ -72,7 +74,9 @@ RequestParser::Result RequestParser::feed(std::string_view* input, std::string* 
     const bool had_head = has_head();
     // Beast's own limit begins anew with each piece that it has taken: so it gets the head whole.
     if (!had_head && input->substr(0, kHeadBytesMax).find("\r\n\r\n") == std::string_view::npos) {
-        if (!input->empty() && (input->front() < 'A' || input->front() > 'Z')) return Result::kBad;  // TLS, say.
+        // A client of another protocol, such as TLS or the native one, is refused at its first bytes.
+        const size_t end = input->find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+        if (end != std::string_view::npos && (end == 0 || (*input)[end] != ' ')) return Result::kBad;
         return input->size() < kHeadBytesMax ? Result::kGood : Result::kTooLarge;
     }
     reader_->body = body;

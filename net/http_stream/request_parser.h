@@ -15,6 +15,12 @@ using Fields = std::map<std::string, std::string, std::less<>>;
 std::string_view value_in(const Fields& fields, std::string_view name);  // Empty when it is not there.
 
 struct RequestHead {
+    std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }  // Not decoded.
+    std::string_view query() const { return std::string_view(target).substr(path().size()).substr(has_query()); }
+    bool has_query() const { return target.find('?') != std::string::npos; }
+    std::string_view header(std::string_view lower_case_name) const { return value_in(headers, lower_case_name); }
+    bool only_reads() const { return method == "GET" || method == "HEAD"; }
+
     std::string method;
     std::string target;  // As it was sent.
     Fields headers;      // Names in lower case; the values of one that came twice are joined by a comma.

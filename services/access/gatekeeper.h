@@ -1,4 +1,4 @@
-// Who somebody is and what they may do, for every door of a node: frame_gate.h and web_gate.h ask here.
+// Who somebody is and what they may do, on every port: frame_gate.h and services/http/request_access.h ask here.
 //
 //   log_in()  once: is it who they say?           admit()  each request: still so? allowed? within the limits?
 //                                                 confirm() again before a commit or a late response

@@ -20,15 +20,10 @@ Json::Value json_of(const pb::Bucket& bucket) {
 s3::Credential credential_of(const Call& call) {
     const s3::GatewayOptions& options = call.api.options;
     if (options.keeper) {
-        Guest guest(call.request.remote, call.request.secure);
-        guest.access_key = call.access_key;
-        if (const auto secret = options.keeper->secret_of(guest)) return {call.access_key, *secret, options.region};
-    } else if (options.root) {
-        for (const std::string& secret : options.root->accepted_secrets()) {
-            if (same_secret(call.request.head.authorization, str_cat("Bearer ", options.root->id, ":", secret))) {
-                return {options.root->id, options.root->secret, options.region};
-            }
-        }
+        if (const auto secret = options.keeper->secret_of(call.permit.guest))
+            return {call.access_key, *secret, options.region};
+    } else if (!call.access_key.empty()) {
+        return {options.root->id, options.root->secret, options.region};
     }
     s3::fail({401, "Unauthorized"}, "this request requires an S3 access key: send Authorization: Bearer KEY:SECRET");
 }
@@ -68,16 +63,17 @@ Answer get_bucket(Call& call) {
 }
 
 Answer presign(Call& call) {
-    const std::string origin = call.api.s3_origin(call.request);
+    const std::string origin = call.api.s3_origin(call.exchange);
     if (origin.empty()) s3::fail(kConflict, "S3 is not enabled on this node: set --s3-listen");
     const s3::Credential who = credential_of(call);
-    s3::UrlWish wish = s3::url_wish_in(call.request.body, origin.substr(origin.find("//") + 2));
+    s3::UrlWish wish = s3::url_wish_in(call.body, origin.substr(origin.find("//") + 2));
     // Only the console's own page gets this far with an Origin header, because the call needs X-CSRF-Token.
     const auto from_page = wish.request.query.find(s3::kFromPage);
     if (from_page != wish.request.query.end()) {
-        const HttpHead& head = call.request.head;
-        const std::string own = str_cat(call.request.secure ? "https://" : "http://", head.host);
-        from_page->second = s3::console_token(call.api.options, head.origin.starts_with("http") ? head.origin : own);
+        const RequestHead& head = call.exchange.head();
+        const std::string own = str_cat(call.exchange.is_secure() ? "https://" : "http://", head.header("host"));
+        const std::string_view page = head.header("origin");
+        from_page->second = s3::console_token(call.api.options, page.starts_with("http") ? page : own);
     }
     Json::Value json;
     json["url"] = origin + s3::presign(wish.request, wish.expires_s, who, call.router.wall_us());

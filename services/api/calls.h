@@ -22,13 +22,16 @@ struct Permit {
 struct Call {
     ClusterApi& api;
     s3::Router& router;
-    WebRequest request;
+    HttpExchange& exchange;
+    const std::string& body;
     std::string name;  // What the path has in the place of {}.
     std::string access_key;
     Permit permit;
     int code = 200;
 };
 using Answer = Task<Json::Value>;
+
+HttpAnswerText refusal_of(const pb::Status& status);  // For a failure of RequestAccess.
 
 // overview.cc
 Answer get_overview(Call& call);

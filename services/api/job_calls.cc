@@ -10,7 +10,7 @@ const char* name_of(pb::JobKind kind) {
 }
 
 pb::JobKind kind_of(const Call& call) {
-    return call.request.path.starts_with("/cluster/rebalance") ? pb::JOB_REBALANCE : pb::JOB_MAINTENANCE;
+    return call.exchange.head().path().starts_with("/cluster/rebalance") ? pb::JOB_REBALANCE : pb::JOB_MAINTENANCE;
 }
 
 Task<bool> end(s3::Router& router, uint64_t id) {

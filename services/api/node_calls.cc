@@ -250,8 +250,8 @@ Answer decommission(Call& call) {
 Answer remove_node(Call& call) {
     const pb::ClusterStatus status = co_await look_at(call.router, call.name);
     if (const std::string why = what_keeps(status, call.name); !why.empty()) {
-        s3::fail(kConflict,
-                 str_cat(why, ": POST ", call.request.path, "/decommission drains the node and then removes it"));
+        s3::fail(kConflict, str_cat(why, ": POST ", call.exchange.head().path(),
+                                    "/decommission drains the node and then removes it"));
     }
     co_await remove(call.router, call.permit, call.name);
     Json::Value json(Json::objectValue);

@@ -11,7 +11,12 @@ namespace sandstore::console {
 namespace {
 
 constexpr size_t kRequestJsonBytesMax = 64 << 10;
-constexpr size_t kAuditedPathBytesMax = 256;
+
+// The rest of a share link is a credential.
+size_t audited_bytes_of(std::string_view path) {
+    constexpr std::string_view kShared = "/api/shared/";
+    return path.starts_with(kShared) ? kShared.size() : RequestAccess::kAuditedPathBytesMax;
+}
 
 int http_status_of(const pb::Status& status) {
     switch (status.code()) {
@@ -57,23 +62,15 @@ Call::Call(ConsoleApi& of, HttpExchange& on)
     : api(of),
       exchange(on),
       router(of.gateway.store().router()),
-      keeper(of.gateway.options().keeper.get()),
-      guest(on.remote(), on.is_secure()),
-      path(on.head().target.substr(0, on.head().target.find('?'))) {
-    // The rest of a share link is a credential.
-    guest.subject =
-        path.substr(0, path.starts_with("/api/shared/") ? std::strlen("/api/shared/") : kAuditedPathBytesMax);
-    guest.route = str_cat("http ", method(), " ", guest.subject);
-}
-
-std::string_view Call::header(std::string_view lower_case_name) const {
-    return value_in(exchange.head().headers, lower_case_name);
+      access(of.gateway.options().keeper.get(), on, "http", audited_bytes_of(on.head().target)),
+      path(on.head().path()) {
+    if (of.gateway.options().root) access.root_key = &*of.gateway.options().root;
+    access.operation = method();
+    guest.subject = path.substr(0, audited_bytes_of(path));
 }
 
 void Call::parse_query() {
-    std::string_view rest = exchange.head().target;
-    s3::take_until(&rest, "?");
-    for (std::string_view pair : s3::list_in(rest, "&")) {
+    for (std::string_view pair : s3::list_in(exchange.head().query(), "&")) {
         const std::string key = s3::form_decode(s3::take_until(&pair, "="));
         if (!query.emplace(key, s3::form_decode(pair)).second)
             fail(s3::kInvalidArgument, str_cat("the parameter ", displayed(key), " is given twice"));
@@ -101,12 +98,8 @@ uint64_t Call::number(std::string_view key, uint64_t otherwise, uint64_t least, 
 }
 
 Task<std::string> Call::read_body(size_t bytes_max) {
-    std::string body;
-    while (std::max<uint64_t>(body.size(), exchange.head().content_length.value_or(0)) <= bytes_max) {
-        const std::string more = co_await exchange.read();
-        if (more.empty()) co_return body;
-        body += more;
-    }
+    std::optional<std::string> body = co_await exchange.read_all(bytes_max);
+    if (body) co_return std::move(*body);
     fail({413, "EntityTooLarge"}, str_cat("the request body is too large (limit ", bytes_max, " bytes)"));
 }
 

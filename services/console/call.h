@@ -5,6 +5,7 @@
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/console/console_api.h"
+#include "services/http/request_access.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::console {
@@ -31,8 +32,9 @@ class Call {
     ConsoleApi& api;
     HttpExchange& exchange;
     s3::Router& router;
-    Gatekeeper* const keeper;  // Null: authentication is off.
-    Guest guest;
+    RequestAccess access;
+    Gatekeeper* const keeper = access.keeper;  // Null: authentication is off.
+    Guest& guest = access.guest;
     std::string path;  // Without the query, and not decoded.
     std::string name;  // What the path has in place of the route's {}.
     Fields query;
@@ -41,8 +43,8 @@ class Call {
 
     // --- The request and the response (call.cc)
     const std::string& method() const { return exchange.head().method; }
-    bool only_reads() const { return method() == "GET" || method() == "HEAD"; }
-    std::string_view header(std::string_view lower_case_name) const;
+    bool only_reads() const { return exchange.head().only_reads(); }
+    std::string_view header(std::string_view lower_case_name) const { return exchange.head().header(lower_case_name); }
     void parse_query();
     std::string parameter(std::string_view key) const { return std::string(value_in(query, key)); }
     std::string required(std::string_view key) const;  // Throws if it is missing or empty.
@@ -61,7 +63,7 @@ class Call {
     void demand_area(Area area) const;
     // The first call admits the request under the rate limits. Each call checks `need` by the current identities.
     Task<> authorize(Need need);
-    void admit(const Need& need, bool known);  // The first authorize(), for a caller that has renewed the identities.
+    void admit(const Need& need, bool known = true);  // The first authorize(), by the identities as they are.
     // Null without authentication, or for a stranger while it is optional. Valid until the next wait.
     const Account* account() const;
     bool may(std::string action, std::string resource = "*") const;  // Neither counted nor audited.
@@ -75,8 +77,6 @@ class Call {
  private:
     void name_caller(const Need& need, Message& request) const;
 
-    std::optional<Pass> pass_;
-    pb::Status outcome_;
     std::optional<std::string> slot_owner_;
 };
 

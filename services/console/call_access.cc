@@ -1,17 +1,16 @@
-// Call: authentication, authorization, rate limits and the audit log.
+// Call: which origins and callers may use which area, and the permissions and audit records of files and tables.
 #include <algorithm>
 
 #include "actors/fs/permissions.h"
 #include "net/http/browsers.h"
 #include "services/access/audit_subject.h"
 #include "services/console/call.h"
-#include "services/console/handlers.h"
+#include "services/http/csrf.h"
 
 namespace sandstore::console {
 namespace {
 
 constexpr size_t kRequestsPerCallerMax = 64;
-constexpr uint64_t kWrongRootKeyDelayUs = 1'000'000;
 
 // The Gatekeeper's EPERM means that the caller is unknown; the file system's is a denial.
 void demand_admitted(const pb::Status& status) {
@@ -35,7 +34,6 @@ bool is_from_other_origin(const Call& call) {
 }  // namespace
 
 Call::~Call() {
-    if (pass_) keeper->finish(std::move(*pass_), outcome_);
     if (slot_owner_ && --api.in_flight[*slot_owner_] == 0) api.in_flight.erase(*slot_owner_);
 }
 
@@ -46,53 +44,13 @@ void Call::check_origin() const {
         fail({421, "MisdirectedRequest"}, "the Host header is not a known name of this node: add it to --http-hosts");
     if (path.starts_with("/api/shared/")) return;
     if (is_from_other_origin(*this)) fail(s3::kAccessDenied, "requests from pages of other origins are not accepted");
-    // No form or script of another origin can send this header.
-    if (!only_reads() && exchange.head().headers.contains("origin") && header("x-csrf-token").empty())
-        fail(s3::kAccessDenied, "requests from a browser must include an X-CSRF-Token header");
-}
-
-Task<> verify_root_key(Call& call, AccessKey shown) {
-    const std::optional<AccessKey>& root = call.api.gateway.options().root;
-    for (const std::string& secret : root->accepted_secrets()) {
-        if (shown.id == root->id && same_secret(secret, shown.secret)) co_return;
-    }
-    co_await call.router.world().sleep(kWrongRootKeyDelayUs);
-    demand_admitted(make_status(pb::STATUS_EPERM, "invalid access key or secret key"));
+    if (lacks_csrf_header(exchange.head())) fail(s3::kAccessDenied, kCsrfHeaderRequired);
 }
 
 Task<> Call::authenticate() {
     if (!api.options.sessions) co_return;
-    std::string_view credentials = header("authorization");
-    if (s3::take_until(&credentials, " ") == "Bearer") {
-        AccessKey shown;
-        shown.id = s3::take_until(&credentials, ":");
-        shown.secret = credentials;
-        if (shown.id.empty()) demand_admitted(make_status(pb::STATUS_EPERM, "the access key is missing"));
-        guest.access_key = shown.id;
-        if (keeper == nullptr) co_return co_await verify_root_key(*this, std::move(shown));
-        const Awaited<pb::Status> decided;
-        keeper->log_in(guest, std::bind_front(same_secret, shown.secret), Gatekeeper::kPatienceUs, decided.callback());
-        const pb::Status status = co_await decided;
-        demand_admitted(status);
-        co_return;
-    }
-    const Awaited<pb::Status> refreshed;
-    api.options.sessions->refresh(header("cookie"), refreshed.callback());
-    pb::Status refusal = co_await refreshed;
-    demand_ok(refusal);
-    if (const WebSessions::Session* session = api.options.sessions->find(header("cookie"))) {
-        guest.access_key = session->access_key;
-        guest.session = session->id;
-        // As for the status: a node that is cut off goes by the last known identities here, and refuses data later.
-        if (keeper != nullptr) refusal = keeper->recheck(guest, Need());
-        if (!only_reads() && !same_secret(header("x-csrf-token"), session->csrf_token))
-            refusal = make_status(pb::STATUS_EACCES, "the session's X-CSRF-Token is missing or invalid");
-    } else if (keeper != nullptr && keeper->options().required) {
-        refusal = make_status(pb::STATUS_EPERM,
-                              "authentication required: log in at /, or send Authorization: Bearer KEY:SECRET");
-    }
-    if (keeper != nullptr && refusal.code() != pb::STATUS_OK) keeper->note(guest, method(), refusal);
-    demand_admitted(refusal);
+    const pb::Status status = co_await access.authenticate_web(*api.options.sessions);
+    demand_admitted(status);
 }
 
 void Call::take_slot(std::string owner) {
@@ -133,36 +91,27 @@ Obstacle Call::obstacle_to(Area area) const {
 void Call::demand_area(Area area) const {
     const Obstacle obstacle = obstacle_to(area);
     if (obstacle.why.empty()) return;
-    const pb::Status status = make_status(obstacle.login_helps ? pb::STATUS_EPERM : pb::STATUS_EACCES, obstacle.why);
-    if (keeper != nullptr) keeper->note(guest, method(), status);
-    demand_admitted(status);
+    demand_admitted(
+        access.refuse(make_status(obstacle.login_helps ? pb::STATUS_EPERM : pb::STATUS_EACCES, obstacle.why)));
 }
 
 void Call::admit(const Need& need, bool known) {
-    pass_ = keeper->admit(guest, need, 0, known);
-    pass_->changes = false;  // Each change has a record of its own.
-    pass_->event.operation = method();
-    pass_->event.subject = guest.subject;
-    pass_->event.request = str_cat("api-", ++api.requests);
-    outcome_ = pass_->status;
-    demand_admitted(pass_->status);
+    if (keeper != nullptr) {
+        const pb::Status& status = access.admit(need, 0, known);
+        access.pass->changes = false;  // Each change has a record of its own.
+        access.pass->event.request = str_cat("api-", ++api.requests);
+        demand_admitted(status);
+        if (access.pass->account != nullptr) access.pace(need.api());
+    }
     exchange.welcome();
-    if (pass_->account == nullptr) return;
-    exchange.set_pacer([this, limited = std::string(need.api())](uint64_t bytes) {
-        const Limiter::Grant grant = keeper->pace(pass_->event.user, guest.source, limited, bytes);
-        return HttpExchange::Slice{grant.bytes, grant.wait_us};
-    });
 }
 
 Task<> Call::authorize(Need need) {
-    if (keeper == nullptr) co_return exchange.welcome();
-    const Awaited<pb::Status> confirmed;
-    keeper->confirm(guest, need, Gatekeeper::kPatienceUs, confirmed.callback());
-    const pb::Status status = co_await confirmed;
-    if (!pass_) co_return admit(need, status.code() != pb::STATUS_UNAVAILABLE);
+    const pb::Status status = co_await access.confirm(need);
+    if (!access.pass) co_return admit(need, status.code() != pb::STATUS_UNAVAILABLE);
     if (!need.rights.empty()) {
-        pass_->event.action = need.rights.back().action;
-        pass_->event.resource = need.rights.back().resource;
+        access.pass->event.action = need.rights.back().action;
+        access.pass->event.resource = need.rights.back().resource;
     }
     demand_admitted(status);
 }
@@ -205,9 +154,9 @@ Task<Message> Call::ask(Message request, pb::StatusCode tolerated, const pb::Gro
     const std::string operation = operation_name(request.envelope());
     const std::string subject = audit_subject_of(request.envelope());
     const auto describe = [&] {
-        if (!pass_) return;
-        pass_->event.operation = operation;
-        if (!subject.empty()) pass_->event.subject = subject;
+        if (!access.pass) return;
+        access.pass->event.operation = operation;
+        if (!subject.empty()) access.pass->event.subject = subject;
     };
     try {
         co_await authorize(need);
@@ -223,7 +172,7 @@ Task<Message> Call::ask(Message request, pb::StatusCode tolerated, const pb::Gro
     const bool is_denied =
         status.code() == pb::STATUS_EACCES || status.code() == pb::STATUS_EPERM || status.code() == pb::STATUS_EROFS;
     if (is_denied) {
-        outcome_ = status;
+        access.outcome = status;
     } else if (need.changes) {
         audit_change(operation, subject, status);
     }
@@ -232,19 +181,19 @@ Task<Message> Call::ask(Message request, pb::StatusCode tolerated, const pb::Gro
 }
 
 void Call::audit_change(std::string_view operation, std::string subject, const pb::Status& outcome) {
-    if (!pass_) return;
+    if (!access.pass) return;
     Pass change;
     change.changes = true;
-    change.event = pass_->event;
+    change.event = access.pass->event;
     change.event.operation = operation;
     change.event.subject = std::move(subject);
     keeper->finish(std::move(change), outcome);
 }
 
 void Call::note_failure(const s3::Error& error) {
-    if (outcome_.code() != pb::STATUS_OK) return;
-    if (error.code.http == s3::kAccessDenied.http) outcome_ = make_status(pb::STATUS_EACCES, error.what());
-    if (error.code == kUnauthorized) outcome_ = make_status(pb::STATUS_EPERM, error.what());
+    if (access.outcome.code() != pb::STATUS_OK) return;
+    if (error.code.http == s3::kAccessDenied.http) access.outcome = make_status(pb::STATUS_EACCES, error.what());
+    if (error.code == kUnauthorized) access.outcome = make_status(pb::STATUS_EPERM, error.what());
 }
 
 }  // namespace sandstore::console

@@ -1,13 +1,14 @@
 #include "services/console/console_api.h"
 
 #include "services/console/handlers.h"
+#include "services/http/route_table.h"
 
 namespace sandstore::console {
 namespace {
 
 struct Route {
     std::string_view methods;
-    std::string_view path;  // {} stands for one segment, and a final * for the rest.
+    std::string_view paths;
     Task<> (*run)(Call& call);
     Area area = Area::kNone;
     std::string_view parameters = {};  // "*": another front end checks the query, the headers and the body.
@@ -45,30 +46,14 @@ constexpr Route kRoutes[] = {
     {"GET PUT POST DELETE", "/api/search/*", forward_search, Area::kSearch, "*"},
 };
 
-// Returns the part of the path that {} or * matches, or nothing if the path does not match the pattern.
-std::optional<std::string_view> match_path(std::string_view pattern, std::string_view path) {
-    const size_t at = std::min(pattern.find_first_of("{*"), pattern.size());
-    if (!path.starts_with(pattern.substr(0, at))) return std::nullopt;
-    const std::string_view rest = path.substr(at);
-    if (pattern.ends_with('*') || (at == pattern.size() && rest.empty())) return rest;
-    const std::string_view name = rest.substr(0, rest.find('/'));
-    if (at == pattern.size() || name.empty() || rest.substr(name.size()) != pattern.substr(at + 2)) return std::nullopt;
-    return name;
-}
-
 const Route& find_route(Call& call) {
-    const std::string_view method = call.only_reads() ? std::string_view("GET") : call.method();
-    std::string allowed;
-    for (const Route& route : kRoutes) {
-        const std::optional<std::string_view> name = match_path(route.path, call.path);
-        if (!name) continue;
-        call.name = *name;
-        if (s3::is_among(route.methods, method)) return route;
-        for (const std::string_view other : s3::list_in(route.methods, " "))
-            str_append(&allowed, allowed.empty() ? "" : ", ", other);
-    }
-    if (allowed.empty()) fail(kNotFound, "no such endpoint: see /openapi.json");
-    fail(s3::kMethodNotAllowed, "method not allowed; use " + allowed, "", str_cat("Allow: ", allowed, "\r\n"));
+    static const RouteTable<Route> kTable(kRoutes);
+    const auto match = kTable.match(call.only_reads() ? std::string_view("GET") : call.method(), call.path);
+    call.name = match.value;
+    if (match.route != nullptr) return *match.route;
+    if (match.allowed.empty()) fail(kNotFound, "no such endpoint: see /openapi.json");
+    fail(s3::kMethodNotAllowed, "method not allowed; use " + match.allowed, "",
+         str_cat("Allow: ", match.allowed, "\r\n"));
 }
 
 // What a client adds to restrict a change must not be ignored.
@@ -91,7 +76,6 @@ void check_request(const Route& route, Call& call) {
 Task<> ConsoleApi::dispatch(Call& call) {
     constexpr size_t kIgnoredBodyBytesMax = 1024;
     call.check_origin();
-    if (call.path == "/session") co_return co_await serve_root_session(call);
     const Route& route = find_route(call);
     if (route.run == get_shared) co_return co_await get_shared(call);
     co_await call.authenticate();

@@ -1,9 +1,9 @@
 // The REST API under /api/ on the HTTP port, which the web console uses (docs/reference/api.md,
 // services/api/openapi.json).
 //
-// The status server hands these connections over to a streaming server with its own limits, so transfers and watches
-// cannot delay health checks. After authentication, requests for buckets and search continue in the S3 and search front
-// ends. Requests for files and tables become the native protocol's messages, and need the same permissions.
+// The HttpServer gives these requests a quota of their own, so transfers and watches cannot delay health checks. After
+// authentication, requests for buckets and search continue in the S3 and search front ends. Requests for files and
+// tables become the native protocol's messages, and need the same permissions.
 #pragma once
 
 #include <functional>
@@ -32,12 +32,11 @@ struct Options {
     bool serves_data = true;       // --http-data-api
     bool listens_wider = false;    // The HTTP port has addresses that the native port does not.
     bool has_search_port = false;  // --search-listen
-    bool open_to_all = false;      // As in HttpServerOptions.
 };
 
 class Call;
 
-// The HttpDoor that calls it must be destroyed first, and the gateway last.
+// The connections that call it must be closed first, and the gateway destroyed last.
 class ConsoleApi {
  public:
     ConsoleApi(s3::Gateway& s3, Options as) : gateway(s3), options(std::move(as)) {}

@@ -10,10 +10,10 @@ void prepare_forwarding(Call& call, std::string target, uint64_t shared_at_us) {
     head.target = std::move(target);
     head.headers.erase("authorization");
     head.headers.erase("cookie");
-    call.exchange.set_console_caller({call.guest.access_key, call.guest.route, shared_at_us});
+    call.exchange.set_console_caller({call.guest.access_key, call.guest.route, shared_at_us, call.guest.session});
 }
 
-// The other front ends check only the access key, and a node that is cut off has accepted the session provisionally.
+// A node that is cut off has accepted the session provisionally, and only with a Gatekeeper do the others check it.
 Task<> confirm_session(Call& call) {
     if (call.guest.session == 0) co_return;
     const Awaited<pb::Status> confirmed;

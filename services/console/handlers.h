@@ -5,12 +5,8 @@
 
 namespace sandstore::console {
 
-// call_access.cc. Only without authentication, on a node that has an S3 root key.
-Task<> verify_root_key(Call& call, AccessKey shown);
-
 // user_calls.cc
 Task<> get_me(Call& call);
-Task<> serve_root_session(Call& call);  // /session, where verify_root_key() applies.
 
 // policy_check.cc
 Task<> check_policy(Call& call);

@@ -102,20 +102,15 @@ Task<> get_shared(Call& call) {
     const auto next = [&rest] { return s3::take_until(&rest, "\n"); };
     if (next() != kShareFormat) fail(s3::kAccessDenied, kInvalidLink);
     call.guest.access_key = next();
-    if (call.keeper != nullptr && !call.keeper->can_decide(call.guest, Need())) {
-        const Awaited<bool> renewed;
-        call.keeper->await_identities(call.guest, Need(), Gatekeeper::kPatienceUs, renewed.callback());
-        const bool is_known = co_await renewed;
-        if (!is_known) fail(s3::kUnavailable, "this node cannot reach a majority, so it cannot check permissions");
-    }
+    const pb::Status known = co_await call.access.await_identities();
+    if (known.code() != pb::STATUS_OK) fail(s3::kUnavailable, known.message());
     const std::optional<std::string> expected = signature_of_share(call, text);
     const bool has_user = call.keeper == nullptr || call.keeper->recheck(call.guest, Need()).code() == pb::STATUS_OK;
     const bool is_valid = expected && same_secret(*expected, signature) && has_user;
     const uint64_t shared_at_us = s3::whole_number(next()).value_or(1);
     if (!is_valid || call.router.wall_us() >= s3::whole_number(next()).value_or(0)) {
         const pb::Status refusal = make_status(pb::STATUS_EACCES, is_valid ? "this link has expired" : kInvalidLink);
-        if (call.keeper != nullptr) call.keeper->note(call.guest, call.method(), refusal);
-        fail(s3::kAccessDenied, refusal.message());
+        fail(s3::kAccessDenied, call.access.refuse(refusal).message());
     }
     call.take_slot("links of " + call.guest.access_key);
     // Mail programs and chat services append parameters of their own. None of them may reach S3.

@@ -104,18 +104,10 @@ bool describe_caller(Call& call) {
 
 // Like the status, this works on a node that is cut off, by the last known identities.
 Task<> get_me(Call& call) {
-    bool is_current = true;
-    if (call.keeper != nullptr) {
-        Need need;
-        need.door = "iam";
-        is_current = call.keeper->can_decide(call.guest, need);
-        if (!is_current && !call.keeper->cache().is_cut_off()) {
-            const Awaited<bool> renewed;
-            call.keeper->cache().renew(0, renewed.callback());
-            is_current = co_await renewed;
-        }
-        call.admit(need, true);
-    }
+    const bool is_current = co_await call.access.try_identities();
+    Need need;
+    need.door = "iam";
+    call.admit(need);
     if (!describe_caller(call) || !is_current) co_return;
     try {
         const Json::Value buckets = co_await usable_buckets(call, "", 1);
@@ -123,44 +115,6 @@ Task<> get_me(Call& call) {
     } catch (const s3::Error& error) {
         call.result["notes"]["buckets"] = displayed(error.what());
     }
-}
-
-Task<> serve_root_session(Call& call) {
-    WebSessions& sessions = *call.api.options.sessions;
-    const Awaited<pb::Status> refreshed;
-    sessions.refresh(call.header("cookie"), refreshed.callback());
-    const pb::Status known = co_await refreshed;
-    demand_ok(known);
-    const WebSessions::Session* session = sessions.find(call.header("cookie"));
-    std::string csrf_token = session == nullptr ? "" : session->csrf_token;
-    std::string cookie;
-    if (call.method() == "POST") {
-        if (call.header("x-csrf-token").empty())
-            fail(s3::kAccessDenied, "a login requires an X-CSRF-Token header (any value)");
-        const Json::Value body = co_await call.read_json("access_key secret_key");
-        AccessKey shown;
-        shown.id = text_field(body, "access_key");
-        shown.secret = text_field(body, "secret_key");
-        co_await verify_root_key(call, shown);
-        cookie = sessions.open(shown.id, call.guest.secure, &csrf_token);
-    } else if (call.method() == "DELETE") {
-        co_await call.authenticate();
-        const Awaited<pb::Status> closed;
-        sessions.close(call.header("cookie"), closed.callback());
-        const pb::Status status = co_await closed;
-        cookie = sessions.cleared_cookie(call.guest.secure);
-        if (status.code() != pb::STATUS_OK) fail(s3::kUnavailable, status.message(), "", cookie);
-        csrf_token.clear();
-    } else if (!call.only_reads()) {
-        fail(s3::kMethodNotAllowed, "method not allowed; use GET, POST or DELETE", "", "Allow: GET, POST, DELETE\r\n");
-    }
-    call.result["identities"] = "off";
-    call.result["open_to_all"] = call.api.options.open_to_all;
-    if (!csrf_token.empty()) {
-        call.result["user"] = std::string(kRootUser);
-        call.result["csrf_token"] = csrf_token;
-    }
-    co_await call.respond(std::move(cookie));
 }
 
 }  // namespace sandstore::console

@@ -9,7 +9,6 @@ namespace {
 
 constexpr size_t kBodyBytesMax = (size_t{2} << 20) + (size_t{256} << 10);  // 1.5 MiB in base64, and the JSON around it.
 constexpr size_t kPublicBodyBytesMax = 4096;
-constexpr size_t kAuditedPathBytesMax = 256;
 constexpr size_t kBufferedBytesMax = size_t{256} << 20;  // Of all calls together.
 constexpr size_t kSmallCallBytes = 16 << 10;  // Always granted, so that keepalives pass when large calls use the rest.
 constexpr uint64_t kClientCheckAfterUs = 1'000'000;
@@ -22,19 +21,13 @@ Call::Call(Shared& gateway, HttpExchange& connection, uint64_t number)
       exchange(connection),
       number_(number),
       since_us_(gateway.dispatcher.now_us()),
-      keeper_(gateway.options.keeper.get()),
-      guest_(connection.remote(), connection.is_secure()) {
-    const std::string_view target = exchange.head().target;
-    guest_.route = str_cat("etcd ", exchange.head().method, " ",
-                           target.substr(0, std::min(target.find('?'), kAuditedPathBytesMax)));
+      caller_(gateway.options.keeper.get(), connection, "etcd") {
+    caller_.patience_us = KeyspaceClient::kTimeoutUs;
 }
 
 Call::~Call() {
     release(held_bytes_);
-    if (!pass_) return;
-    pass_->event.operation = str_cat("etcd:", operation);
-    pass_->event.request = str_cat("etcd-", number_);
-    keeper_->finish(std::move(*pass_), outcome_, uncharged_bytes_);
+    if (caller_.pass) caller_.pass->event.request = str_cat("etcd-", number_);
 }
 
 void Call::hold(size_t bytes) {
@@ -62,7 +55,7 @@ Task<> Call::read_body() {
         }
         hold(piece.size());
         body_ += piece;
-        uncharged_bytes_ += piece.size();
+        caller_.uncharged_bytes += piece.size();
     }
     fail(Code::kInvalidArgument, kRequestTooLarge, str_cat("the request body may have at most ", bytes_max, " bytes"));
 }
@@ -75,10 +68,11 @@ Task<> Call::guard_attempt() {
 }
 
 Task<pb::KeyspaceResult> Call::change(pb::ChangeKeyspace request) {
-    outcome_ = make_status(pb::STATUS_UNAVAILABLE, "the connection was closed before the write was acknowledged");
+    caller_.outcome =
+        make_status(pb::STATUS_UNAVAILABLE, "the connection was closed before the write was acknowledged");
     KeyspaceClient::Guard guard = std::bind_front(&Call::guard_attempt, this);
     pb::KeyspaceResult result = co_await shared.keyspace.change(std::move(request), std::move(guard));
-    outcome_.Clear();
+    caller_.outcome.Clear();
     has_written_ = true;
     co_return result;
 }
@@ -99,7 +93,7 @@ Task<> Call::reply(std::string json, int status) {
         hold(bytes);
     }
     http_status_ = status;
-    uncharged_bytes_ += bytes;
+    caller_.uncharged_bytes += bytes;
     co_await exchange.answer(status, kJsonHeaders, bytes, Payload(std::move(json)));
 }
 
@@ -108,7 +102,7 @@ Task<> Call::send(std::string json) {
     if (bytes == 0) co_return;
     hold(bytes);
     if (is_settled_) co_await charge_stream();
-    uncharged_bytes_ += bytes;
+    caller_.uncharged_bytes += bytes;
     if (!exchange.is_answered()) co_await exchange.begin_stream(kJsonHeaders);
     co_await exchange.send_streamed(json, false);
     release(bytes);
@@ -120,7 +114,7 @@ Task<> Call::end_stream() {
 }
 
 Task<> Call::refuse(Error error) {
-    outcome_ = error.outcome();
+    caller_.outcome = error.outcome();
     if (!exchange.is_answered()) {
         http_status_ = error.http_status;
         std::string headers(kJsonHeaders);

@@ -12,6 +12,7 @@
 
 #include "services/etcd/gateway.h"
 #include "services/etcd/json_codec.h"
+#include "services/http/request_access.h"
 
 namespace sandstore::etcd {
 
@@ -29,7 +30,7 @@ class Call {
     // --- Authentication and authorization (call_access.cc)
     Task<> admit(Access access);  // Checks the token, the permissions and the rate limits.
     // Checks a key's secret. Returns EPERM or UNAVAILABLE on failure, which is already audited. Requires a keeper.
-    Task<pb::Status> log_in(std::string access_key, Gatekeeper::Proof proof);
+    Task<pb::Status> log_in(std::string_view access_key, std::string_view secret);
     // Changes the permissions that the next checks demand, once the body has shown what the request does.
     void require(Access access);
     Task<> reauthorize();  // Throws if the key or its permissions are gone.
@@ -70,23 +71,18 @@ class Call {
 
  private:
     Task<> identify();
-    Task<> wait_for_identities();
     Task<> guard_attempt();
     Task<> charge_stream();
     Need need() const;
 
     const uint64_t number_;
     const uint64_t since_us_;
-    Gatekeeper* const keeper_;
-    Guest guest_;
+    RequestAccess caller_;
     Access access_ = Access::kPublic;
-    std::optional<Pass> pass_;
-    pb::Status outcome_;
     bool is_settled_ = false;
     bool has_written_ = false;
     std::string body_;
     size_t held_bytes_ = 0;
-    uint64_t uncharged_bytes_ = 0;
     int http_status_ = kOk;
 };
 

@@ -1,5 +1,4 @@
 // The calls about the service itself: version, health, status, member list and authentication.
-#include "net/tls/signer.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/etcd/call.h"
@@ -83,8 +82,7 @@ Task<> authenticate(Call& call) {
     const std::string name = json_string(request, "name").value_or("");
     const std::string password = json_string(request, "password").value_or("");
     if (name.empty()) fail(Code::kInvalidArgument, kFailed, "give an access key ID as name and its secret as password");
-    Gatekeeper::Proof proof = std::bind_front(same_secret, password);
-    const pb::Status outcome = co_await call.log_in(name, std::move(proof));
+    const pb::Status outcome = co_await call.log_in(name, password);
     if (outcome.code() == pb::STATUS_EPERM) fail(Code::kInvalidArgument, kFailed, outcome.message());
     demand(outcome);
     const std::string token = Token::issue(name, password, call.shared.dispatcher.wall_us());

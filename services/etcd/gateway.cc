@@ -5,6 +5,7 @@
 #include "runtime/text.h"
 #include "services/etcd/call.h"
 #include "services/etcd/operations.h"
+#include "services/http/route_table.h"
 
 namespace sandstore::etcd {
 namespace {
@@ -13,41 +14,42 @@ constexpr int kMethodNotAllowed = 405;
 constexpr size_t kPathBytesShown = 100;
 
 struct Route {
-    std::string_view path;  // Without the version prefix. With a leading slash: a whole path, for GET.
+    std::string_view methods;
+    std::string_view paths;
     std::string_view name;  // In metrics and the audit log.
     Access access;
     Task<> (*run)(Call&);
 };
 
+// Without the prefix that names the version.
 constexpr Route kRoutes[] = {
-    {"kv/range", "Range", Access::kRead, range},
-    {"kv/put", "Put", Access::kWrite, put},
-    {"kv/deleterange", "DeleteRange", Access::kWrite, delete_range},
-    {"kv/txn", "Txn", Access::kReadOrWrite, txn},
-    {"kv/compaction", "Compact", Access::kWrite, compact},
-    {"watch", "Watch", Access::kRead, watch},
-    {"lease/grant", "LeaseGrant", Access::kWrite, lease_grant},
-    {"lease/keepalive", "LeaseKeepAlive", Access::kWrite, lease_keep_alive},
-    {"lease/revoke", "LeaseRevoke", Access::kWrite, lease_revoke},
-    {"kv/lease/revoke", "LeaseRevoke", Access::kWrite, lease_revoke},
-    {"lease/timetolive", "LeaseTimeToLive", Access::kRead, lease_time_to_live},
-    {"kv/lease/timetolive", "LeaseTimeToLive", Access::kRead, lease_time_to_live},
-    {"lease/leases", "LeaseLeases", Access::kRead, lease_list},
-    {"kv/lease/leases", "LeaseLeases", Access::kRead, lease_list},
-    {"maintenance/status", "Status", Access::kReadOrWrite, status},
-    {"cluster/member/list", "MemberList", Access::kPublic, member_list},  // Patroni calls it before it authenticates.
-    {"auth/authenticate", "Authenticate", Access::kPublic, authenticate},
-    {"/version", "Version", Access::kPublic, version},
-    {"/health", "Health", Access::kPublic, health},
+    {"POST", "/kv/range", "Range", Access::kRead, range},
+    {"POST", "/kv/put", "Put", Access::kWrite, put},
+    {"POST", "/kv/deleterange", "DeleteRange", Access::kWrite, delete_range},
+    {"POST", "/kv/txn", "Txn", Access::kReadOrWrite, txn},
+    {"POST", "/kv/compaction", "Compact", Access::kWrite, compact},
+    {"POST", "/watch", "Watch", Access::kRead, watch},
+    {"POST", "/lease/grant", "LeaseGrant", Access::kWrite, lease_grant},
+    {"POST", "/lease/keepalive", "LeaseKeepAlive", Access::kWrite, lease_keep_alive},
+    {"POST", "/lease/revoke /kv/lease/revoke", "LeaseRevoke", Access::kWrite, lease_revoke},
+    {"POST", "/lease/timetolive /kv/lease/timetolive", "LeaseTimeToLive", Access::kRead, lease_time_to_live},
+    {"POST", "/lease/leases /kv/lease/leases", "LeaseLeases", Access::kRead, lease_list},
+    {"POST", "/maintenance/status", "Status", Access::kReadOrWrite, status},
+    {"POST", "/cluster/member/list", "MemberList", Access::kPublic, member_list},  // Patroni calls it first.
+    {"POST", "/auth/authenticate", "Authenticate", Access::kPublic, authenticate},
+};
+constexpr Route kUnversionedRoutes[] = {
+    {"GET HEAD", "/version", "Version", Access::kPublic, version},
+    {"GET HEAD", "/health", "Health", Access::kPublic, health},
 };
 
 // Parts of etcd's API, by the start of their paths, and what Sandstore has in their place.
 constexpr std::pair<std::string_view, std::string_view> kUnsupported[] = {
-    {"auth/", "manage users and permissions with `sandstore user`, `sandstore key` and `sandstore policy`"},
-    {"cluster/", "change the members with `sandstore cluster`"},
-    {"maintenance/", "use `sandstore status`, `sandstore cluster` and `sandstore backup`"},
-    {"lock/", "build locks from transactions and leases, as etcd3gw does"},
-    {"election/", "build elections from transactions, leases and watches"},
+    {"/auth/", "manage users and permissions with `sandstore user`, `sandstore key` and `sandstore policy`"},
+    {"/cluster/", "change the members with `sandstore cluster`"},
+    {"/maintenance/", "use `sandstore status`, `sandstore cluster` and `sandstore backup`"},
+    {"/lock/", "build locks from transactions and leases, as etcd3gw does"},
+    {"/election/", "build elections from transactions, leases and watches"},
 };
 
 [[noreturn]] void fail_for_path(std::string_view whole, std::string_view path) {
@@ -61,20 +63,16 @@ constexpr std::pair<std::string_view, std::string_view> kUnsupported[] = {
 }
 
 const Route& route_of(const RequestHead& head) {
-    const std::string_view whole = std::string_view(head.target).substr(0, head.target.find('?'));
-    std::string_view path = whole;
-    for (const std::string_view prefix : {"/v3/", "/v3beta/", "/v3alpha/"}) {
-        if (whole.starts_with(prefix)) path.remove_prefix(prefix.size());
-    }
-    const Route* route = std::ranges::find(kRoutes, path, &Route::path);
-    if (route == std::end(kRoutes)) fail_for_path(whole, path);
-    const bool is_get = path.starts_with('/');
-    if (is_get ? head.method != "GET" && head.method != "HEAD" : head.method != "POST") {
-        Error error(Code::kUnimplemented, str_cat("method not allowed: use ", is_get ? "GET" : "POST"));
-        error.http_status = kMethodNotAllowed;
-        throw Error(error);
-    }
-    return *route;
+    static const RouteTable<Route> kVersioned(kRoutes), kUnversioned(kUnversionedRoutes);
+    const std::string_view whole = head.path(), prefix = whole.substr(0, whole.find('/', 1));
+    const bool is_versioned = lists_word("/v3 /v3beta /v3alpha", prefix);
+    const std::string_view path = whole.substr(is_versioned ? prefix.size() : 0);
+    const auto match = (is_versioned ? kVersioned : kUnversioned).match(head.method, path);
+    if (match.route != nullptr) return *match.route;
+    if (match.allowed.empty()) fail_for_path(whole, is_versioned ? path : "");
+    Error error(Code::kUnimplemented, str_cat("method not allowed: use ", is_versioned ? "POST" : "GET"));
+    error.http_status = kMethodNotAllowed;
+    throw Error(error);
 }
 
 // The gateway has no pages of its own. A browser adds Origin to every POST, even to the page's own origin, so this also

@@ -6,6 +6,7 @@
 #include "runtime/text.h"
 #include "services/access/records.h"
 #include "services/access/user_epochs.h"
+#include "services/http/request_access.h"
 #include "services/policy/decision.h"
 #include "services/policy/named_users.h"
 
@@ -107,9 +108,9 @@ Task<> Authorization::confirm_user() {
     Gatekeeper& keeper = *gateway_.options().keeper;
     const Need need;
     if (keeper.can_decide(guest_, need) && gateway_.directory().version() == user_checked_at_) co_return;
-    const Awaited<pb::Status> confirmed;
-    keeper.confirm(guest_, need, gateway_.store().router().world().timeout_us, confirmed.callback());
-    const pb::Status status = co_await confirmed;
+    RequestAccess access(&keeper, guest_);
+    access.patience_us = gateway_.store().router().world().timeout_us;
+    const pb::Status status = co_await access.confirm(need);
     if (status.code() == pb::STATUS_EPERM) fail({403, "InvalidAccessKeyId"}, status.message());
     demand(status);
     user_checked_at_ = gateway_.directory().version();
@@ -132,7 +133,8 @@ Task<> Authorization::confirm_grant(Grant* grant) {
 }
 
 Task<> Authorization::confirm(std::string key) {
-    if (gateway_.options().keeper && !user_.empty() && user_ != kRootUser) co_await confirm_user();
+    const bool can_end = !user_.empty() && (user_ != kRootUser || guest_.session != 0);
+    if (gateway_.options().keeper && can_end) co_await confirm_user();
     // Other tasks of the request may add grants during a wait, which leaves the iterator valid.
     for (auto at = independent_keys_ ? grants_.lower_bound(key) : grants_.begin(); at != grants_.end(); ++at) {
         if (independent_keys_ && at->first != key) break;

@@ -12,10 +12,10 @@ Call::Call(Gateway& gateway, HttpExchange& on, std::string id)
       options(gateway.options()),
       gateway_(gateway),
       id_(std::move(id)),
-      guest_(on.remote(), on.is_secure()),
+      access_(options.keeper.get(), on, "s3", kAuditedNameBytesMax),
       common_headers_(str_cat("Server: Sandstore\r\nx-amz-request-id: ", id_, "\r\n")) {
     outcome_.set_code(pb::STATUS_UNAVAILABLE);  // Until there is an answer.
-    if (options.keeper) note_route();
+    access_.patience_us = store.router().world().timeout_us;
 }
 
 uint64_t Call::version() const {

@@ -2,6 +2,7 @@
 // Whatever fails throws Error. Its end, however it comes, is told to the limits and the audit log.
 #pragma once
 
+#include "services/http/request_access.h"
 #include "services/s3/authorization.h"
 #include "services/s3/gateway.h"
 #include "services/s3/protocol/attributes.h"
@@ -13,6 +14,9 @@ namespace sandstore::s3 {
 inline constexpr int kOk = 200, kNoContent = 204;
 inline constexpr uint64_t kDocumentBytesMax = 64 << 10;
 inline constexpr uint64_t kListBytesMax = 4 << 20;  // Of one that names keys or parts.
+
+// Anyone can cause a line in the audit log, so the client must not choose its length. A percent-encoded key fits.
+inline constexpr size_t kAuditedNameBytesMax = 3200;
 
 // Headers that policies may ask for. An upload keeps them, since clients send them only when they create it.
 inline constexpr std::string_view kFactsOfNewObjects[] = {"x-amz-acl",
@@ -86,8 +90,8 @@ class Call {
     bool is_from_foreign_page() const;
     Task<> check_origin();  // Refuses what such a page must not do. Needs `bucket`, if the request has one.
 
-    // --- Byte limits and the audit log (call_records.cc). Only with a Gatekeeper.
-    void pace_transfers();  // From now on the bodies of request and response move within the caller's byte limits.
+    // From now on the bodies of request and response move within the caller's byte limits.
+    void pace_transfers() { access_.pace("s3"); }
 
     // --- The answer
     void add_header(std::string_view name, const TextPiece& value);
@@ -106,7 +110,6 @@ class Call {
 
  private:
     void isolate_content();
-    void note_route();
     void describe_in(AuditEvent* event);
     Authorization::Permission permission_for(std::string_view action, std::string resource,
                                              const pb::ObjectVersion* existing) const;
@@ -116,7 +119,10 @@ class Call {
 
     Gateway& gateway_;
     const std::string id_;
-    Guest guest_;
+    RequestAccess access_;
+    Guest& guest_ = access_.guest;
+    Pass& pass_ = access_.pass.emplace();  // Its event names the permission that was asked for last.
+    pb::Status& outcome_ = access_.outcome;
     const std::shared_ptr<Authorization> authorization_ = std::make_shared<Authorization>(gateway_, guest_);
     bool has_demanded_right_ = false;
     std::optional<Claim> claim_;
@@ -124,8 +130,6 @@ class Call {
     std::string user_;
     pb::Consistency asked_ = pb::CONSISTENCY_DEFAULT;
     std::string lost_partner_;
-    Pass pass_;
-    pb::Status outcome_;
     std::optional<BodyDecoder> decoder_;
     uint64_t body_bytes_left_ = 0;
     ErrorCode beyond_ = kEntityTooLarge;

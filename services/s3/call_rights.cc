@@ -34,14 +34,10 @@ Task<> Call::log_in(std::optional<Claim> claim) {
     need.door = "s3";
     if (claim_) {
         guest_.access_key = claim_->access_key;
-        if (keeper != nullptr && !keeper->can_decide(guest_, need)) {
-            const Awaited<bool> renewed;
-            keeper->await_identities(guest_, need, store.router().world().timeout_us, renewed.callback());
-            const bool is_known = co_await renewed;
-            if (!is_known)
-                fail(kUnavailable,
-                     "This node cannot reach a majority, so it cannot check permissions. Try another node.");
-        }
+        pb::Status known;
+        if (!access_.can_decide()) known = co_await access_.await_identities();
+        if (known.code() != pb::STATUS_OK)
+            fail(kUnavailable, "This node cannot reach a majority, so it cannot check permissions. Try another node.");
         if (exchange.console_caller() == nullptr) key_ = gateway_.prove(guest_, *claim_, request);
         exchange.welcome();
     }
@@ -51,11 +47,11 @@ Task<> Call::log_in(std::optional<Claim> claim) {
         co_return;
     }
     keeper->finish(std::move(pass_), {});
-    pass_ = claim_ ? keeper->admit(guest_, need, 0, true) : keeper->admit_anonymous(guest_, need);
-    if (pass_.status.code() == pb::STATUS_EPERM) fail({403, "InvalidAccessKeyId"}, pass_.status.message());
+    const pb::Status& status = claim_ ? access_.admit(need) : access_.admit_anonymous(need);
+    if (status.code() == pb::STATUS_EPERM) fail({403, "InvalidAccessKeyId"}, status.message());
     user_ = pass_.event.user;
     authorization_->set_user(user_);
-    demand(pass_.status);
+    demand(status);
 }
 
 Call::~Call() {
@@ -63,12 +59,7 @@ Call::~Call() {
     if (!pass_.ok()) outcome_ = pass_.status;
     pass_.changes = request.method == "PUT" || request.method == "POST" || request.method == "DELETE";
     describe_in(&pass_.event);
-    // Strangers must not be able to push the past out of the log.
-    if (user_.empty() && outcome_.code() != pb::STATUS_OK) {
-        options.keeper->note(guest_, pass_.event, std::exchange(outcome_, {}));
-        pass_.changes = false;
-    }
-    options.keeper->finish(std::move(pass_), outcome_);  // pace_transfers() has charged the bytes.
+    access_.is_anonymous = user_.empty();
 }
 
 void Call::audit_key(std::string_view key, std::string_view version, std::string_view action, const Error* failure) {

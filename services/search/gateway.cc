@@ -65,24 +65,22 @@ Task<> Gateway::dispatch(Call& call) {
     if (call.exchange_->console_caller() == nullptr) refuse_browsers(call);
     call.parse_target();
     co_await call.authenticate();
-    RouteTable::Match match = routes_.match(call.method(), call.segments_);
-    if (match.route == nullptr) co_return co_await answer_without_route(call, std::move(match.allowed));
+    FoundRoute match = find_route(routes_, call.method(), call.segments_);
+    if (match.route == nullptr) co_return co_await answer_without_route(call, match.allowed);
     co_await call.admit(*match.route, std::move(match.path_values));
     const std::optional<std::string> unacceptable = co_await call.open_body();
     if (unacceptable) co_return co_await call.refuse_plainly(406, *unacceptable);
     co_await match.route->run(call);
 }
 
-Task<> Gateway::answer_without_route(Call& call, std::vector<std::string> allowed) {
+Task<> Gateway::answer_without_route(Call& call, const std::string& allowed) {
     const std::string request = str_cat("uri [", call.path(), "] and method [", call.method(), "]");
     if (allowed.empty()) return call.refuse_plainly(400, str_cat("no handler found for ", request));
-    std::string list = std::move(allowed[0]);
-    for (size_t at = 1; at < allowed.size(); ++at) list += ", " + allowed[at];
-    std::string header = list;
+    std::string header = allowed;
     std::erase(header, ' ');
     call.add_header("Allow", header);
     if (call.method() == "OPTIONS") return call.respond_text("");
-    return call.refuse_plainly(405, str_cat("Incorrect HTTP method for ", request, ", allowed: [", list, "]"));
+    return call.refuse_plainly(405, str_cat("Incorrect HTTP method for ", request, ", allowed: [", allowed, "]"));
 }
 
 Task<> Gateway::serve(HttpExchange& exchange) {

@@ -45,7 +45,7 @@ class Gateway {
  private:
     void refuse_browsers(const Call& call) const;
     Task<> dispatch(Call& call);
-    static Task<> answer_without_route(Call& call, std::vector<std::string> allowed);
+    static Task<> answer_without_route(Call& call, const std::string& allowed);
     void observe(const Call& call);
 
     const GatewayOptions options_;
@@ -53,7 +53,7 @@ class Gateway {
     Catalog catalog_;
     ShardClient shards_;
     Shared shared_;
-    RouteTable routes_;
+    RouteTable<Route> routes_;
     uint64_t requests_ = 0;
     std::map<std::pair<std::string_view, int>, Histogram*> durations_;  // By operation and HTTP status.
 };

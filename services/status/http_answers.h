@@ -17,6 +17,7 @@ struct HttpAnswerText {
     std::string_view type;
     std::string body;
     std::string headers = {};  // More than each answer has; each with its CRLF.
+    std::string_view caching = "no-store";
 };
 
 using QueryParameters = std::multimap<std::string, std::string>;  // A name without a value has "".

@@ -1,26 +1,24 @@
-// Health, metrics and status over HTTP: the status page (GET /), /livez, /metrics, and the answers of http_answers.h.
-// Everything else is a JSON error. It knows no actors: main gives it the function that asks for the status.
+// The HTTP port: probes, metrics, the status (http_answers.h) and the web console's files. An HttpApi adds access control
+// and the REST API. Errors are JSON. It knows no actors: its owner gives it the function that asks for the status.
 //
-// Each connection is closed after one answer, and when its request is not whole after `timeout_us`; headers and bodies
-// are small. When all connections are taken, the one that has been silent for longest makes room for a new one. So what
-// strangers can occupy stays bounded, and they cannot lock others out.
+// Probes, other requests and a mounted API each have a quota of concurrent requests, and the port has more connections
+// than these together. The remaining connections are idle or unauthenticated, and the oldest of them makes room for a
+// new one. So nothing that waits here can lock out a probe.
 #pragma once
 
 #include <climits>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "messages/cluster.pb.h"
-#include "net/channel.h"
-#include "net/http/http_connection.h"
-#include "runtime/actor.h"
-#include "services/status/http_guard.h"
-
-struct event_base;
+#include "net/http_stream/http_door.h"
+#include "services/status/http_answers.h"
 
 namespace sandstore {
 
@@ -31,43 +29,72 @@ using AskStatus = std::function<void(pb::ClusterStatusRequest question, StatusDo
 // What a program behind a path of its own answers to GET and POST.
 using HttpHandler = std::function<HttpAnswerText(bool post, std::string_view body)>;
 
+// Gets every request except those for probes, open metrics and the console's files.
+class HttpApi {
+ public:
+    virtual ~HttpApi() = default;
+    // Returns the response, or nothing if the path is not the API's own and the caller may use it.
+    virtual Task<std::optional<HttpAnswerText>> serve(HttpExchange& exchange, const std::string& body) = 0;
+    virtual std::string s3_origin(HttpExchange& exchange) const = 0;  // "http://host:9000", or empty.
+};
+
 struct HttpServerOptions {
-    uint64_t timeout_us = 5'000'000;
-    size_t connections_max = 64;
-    int accepted_below = INT_MAX;  // See Listener.
-    size_t body_bytes_max = 4 << 10;
+    uint64_t timeout_us = 5'000'000;  // For sending a request.
+    size_t connections_max = 64;      // The quota of probes, and that of other requests. Beyond it the answer is 503.
+    int accepted_below = INT_MAX;     // See Listener.
     std::shared_ptr<Security> security = program_security();  // Null: no HTTPS.
-    size_t questions_max = 64;  // To the StatusService at once; beyond it the answer is 503.
-    HttpGuard guard = {};       // Null: everybody sees everything. With one, bodies may be as long as a policy.
-    bool open_metrics = true;   // The guard is not asked for them.
-    bool open_to_all = false;   // The page is to warn of it.
+    bool open_metrics = true;                                 // The HttpApi is not asked for them.
+    bool open_to_all = false;                                 // The page is to warn of it.
     // Against DNS rebinding, a Host must be an address, a name without dots, or one of these. Not for probes.
     std::vector<std::string> hosts = {};
 };
 
 class HttpServer {
  public:
+    // A front end that gets the requests under a path before any check.
+    struct Mount {
+        std::string_view prefix;
+        std::string_view headers;  // Lines for each of its responses.
+        RequestQuota quota;
+        HttpDoor::Handler handler;  // Null: nothing is mounted.
+    };
+
     HttpServer(event_base* base, PortHost& host, std::string node_id, AskStatus ask_status,
                HttpServerOptions options = {});
-    ~HttpServer();
-    HttpServer(const HttpServer&) = delete;
-    HttpServer& operator=(const HttpServer&) = delete;
 
-    [[nodiscard]] std::string listen(std::string_view address);  // Empty, or a sentence that names the address.
-    uint16_t port() const;
-    const std::vector<std::string>& hosts() const;  // HttpServerOptions::hosts
-    void close_listener();
-    // Before the first request. `handler` runs on the loop and must not wait.
-    void add_handler(std::string path, HttpHandler handler);
-    void set_api(HttpApi* api);  // Likewise. It must be there while the loop runs.
-    // Likewise. Passes on each connection whose request target starts with `prefix` (at most 8 bytes), before any
-    // check. It then no longer counts towards this server's limits.
-    void hand_over(std::string prefix, std::function<void(HttpConnection)> receiver);
-    AskStatus& ask_status();  // To wrap it, before the first request.
+    // Returns an empty string, or a sentence that names the address.
+    [[nodiscard]] std::string listen(std::string_view address) { return door_.listener().listen(address); }
+    uint16_t port() { return door_.listener().port(); }
+    const std::vector<std::string>& hosts() const { return options_.hosts; }
+    void close_listener() { door_.drain(); }
+
+    // Call these before the first request. `handler` runs on the loop and must not wait.
+    void add_handler(std::string path, HttpHandler handler) { handlers_[std::move(path)] = std::move(handler); }
+    void set_api(HttpApi* api) { api_ = api; }
+    void mount(Mount mount);
+    AskStatus& ask_status() { return ask_status_; }  // To wrap it.
+    // Call this before the API or the mounted front end is destroyed.
+    void close_connections() { door_.close_connections(); }
 
  private:
-    class Server;
-    std::shared_ptr<Server> server_;
+    Task<> serve(HttpExchange& exchange);
+    std::optional<HttpAnswerText> refusal_of(HttpExchange& exchange) const;
+    Task<HttpAnswerText> answer(HttpExchange& exchange);
+    Task<HttpAnswerText> answer_status(HttpExchange& exchange, const StatusRoute& route);
+    Task<> send(HttpExchange& exchange, HttpAnswerText answer);
+
+    PortHost& host_;
+    const std::string node_id_;
+    AskStatus ask_status_;
+    const HttpServerOptions options_;
+    HttpApi* api_ = nullptr;
+    std::map<std::string, HttpHandler, std::less<>> handlers_;
+    Mount mount_;
+    RequestQuota probes_;
+    RequestQuota requests_;
+    // /readyz?rollout has succeeded once. From then on it equals /readyz, or one node's failure would unready the rest.
+    bool passed_rollout_ = false;
+    HttpDoor door_;  // Its requests use all of the above.
 };
 
 }  // namespace sandstore

@@ -12,7 +12,7 @@ loader.exec_module(tidy)
 
 def findings(rule, files):
     code = {name: text for name, text in files.items() if tidy.is_cpp(name)}
-    return sorted(rule(types.SimpleNamespace(text=files, code=code, cpp=lambda: iter(code))))
+    return sorted(rule(types.SimpleNamespace(text=files, code=code, cpp=lambda *_: iter(code))))
 
 
 class FolderCycles(unittest.TestCase):
@@ -23,6 +23,12 @@ class FolderCycles(unittest.TestCase):
         files["apps/c/c.cc"] = '#include "apps/a/a.h"\n'
         found = findings(tidy.folder_cycles, files)
         self.assertEqual([place[:2] for place in found], [("apps/a/a.cc", 1), ("apps/b/b.h", 2), ("apps/c/c.cc", 1)])
+
+
+class SharedAuthentication(unittest.TestCase):
+    def test_reading_the_header_is_found_and_removing_it_is_not(self):
+        files = {"services/a/a.cc": 'head.headers.erase("authorization");\nauto key = head.header("authorization");\n'}
+        self.assertEqual([place[:2] for place in findings(tidy.shared_authentication, files)], [("services/a/a.cc", 2)])
 
 
 class Links(unittest.TestCase):

@@ -76,12 +76,10 @@ Call::~Call() {
 // --- The Gateway's steps
 
 void Call::parse_target() {
-    const std::string_view target = exchange_->head().target;
-    const size_t question = std::min(target.find('?'), target.size());
-    segments_ = parse_path(target.substr(0, question));
+    segments_ = parse_path(exchange_->head().path());
     for (const std::string& segment : segments_) str_append(&path_, "/", segment);
     if (path_.empty()) path_.push_back('/');
-    parameters_ = parse_query_string(target.substr(std::min(question + 1, target.size())));
+    parameters_ = parse_query_string(exchange_->head().query());
 }
 
 Task<> Call::authenticate() {

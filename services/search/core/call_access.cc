@@ -1,10 +1,7 @@
 #include "services/search/core/call_access.h"
 
-#include <strings.h>
-
 #include <algorithm>
 
-#include "net/tls/signer.h"
 #include "services/objects/router.h"
 #include "services/policy/decision.h"
 #include "services/search/sources/source_permissions.h"
@@ -14,7 +11,6 @@ namespace {
 
 constexpr std::string_view kIndexArnPrefix = "arn:aws:search:::";
 constexpr std::string_view kSecurityException = "security_exception";
-constexpr size_t kAuditedPathBytesMax = 256;
 constexpr size_t kAuditedSubjectBytesMax = 1024;
 constexpr size_t kAuditedReasonBytesMax = 1024;
 
@@ -55,32 +51,6 @@ void demand_access(const pb::Status& status) {
     }
 }
 
-// Returns nothing for invalid text.
-std::string decode_basic_credentials(std::string_view text) {
-    constexpr std::string_view kDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    while (text.ends_with('=')) text.remove_suffix(1);
-    std::string bytes;
-    uint32_t buffer = 0;
-    unsigned bits = 0;
-    for (const char letter : text) {
-        const size_t digit = kDigits.find(letter);
-        if (digit == std::string_view::npos) return "";
-        buffer = buffer << 6 | static_cast<uint32_t>(digit);
-        bits += 6;
-        if (bits >= 8) bytes += static_cast<char>(buffer >> (bits -= 8));
-    }
-    return bytes;
-}
-
-// Returns "KEY:SECRET", or nothing for another scheme.
-std::string credentials_in(std::string_view authorization) {
-    const std::string scheme(authorization.substr(0, authorization.find(' ')));
-    const std::string_view rest =
-        authorization.substr(std::min(authorization.find_first_not_of(' ', scheme.size()), authorization.size()));
-    if (strcasecmp(scheme.c_str(), "basic") == 0) return decode_basic_credentials(rest);
-    return std::string(strcasecmp(scheme.c_str(), "bearer") == 0 ? rest : "");
-}
-
 pb::StatusCode audit_code_of(int status) {
     if (status == 0 || status >= 500) return pb::STATUS_UNAVAILABLE;
     if (status < 400) return pb::STATUS_OK;
@@ -93,35 +63,30 @@ pb::StatusCode audit_code_of(int status) {
 }  // namespace
 
 CallAccess::CallAccess(const Shared& shared, HttpExchange& exchange, uint64_t number)
-    : shared_(shared), exchange_(&exchange), number_(number) {
-    if (shared.keeper == nullptr) return;
-    const std::string_view target = exchange.head().target;
-    guest_.emplace(exchange.remote(), exchange.is_secure());
-    guest_->route = str_cat("search ", exchange.head().method, " ",
-                            target.substr(0, std::min(target.find('?'), kAuditedPathBytesMax)));
+    : shared_(shared), exchange_(&exchange), number_(number), access_(shared.keeper, exchange, "search") {
+    access_.operation = "login";
 }
 
 CallAccess::CallAccess(const Shared& shared, const Caller& caller, const Route& route, std::string_view id)
-    : shared_(shared), user_epoch_(caller.user_epoch) {
+    : shared_(shared), user_epoch_(caller.user_epoch), access_(shared.keeper, Guest(caller.remote, caller.is_secure)) {
     if (shared.keeper == nullptr) return;
-    guest_.emplace(caller.remote, caller.is_secure);
-    guest_->access_key = caller.access_key;
-    guest_->route = "search background";
+    access_.guest.access_key = caller.access_key;
+    access_.guest.route = "search background";
     const Need need = search_need(route.permission);
     pass_.emplace().changes = !need.rights.empty();
     AuditEvent& event = pass_->event;
     event.user = caller.user;
     event.access_key = caller.access_key;
     event.source = caller.remote;
-    event.route = guest_->route;
+    event.route = access_.guest.route;
     event.operation = str_cat("search:", route.name);
     event.request = id;
     if (pass_->changes) event.action = need.rights.back().action;
 }
 
 Caller CallAccess::caller() const {
-    if (!guest_) return {};
-    return {user(), user_epoch_, guest_->access_key, guest_->remote, guest_->secure};
+    if (shared_.keeper == nullptr) return {};
+    return {user(), user_epoch_, access_.guest.access_key, access_.guest.remote, access_.guest.secure};
 }
 
 void CallAccess::set_failure(std::string_view reason) {
@@ -129,54 +94,23 @@ void CallAccess::set_failure(std::string_view reason) {
 }
 
 Task<> CallAccess::authenticate() {
-    if (!guest_) co_return;
-    Gatekeeper& keeper = *shared_.keeper;
-    if (const ConsoleCaller* caller = exchange_->console_caller()) {
-        guest_->access_key = caller->access_key;
-        guest_->route = caller->route;
-        co_return;
-    }
-    const std::string_view authorization = value_in(exchange_->head().headers, "authorization");
-    if (authorization.empty() && !keeper.options().required) co_return;
-    const std::string credentials = credentials_in(authorization);
-    const size_t colon = credentials.find(':');
-    if (colon == 0 || colon == std::string::npos) {
-        const pb::Status status = make_status(
-            pb::STATUS_EPERM, "authentication required: use HTTP Basic with an access key and its secret key");
-        keeper.note(*guest_, "login", status);
-        demand_access(status);
-    }
-    guest_->access_key = credentials.substr(0, colon);
-    co_await wait_for_identities();
-    const Awaited<pb::Status> decided;
-    keeper.log_in(*guest_, std::bind_front(same_secret, credentials.substr(colon + 1)), Gatekeeper::kPatienceUs,
-                  decided.callback());
-    const pb::Status status = co_await decided;
+    if (shared_.keeper == nullptr) co_return;
+    const pb::Status status =
+        co_await access_.authenticate(ShownCredentials::in(exchange_->head()),
+                                      "authentication required: use HTTP Basic with an access key and its secret key");
     demand_access(status);
 }
 
-// Waits out an election in the root group.
-Task<> CallAccess::wait_for_identities() {
-    if (shared_.keeper->can_decide(*guest_, Need())) co_return;
-    const Awaited<bool> renewed;
-    shared_.keeper->await_identities(*guest_, Need(), Gatekeeper::kPatienceUs, renewed.callback());
-    const bool is_known = co_await renewed;
-    if (is_known || shared_.keeper->can_decide(*guest_, Need())) co_return;
-    demand_access(
-        make_status(pb::STATUS_UNAVAILABLE, "this node cannot reach a majority, so it cannot check permissions"));
-}
-
 Task<> CallAccess::admit(const Route& route) {
-    if (!guest_) co_return;
-    co_await wait_for_identities();
+    if (shared_.keeper == nullptr) co_return;
     const Permission permission = route.permission;
     Need need = search_need(is_index_permission(permission) ? Permission::kAuthenticated : permission);
     need.changes = permission == Permission::kWrite || permission == Permission::kManageIndex ||
                    permission == Permission::kManageCluster || permission == Permission::kChangeOwn;
-    pass_ = shared_.keeper->admit(*guest_, need, 0, true);
+    const pb::Status status = co_await access_.authorize(need);
     pass_->event.operation = str_cat("search:", route.name);
     pass_->event.request = str_cat("search-", number_);
-    demand_access(pass_->status);
+    demand_access(status);
     if (pass_->account != nullptr) user_epoch_ = pass_->account->epoch;
     if (!is_index_permission(permission)) co_return;
     pass_->event.action = search_need(permission).rights.back().action;
@@ -198,7 +132,7 @@ bool CallAccess::may_use_some_index(Permission permission) const {
 
 // A source that could not be checked is left to demand_source(), so that a wildcard does not silently skip its index.
 pb::Status CallAccess::decide(Permission permission, std::string_view index) const {
-    pb::Status status = shared_.keeper->recheck(*guest_, search_need(permission, index));
+    pb::Status status = shared_.keeper->recheck(access_.guest, search_need(permission, index));
     if (status.code() != pb::STATUS_OK || permission != Permission::kRead) return status;
     const auto verdict = verdicts_.find(index);
     if (verdict != verdicts_.end() && verdict->second.status.code() == pb::STATUS_EACCES) return verdict->second.status;
@@ -212,8 +146,9 @@ Task<> CallAccess::inspect_source(AttachedSource source, std::string index, std:
         const bool is_allowed = known->second.status.code() == pb::STATUS_OK;
         if (!is_allowed || now_us < known->second.since_us + kSourceCheckValidUs) co_return;
     }
-    co_await wait_for_identities();
-    pb::Status status = co_await shared_.sources->check(*guest_, source, uuid);
+    const pb::Status identities = co_await access_.await_identities();
+    demand_access(identities);
+    pb::Status status = co_await shared_.sources->check(access_.guest, source, uuid);
     if (status.code() == pb::STATUS_EACCES) {
         status.set_message(str_cat("user ", user(), " may not read all of [", source.text(), "]",
                                    index.empty() ? "" : str_cat(", the source of index [", index, "]"), ": ",
@@ -230,7 +165,7 @@ void CallAccess::demand_source(std::string_view index) {
 }
 
 bool CallAccess::may(Permission permission, std::string_view index) const {
-    return !guest_ || decide(permission, index).code() == pb::STATUS_OK;
+    return shared_.keeper == nullptr || decide(permission, index).code() == pb::STATUS_OK;
 }
 
 void CallAccess::authorize(Permission permission, std::string_view index) {
@@ -256,10 +191,11 @@ void CallAccess::enforce(Permission permission, std::string_view index, const pb
 
 Task<> CallAccess::reauthorize(Permission permission, std::string index) {
     if (!pass_) co_return;
-    co_await wait_for_identities();
+    const pb::Status identities = co_await access_.await_identities();
+    demand_access(identities);
     if (exchange_ == nullptr) {  // Background work can outlast a key whose id is then given to another user.
         std::string why;
-        const Account* account = shared_.keeper->account_of(*guest_, &why);
+        const Account* account = shared_.keeper->account_of(access_.guest, &why);
         if (account != nullptr && (account->caller.name() != user() || account->epoch != user_epoch_))
             demand_access(make_status(pb::STATUS_EPERM, "the access key now belongs to another user"));
     }
@@ -276,17 +212,17 @@ void CallAccess::audit(std::string_view subject) {
 
 void CallAccess::finish(int status, uint64_t bytes) {
     if (!pass_) return;
-    pb::Status outcome = make_status(audit_code_of(status), status == 0 ? "the connection was closed" : failure_);
-    outcome.set_retry_after_ms(retry_after_ms());
+    access_.outcome = make_status(audit_code_of(status), status == 0 ? "the connection was closed" : failure_);
+    access_.uncharged_bytes = bytes;
+    access_.outcome.set_retry_after_ms(retry_after_ms());
     if (denial_ && status == 403) {
         pass_->event.action = denial_->action;
         pass_->event.resource = denial_->resource;
     } else if (denial_) {
         const pb::Status denied = make_status(pb::STATUS_EACCES, denial_->why);
-        shared_.keeper->note(*guest_, std::move(*denial_), denied);
+        shared_.keeper->note(access_.guest, std::move(*denial_), denied);
     }
-    shared_.keeper->finish(std::move(*pass_), outcome, bytes);
-    pass_.reset();
+    access_.finish();
 }
 
 }  // namespace sandstore::search

@@ -1,5 +1,5 @@
-// Authentication, authorization, rate limits and the audit record of one Call, through the node's Gatekeeper. Without a
-// Gatekeeper it allows everything. Failures are thrown as Error: 401, 403, 429 and 503.
+// The permissions on indices and the audit record of one Call, on top of its RequestAccess. Without a Gatekeeper it
+// allows everything. Failures are thrown as Error: 401, 403, 429 and 503.
 #pragma once
 
 #include <cstdint>
@@ -8,9 +8,8 @@
 #include <string>
 #include <string_view>
 
-#include "net/http_stream/http_door.h"
 #include "search/index/attached_source.h"
-#include "services/access/gatekeeper.h"
+#include "services/http/request_access.h"
 #include "services/search/core/call.h"
 
 namespace sandstore::search {
@@ -51,15 +50,14 @@ class CallAccess {
 
     pb::Status decide(Permission permission, std::string_view index) const;
     void enforce(Permission permission, std::string_view index, const pb::Status& status);
-    Task<> wait_for_identities();
     bool may_use_some_index(Permission permission) const;
 
     const Shared& shared_;
     HttpExchange* const exchange_ = nullptr;  // Null for background work.
     const uint64_t number_ = 0;
     uint64_t user_epoch_ = 0;
-    std::optional<Guest> guest_;  // Only with a Gatekeeper.
-    std::optional<Pass> pass_;
+    RequestAccess access_;
+    std::optional<Pass>& pass_ = access_.pass;  // Only with a Gatekeeper.
     std::string failure_;
     bool names_resource_ = false;
     // The first refusal of an index. It has an audit record of its own if the request as a whole is not refused.

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "runtime/task.h"
+#include "services/http/route_table.h"
 
 namespace sandstore::search {
 
@@ -47,8 +48,5 @@ struct Route {
     Body body;
     Task<> (*run)(Call&);  // Responds once, or throws Error or s3::Error, which the Gateway sends.
 };
-
-// Whether `word` is in a list that is separated by spaces.
-bool lists_word(std::string_view list, std::string_view word);
 
 }  // namespace sandstore::search

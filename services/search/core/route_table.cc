@@ -1,7 +1,6 @@
 #include "services/search/core/route_table.h"
 
 #include <algorithm>
-#include <optional>
 
 #include "search/base/values.h"
 
@@ -40,73 +39,30 @@ void refuse_missing_api(std::string_view method, const std::vector<std::string>&
     }
 }
 
-bool is_placeholder(const std::string& segment) {
+bool is_placeholder(std::string_view segment) {
     return segment.front() == '{';
-}
-
-// One bit for each segment that matches literally, the first being the highest. Nothing: the path does not match.
-std::optional<uint32_t> specificity(const std::vector<std::string>& pattern, const std::vector<std::string>& path) {
-    if (pattern.size() != path.size()) return std::nullopt;
-    uint32_t literals = 0;
-    for (size_t i = 0; i < path.size(); ++i) {
-        const bool is_literal = !is_placeholder(pattern[i]);
-        if (is_literal ? pattern[i] != path[i] : path[i].empty()) return std::nullopt;
-        literals = literals << 1 | (is_literal ? 1 : 0);
-    }
-    return literals;
 }
 
 }  // namespace
 
-bool lists_word(std::string_view list, std::string_view word) {
-    while (!list.empty()) {
-        const std::string_view next = list.substr(0, list.find(' '));
-        if (next == word && !word.empty()) return true;
-        list.remove_prefix(std::min(next.size() + 1, list.size()));
-    }
-    return false;
-}
-
-void RouteTable::add(std::span<const Route> routes) {
-    for (const Route& route : routes) {
-        for (const std::string& path : split_list(route.paths, ' '))
-            patterns_.push_back({split_list(path, '/'), &route});
-    }
-}
-
-RouteTable::Match RouteTable::match(std::string_view method, const std::vector<std::string>& segments) const {
-    std::vector<const Pattern*> best;
-    uint32_t best_literals = 0;
-    for (const Pattern& pattern : patterns_) {
-        const std::optional<uint32_t> literals = specificity(pattern.segments, segments);
-        if (!literals || *literals < best_literals) continue;
-        if (*literals > std::exchange(best_literals, *literals)) best.clear();
-        best.push_back(&pattern);
-    }
+FoundRoute find_route(const RouteTable<Route>& table, std::string_view method,
+                      const std::vector<std::string>& segments) {
+    auto match = table.match_segments(method, segments);
     for (size_t i = 0; i < std::min<size_t>(segments.size(), 2); ++i) {
         if (!segments[i].starts_with('_') || segments[i] == "_all") continue;
         const bool is_served =
-            !best.empty() && !is_placeholder(best[0]->segments[i]) &&
-            !(lists_word("_nodes _index_template", segments[i]) && is_placeholder(best[0]->segments.back()) &&
+            !match.pattern.empty() && !is_placeholder(match.pattern[i]) &&
+            !(lists_word("_nodes _index_template", segments[i]) && is_placeholder(match.pattern.back()) &&
               lists_word(kMissingLastSegments, segments.back()));
         if (!is_served) refuse_missing_api(method, segments, segments[i]);
         break;
     }
-    Match match;
-    for (const Pattern* pattern : best) {
-        if (!lists_word(pattern->route->methods, method)) continue;
-        match.route = pattern->route;
-        for (size_t i = 0; i < segments.size(); ++i) {
-            const std::string& name = pattern->segments[i];
-            if (is_placeholder(name)) match.path_values.emplace_back(name.substr(1, name.size() - 2), segments[i]);
-        }
-        return match;
+    FoundRoute found{match.route, {}, std::move(match.allowed)};
+    for (size_t i = 0; i < match.pattern.size(); ++i) {
+        const std::string_view name = match.pattern[i];
+        if (is_placeholder(name)) found.path_values.emplace_back(name.substr(1, name.size() - 2), segments[i]);
     }
-    for (const char* other : {"GET", "POST", "PUT", "DELETE", "HEAD"}) {
-        const auto has_it = [other](const Pattern* pattern) { return lists_word(pattern->route->methods, other); };
-        if (std::ranges::any_of(best, has_it)) match.allowed.emplace_back(other);
-    }
-    return match;
+    return found;
 }
 
 }  // namespace sandstore::search

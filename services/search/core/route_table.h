@@ -1,7 +1,6 @@
-// Finds the route of a request.
+// Routes a request of the search API, and explains which of OpenSearch's APIs Sandstore lacks.
 #pragma once
 
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,26 +10,14 @@
 
 namespace sandstore::search {
 
-class RouteTable {
- public:
-    struct Match {
-        const Route* route = nullptr;
-        Call::Values path_values;
-        std::vector<std::string> allowed;  // Without a route: the methods of this path. Empty: the path is unknown.
-    };
-
-    void add(std::span<const Route> routes);  // They must outlive the table.
-
-    // The most specific pattern decides, whatever the method. Throws 400 for an OpenSearch API that Sandstore lacks.
-    Match match(std::string_view method, const std::vector<std::string>& segments) const;
-
- private:
-    struct Pattern {
-        std::vector<std::string> segments;
-        const Route* route;
-    };
-
-    std::vector<Pattern> patterns_;
+struct FoundRoute {
+    const Route* route = nullptr;
+    Call::Values path_values;
+    std::string allowed;  // As in RouteTable::Match.
 };
+
+// Throws 400 for an OpenSearch API that Sandstore lacks.
+FoundRoute find_route(const RouteTable<Route>& table, std::string_view method,
+                      const std::vector<std::string>& segments);
 
 }  // namespace sandstore::search

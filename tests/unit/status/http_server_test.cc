@@ -64,6 +64,7 @@ struct Web {
     std::string raw(const std::string& bytes) {
         RawSocket socket(server.port());
         socket.send(bytes);
+        socket.finish_sending();
         EXPECT_TRUE(loop.until([&] { return socket.closed(); })) << bytes.substr(0, 80);
         return socket.received();
     }
@@ -347,12 +348,12 @@ TEST(HttpServer, slow_clients_are_closed_and_others_are_served_meanwhile) {
 TEST(HttpServer, those_who_only_connect_lock_nobody_out) {
     Web web(HttpServerOptions{.timeout_us = 3600ull * 1'000'000, .connections_max = 4});
     std::vector<std::unique_ptr<RawSocket>> silent;
-    for (int i = 0; i < 4; i++) silent.push_back(std::make_unique<RawSocket>(web.server.port()));
+    for (int i = 0; i < 9; i++) silent.push_back(std::make_unique<RawSocket>(web.server.port()));
     // It waits until the others are no longer too young to be called idle, and is not refused meanwhile.
     EXPECT_TRUE(web.get("/livez").starts_with("HTTP/1.1 200 "));
     EXPECT_EQ(web.host.counter("sandstore_net_refused_total", "reason", "too_many_http_connections"), 0u);
     EXPECT_TRUE(web.loop.until([&] { return silent[0]->closed(); }));
-    EXPECT_FALSE(silent[3]->closed());
+    EXPECT_FALSE(silent[8]->closed());
 }
 
 TEST(HttpServer, a_request_that_comes_drop_by_drop_has_one_deadline) {
@@ -385,22 +386,64 @@ TEST(HttpServer, a_client_that_leaves_before_the_answer_harms_nobody) {
     }
     web.loop.turn();
     web.loop.turn();
+    web.silent = false;
     web.waiting[0](&web.status, "");
     web.waiting[0](&web.status, "");  // Twice: the second one finds nobody.
-    web.silent = false;
     EXPECT_TRUE(web.get("/livez").starts_with("HTTP/1.1 200 "));
 }
 
+Task<> hold_forever(int* held, HttpExchange& exchange) {
+    exchange.welcome();
+    ++*held;
+    const Awaited<bool> never;
+    co_await never;
+}
+
+TEST(HttpServer, probes_are_answered_when_all_other_requests_are_refused) {
+    int held = 0;
+    Web web(HttpServerOptions{.connections_max = 1});
+    web.server.mount({"/api/", "", {1}, std::bind_front(hold_forever, &held)});
+    web.silent = true;
+    RawSocket status(web.server.port()), transfer(web.server.port());
+    status.send("GET /status HTTP/1.1\r\n\r\n");
+    transfer.send("GET /api/ HTTP/1.1\r\n\r\n");
+    ASSERT_TRUE(web.loop.until([&] { return web.waiting.size() == 1 && held == 1; }));
+    web.silent = false;
+    RawSocket idle(web.server.port()), other_idle(web.server.port());
+    for (const char* path : {"/status", "/api/"}) EXPECT_TRUE(web.get(path).starts_with("HTTP/1.1 503 ")) << path;
+    for (const char* path : {"/livez", "/readyz", "/readyz", "/metrics"})
+        EXPECT_TRUE(web.get(path).starts_with("HTTP/1.1 200 ")) << path;
+    EXPECT_FALSE(status.closed() || transfer.closed());
+}
+
+TEST(HttpServer, a_stopping_node_answers_no_further_request_on_open_connections) {
+    Web web;
+    web.silent = true;
+    RawSocket idle(web.server.port()), busy(web.server.port());
+    busy.send("GET /readyz HTTP/1.1\r\n\r\n");
+    ASSERT_TRUE(web.loop.until([&] { return web.waiting.size() == 1; }));
+    web.server.close_listener();
+    web.waiting[0](&web.status, "");
+    EXPECT_TRUE(web.loop.until([&] { return idle.closed() && busy.closed(); }));
+    EXPECT_TRUE(has(busy.received(), "Connection: close"));
+}
+
+TEST(HttpServer, other_protocols_and_ambiguous_hosts_are_refused_at_once) {
+    Web web;
+    for (const char* bytes : {"SAND\1", "\x16\3\1", "GET /livez HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n"})
+        EXPECT_EQ(body_of(web.raw(bytes)), "{\"error\": \"malformed HTTP request\"}\n");
+}
+
 TEST(HttpServer, questions_are_bounded_and_survive_the_server) {
-    HttpServerOptions options;
-    options.questions_max = 2;
-    auto web = std::make_unique<Web>(options);
+    auto web = std::make_unique<Web>(HttpServerOptions{.connections_max = 1});
     web->silent = true;
     RawSocket first(web->server.port()), second(web->server.port());
     first.send("GET /status HTTP/1.1\r\n\r\n");
     second.send("GET /readyz HTTP/1.1\r\n\r\n");
     ASSERT_TRUE(web->loop.until([&] { return web->waiting.size() == 2; }));
     EXPECT_TRUE(web->get("/status").starts_with("HTTP/1.1 503 "));
+    EXPECT_TRUE(web->get("/health").starts_with("HTTP/1.1 503 "));
+    EXPECT_TRUE(web->get("/livez").starts_with("HTTP/1.1 200 "));
     const StatusDone late = std::move(web->waiting[0]);
     web.reset();
     late(nullptr, "too late");
