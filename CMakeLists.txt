@@ -34,7 +34,9 @@ include(scripts/cmake/libraries.cmake)
 include(scripts/cmake/messages.cmake)
 
 # --- One library per folder, lowest first (scripts/cmake/libraries.cmake explains the arguments) ----------------------
-sandstore_library(runtime USES messages LINK PkgConfig::ISAL PkgConfig::LIBEVENT spdlog::spdlog gflags Threads::Threads
+sandstore_library(runtime/text USES messages)
+sandstore_library(runtime USES messages runtime/text
+                  LINK PkgConfig::ISAL PkgConfig::LIBEVENT spdlog::spdlog gflags Threads::Threads
                   ALONE build_facts version logging flags flag_environment flag_rules input_text)
 sandstore_library(runtime/disk USES runtime ALONE default_disk_cipher memory_port)
 sandstore_library(runtime/json USES runtime LINK jsoncpp_lib)

@@ -11,7 +11,7 @@
 
 #include "runtime/check.h"
 #include "runtime/event_runtime.h"
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/signature.h"

@@ -10,25 +10,17 @@
 #include <system_error>
 
 #include "runtime/text.h"
+#include "runtime/text/utf8.h"
 
 namespace sandstore {
 
 namespace {
 
-constexpr std::string_view kUtf8Mark = "\xef\xbb\xbf";
 constexpr std::string_view kUtf16LittleMark = "\xff\xfe";
 constexpr std::string_view kUtf16BigMark = "\xfe\xff";
-constexpr std::array<std::string_view, 9> kBlanks = {" ",  "\t",       "\r",           "\n",     "\v",
-                                                     "\f", "\xc2\xa0", "\xe2\x80\x8b", kUtf8Mark};
+constexpr std::array<std::string_view, 9> kBlanks = {" ",  "\t",       "\r",           "\n",          "\v",
+                                                     "\f", "\xc2\xa0", "\xe2\x80\x8b", kByteOrderMark};
 constexpr size_t kPemFileBytesMax = size_t{8} << 20;
-
-void append_as_utf8(uint32_t code_point, std::string* text) {
-    constexpr std::array<uint32_t, 4> kLeadBits = {0x00, 0xc0, 0xe0, 0xf0};
-    unsigned more = 0;
-    for (const uint32_t limit : {0x80U, 0x800U, 0x10000U}) more += code_point >= limit ? 1 : 0;
-    text->push_back(static_cast<char>(kLeadBits.at(more) | code_point >> (6 * more)));
-    while (more-- > 0) text->push_back(static_cast<char>(0x80 | (code_point >> (6 * more) & 0x3f)));
-}
 
 // Returns nothing if `bytes` is not UTF-16 text. Nearly any random bytes are valid UTF-16, so at least half of the
 // characters must be below `common_below`.
@@ -50,7 +42,7 @@ std::optional<std::string> decode_utf16(std::string_view bytes, bool big_endian,
         }
         if (code_point == 0) return std::nullopt;
         common += code_point < common_below ? 1 : 0;
-        append_as_utf8(code_point, &text);
+        append_utf8(code_point, &text);
     }
     if (4 * common < bytes.size()) return std::nullopt;
     return text;
@@ -118,7 +110,7 @@ std::optional<std::string> read_descriptor(int descriptor, size_t bytes_max, std
 std::string decode_text(std::string_view bytes) {
     constexpr uint32_t kAsciiEnd = 0x80;
     constexpr uint32_t kAlphabetsEnd = 0x800;
-    if (bytes.starts_with(kUtf8Mark)) return std::string(bytes.substr(kUtf8Mark.size()));
+    if (bytes.starts_with(kByteOrderMark)) return std::string(bytes.substr(kByteOrderMark.size()));
     std::optional<std::string> text;
     if (bytes.starts_with(kUtf16LittleMark) || bytes.starts_with(kUtf16BigMark)) {
         text = decode_utf16(bytes.substr(2), bytes.starts_with(kUtf16BigMark), kAlphabetsEnd);
@@ -188,7 +180,7 @@ std::vector<std::string> KeyText::legacy_forms() const {
     if (!is_key_text(key)) return forms;
     const std::string windows = with_line_ends(key, "\r\n");
     for (const std::string& saved :
-         {str_cat(kUtf8Mark, key), str_cat(kUtf8Mark, windows), windows, str_cat(key, " "), str_cat(" ", key),
+         {str_cat(kByteOrderMark, key), str_cat(kByteOrderMark, windows), windows, str_cat(key, " "), str_cat(" ", key),
           ascii_as_utf16(windows + "\r\n", false), ascii_as_utf16(key + "\n", false), ascii_as_utf16(windows, false)}) {
         std::string form = significant_key_bytes(saved);
         if (form != key && std::ranges::find(forms, form) == forms.end()) forms.push_back(std::move(form));

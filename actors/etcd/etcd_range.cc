@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "runtime/json/base64.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 
 namespace sandstore {
 

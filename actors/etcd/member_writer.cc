@@ -8,9 +8,9 @@
 #include "actors/cluster/member_record.h"
 #include "actors/etcd/etcd_range.h"
 #include "actors/etcd/record_scan.h"
-#include "runtime/json/base64.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 
 namespace sandstore {
 

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "actors/cluster/member_record.h"
-#include "runtime/json/base64.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 
 namespace sandstore {
 

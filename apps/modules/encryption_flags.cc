@@ -9,8 +9,8 @@
 #include "apps/common/backup_cipher.h"
 #include "apps/common/key_flags.h"
 #include "runtime/flags.h"
-#include "runtime/json/base64.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 #include "services/crypto/crypto.h"
 #include "services/crypto/disk_keys.h"
 

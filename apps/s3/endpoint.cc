@@ -14,7 +14,7 @@
 #include "apps/s3/retry.h"
 #include "net/http/http_words.h"
 #include "net/tls/pem_files.h"
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 #include "services/objects/errors.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/checksums.h"

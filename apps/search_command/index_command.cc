@@ -14,7 +14,7 @@
 #include "apps/terminal/units.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
-#include "search/base/utf8.h"
+#include "runtime/text/utf8.h"
 #include "services/search/core/url.h"
 
 DEFINE_uint32(index_shards, 1, "number of shards of the new index");
@@ -108,7 +108,7 @@ int index_attach(int argc, char** argv) {
     const std::string index = parsed.positionals.size() > 1 ? parsed.positionals[1] : index_name_for(source);
     if (!source.starts_with('/') && !source.starts_with("s3://"))
         return usage_error(spec, "the first argument must be an absolute path or s3://BUCKET[/PREFIX]");
-    if (search::valid_utf8_prefix(source) != source.size()) return usage_error(spec, "the source must be UTF-8");
+    if (!is_utf8(source)) return usage_error(spec, "the source must be UTF-8");
     if (index.empty()) return usage_error(spec, "INDEX is empty");
     search::Json body;
     if (source.starts_with('/')) {

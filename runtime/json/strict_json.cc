@@ -7,26 +7,9 @@
 #include <memory>
 
 #include "runtime/text.h"
+#include "runtime/text/utf8.h"
 
 namespace sandstore {
-
-// No byte that begins nothing or is missing, no letter in a longer form than it needs, no half of a surrogate pair.
-bool is_utf8(std::string_view text) {
-    constexpr uint32_t kLeast[] = {0, 0x80, 0x800, 0x10000};  // With so many bytes behind the first.
-    while (!text.empty()) {
-        const auto first = static_cast<unsigned char>(text.front());
-        const size_t more = first < 0x80 ? 0 : first < 0xe0 ? 1 : first < 0xf0 ? 2 : 3;
-        if ((first >= 0x80 && first < 0xc2) || first > 0xf4 || more >= text.size()) return false;
-        uint32_t letter = more == 0 ? first : first & (0x3fu >> more);
-        for (const char c : text.substr(1, more)) {
-            if ((c & 0xc0) != 0x80) return false;
-            letter = letter << 6 | (c & 0x3fu);
-        }
-        if (letter < kLeast[more] || letter > 0x10ffff || (letter >= 0xd800 && letter < 0xe000)) return false;
-        text.remove_prefix(1 + more);
-    }
-    return true;
-}
 
 std::optional<Json::Value> parse_json(std::string_view text, std::string* error) {
     if (text.size() > kJsonBytesMax) {

@@ -22,6 +22,4 @@ std::string json_line(const Json::Value& value);
 // could carry it to another node.
 std::optional<std::string> json_string(const Json::Value& object, const char* name);
 
-bool is_utf8(std::string_view text);
-
 }  // namespace sandstore

@@ -14,10 +14,10 @@
 #include <charconv>
 #include <cstring>
 
+#include "runtime/text/utf8.h"
 #include "search/base/error.h"
 #include "search/base/json.h"
 #include "search/base/json_size.h"
-#include "search/base/utf8.h"
 
 namespace sandstore::search {
 

@@ -3,9 +3,9 @@
 #include <cmath>
 #include <utility>
 
+#include "runtime/text/utf8.h"
 #include "search/base/error.h"
 #include "search/base/json.h"
-#include "search/base/utf8.h"
 
 namespace sandstore::search {
 namespace {

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "runtime/crc32c.h"
+#include "runtime/text/base64.h"
 #include "search/base/error.h"
 
 namespace sandstore::search {
@@ -12,36 +13,6 @@ namespace {
 constexpr uint8_t kSearchIdVersion = 1;
 constexpr size_t kSearchIdShardsMax = 65'536;
 constexpr size_t kSearchIdNameBytesMax = 255;
-constexpr std::string_view kBase64Url = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
-// Without padding.
-std::string to_base64_url(std::string_view bytes) {
-    std::string text;
-    uint32_t pending = 0;
-    int bits = 0;
-    for (const char byte : bytes) {
-        pending = pending << 8 | static_cast<uint8_t>(byte);
-        for (bits += 8; bits >= 6; bits -= 6) text.push_back(kBase64Url[(pending >> (bits - 6)) & 63]);
-    }
-    if (bits > 0) text.push_back(kBase64Url[(pending << (6 - bits)) & 63]);
-    return text;
-}
-
-std::string from_base64_url(std::string_view text) {
-    std::string bytes;
-    uint32_t pending = 0;
-    int bits = 0;
-    for (const char letter : text) {
-        const size_t value = kBase64Url.find(letter);
-        if (value == std::string_view::npos) corrupt("not base64");
-        pending = pending << 6 | static_cast<uint32_t>(value);
-        bits += 6;
-        if (bits < 8) continue;
-        bits -= 8;
-        bytes.push_back(static_cast<char>(pending >> bits));
-    }
-    return bytes;
-}
 
 // Names repeat from shard to shard, so each is written once and then referred to by its number.
 void write_id_name(std::string_view name, std::vector<std::string_view>* names, ByteWriter* out) {
@@ -106,12 +77,12 @@ std::string SearchId::encode() const {
     }
     std::string bytes;
     ByteWriter(&bytes).fixed(crc32c(content));
-    return to_base64_url(bytes + content);
+    return base64url_encode(bytes + content);
 }
 
 SearchId SearchId::decode(std::string_view text, PhaseRequest::Scope scope) {
     try {
-        SearchId id = read_search_id(from_base64_url(text));
+        SearchId id = read_search_id(base64url_decode(text).value_or(""));
         if (id.scope != scope) corrupt("wrong kind of id");
         return id;
     } catch (const Error&) {

@@ -1,5 +1,6 @@
 // The entry points, the table of query types, and the compound queries.
 #include "search/query/parser.h"
+#include "runtime/text/base64.h"
 #include "search/base/json_size.h"
 
 #include <algorithm>
@@ -88,23 +89,10 @@ QueryPtr parse_match_none(QueryParser* parser, const Json& body) {
                           Parameters("match_none", body, ""));
 }
 
-// runtime/json/base64.h would link a second JSON library into the engine.
 std::string decode_wrapped_query(std::string_view text) {
-    constexpr std::string_view kDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    while (text.ends_with('=')) text.remove_suffix(1);
-    std::string bytes;
-    uint32_t bits = 0;
-    uint32_t bit_count = 0;
-    for (const char letter : text) {
-        const size_t digit = kDigits.find(letter);
-        if (digit == std::string_view::npos) parsing_error("[wrapper] query is not valid Base64");
-        bits = bits << 6 | static_cast<uint32_t>(digit);
-        bit_count += 6;
-        if (bit_count < 8) continue;
-        bit_count -= 8;
-        bytes += static_cast<char>(bits >> bit_count);
-    }
-    return bytes;
+    std::optional<std::string> bytes = base64_decode_lenient(text);
+    if (!bytes) parsing_error("[wrapper] query is not valid Base64");
+    return std::move(*bytes);
 }
 
 QueryPtr parse_wrapper(QueryParser* parser, const Json& body) {

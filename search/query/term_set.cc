@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "runtime/text.h"
-#include "search/base/utf8.h"
+#include "runtime/text/utf8.h"
 #include "search/store/dictionary.h"
 
 namespace sandstore::search::queries {

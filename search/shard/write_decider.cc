@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "runtime/text/utf8.h"
 #include "search/base/json_text.h"
-#include "search/base/utf8.h"
 #include "search/base/values.h"
 #include "search/mapping/mapping.h"
 

@@ -4,7 +4,8 @@
 #include <algorithm>
 #include <cstring>
 
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
+#include "runtime/text/utf8.h"
 #include "services/policy/request_context.h"
 
 namespace sandstore::console {
@@ -157,16 +158,11 @@ std::string with_user_name(std::string pattern, std::string_view user) {
 }
 
 std::string url_base64(std::string_view bytes) {
-    std::string text = base64_encode(bytes);
-    std::erase(text, '=');
-    for (char& letter : text) letter = letter == '+' ? '-' : letter == '/' ? '_' : letter;
-    return text;
+    return base64url_encode(bytes);
 }
 
 std::optional<std::string> from_url_base64(std::string_view text) {
-    std::string padded(text);
-    for (char& letter : padded) letter = letter == '-' ? '+' : letter == '_' ? '/' : letter;
-    return base64_decode(padded.append((4 - padded.size() % 4) % 4, '='));
+    return base64url_decode(text);
 }
 
 // The stored content type is never used, because the uploader chooses it. None of these types can contain a script.

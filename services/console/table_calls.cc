@@ -5,7 +5,7 @@
 #include "actors/objects/object_keys.h"
 #include "actors/table/search_tables.h"
 #include "runtime/hex.h"
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 #include "services/console/handlers.h"
 
 namespace sandstore::console {

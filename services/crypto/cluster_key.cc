@@ -1,7 +1,7 @@
 #include "services/crypto/cluster_key.h"
 
-#include "runtime/json/base64.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 #include "services/crypto/crypto.h"
 
 namespace sandstore {

@@ -8,9 +8,9 @@
 #include <memory>
 #include <optional>
 
-#include "runtime/json/base64.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 #include "services/etcd/error.h"
 
 namespace sandstore::etcd {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "runtime/json/base64.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 #include "services/policy/arn.h"
 
 namespace sandstore {

@@ -2,8 +2,8 @@
 // (docs/reference/s3-api.md). For its rights each of them is, in turn, what the request names.
 #include <deque>
 
-#include "runtime/json/base64.h"
 #include "runtime/json/strict_json.h"
+#include "runtime/text/base64.h"
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/batch.h"

@@ -1,6 +1,7 @@
 #include "services/s3/call.h"
 
 #include "runtime/json/strict_json.h"
+#include "runtime/text/utf8.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/settings.h"
 

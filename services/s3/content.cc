@@ -1,7 +1,7 @@
 #include "services/s3/content.h"
 
 #include "net/http/http_words.h"
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 #include "services/objects/lifecycle.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/settings.h"

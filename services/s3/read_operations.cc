@@ -1,6 +1,6 @@
 // GetObject, HeadObject, GetObjectAttributes. The gateway has read the version; all that is sent is of that one.
 #include "net/http/http_words.h"
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/byte_range.h"

@@ -1,5 +1,5 @@
 // Multipart uploads. Each part is a blob; completing copies no byte, and is one entry.
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 #include "services/s3/content.h"
 #include "services/s3/copy_content.h"
 #include "services/s3/long_operation.h"

@@ -1,4 +1,5 @@
 #include "services/status/index_names.h"
+#include "runtime/text/base64.h"
 
 #include <string_view>
 
@@ -6,7 +7,6 @@ namespace sandstore {
 namespace {
 
 constexpr std::string_view kBeforeIndexUuid = " of index ";
-constexpr const char* kIndexUuidLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 void add_index_labels(pb::GroupsReport::Finding* finding, std::vector<std::string*>* texts) {
     for (pb::GroupsReport::Range& range : *finding->mutable_examples()) {
@@ -24,7 +24,7 @@ bool name_indices(const IndexNames& names, std::string* text) {
     bool knows_all = true;
     for (size_t at = 0; (at = text->find(kBeforeIndexUuid, at)) != std::string::npos;) {
         at += kBeforeIndexUuid.size();
-        const auto name = names.find(text->substr(at, text->find_first_not_of(kIndexUuidLetters, at) - at));
+        const auto name = names.find(text->substr(at, text->find_first_not_of(kBase64UrlAlphabet, at) - at));
         if (name == names.end()) {
             knows_all = false;
         } else {

@@ -25,6 +25,24 @@ class FolderCycles(unittest.TestCase):
         self.assertEqual([place[:2] for place in found], [("apps/a/a.cc", 1), ("apps/b/b.h", 2), ("apps/c/c.cc", 1)])
 
 
+class SharedCodecs(unittest.TestCase):
+    COPIES = {"runtime/text/base64": '"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"',
+              "runtime/text/percent": "std::string my_percent_decode(std::string_view text) {",
+              "runtime/text/utf8": "bool is_valid_utf8(std::string_view text) {",
+              "runtime/text/edit_distance": "size_t edit_distance(std::string_view a, std::string_view b) {",
+              "apps/operator/http_request": "evhttp_make_request(connection, request, method, target);"}
+
+    def test_a_copy_is_found_outside_its_home(self):
+        for home, code in self.COPIES.items():
+            (name, line, what), = findings(tidy.shared_codecs, {f"{home}.cc": code, "services/x.cc": "\n" + code})
+            self.assertEqual((name, line), ("services/x.cc", 2))
+            self.assertIn(f"use {home}.h", what)
+
+    def test_calls_are_accepted(self):
+        code = "auto text = percent_decode(a, false); return is_utf8(*text) && edit_distance(a, b) < 2;"
+        self.assertEqual(findings(tidy.shared_codecs, {"services/x.cc": code}), [])
+
+
 class Links(unittest.TestCase):
     PAGE = "# TLS\n## Turn on `--tls`, again\n## TLS\n```sh\n# a comment\n```\n"
 

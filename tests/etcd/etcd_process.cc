@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "apps/operator/http_call.h"
-#include "runtime/json/base64.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 
 namespace sandstore {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
-#include "runtime/json/base64.h"
-#include "runtime/json/strict_json.h"
+#include "runtime/text/base64.h"
+#include "runtime/text/utf8.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/words.h"

@@ -4,9 +4,9 @@
 #include <set>
 
 #include "actors/objects/object_keys.h"
-#include "runtime/json/base64.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/words.h"

@@ -9,7 +9,7 @@
 
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 #include "services/crypto/crypto.h"
 #include "services/objects/errors.h"
 #include "services/policy/request_context.h"

@@ -3,7 +3,7 @@
 #include <openssl/evp.h>
 
 #include "runtime/check.h"
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 #include "services/crypto/crypto.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/checksums.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "runtime/json/strict_json.h"
+#include "runtime/text/utf8.h"
 #include "services/s3/protocol/words.h"
 #include "services/s3/protocol/xml.h"
 

@@ -2,9 +2,9 @@
 
 #include <set>
 
-#include "runtime/json/base64.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 #include "services/objects/errors.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/words.h"

@@ -1,6 +1,6 @@
 #include "services/s3/protocol/part_checks.h"
 
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/words.h"

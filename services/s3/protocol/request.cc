@@ -4,8 +4,8 @@
 
 #include "actors/objects/bucket_name.h"
 #include "actors/objects/object_keys.h"
-#include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "runtime/text/utf8.h"
 #include "services/objects/errors.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/error_fields.h"

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 #include "services/objects/errors.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/checksums.h"

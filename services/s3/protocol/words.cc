@@ -8,6 +8,7 @@
 #include "actors/objects/object_keys.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
+#include "runtime/text/percent.h"
 #include "services/objects/errors.h"
 #include "services/policy/condition_values.h"
 #include "services/s3/protocol/error_fields.h"
@@ -25,38 +26,24 @@ std::optional<uint64_t> parse_time(std::string_view text, const char* layout) {
     return static_cast<uint64_t>(std::max<time_t>(timegm(&parts) - ahead, 0)) * kSecondUs;
 }
 
+std::string decode_uri_part(std::string_view text, bool plus_is_space) {
+    std::optional<std::string> decoded = percent_decode(text, plus_is_space);
+    if (!decoded) fail({400, "InvalidURI"}, "A percent sign is not followed by two hexadecimal digits.");
+    return std::move(*decoded);
+}
+
 }  // namespace
 
 std::string url_encode(std::string_view text, bool keep_slashes) {
-    constexpr std::string_view kDigits = "0123456789ABCDEF";
-    std::string encoded;
-    encoded.reserve(text.size());
-    for (const unsigned char c : text) {
-        const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-        if (is_letter || c == '-' || c == '.' || c == '_' || c == '~' || (c == '/' && keep_slashes)) {
-            encoded += static_cast<char>(c);
-        } else {
-            encoded += {'%', kDigits[c >> 4], kDigits[c & 15]};
-        }
-    }
-    return encoded;
+    return percent_encode(text, keep_slashes ? "-._~/" : "-._~");
 }
 
 std::string url_decode(std::string_view text) {
-    std::string decoded;
-    for (size_t at = text.find('%'); at != std::string_view::npos; at = text.find('%')) {
-        const auto byte = at + 2 < text.size() ? whole_number(text.substr(at + 1, 2), 16) : std::nullopt;
-        if (!byte) fail({400, "InvalidURI"}, "A percent sign is not followed by two hexadecimal digits.");
-        decoded.append(text, 0, at) += static_cast<char>(*byte);
-        text.remove_prefix(at + 3);
-    }
-    return decoded += text;
+    return decode_uri_part(text, false);
 }
 
 std::string form_decode(std::string_view text) {
-    std::string spaced(text);
-    std::ranges::replace(spaced, '+', ' ');
-    return url_decode(spaced);
+    return decode_uri_part(text, true);
 }
 
 std::string_view trimmed(std::string_view text, std::string_view of) {

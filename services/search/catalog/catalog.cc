@@ -3,6 +3,7 @@
 #include "actors/table/search_tables.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
+#include "runtime/text/base64.h"
 #include "search/index/index_changes.h"
 #include "search/index/index_expression.h"
 #include "services/search/catalog/index_lifecycle.h"
@@ -20,9 +21,8 @@ MetadataPointer metadata_of(const CatalogPointer& state) {
 }
 
 std::string make_index_uuid(const s3::World& world) {
-    constexpr std::string_view kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     std::string uuid = world.random(kUuidLetters);
-    for (char& letter : uuid) letter = kLetters[static_cast<uint8_t>(letter) % kLetters.size()];
+    for (char& letter : uuid) letter = kBase64UrlAlphabet[static_cast<uint8_t>(letter) % kBase64UrlAlphabet.size()];
     return uuid;
 }
 

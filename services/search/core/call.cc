@@ -2,8 +2,8 @@
 #include "services/search/core/call.h"
 
 #include <algorithm>
-#include <numeric>
 
+#include "runtime/text/edit_distance.h"
 #include "search/base/values.h"
 #include "services/objects/router.h"
 #include "services/search/catalog/catalog.h"
@@ -25,19 +25,6 @@ const std::string* find_value(const Call::Values& values, std::string_view name)
         if (key == name) return &value;
     }
     return nullptr;
-}
-
-size_t edit_distance(std::string_view one, std::string_view other) {
-    std::vector<size_t> row(other.size() + 1);
-    std::iota(row.begin(), row.end(), 0);
-    for (const char letter : one) {
-        size_t diagonal = row[0]++;
-        for (size_t i = 1; i < row.size(); ++i) {
-            const size_t replaced = std::exchange(diagonal, row[i]) + (letter == other[i - 1] ? 0 : 1);
-            row[i] = std::min({replaced, row[i] + 1, row[i - 1] + 1});
-        }
-    }
-    return row.back();
 }
 
 std::string suggestion_for(std::string_view name, std::string_view known) {

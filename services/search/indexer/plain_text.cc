@@ -7,14 +7,13 @@
 #include <cstdlib>
 #include <memory>
 
-#include "search/base/utf8.h"
+#include "runtime/text/utf8.h"
 
 namespace sandstore::search {
 namespace {
 
 using namespace std::string_view_literals;
 
-constexpr char32_t kReplacementCharacter = 0xFFFD;
 constexpr size_t kTextPerControlMin = 50;  // Random bytes have a control character in every eleven.
 
 // The characters 0x80 to 0x9F.
@@ -36,12 +35,6 @@ bool is_surrogate(char32_t unit, char32_t first) {
 
 char32_t join_surrogates(char32_t high, char32_t low) {
     return 0x10000 + ((high - 0xD800) << 10) + (low - 0xDC00);
-}
-
-void append_character(char32_t character, std::string* out) {
-    if (character > 0x10FFFF || (character >= 0xD800 && character < 0xE000)) character = kReplacementCharacter;
-    utf8proc_uint8_t bytes[4];
-    out->append(bytes, bytes + utf8proc_encode_char(static_cast<utf8proc_int32_t>(character), bytes));
 }
 
 // Text may have white space, the bell and the backspace, DOS's end of file, and terminal escapes.
@@ -75,7 +68,7 @@ std::u32string decode_wide(std::string_view bytes, const WideEncoding& encoding)
 
 std::string encode_as_utf8(const std::u32string& text) {
     std::string out;
-    for (const char32_t character : text) append_character(character, &out);
+    for (const char32_t character : text) append_utf8(character, &out);
     return out;
 }
 
@@ -136,7 +129,7 @@ size_t append_json_escape(std::string_view text, std::string* out) {
     const char32_t unit = unicode_escape_in(text);
     const char32_t next = unicode_escape_in(text.substr(6));
     const bool is_pair = is_surrogate(unit, 0xD800) && is_surrogate(next, 0xDC00);
-    append_character(is_pair ? join_surrogates(unit, next) : std::max(unit, U' '), out);
+    append_utf8(is_pair ? join_surrogates(unit, next) : std::max(unit, U' '), out);
     return is_pair ? 12 : 6;
 }
 
@@ -210,7 +203,7 @@ std::string to_utf8(std::string_view bytes) {
         text += bytes.substr(0, valid);
         if (valid == bytes.size()) return text;
         const auto byte = static_cast<uint8_t>(bytes[valid]);
-        append_character(byte >= 0x80 && byte < 0xA0 ? kWindows1252[byte - 0x80] : byte, &text);
+        append_utf8(byte >= 0x80 && byte < 0xA0 ? kWindows1252[byte - 0x80] : byte, &text);
         bytes.remove_prefix(valid + 1);
     }
 }

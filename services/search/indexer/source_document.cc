@@ -5,7 +5,7 @@
 #include "net/tls/signer.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
-#include "search/base/utf8.h"
+#include "runtime/text/utf8.h"
 #include "services/access/audit_chain.h"
 #include "services/search/core/url.h"
 #include "services/search/indexer/plain_text.h"

@@ -1,7 +1,7 @@
 #include "actors/fs/posix_acl.h"
 #include "apps/common/acl_text.h"
-#include "runtime/json/base64.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 #include "tests/fuzz/seeds/corpus.h"
 
 namespace sandstore {

@@ -1,7 +1,7 @@
 // XML and JSON of S3: as each of a bucket's settings, as an ACL, as a batch, as the policy of a form and as the wish
 // for a presigned URL. And as a text in XML that is written here, which must be read back the same.
 #include "runtime/check.h"
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 #include "services/objects/errors.h"
 #include "services/objects/lifecycle.h"
 #include "services/s3/protocol/attributes.h"

@@ -4,9 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "actors/etcd/etcd_poller.h"
-#include "runtime/json/base64.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 #include "tests/kit/step_kit.h"
 
 namespace sandstore {

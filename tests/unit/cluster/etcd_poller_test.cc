@@ -5,10 +5,10 @@
 
 #include "actors/cluster/member_record.h"
 #include "actors/cluster/view_cache.h"
-#include "runtime/json/base64.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 #include "tests/kit/step_kit.h"
 
 namespace sandstore {

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 
 namespace sandstore {
 namespace {

@@ -1,9 +1,10 @@
-#include "search/base/utf8.h"
+#include "runtime/text/utf8.h"
 
+#include <array>
 #include <cstdint>
 #include <cstring>
 
-namespace sandstore::search {
+namespace sandstore {
 
 // RFC 3629, section 4. The second byte's range excludes overlong forms, surrogates and values above U+10FFFF.
 size_t utf8_sequence_bytes(std::string_view text) {
@@ -39,4 +40,13 @@ size_t valid_utf8_prefix(std::string_view text) {
     return at;
 }
 
-}  // namespace sandstore::search
+void append_utf8(char32_t character, std::string* text) {
+    constexpr std::array<uint32_t, 4> kLeadBits = {0x00, 0xC0, 0xE0, 0xF0};
+    if (character > 0x10FFFF || (character >= 0xD800 && character < 0xE000)) character = 0xFFFD;
+    unsigned more = 0;
+    for (const char32_t limit : {0x80U, 0x800U, 0x10000U}) more += character >= limit ? 1 : 0;
+    text->push_back(static_cast<char>(kLeadBits.at(more) | character >> (6 * more)));
+    while (more-- > 0) text->push_back(static_cast<char>(0x80 | (character >> (6 * more) & 0x3F)));
+}
+
+}  // namespace sandstore

@@ -1,10 +1,11 @@
-// UTF-8 validation.
+// UTF-8 validation and encoding.
 #pragma once
 
 #include <cstddef>
+#include <string>
 #include <string_view>
 
-namespace sandstore::search {
+namespace sandstore {
 
 inline constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 
@@ -14,4 +15,11 @@ size_t utf8_sequence_bytes(std::string_view text);
 // Returns the offset of the first invalid byte, or the size of `text`.
 size_t valid_utf8_prefix(std::string_view text);
 
-}  // namespace sandstore::search
+inline bool is_utf8(std::string_view text) {
+    return valid_utf8_prefix(text) == text.size();
+}
+
+// Appends a character. A surrogate or a value above U+10FFFF becomes U+FFFD.
+void append_utf8(char32_t character, std::string* text);
+
+}  // namespace sandstore
