@@ -1,10 +1,10 @@
 #include "services/api/cluster_api.h"
 
 #include "net/http/browsers.h"
+#include "runtime/text/percent.h"
 #include "services/api/calls.h"
 #include "services/http/csrf.h"
 #include "services/http/route_table.h"
-#include "services/s3/protocol/words.h"
 
 namespace sandstore::api {
 
@@ -151,7 +151,8 @@ Task<HttpAnswerText> ClusterApi::serve_access(const Guest& guest, HttpExchange& 
     const RequestHead& head = exchange.head();
     pb::AccessCall call;
     call.set_method(head.only_reads() ? "GET" : head.method);
-    call.set_path(s3::url_decode(head.path().substr(kAccessPrefix.size())));
+    const std::string_view path = head.path().substr(kAccessPrefix.size());
+    call.set_path(percent_decode(path, false).value_or(std::string(path)));
     call.set_json(body);
     const Awaited<HttpAnswerText> answered;
     options.keeper->call(guest, std::move(call), next_request_id(), Gatekeeper::kPatienceUs,

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "net/tls/signer.h"
-#include "runtime/json/base64.h"
+#include "runtime/text/base64.h"
 
 namespace sandstore {
 namespace {
@@ -31,7 +31,7 @@ ShownCredentials ShownCredentials::in(const RequestHead& head) {
     Scheme scheme = Scheme::kBearer;
     if (take_scheme(&text, "basic")) {
         scheme = Scheme::kBasic;
-        decoded = base64_decode(std::string(text).append((4 - text.size() % 4) % 4, '=')).value_or("");
+        decoded = base64_decode_lenient(text).value_or("");
         text = decoded;
     } else if (!take_scheme(&text, "bearer")) {
         return {.scheme = Scheme::kOther, .token = text};

@@ -1,13 +1,11 @@
 #include "services/status/http_server.h"
 
-#include <event2/http.h>
-
 #include <algorithm>
-#include <cstdlib>
 
 #include "net/http/browsers.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
+#include "runtime/text/percent.h"
 #include "services/http/csrf.h"
 #include "services/http/route_table.h"
 #include "services/status/page_files.h"
@@ -32,20 +30,11 @@ constexpr char kConsolePolicy[] = "; require-trusted-types-for 'script'; trusted
 
 QueryParameters query_of(std::string_view rest) {
     QueryParameters parameters;
-    const auto decoded = [](std::string_view text) {
-        size_t length = 0;
-        char* bytes = evhttp_uridecode(std::string(text).c_str(), 1, &length);
-        const std::string value(bytes == nullptr ? "" : bytes, bytes == nullptr ? 0 : length);
-        free(bytes);
-        return value;
-    };
-    // A name may have no value, as in ?verbose.
+    const auto decoded = [](std::string_view text) { return percent_decode(text, true).value_or(std::string(text)); };
     while (!rest.empty()) {
-        const std::string_view part = rest.substr(0, rest.find('&'));
-        rest.remove_prefix(std::min(rest.size(), part.size() + 1));
-        const size_t equals = part.find('=');
-        const std::string_view value = equals == std::string_view::npos ? "" : part.substr(equals + 1);
-        if (!part.empty()) parameters.emplace(decoded(part.substr(0, equals)), decoded(value));
+        std::string_view value = take_item(&rest, '&');  // A name may have none, as in ?verbose.
+        const std::string_view name = take_item(&value, '=');
+        if (!name.empty()) parameters.emplace(decoded(name), decoded(value));
     }
     return parameters;
 }

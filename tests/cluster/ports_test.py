@@ -228,6 +228,7 @@ class Ports(AccessTest):
         for target in ("/api/buckets/bucket", "/livez", "/api/search/index/_count", "/", "/api/me", "/status"):
             policy = self.succeeds(client.ask(f"GET {target}")).headers.get("Content-Security-Policy", "")
             self.assertEqual("sandbox" in policy, target.startswith("/api/"), target)
+        self.assertEqual(client.ask("GET /access/users/%zz").status, 400)
         client.key = None
         self.assertEqual(client.ask("GET /api/buckets/bucket").status, 401)
 
