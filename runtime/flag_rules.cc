@@ -1,4 +1,5 @@
 // What values flags accept beyond their type.
+#include <cctype>
 #include <charconv>
 #include <limits>
 
@@ -67,24 +68,34 @@ ValueRule number_between(int64_t least, int64_t most, std::string_view unit) {
             }};
 }
 
+// The grammar is in docs/reference/limits.md, and parseSize() in the web console has the same one.
 std::optional<uint64_t> parse_size(std::string_view text) {
-    size_t digits = 0;
-    while (digits < text.size() && text[digits] >= '0' && text[digits] <= '9') ++digits;
-    const std::optional<uint64_t> number = parse_number<uint64_t>(text.substr(0, digits));
-    if (!number) return std::nullopt;
-    const std::string_view unit = text.substr(digits);
-    unsigned shift = 0;
-    if (unit == "KiB" || unit == "K" || unit == "k") {
-        shift = 10;
-    } else if (unit == "MiB" || unit == "M" || unit == "m") {
-        shift = 20;
-    } else if (unit == "GiB" || unit == "G" || unit == "g") {
-        shift = 30;
-    } else if (!unit.empty() && unit != "B") {
+    constexpr std::string_view kDigits = "0123456789", kPowers = "kmgtp";
+    const auto take = [&text](std::string_view letters) {
+        const std::string_view taken = text.substr(0, text.find_first_not_of(letters));
+        text.remove_prefix(taken.size());
+        return taken;
+    };
+    const std::string_view whole = take(kDigits);
+    if (take(".").size() > 1) return std::nullopt;
+    const std::string_view fraction = take(kDigits);
+    if (whole.empty() && fraction.empty()) return std::nullopt;
+    take(" ");
+    std::string unit(text);
+    for (char& letter : unit) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+    if (unit.ends_with('b')) unit.pop_back();
+    if (unit.size() == 2 && unit.back() == 'i') unit.pop_back();
+    if (unit.size() > 1 || kPowers.find(unit) == std::string_view::npos) return std::nullopt;
+    const size_t shift = unit.empty() ? 0 : 10 * (kPowers.find(unit) + 1);
+
+    // A fraction of a byte is rounded up, because a size of 0 often means that there is no limit.
+    uint64_t rest = 0;
+    for (auto digit = fraction.rbegin(); digit != fraction.rend(); ++digit)
+        rest = ((static_cast<uint64_t>(*digit - '0') << shift) + rest + 9) / 10;
+    const std::optional<uint64_t> number = parse_number<uint64_t>(whole.empty() ? "0" : whole);
+    if (!number || (shift == 0 && rest != 0) || *number > (std::numeric_limits<uint64_t>::max() - rest) >> shift)
         return std::nullopt;
-    }
-    if (*number > (std::numeric_limits<uint64_t>::max() >> shift)) return std::nullopt;
-    return *number << shift;
+    return (*number << shift) + rest;
 }
 
 ValueRule size_between(uint64_t least_bytes, uint64_t most_bytes) {

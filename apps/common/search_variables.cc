@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <charconv>
 
 #include "actors/cluster/member_record.h"
 #include "apps/common/common_flags.h"
@@ -41,22 +40,6 @@ bool lacks_master_role() {
 std::string lower_case_value(std::string text) {
     for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
     return text;
-}
-
-// Parses sizes as Docker and the JVM write them: 2G, 2GB, 2GiB, 512m, 1.5g. All units are powers of 1024.
-std::optional<uint64_t> parse_max_memory(const std::string& text) {
-    double number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, std::chars_format::fixed);
-    if (error != std::errc()) return std::nullopt;
-    std::string unit = lower_case_value(end);
-    if (unit.starts_with(' ')) unit.erase(0, 1);
-    if (unit.ends_with('b')) unit.pop_back();
-    if (unit.size() == 2 && unit.back() == 'i') unit.pop_back();
-    const size_t power = unit.empty() ? 0 : std::string_view("bkmgt").find(unit.front());
-    if (unit.size() > 1 || power == std::string_view::npos) return std::nullopt;
-    const double bytes = number * static_cast<double>(uint64_t{1} << (10 * power));
-    const bool is_in_range = bytes >= kMaxMemoryBytesMin && bytes <= kMaxMemoryBytesMax;
-    return is_in_range ? std::optional(static_cast<uint64_t>(bytes)) : std::nullopt;
 }
 
 struct RaftPeerEntry {
@@ -165,8 +148,9 @@ void apply_bootstrap(AliasSetter& aliases) {
 }
 
 void apply_max_memory(AliasSetter& aliases) {
-    const std::optional<uint64_t> bytes = parse_max_memory(aliases.value("MAX_MEMORY"));
-    if (!bytes) return aliases.ignore("MAX_MEMORY", "expected a size from 128M to 1T, such as 512M or 2GB");
+    const std::optional<uint64_t> bytes = parse_size(aliases.value("MAX_MEMORY"));
+    if (!bytes || *bytes < kMaxMemoryBytesMin || *bytes > kMaxMemoryBytesMax)
+        return aliases.ignore("MAX_MEMORY", "expected a size from 128M to 1T, such as 512M or 2GB");
     // A value that was meant for another program could put the state of an existing node over its limit.
     if (!is_search_node()) return aliases.ignore("MAX_MEMORY", kNeedsSearchNode);
     for (const auto& [flag, eighths, bytes_min] : kMemoryShares) {

@@ -390,7 +390,15 @@ TEST(FlagRules, sizes) {
     EXPECT_EQ(parse_size("64KiB"), 65536u);
     EXPECT_EQ(parse_size("8M"), 8u << 20);
     EXPECT_EQ(parse_size("2G"), 2ull << 30);
-    for (const std::string_view bad : {"", "M", "-1", "1X", "1 M", "1.5M", "99999999999999999999", "99999999999999G"}) {
+    for (const std::string_view text : {"10 GB", "10gb", "10 GiB", "10Gi", "10.0 g", "10240 MB"})
+        EXPECT_EQ(parse_size(text), 10ull << 30) << text;
+    EXPECT_EQ(parse_size("1.5 TB"), 3ull << 39);
+    EXPECT_EQ(parse_size("2 PiB"), 2ull << 50);
+    EXPECT_EQ(parse_size("0.1K"), 103u);
+    EXPECT_EQ(parse_size("0.00000001K"), 1u);
+    EXPECT_EQ(parse_size("18446744073709551615 B"), UINT64_MAX);
+    for (const std::string_view bad : {"", "M", ".", "-1", "1X", "1.5", "1,5 GB", "1..5G", "1.2.3G", "1 G B", "1iB",
+                                       "1e3", "1 BB", "99999999999999999999", "99999999999999G", "16384 PB"}) {
         EXPECT_FALSE(parse_size(bad)) << bad;
     }
     EXPECT_FALSE(node({"--chunk-size=64K"}).exit_code);
