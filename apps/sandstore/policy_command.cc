@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <ctime>
 
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
@@ -61,6 +62,16 @@ bool add_context(std::string_view text, RequestContext* context) {
     return true;
 }
 
+// Every real request has these keys.
+void add_current_time(RequestContext* context) {
+    const std::time_t now = std::time(nullptr);
+    std::tm parts{};
+    char text[32];
+    const size_t length = std::strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&now, &parts));
+    context->add("aws:CurrentTime", std::string(text, length));
+    context->add("aws:EpochTime", str_cat(now));
+}
+
 int tell(const Json::Value& json, const std::string& line, int status) {
     if (FLAGS_json) {
         std::printf("%s\n", json_line(json).c_str());
@@ -107,9 +118,12 @@ int policy_check(int argc, char** argv) {
     const bool is_name = !FLAGS_policy_principal.empty() && !FLAGS_policy_principal.starts_with("arn:");
     AccessRequest request = access_request(str_cat(is_name ? "arn:aws:iam:::user/" : "", FLAGS_policy_principal),
                                            FLAGS_policy_action, FLAGS_policy_resource);
-    if (!add_context(FLAGS_policy_context, &request.context)) {
+    RequestContext given;
+    if (!add_context(FLAGS_policy_context, &given)) {
         return usage_error(check_spec(), "bad --context: expected KEY=VALUE,... like aws:SourceIp=10.0.0.7");
     }
+    add_current_time(&request.context);
+    request.context.replace_with(given);
     const Policy* const policies[] = {&*policy};
     return tell_decision(decide(request, policies));
 }

@@ -53,6 +53,7 @@ void add_circumstances(const Guest& guest, uint64_t wall_us, RequestContext* con
     context->add("aws:SecureTransport", str_cat(guest.secure));
     context->add("aws:CurrentTime", iso_time(wall_us));
     context->add("aws:EpochTime", str_cat(wall_us / 1'000'000));
+    if (guest.assumed != nullptr) context->replace_with(*guest.assumed);
 }
 
 Gatekeeper::Gatekeeper(event_base* base, Dispatcher& dispatcher, GateOptions options)
@@ -269,18 +270,24 @@ Limiter::Grant Gatekeeper::pace(std::string_view user, std::string_view source, 
     return limiter_.pace(cache_.directory(), user, source, api, bytes, dispatcher_.now_us());
 }
 
-// Leaves in `event` the right that decided.
 pb::Status Gatekeeper::check_rights(const Guest& guest, const Account& account, const Need& need,
                                     AuditEvent* event) const {
+    return check_permissions(guest, account, need, account.has_own_policies ? dispatcher_.wall_us() : 0, event);
+}
+
+pb::Status check_permissions(const Guest& guest, const Account& account, const Need& need, uint64_t wall_us,
+                             AuditEvent* event, PolicyVerdict* verdict) {
     AccessRequest request;
     if (account.has_own_policies) {  // Those that come with Sandstore ask for nothing of this.
         request = access_request(account.principal, "", "");
-        add_circumstances(guest, dispatcher_.wall_us(), &request.context);
+        add_circumstances(guest, wall_us, &request.context);
     }
     Decision decision{Decision::kAllow};
     for (const Need::Right& right : need.rights) {
-        if (right.resource.size() > kResourceBytesMax)
+        if (right.resource.size() > kResourceBytesMax) {
+            if (verdict != nullptr) verdict->why = "denied: the resource name is too long";
             return make_status(pb::STATUS_EACCES, "the resource name is too long");
+        }
         request.action = event->action = right.action;
         request.resource = event->resource = right.resource;
         decision = decide(request, account.policies);
@@ -296,6 +303,7 @@ pb::Status Gatekeeper::check_rights(const Guest& guest, const Account& account, 
         event->action = right.action;
         event->resource = right.resource;
     }
+    if (verdict != nullptr) *verdict = {decision.result, decision.why()};
     if (decision.is_allowed()) return {};
     return make_status(pb::STATUS_EACCES,
                        str_cat(request.action, request.resource == "*" ? "" : str_cat(" on ", request.resource),

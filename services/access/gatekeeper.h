@@ -24,6 +24,7 @@
 #include "services/access/audit_log.h"
 #include "services/access/directory_cache.h"
 #include "services/access/limiter.h"
+#include "services/policy/decision.h"
 
 namespace sandstore {
 
@@ -47,10 +48,15 @@ struct Guest {
     std::string subject;           // AuditEvent::subject of the lines that note() writes, such as for a failed login.
     int64_t certified_from_s = 0;  // The start of that certificate's validity, in Unix time.
     uint64_t session = 0;          // The id of the web console session (logouts.h) that stands for the key, or 0.
+    const RequestContext* assumed = nullptr;  // When a policy is tried: these replace the request's condition values.
 };
 
 // Where from, how and when: what conditions of policies may ask at every door.
 void add_circumstances(const Guest& guest, uint64_t wall_us, RequestContext* context);
+
+// Decides `need` by the account's policies: OK or EACCES. Leaves in `event` the permission that decided.
+pb::Status check_permissions(const Guest& guest, const Account& account, const Need& need, uint64_t wall_us,
+                             AuditEvent* event, PolicyVerdict* verdict = nullptr);
 
 // What is decided about one request.
 struct Pass {

@@ -114,6 +114,18 @@ std::string Decision::why() const {
                    policy->name.empty() ? "" : str_cat(" of ", one_line(policy->name)));
 }
 
+std::vector<std::string> condition_keys_for(const AccessRequest& request, const Policy& policy) {
+    std::vector<std::string> keys;
+    for (const PolicyStatement& statement : policy.statements) {
+        if (!concerns(statement, request.principal, false) || !covers_action(statement, request) ||
+            !covers(statement.resources, request.resource, request.context)) {
+            continue;
+        }
+        for (const Condition& condition : statement.conditions) condition.add_keys(&keys);
+    }
+    return keys;
+}
+
 Decision decide(const AccessRequest& request, std::span<const Policy* const> identity_policies,
                 const Policy* resource_policy) {
     Decision decision;

@@ -12,6 +12,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "services/policy/policy.h"
 #include "services/policy/request_context.h"
@@ -39,6 +40,15 @@ struct Decision {
     bool is_allowed() const { return result == kAllow; }
     std::string why() const;  // `denied by statement 2 ("NoDeletes") of office-hours`
 };
+
+// The outcome of all the rules of a front end, in a form that outlives the policies.
+struct PolicyVerdict {
+    Decision::Result result = Decision::kDefaultDeny;
+    std::string why;
+};
+
+// Returns the condition keys, in lower case, of the statements that cover the request's action and resource.
+std::vector<std::string> condition_keys_for(const AccessRequest& request, const Policy& policy);
 
 // The policies of the principal (its own, its groups' and its role's), and that of the resource if it has one.
 Decision decide(const AccessRequest& request, std::span<const Policy* const> identity_policies,

@@ -22,6 +22,10 @@ void RequestContext::add_all(const RequestContext& other) {
     }
 }
 
+void RequestContext::replace_with(const RequestContext& other) {
+    for (const auto& [key, values] : other.values_) values_[key] = values;
+}
+
 const RequestContext::Values* RequestContext::find(std::string_view key) const {
     const auto found = values_.find(key);
     return found == values_.end() ? nullptr : &found->second;

@@ -18,6 +18,7 @@ class RequestContext {
     // or ForAnyValue never hold for a key that has several.
     void add(std::string_view key, std::string value);
     void add_all(const RequestContext& other);
+    void replace_with(const RequestContext& other);  // The values of each key that `other` has.
     // Null when the request has no such key. The key is in lower case here, as policies keep it.
     const Values* find(std::string_view key) const;
 

@@ -259,6 +259,22 @@ std::string problem_with_statement(const PolicyStatement& statement) {
 
 }  // namespace
 
+std::optional<std::string> canonical_action(std::string_view action) {
+    const std::string wanted = lower_case(action);
+    for (const KnownAction& known : known_actions()) {
+        if (lower_case(known.name) == wanted) return known.name;
+    }
+    return std::nullopt;
+}
+
+bool applies_to_resource(std::string_view action, const std::string& resource) {
+    const auto known = std::ranges::find(known_actions(), action, &KnownAction::name);
+    if (known == known_actions().end()) return true;
+    constexpr ResourceKinds kAlwaysNamed = kS3Resources | kTableResource | kIndexResource | kNodeResource;
+    if (resource == "*") return (known->kinds & ~kAlwaysNamed) != 0;
+    return (known->kinds & kinds_of_resource(resource)) != 0;
+}
+
 std::string problem_with_vocabulary(const Policy& policy) {
     for (const PolicyStatement& statement : policy.statements) {
         const std::string problem = problem_with_statement(statement);

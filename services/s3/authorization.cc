@@ -60,18 +60,30 @@ bool Authorization::is_unrestricted(std::string_view action, const Bucket* in) c
 bool Authorization::allows(const Permission& permission, const Bucket* in) const {
     if (is_unrestricted(permission.action, in)) return true;
     const Account* caller = account();
-    if (caller == nullptr) return false;
+    return caller != nullptr && allows(*caller, permission, in, nullptr);
+}
+
+bool Authorization::allows(const Account& caller, const Permission& permission, const Bucket* in,
+                           PolicyVerdict* verdict) const {
+    const auto conclude = [verdict](Decision::Result result, const char* why) {
+        if (verdict != nullptr) *verdict = {result, why};
+        return result == Decision::kAllow;
+    };
+    if (is_unrestricted(permission.action, in)) return conclude(Decision::kAllow, "allowed: the user is root");
     std::optional<Policy> edited;
-    const Policy* policy = in == nullptr ? nullptr : policy_of(*in, *caller, &edited);
-    AccessRequest asked = access_request(caller->principal, permission.action, permission.resource);
-    if (policy != nullptr || caller->has_own_policies) {
+    const Policy* policy = in == nullptr ? nullptr : policy_of(*in, caller, &edited);
+    AccessRequest asked = access_request(caller.principal, permission.action, permission.resource);
+    if (policy != nullptr || caller.has_own_policies) {
         asked.context.add_all(permission.facts);
         add_circumstances(guest_, gateway_.store().router().wall_us(), &asked.context);
     }
-    const Decision decision = decide(asked, caller->policies, policy);
+    const Decision decision = decide(asked, caller.policies, policy);
+    if (verdict != nullptr) *verdict = {decision.result, decision.why()};
     if (decision.result == Decision::kExplicitDeny || in == nullptr) return decision.is_allowed();
-    return (decision.is_allowed() && !(user_.empty() && in->settings.restrict_public())) ||
-           is_granted_by_acl(permission.action, in->settings, permission.object_acl, !user_.empty());
+    if (decision.is_allowed() && !(user_.empty() && in->settings.restrict_public())) return true;
+    if (is_granted_by_acl(permission.action, in->settings, permission.object_acl, !user_.empty()))
+        return conclude(Decision::kAllow, "allowed by a canned ACL");
+    return decision.is_allowed() && conclude(Decision::kExplicitDeny, "denied by the bucket's public access block");
 }
 
 bool Authorization::may_allow(std::string_view action, std::string_view prefix, const Bucket& in) const {

@@ -36,6 +36,8 @@ class Authorization final : public RequestGuard {
     // Returns true if no policy can restrict the action, which is so for root. `in` is null without a bucket.
     bool is_unrestricted(std::string_view action, const Bucket* in) const;
     bool allows(const Permission& permission, const Bucket* in) const;
+    // The same for `caller`, who need not be the guest's user. `verdict` may be null, or receives the explanation.
+    bool allows(const Account& caller, const Permission& permission, const Bucket* in, PolicyVerdict* verdict) const;
     // Returns false only if the action is certain to be refused on every resource that starts with `prefix`.
     bool may_allow(std::string_view action, std::string_view prefix, const Bucket& in) const;
     void remember(Permission permission, const Bucket* in, std::string_view key);  // For confirm().
