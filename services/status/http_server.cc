@@ -20,7 +20,7 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kEvictAfterUs = 100'000;  // So long a request has to come when others wait for the slot.
-constexpr size_t kGuardedBodyBytesMax = 32 << 10;
+constexpr size_t kGuardedBodyBytesMax = 48 << 10;
 constexpr int kOk = 200, kNotModified = 304, kBadRequest = 400, kForbidden = 403, kNotFound = 404,
               kMethodNotAllowed = 405, kMisdirected = 421, kUnknownMethod = 501, kUnavailable = 503;
 constexpr std::string_view kMethods[] = {"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"};
