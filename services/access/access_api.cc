@@ -13,7 +13,7 @@ namespace sandstore {
 namespace {
 
 constexpr uint32_t kOk = 200, kCreated = 201, kBadRequest = 400, kNotFound = 404, kMethodNotAllowed = 405,
-                   kConflict = 409;
+                   kConflict = 409, kRecordChanged = 412;
 
 constexpr std::string_view kOwnKeys = "own-keys";
 constexpr Json::ArrayIndex kOwnKeysMax = 5;
@@ -34,7 +34,7 @@ Target target_of(std::string_view path) {
 
 std::optional<Json::Value> body_of(const pb::AccessCall& call, std::string* error) {
     *error = "expected a JSON object of at most 32 KiB";
-    if (call.json().size() > IdentityTable::kRecordBytesMax) return std::nullopt;
+    if (call.json().size() > kAccessCallBytesMax) return std::nullopt;
     std::optional<Json::Value> body = parse_json(call.json().empty() ? "{}" : call.json(), error);
     return body && body->isObject() ? body : std::nullopt;
 }
@@ -133,6 +133,9 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
     std::string problem;
     std::optional<Json::Value> body = body_of(call, &problem);
     if (!body) return refusal(kBadRequest, problem);
+    body->removeMember("expected");
+    if (json_line(*body).size() > IdentityTable::kRecordBytesMax)
+        return refusal(kBadRequest, "expected a JSON object of at most 32 KiB");
     if (body->get("name", {}) == target.name) body->removeMember("name");  // What GET gave can be put back.
     const Directory::Record* before = directory.find(target.kind->collection, target.name);
     Json::Value record = call.method() == "PATCH" ? before->fields : Json::Value(Json::objectValue);
@@ -165,6 +168,26 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
     return plan;
 }
 
+// Numbers are compared as a JavaScript client returns them, which does not tell 1.0 from 1.
+bool is_same_json(const Json::Value& one, const Json::Value& other) {
+    if (one.isNumeric() && other.isNumeric()) return one.asDouble() == other.asDouble();
+    if (one.type() != other.type() || one.size() != other.size() || one.empty()) return one == other;
+    for (auto left = one.begin(), right = other.begin(); left != one.end(); ++left, ++right) {
+        if (left.key() != right.key() || !is_same_json(*left, *right)) return false;
+    }
+    return one.isArray() || one.isObject() || one == other;
+}
+
+// The change is committed only if the identities are still those that it was planned on, which makes this atomic.
+bool is_as_expected(const pb::AccessCall& call, const Target& target, const Directory::Record* record) {
+    std::string ignored;
+    const std::optional<Json::Value> body = body_of(call, &ignored);
+    if (!body || !body->isMember("expected")) return true;
+    Json::Value expected = (*body)["expected"];
+    if (record == nullptr || !expected.isObject()) return record == nullptr && expected.isNull();
+    return is_same_json(shown(target.name, std::move(expected)), shown(target.name, record->fields));
+}
+
 AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const ClusterKey& key, uint64_t wall_us) {
     const Target target = target_of(call.path());
     if (target.kind == nullptr)
@@ -179,6 +202,10 @@ AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const Cl
     if (const std::string problem = problem_with_name(*target.kind, target.name); !problem.empty())
         return refusal(kBadRequest, problem);
     const Directory::Record* record = directory.find(target.kind->collection, target.name);
+    if (method != "GET" && !is_as_expected(call, target, record)) {
+        return refusal(kRecordChanged, str_cat("the ", target.kind->noun, " ", target.name,
+                                               " has changed since it was read; nothing was changed"));
+    }
     const bool makes = (method == "POST" || method == "PUT") && !target.is_key();
     if (record == nullptr && !makes)
         return refusal(kNotFound, str_cat("no such ", target.kind->noun, ": ", target.name));

@@ -9,6 +9,8 @@
 //   PUT     users/NAME                makes or replaces it
 //   PATCH   users/NAME                changes the fields given; null takes one away
 //   DELETE  users/NAME                a user's keys and limit go along; 409 for a group or policy that somebody has
+//
+// A change whose body has "expected": RECORD, as GET returned it, gets 412 if the record is different by now.
 #pragma once
 
 #include <string>
@@ -19,7 +21,7 @@
 
 namespace sandstore {
 
-inline constexpr size_t kAccessCallBytesMax = 40 << 10;
+inline constexpr size_t kAccessCallBytesMax = 48 << 10;  // Enough for the largest policy and its "expected".
 
 // iam:GetUser, iam:PutUser, iam:DeleteUser and their like, on the record's ARN; for a key on that of its user.
 // `caller` is null if unknown.

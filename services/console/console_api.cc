@@ -29,6 +29,7 @@ constexpr Route kRoutes[] = {
     {"PUT", "/api/files/content", upload_file, Area::kFiles, "path parents", true},
     {"POST", "/api/files/mkdir", make_directory, Area::kFiles, "path parents"},
     {"POST", "/api/files/rename", rename_file, Area::kFiles, "path to replace"},
+    {"POST", "/api/files/attributes", set_file_attributes, Area::kFiles, "path uid gid mode expected"},
     {"GET", "/api/files/trash", list_trash, Area::kFiles, "path after limit"},
     {"GET", "/api/files/snapshots", list_snapshots, Area::kFiles, "path after limit"},
     {"POST", "/api/files/snapshots", create_snapshot, Area::kFiles, "path name"},
@@ -79,7 +80,7 @@ void check_request(const Route& route, Call& call) {
     }
     if (call.only_reads()) return;
     for (const auto& [name, value] : call.exchange.head().headers) {
-        if (route.run == upload_file && name == "if-none-match" && value == "*") continue;
+        if (route.run == upload_file && (name == "if-match" || (name == "if-none-match" && value == "*"))) continue;
         if (name.starts_with("if-") || name == "content-range" || name == "content-encoding")
             fail(s3::kInvalidArgument,
                  str_cat("this request does not support the header ", name, "; nothing was changed"));

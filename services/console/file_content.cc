@@ -61,6 +61,10 @@ Need file_need(const char* action) {
     return need;
 }
 
+std::string file_etag(const pb::Attributes& attributes, uint64_t content) {
+    return str_cat('"', attributes.inode(), "-", content, "-", attributes.change_time_us(), '"');
+}
+
 // --- Downloads
 
 struct OpenFile {
@@ -99,7 +103,7 @@ Task<Payload> read_piece(s3::Router& router, const OpenFile& file, uint64_t offs
 // Sets Call::code, and returns the response's headers.
 std::string describe_download(Call& call, const std::string& path, const OpenFile& file, s3::ByteRange* range) {
     const pb::Attributes& attributes = file.attributes;
-    const std::string etag = str_cat('"', attributes.inode(), "-", file.content, "-", attributes.change_time_us(), '"');
+    const std::string etag = file_etag(attributes, file.content);
     const std::string_view wanted = call.header("if-match"), known = call.header("if-range");
     if (!wanted.empty() && wanted != "*" && wanted.find(etag) == std::string_view::npos)
         fail(s3::kPreconditionFailed, "the file has changed");
@@ -172,6 +176,19 @@ Task<> demand_absent(Call& call, const std::string& path) {
     request->mutable_query()->mutable_stat()->mutable_at()->set_path(path);
     const Message reply = co_await call.ask(std::move(request), pb::STATUS_ENOENT);
     if (s3::status_of(reply).code() == pb::STATUS_OK) fail_as_existing();
+}
+
+// Publishing has no condition, so this runs just before it.
+Task<> demand_unchanged(Call& call, const std::string& path) {
+    const std::string_view wanted = call.header("if-match");
+    if (wanted != "*" && std::ranges::count(wanted, '-') < 2)
+        fail(s3::kInvalidArgument, "If-Match must be * or the ETag of a download; nothing was changed");
+    const Message opened = co_await open_file(call, path, pb::STATUS_ENOENT);
+    const pb::QueryResult& file = opened->query_result();
+    if (s3::status_of(opened).code() != pb::STATUS_OK ||
+        (wanted != "*" && wanted.find(file_etag(file.attributes(), file.content())) == std::string_view::npos)) {
+        fail(s3::kPreconditionFailed, "the file has changed");
+    }
 }
 
 // Publishing has no exclusive mode, so the name is claimed with an empty file just before. Returns its inode.
@@ -268,12 +285,15 @@ Task<> upload_file(Call& call) {
     if (!head.content_length && !head.chunked)
         fail(s3::kMissingContentLength, "an upload requires a Content-Length header or chunked encoding");
     const bool is_exclusive = head.headers.contains("if-none-match");
+    const bool is_conditional = head.headers.contains("if-match");
+    if (is_conditional) co_await demand_unchanged(call, path);
     if (call.flag("parents")) co_await make_parents(call, path);
     const Message leased = co_await ask_lease(call, path, true);
     const uint64_t lease_id = leased->mutation_result().lease_id();
     HeldLease lease(call, lease_id);
     if (is_exclusive) co_await demand_absent(call, path);
     co_await store_body(call, leased->mutation_result().attributes().inode());
+    if (is_conditional) co_await demand_unchanged(call, path);
     co_await publish(call, path, lease_id, is_exclusive);
     lease.note_published();
 }

@@ -1,6 +1,7 @@
 // Requests that continue in the S3 or search front end, which authorizes, limits and audits them like its own.
 #include "services/console/handlers.h"
 #include "services/s3/protocol/request.h"
+#include "services/s3/setting_condition.h"
 
 namespace sandstore::console {
 namespace {
@@ -21,6 +22,21 @@ Task<> confirm_session(Call& call) {
     const pb::Status status = co_await confirmed;
     if (status.code() == pb::STATUS_EPERM) fail(kUnauthorized, status.message());
     demand_ok(status);
+}
+
+// S3 refuses any condition that this leaves in place.
+void pass_setting_condition(Call& call) {
+    Fields& headers = call.exchange.head().headers;
+    const bool creates_bucket = call.query.empty() && call.method() == "PUT";
+    const bool changes_setting =
+        call.query.size() == 1 && !call.only_reads() &&
+        s3::is_among("cors lifecycle policy quota tagging versioning", call.query.begin()->first);
+    if (changes_setting && headers.contains("if-match")) {
+        headers[s3::kSettingMatch] = headers.extract("if-match").mapped();
+    } else if ((changes_setting || creates_bucket) && call.header("if-none-match") == "*") {
+        headers.erase("if-none-match");
+        headers[s3::kSettingMatch] = s3::kSettingAbsent;
+    }
 }
 
 // `key` is empty for the bucket itself.
@@ -60,6 +76,7 @@ Task<> forward_to_s3(Call& call, const std::string& key, uint64_t shared_at_us) 
 
 Task<> forward_bucket(Call& call) {
     call.parse_query();
+    pass_setting_condition(call);
     const std::string no_key;
     co_await forward_to_s3(call, no_key, 0);
 }

@@ -44,6 +44,9 @@ Task<> create_snapshot(Call& call);
 Task<> delete_snapshot(Call& call);
 Task<> restore_file(Call& call);
 
+// file_attributes.cc
+Task<> set_file_attributes(Call& call);
+
 // file_content.cc
 Task<Message> open_file(Call& call, std::string path,
                         pb::StatusCode tolerated = pb::STATUS_OK);  // Needs read permission.

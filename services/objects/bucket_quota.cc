@@ -109,6 +109,13 @@ Task<pb::ObjectUsage> BucketQuotas::limit(BucketPointer bucket) {
     co_return known->limit;
 }
 
+Task<pb::ObjectUsage> BucketQuotas::current_limit(BucketPointer bucket) {
+    const auto known = std::make_shared<Known>();
+    known->directory = blob_directory(bucket->table());
+    co_await read(known);
+    co_return known->limit;
+}
+
 Task<> BucketQuotas::set_attribute(std::string directory, std::string_view name, uint64_t value) {
     Message request;
     pb::SetExtendedAttribute& set = *request->mutable_mutation()->mutable_set_extended_attribute();

@@ -24,6 +24,7 @@ class BucketQuotas {
 
     // Returns the bucket's limits; a field that is 0 has none. Parts have a separate allowance of the same size.
     Task<pb::ObjectUsage> limit(BucketPointer bucket);
+    Task<pb::ObjectUsage> current_limit(BucketPointer bucket);  // The same, by a linearizable read.
     // Starts to refresh the limits of a bucket that was written before, so that a write does not wait for them.
     void read_ahead(const std::string& name);
     // Sets the limits that are given; 0 removes one. Returns when every gateway enforces them.

@@ -5,6 +5,7 @@
 #include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/settings.h"
 #include "services/s3/request_checks.h"
+#include "services/s3/setting_condition.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -72,6 +73,12 @@ void add_transition_minimum(Call& call, bool varies) {
     call.add_header(kTransitionMinimumHeader, varies ? kTransitionMinimumVaries : "all_storage_classes_128K");
 }
 
+// Inside the compare-and-swap on the bucket's row.
+void check_stored_setting(const Request& request, const pb::Bucket& bucket) {
+    const auto found = bucket.documents().find(std::string(request.subresource()));
+    check_setting_condition(request, found == bucket.documents().end() ? std::string_view() : found->second);
+}
+
 }  // namespace
 
 Task<> list_buckets(Call& call) {
@@ -114,7 +121,8 @@ Task<> create_bucket(Call& call) {
     const BucketPointer other = co_await call.store.buckets().create(bucket);
     if (other && (other->settings.creator() != call.user() || other->settings.creator_epoch() < call.user_epoch()))
         fail({409, "BucketAlreadyExists"}, "The requested bucket name is not available.");
-    if (other && (call.options.region != kFirstRegion || !has_settings_of(*other, bucket))) {
+    if (other && (call.options.region != kFirstRegion || call.request.headers.contains(kSettingMatch) ||
+                  !has_settings_of(*other, bucket))) {
         fail({409, "BucketAlreadyOwnedByYou"}, "The bucket already exists and you own it.");
     }
     call.add_header("Location", "/" + bucket.name());
@@ -142,6 +150,7 @@ Task<> get_bucket_setting(Call& call) {
     const std::string document(call.bucket->document(std::string(setting.subresource)));
     if (setting.subresource == "lifecycle")
         add_transition_minimum(call, call.bucket->settings.transition_minimum_varies());
+    call.add_header("ETag", setting_etag(document));
     if (!document.empty())
         return call.answer_document(document, setting.root.empty() ? "application/json" : "application/xml");
     if (!setting.missing.empty())
@@ -157,6 +166,7 @@ Task<> put_bucket_setting(Call& call) {
     if (name == "policy") co_await call.renew_users();
     const bool varies = call.request.header(kTransitionMinimumHeader) == kTransitionMinimumVaries;
     const auto edit = [&](pb::Bucket* bucket) {
+        check_stored_setting(call.request, *bucket);
         put_setting(name, document, bucket);
         if (name == "policy") call.bind_policy_users(bucket);
         if (name == "lifecycle") bucket->set_transition_minimum_varies(varies);
@@ -168,7 +178,10 @@ Task<> put_bucket_setting(Call& call) {
 }
 
 Task<> delete_bucket_setting(Call& call) {
-    const auto edit = [&call](pb::Bucket* bucket) { delete_setting(call.request.subresource(), bucket); };
+    const auto edit = [&call](pb::Bucket* bucket) {
+        check_stored_setting(call.request, *bucket);
+        delete_setting(call.request.subresource(), bucket);
+    };
     co_await call.store.buckets().change(call.bucket, edit);
     co_await call.answer(kNoContent);
 }

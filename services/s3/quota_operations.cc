@@ -1,5 +1,6 @@
 // GET and PUT /BUCKET?quota, an extension (docs/guides/s3.md).
 #include "services/s3/operations.h"
+#include "services/s3/setting_condition.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -19,6 +20,10 @@ std::optional<uint64_t> quota_limit_in(const Element& element) {
     return number_argument(element.name, element.text, 0, kQuotaLimitMax);
 }
 
+std::string quota_text(const pb::ObjectUsage& limit) {
+    return limit.bytes() == 0 && limit.objects() == 0 ? "" : str_cat(limit.bytes(), " ", limit.objects());
+}
+
 Task<BucketQuotas::Usage> read_complete_usage(Call& call) {
     const BucketQuotas::Usage usage = co_await call.store.quotas().usage(call.bucket);
     if (!usage.is_complete) fail(kNotImplemented, "Bucket quotas are not available until all nodes are upgraded.");
@@ -31,6 +36,7 @@ Task<> get_bucket_quota(Call& call) {
     if (!has_cluster_permission(call, "cluster:GetQuota")) call.demand_right("s3:ListBucket");
     const pb::ObjectUsage limit = co_await call.store.quotas().limit(call.bucket);
     const BucketQuotas::Usage usage = co_await read_complete_usage(call);
+    call.add_header("ETag", setting_etag(quota_text(limit)));
     XmlWriter xml("BucketQuota");
     xml.add("MaxBytes", limit.bytes()).add("MaxObjects", limit.objects());
     xml.add("Bytes", usage.used.bytes()).add("Objects", usage.used.objects());
@@ -50,6 +56,10 @@ Task<> put_bucket_quota(Call& call) {
         const uint64_t version = co_await call.store.name_version(call.bucket, "quota");
         if (version == 0)
             fail(kNotImplemented, "Bucket quotas require feature level 11. Run `sandstore cluster raise-features`.");
+    }
+    if (call.request.headers.contains(kSettingMatch)) {
+        const pb::ObjectUsage limit = co_await call.store.quotas().current_limit(call.bucket);
+        check_setting_condition(call.request, quota_text(limit));
     }
     co_await call.store.quotas().set_limit(call.bucket, bytes, objects);
     co_await call.answer(kOk);
