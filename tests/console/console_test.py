@@ -7,11 +7,13 @@ from cluster_cases import Nodes
 from content_cases import Content
 from data_cases import Search, Tables
 from layout_cases import Layout
+from proxy_cases import Proxy
 
 
 def load_tests(loader, _tests, _pattern):
     """Layout follows the tests that fill the pages. Nodes is last because it stops a node."""
-    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Access, Content, Tables, Search, Layout, Nodes)))
+    cases = Access, Content, Tables, Search, Proxy, Layout, Nodes
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, cases))
 
 
 if __name__ == "__main__":

@@ -59,12 +59,14 @@ class ConsoleApi(AccessTest):
         self.ada = self.log_in("ada", uid=1000, gid=1000, exports=["/users/ada:rw"], policies=["ada"])
         self.eve = self.log_in("eve")
         for step in (self.routes_match_the_document, self.files, self.trash_and_snapshots, self.buckets, self.tables,
-                     self.watches, self.search, self.identities, self.policy_checks, self.content_cannot_run,
+                     self.watches, self.search, self.identities, self.policy_checks, self.trials_match_real_requests,
+                     self.changes_can_be_conditional, self.sessions_hold_on_every_node, self.content_cannot_run,
                      self.other_origins, self.share_links, self.every_route_is_guarded, self.rate_limits,
                      self.key_rotation_ends_what_the_old_key_began, self.own_keys_are_bounded_and_can_be_denied):
             with self.subTest(step.__name__):
                 step()
         self.assertEqual(self.api.unseen, set())
+        self.sessions_survive_a_restart((self.eve.key, self.eve.secret), "GET /api/me")
 
     def routes_match_the_document(self):
         with open(f"{harness.SOURCE_DIR}/services/console/console_api.cc") as file:
@@ -258,6 +260,102 @@ class ConsoleApi(AccessTest):
                              (400, {"document": policy(("s3:Misspelled", "*"))}), (400, {"action": []})):
             self.eve.call(line, status, {**read, **body})
 
+    def trials_match_real_requests(self):
+        call, bucket, arn = self.admin.call, "/api/buckets/tried", "arn:aws:s3:::tried"
+        call(f"PUT {bucket}")
+        for key, headers in {"plain": {}, "expired": {}, "local": {}, "signed": {}, "acl": {"x-amz-acl": "public-read"},
+                             "tagged": {"x-amz-tagging": "team=a"}}.items():
+            call(f"PUT {bucket}/object", 200, b"x", headers, key=key)
+        call(f"PUT {bucket}", 204, {"Version": "2012-10-17", "Statement": [
+            {"Effect": "Allow", "Principal": {"AWS": "arn:aws:iam:::user/eve"}, "Action": "s3:GetObject",
+             "Resource": f"{arn}/{key}", "Condition": condition} for key, condition in {
+                "expired": {"DateLessThanIfExists": {"aws:CurrentTime": "2000-01-01T00:00:00Z"}},
+                "local": {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}},
+                "signed": {"StringEquals": {"s3:authType": "REST-HEADER"}},
+                "tagged": {"StringEquals": {"s3:ExistingObjectTag/team": "a"}}}.items()]}, policy="")
+
+        def tried(who, key, **more):
+            return who.call("POST /api/policy-check",
+                            body={"user": "eve", "action": "s3:getobject", "resource": f"{arn}/{key}", **more})
+        for key, status in {"plain": 403, "expired": 403, "local": 200, "signed": 200, "acl": 200,
+                            "tagged": 200}.items():
+            self.eve.call(f"GET {bucket}/object", status, key=key)
+            for verdict in (tried(self.admin, key), tried(self.eve, key)):
+                self.assertEqual((verdict["allowed"], verdict["caveats"]), (status == 200, []), key)
+        verdict = tried(self.admin, "local", context={"aws:SourceIp": "10.0.0.7"})
+        self.assertEqual((verdict["allowed"], verdict["context"]), (False, {"aws:sourceip": ["10.0.0.7"]}))
+        verdict = tried(self.eve, "tagged", context={"aws:Referer": "probe"})
+        self.assertEqual((verdict["bucket_policy"], len(verdict["caveats"])), ("not_permitted", 2))
+        expired = {"Statement": {"Effect": "Allow", "Action": "kv:Read", "Resource": "*",
+                                 "Condition": {"NumericLessThanIfExists": {"aws:EpochTime": 1}}}}
+        self.assertFalse(tried(self.eve, "", action="kv:Read", resource="arn:aws:kv:::a", document=expired)["allowed"])
+        self.assertEqual(self.nodes.sandstore("policy", "check", "-", "--action=kv:Read",
+                                              input=json.dumps(expired).encode()).returncode, 1)
+        self.assertIn("exports", tried(self.admin, "", action="fs:Write")["caveats"][0])
+
+    def changes_can_be_conditional(self):
+        call, bucket, record = self.admin.call, "/api/buckets/tried", "/access/policies/large"
+        large = policy(("s3:GetObject", [f"arn:aws:s3:::tried/{number:0100}" for number in range(160)]))
+        seen = call(f"POST {record}", 201, {"document": large})
+        call(f"PATCH {record}", body={"document": policy(("s3:PutObject", large["Statement"][0]["Resource"])),
+                                      "expected": seen})
+        for method in ("PUT", "PATCH", "DELETE"):
+            call(f"{method} {record}", 412, {"document": large, "expected": seen})
+        call(f"DELETE {record}", body={"expected": (seen := call(f"GET {record}"))})
+        call(f"PUT {record}", 412, {"document": large, "expected": seen})
+
+        call(f"PUT {bucket}", 409, None, CREATE_ONLY)
+        rule = {"Rule": {"ID": "a", "Prefix": "", "Status": "Enabled", "Expiration": {"Days": 1}}}
+        for status in (200, 412):
+            call(f"PUT {bucket}", status, xml(LifecycleConfiguration=rule), CREATE_ONLY, lifecycle="")
+        call(f"GET {bucket}", policy="")
+        unchanged = {"If-Match": self.admin.headers["ETag"]}
+        call(f"DELETE {bucket}", 412, None, unchanged, lifecycle="")
+        call(f"DELETE {bucket}", 501, None, unchanged)
+        for status in (204, 412):
+            call(f"DELETE {bucket}", status, None, unchanged, policy="")
+
+        call("PUT /api/files/content", body=b"first", path="/edited")
+        call("HEAD /api/files/content", path="/edited")
+        unchanged = {"If-Match": self.admin.headers["ETag"]}
+        call("PUT /api/files/content", 200, b"second", unchanged, path="/edited")
+        call("PUT /api/files/content", 412, b"third", unchanged, path="/edited")
+        self.assertEqual(call("GET /api/files/content", path="/edited"), b"second")
+        self.assertEqual(call("POST /api/files/attributes", path="/edited", uid=7, expected=f"0:0:{0o644}")["uid"], 7)
+        call("POST /api/files/attributes", 412, path="/edited", mode=0, expected=f"0:0:{0o644}")
+        call("POST /api/files/attributes", 400, path="/edited")
+        self.ada.call("POST /api/files/attributes", 403, path="/users/ada/report", uid=0)
+
+    def elsewhere(self, console):
+        """The same session on the second node."""
+        other = Console(self.nodes.nodes[1], self.api)
+        other.session = console.session
+        return other
+
+    def sessions_hold_on_every_node(self):
+        for who in (self.admin, self.ada):
+            ending = Console(self.node, self.api).log_in(who.key, who.secret)
+            other = self.elsewhere(ending)
+            other.call("POST /api/files/mkdir", path="/users/ada", parents=1)
+            cookie = ending.session["Cookie"]
+            other.call("GET /api/me", 401, None, {"Cookie": cookie[:-1] + ("1" if cookie[-1] == "0" else "0")})
+            other.call("DELETE /session", 403, None, {"X-CSRF-Token": who.session["X-CSRF-Token"]})
+            upload = other.begin_upload("/api/files/content?path=/users/ada/late", 4)
+            ending.call("DELETE /session")
+            upload.send(b"late")
+            self.assertEqual(upload.getresponse().status, 401)
+            upload.close()
+            for line in ("GET /api/me", "GET /api/buckets/photos", "GET /status", "GET /access/whoami"):
+                self.assertEqual(other.send(line)[0], 401, line)
+            self.elsewhere(who).call("GET /api/me")
+
+    def sessions_survive_a_restart(self, key, line):
+        kept, ended = (Console(self.node, self.api).log_in(*key) for _ in range(2))
+        ended.call("DELETE /session")
+        self.restart({})
+        kept.call(line)
+        ended.call(line, 401)
+
     def content_cannot_run(self):
         for name, shown in (("a.html", "text/plain"), ("a.svg", "text/plain"), ("a.PNG", "image/png")):
             for path, query in (("/api/files/content", {"path": f"/users/ada/{name}"}),
@@ -344,6 +442,7 @@ class ConsoleApi(AccessTest):
         rotated.call("GET /api/buckets/photos/object", 404, key="ada/late")
         rotated.call("GET /api/tables/notes/row", 404, key="late")
         self.ada.call("GET /api/me", 401)
+        self.elsewhere(self.ada).call("GET /api/me", 401)
         for link in self.links:
             self.nobody.call(f"GET {link}", 403)
         rotated.call("DELETE /session")
@@ -375,6 +474,7 @@ class ConsoleApi(AccessTest):
         root.call("PUT /api/buckets/photos/object", body=b"kept", key="k")
         self.assertEqual(call(f"GET {root.call('POST /api/shares', body={'bucket': 'photos', 'key': 'k'})['url']}"),
                          b"kept")
+        self.sessions_survive_a_restart((KEY, SECRET), "GET /api/buckets/photos")
         self.scans_and_watches_cross_ranges()
         self.required_tls_closes_data_to_strangers()
         self.restart({"http-data-api": "false"})

@@ -1,9 +1,11 @@
 // Users, groups, access keys, policies and rate limits. One table describes each kind of record and its fields.
 import { showNewKey } from "./account.js";
-import { ApiError, call, callJson, get, loadSession, may } from "./api.js";
+import { ApiError, call, callJson, get, loadSession, may, orNull } from "./api.js";
+import { guardedSave, notDeleted } from "./conflict.js";
 import { h } from "./dom.js";
 import { exactSize, parseSize } from "./format.js";
 import { checkbox, confirmed, dialog, field, input, parseJson, select, textarea } from "./forms.js";
+import { managesOwners, prepareExports } from "./owners.js";
 import { filterBox, pageOf } from "./paging.js";
 import { policyCheckView } from "./policy_check.js";
 import { href, redirect, refresh } from "./router.js";
@@ -146,7 +148,7 @@ const KINDS = {
     nameHint: "user (each user), user:NAME, source (each address), source:ADDRESS, or an API such as api:s3.",
     fields: [
       { name: "requests", label: "Requests per second", edit: EDITORS.number, isColumn: true },
-      { name: "bytes", label: "Bytes per second", edit: EDITORS.size, isColumn: true },
+      { name: "bytes", label: "Bytes per second", edit: EDITORS.size, isColumn: true, hint: "Such as 10 MB." },
       { name: "in_flight", label: "Concurrent requests", edit: EDITORS.number, isColumn: true },
     ],
   },
@@ -167,40 +169,62 @@ async function edit(collection, record) {
   const isNewKey = collection === "keys" && !record;
   const name = input("", { required: true });
   const editors = fields.map((each) => ({ ...each, ...each.edit(record?.[each.name]) }));
+  const url = () => recordUrl(collection, record?.name ?? name.value);
+  const hasFolders = managesOwners() && fields.some((each) => each.name === "exports");
+  const preparesFolders = checkbox(true);
   let saved = { name: "", secret: "" };
+  const { conflict, save } = guardedSave({
+    noun,
+    seen: record ?? null,
+    load: () => orNull(get(url())),
+    describe: (current) => current && JSON.stringify(current.document ?? current, null, 2),
+    write: async (expected) => {
+      // Only changed fields are sent, so saving again after a conflict keeps the other changes.
+      const base = expected && record;
+      const json = Object.fromEntries(
+        editors
+          .map((each) => [each.name, each.read()])
+          .filter(([key, value]) => JSON.stringify(value) !== JSON.stringify(base?.[String(key)] ?? null)),
+      );
+      if (isNewKey) saved = await createKey(json.user, json);
+      else if (expected) saved = await callJson("PATCH", url(), { json: { ...json, expected } });
+      else saved = await callJson("POST", url(), { json });
+    },
+  });
   const isDone = await dialog({
     title: record ? `Edit the ${noun} "${record.name}"` : `Create ${noun}`,
     body: [
       !record && !isNewKey && field("Name", name, nameHint),
       editors.map(({ label, control, hint }) => field(label, control, hint)),
+      hasFolders &&
+        field(
+          "Prepare new rw folders",
+          preparesFolders,
+          `Creates missing ones, and gives empty ones to this ${noun}.`,
+        ),
+      conflict,
     ],
     submit: record ? "Save" : "Create",
-    action: async () => {
-      // Only changed fields are sent, so a concurrent change to another field is kept.
-      const json = Object.fromEntries(
-        editors
-          .map((each) => [each.name, each.read()])
-          .filter(([key, value]) => JSON.stringify(value) !== JSON.stringify(record?.[String(key)] ?? null)),
-      );
-      saved = await (isNewKey
-        ? createKey(json.user, json)
-        : callJson(record ? "PATCH" : "POST", recordUrl(collection, record?.name ?? name.value), { json }));
-    },
+    action: save,
   });
-  if (!isDone) return;
+  if (!isDone) return refresh(); // The list may be out of date after a conflict.
   if (isNewKey) await showNewKey(saved);
   else toast(`Saved the ${noun} "${saved.name}".`);
-  await reload();
+  try {
+    if (hasFolders && preparesFolders.checked) await prepareExports(saved, record, collection === "groups");
+  } finally {
+    await reload();
+  }
 }
 
 /** @param {string} collection @param {AccessRecord} record */
 function recordActions(collection, record) {
   const { noun, permission, onDelete } = KINDS[collection];
   const { name } = record;
-  const remove = async () =>
-    (await confirmed(`Delete the ${noun} "${name}"?`, onDelete, "Delete", () =>
-      call("DELETE", recordUrl(collection, name)),
-    )) && reload();
+  const remove = () =>
+    confirmed(`Delete the ${noun} "${name}"?`, onDelete, "Delete", () =>
+      call("DELETE", recordUrl(collection, name), { json: { expected: record } }).catch(notDeleted(noun)),
+    ).then(reload);
   const check = { users: { user: name }, policies: { policy: name } }[collection];
   return [
     collection === "users" &&

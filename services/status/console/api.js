@@ -26,8 +26,18 @@ const RETRIES_MAX = 3;
 const RETRY_DELAY_MS_MAX = 5000;
 const READ_TIMEOUT_MS = 60_000;
 
-/** `me` is null until a login, if one is required. `onExpired` is called when the node stops accepting the session. */
-export const session = { me: /** @type {Me | null} */ (null), csrfToken: "none", onExpired() {} };
+export const session = {
+  /** Null until a login, if one is required. */
+  me: /** @type {Me | null} */ (null),
+  csrfToken: "none",
+  /** Leaves the page, because the session has ended or now belongs to another user. */
+  onExpired() {},
+  /** Called after a 401. Resolves to whether the same user has logged in again. */
+  renew: /** @type {(isChange: boolean) => Promise<boolean>} */ (async () => false),
+};
+
+/** The URL of a path of the node, which a reverse proxy may serve below a prefix. @param {string} path */
+export const nodeUrl = (path) => new URL(`..${path}`, import.meta.url).href;
 
 /** Whether the user has the permission on some resource. The server decides each request. @param {string} action */
 export const may = (action) => session.me?.actions.includes(action) ?? false;
@@ -70,7 +80,7 @@ export function sleep(ms, signal) {
 async function sendOnce(method, url, { json, body, headers = {}, signal, onProgress } = {}) {
   signal?.throwIfAborted();
   const request = new XMLHttpRequest();
-  request.open(method, url);
+  request.open(method, nodeUrl(url));
   const isRead = method === "GET" || method === "HEAD";
   if (isRead) request.timeout = READ_TIMEOUT_MS;
   else request.setRequestHeader("X-CSRF-Token", session.csrfToken);
@@ -92,11 +102,17 @@ async function sendOnce(method, url, { json, body, headers = {}, signal, onProgr
 /**
  * Returns the response, whatever its status. A login or a key rotation in another tab replaces the session that all
  * tabs share. This tab then continues in the new session, but only if it belongs to the same user.
+ * A request that finds the session ended waits for a new login, and is then sent again.
  * @param {string} method @param {string} url @param {Options} [options]
  * @returns {Promise<XMLHttpRequest>}
  */
 export async function send(method, url, options = {}) {
+  const { csrfToken, me } = session;
   const response = await sendOnce(method, url, options);
+  if (response.status === 401 && session.me && url !== "/session" && url !== "/api/me") {
+    const isRenewed = session.csrfToken !== csrfToken && session.me.user === me?.user;
+    if (isRenewed || (await session.renew(method !== "GET" && method !== "HEAD"))) return send(method, url, options);
+  }
   if (response.status !== 403 || method === "GET" || !response.responseText.includes("X-CSRF-Token")) return response;
   if ((await get("/session")).user !== session.me?.user) {
     session.onExpired();
@@ -127,7 +143,6 @@ export async function call(method, url, options = {}) {
     const response = await send(method, url, options);
     const { status } = response;
     if (status < 300) return response;
-    if (status === 401 && url !== "/session" && session.me) session.onExpired();
     if (retries === RETRIES_MAX || !(status === 429 || (status === 503 && method === "GET"))) throw errorOf(response);
     const delayMs = 1000 * (Number(response.getResponseHeader("Retry-After")) || 1);
     await sleep(Math.min(delayMs, RETRY_DELAY_MS_MAX), options.signal);

@@ -1,12 +1,14 @@
 // A bucket's versioning, quota, lifecycle rules and policy, and its deletion.
 import { call, hasStatus, isAborted, may, messageOf, orNull } from "./api.js";
+import { emptyBucket } from "./bulk_versions.js";
+import { guardedSave, ifStill, notDeleted } from "./conflict.js";
 import { h } from "./dom.js";
 import { count, exactSize, number, parseSize, sentence, size } from "./format.js";
 import { confirmed, dialog, field, input, parseJson, textarea } from "./forms.js";
 import { lifecycleCard } from "./lifecycle.js";
 import { folderHeading } from "./objects.js";
 import { href, navigate, refresh } from "./router.js";
-import { bucketTabs, bucketUrl, callXml, tag, textIn } from "./s3.js";
+import { bucketTabs, bucketUrl, tag, textIn } from "./s3.js";
 import { badge, button, card, progress, toast } from "./widgets.js";
 /** @import { Bucket } from "./s3.js" */
 
@@ -41,26 +43,41 @@ function versioningCard({ name, versioning, object_lock: isLocked, actions }) {
 async function quotaCard({ name, prefixes }, signal) {
   if (!prefixes.includes("") && !may("cluster:GetQuota")) return null;
   const url = `${bucketUrl(name)}?quota`;
-  const quota = await callXml("GET", url, { signal });
-  const [bytes, objects, bytesMax, objectsMax] = ["Bytes", "Objects", "MaxBytes", "MaxObjects"].map((element) =>
-    Number(textIn(quota, element)),
-  );
+  const seen = await call("GET", url, { signal });
+  /** @param {XMLHttpRequest} response */
+  const numbersIn = (response) =>
+    ["MaxBytes", "MaxObjects", "Bytes", "Objects"].map((element) =>
+      Number(textIn(response.responseXML?.documentElement, element)),
+    );
+  const [bytesMax, objectsMax, bytes, objects] = numbersIn(seen);
   const edit = async () => {
     const newBytes = input(bytesMax ? exactSize(bytesMax) : "");
     const newObjects = input(objectsMax ? String(objectsMax) : "", { type: "number", min: 1 });
-    const action = () =>
-      call("PUT", url, {
-        body: tag(
-          "BucketQuota",
-          tag("MaxBytes", String(parseSize(newBytes.value || "0"))),
-          tag("MaxObjects", String(Number(newObjects.value))),
-        ),
-      });
+    const { conflict, save } = guardedSave({
+      noun: "quota",
+      seen,
+      load: () => call("GET", url),
+      describe: (response) => {
+        const [nowBytes, nowObjects] = numbersIn(response);
+        return `Size: ${nowBytes ? exactSize(nowBytes) : "no limit"}\nObjects: ${nowObjects || "no limit"}`;
+      },
+      write: (expected) =>
+        call("PUT", url, {
+          headers: ifStill(expected),
+          body: tag(
+            "BucketQuota",
+            tag("MaxBytes", String(parseSize(newBytes.value || "0"))),
+            tag("MaxObjects", String(Number(newObjects.value))),
+          ),
+        }),
+    });
     const body = [
-      field("Maximum size", newBytes, "Such as 500 MiB or 2 TiB. Empty means no limit."),
+      field("Maximum size", newBytes, "Such as 500 MB or 2 TiB, both in powers of 1024. Empty means no limit."),
       field("Maximum number of objects", newObjects, "Earlier versions count too. Empty means no limit."),
+      conflict,
     ];
-    if (await dialog({ title: "Quota", body, submit: "Save", action })) await refresh();
+    await dialog({ title: "Quota", body, submit: "Save", action: save });
+    await refresh();
   };
   return card(
     "Quota",
@@ -80,8 +97,10 @@ async function quotaCard({ name, prefixes }, signal) {
 async function policyCard({ name, actions }, signal) {
   if (!actions.includes("s3:GetBucketPolicy")) return null;
   const url = `${bucketUrl(name)}?policy`;
-  const stored = (await orNull(call("GET", url, { signal })))?.responseText;
-  const text = stored && JSON.stringify(JSON.parse(stored), null, 2);
+  const seen = await orNull(call("GET", url, { signal }));
+  /** @param {XMLHttpRequest | null} response */
+  const describe = (response) => response && JSON.stringify(JSON.parse(response.responseText), null, 2);
+  const text = describe(seen);
   const example = {
     Version: "2012-10-17",
     Statement: [
@@ -95,14 +114,22 @@ async function policyCard({ name, actions }, signal) {
   };
   const edit = async () => {
     const editor = textarea(text || JSON.stringify(example, null, 2), { rows: 16, required: true });
-    const action = () => call("PUT", url, { json: parseJson(editor.value, "The policy") });
-    const body = field("Policy document", editor, "An AWS bucket policy. A Deny overrides every Allow.");
-    if (await dialog({ title: "Bucket policy", body, submit: "Save", action })) await refresh();
+    const { conflict, save } = guardedSave({
+      noun: "policy",
+      seen,
+      load: () => orNull(call("GET", url)),
+      describe,
+      write: (expected) =>
+        call("PUT", url, { headers: ifStill(expected), json: parseJson(editor.value, "The policy") }),
+    });
+    const body = [field("Policy document", editor, "An AWS bucket policy. A Deny overrides every Allow."), conflict];
+    await dialog({ title: "Bucket policy", body, submit: "Save", action: save });
+    await refresh();
   };
-  const remove = async () =>
-    (await confirmed("Remove the bucket policy?", "Its Allow and Deny statements stop applying.", "Remove", () =>
-      call("DELETE", url),
-    )) && refresh();
+  const remove = () =>
+    confirmed("Remove the bucket policy?", "Its Allow and Deny statements stop applying.", "Remove", () =>
+      call("DELETE", url, { headers: ifStill(seen) }).catch(notDeleted("policy")),
+    ).then(refresh);
   return card(
     "Policy",
     [
@@ -118,9 +145,22 @@ async function policyCard({ name, actions }, signal) {
 /** @param {Bucket} bucket */
 function deletionCard({ name, actions }) {
   const remove = async () => {
-    const action = () => call("DELETE", bucketUrl(name));
-    if (!(await confirmed(`Delete the bucket "${name}"?`, "Its settings are deleted with it.", "Delete", action)))
-      return;
+    const typed = input();
+    const isDone = await dialog({
+      title: `Delete the bucket "${name}"?`,
+      body: [
+        h("p", "", "Its settings are deleted with it. This cannot be undone."),
+        field("Type its name to delete its content too", typed, "All objects and all their versions."),
+      ],
+      submit: "Delete",
+      isDangerous: true,
+      action: async (closed) => {
+        if (typed.value && typed.value !== name) throw new Error("The name does not match.");
+        if (typed.value) await emptyBucket(name, closed);
+        await call("DELETE", bucketUrl(name));
+      },
+    });
+    if (!isDone) return;
     toast(`Deleted the bucket "${name}".`);
     await navigate(href("buckets"));
   };
@@ -129,7 +169,7 @@ function deletionCard({ name, actions }) {
     card(
       "Deletion",
       button("Delete bucket", remove, { kind: "danger" }),
-      h("p", "soft", "A bucket can be deleted only when it has no objects and no earlier versions."),
+      h("p", "soft", "Deletes an empty bucket, or a bucket with all its objects and versions."),
     )
   );
 }

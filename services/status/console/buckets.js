@@ -26,7 +26,7 @@ async function createBucket() {
     submit: "Create",
     action: async () => {
       // If only the second call fails, submitting again must not repeat the first.
-      if (created !== name.value) await call("PUT", bucketUrl(name.value));
+      if (created !== name.value) await call("PUT", bucketUrl(name.value), { headers: { "If-None-Match": "*" } });
       created = name.value;
       if (versioning.checked) await setVersioning(created, true);
     },

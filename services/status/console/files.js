@@ -5,6 +5,7 @@ import { restore, snapshotsView, trashView } from "./file_history.js";
 import { acceptUploads, crumbsOf, describe, emptyFolder, listing } from "./folder.js";
 import { checkbox, dialog, field, input } from "./forms.js";
 import { bytesOf, decode, encode, folderOf, justBefore, nameOf, shown, textOf, withQuery } from "./names.js";
+import { giveToExportedUser, permissionsButton } from "./owners.js";
 import { PAGE_ROWS, filterBox, pager } from "./paging.js";
 import { previewPage } from "./preview.js";
 import { href, navigate, redirect, refresh } from "./router.js";
@@ -131,6 +132,7 @@ const uploadTarget = (folder) => ({
   contentUrl: (path) => withQuery("/api/files/content", { path: folder + path }),
   uploadUrl: (path) => withQuery("/api/files/content", { path: folder + path, parents: path.includes("/") ? 1 : null }),
   makeFolder: (path) => call("POST", withQuery("/api/files/mkdir", { path: folder + path, parents: 1 })),
+  onNewFolder: (path) => giveToExportedUser(folder + path),
 });
 
 /** @param {Route} route @param {Bytes} folder @param {boolean} isReadOnly */
@@ -148,7 +150,9 @@ async function folderPage(route, folder, isReadOnly) {
     heading(
       crumbs[crumbs.length - 1].text,
       crumbs.slice(0, -1),
-      canWrite ? tab === "Files" && acceptUploads(uploadTarget(folder), route.signal) : badge("read-only"),
+      canWrite
+        ? tab === "Files" && [permissionsButton(folder), acceptUploads(uploadTarget(folder), route.signal)]
+        : badge("read-only"),
     ),
     !isReadOnly &&
       tabs(tab, [
@@ -198,7 +202,7 @@ export async function filesPage(route) {
   return previewPage(
     entry,
     fileCrumbs(folderOf(path)),
-    canWrite ? button("Delete", remove) : restoreButton(path),
+    canWrite ? [permissionsButton(path), button("Delete", remove)] : restoreButton(path),
     route.signal,
   );
 }

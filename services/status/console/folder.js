@@ -1,5 +1,5 @@
 // The listing of a folder, for both buckets and files.
-import { messageOf } from "./api.js";
+import { messageOf, nodeUrl } from "./api.js";
 import { byId, h, icon } from "./dom.js";
 import { count, size, time } from "./format.js";
 import { checkbox, dialog, field, input } from "./forms.js";
@@ -49,15 +49,18 @@ export const describe = (entries) =>
 export const downloadIcon = (name, url) =>
   h(
     "a",
-    { class: "button plain", href: url, download: true, "aria-label": `Download ${name}`, title: "Download" },
+    { class: "button plain", href: nodeUrl(url), download: true, "aria-label": `Download ${name}`, title: "Download" },
     icon("download"),
   );
 
 /** @param {Target} target */
 async function newFolder(target) {
   const name = input("", { required: true });
-  const action = () => target.makeFolder(bytesOf(name.value.replace(/\/+$/, "")));
-  if (await dialog({ title: "New folder", body: field("Name", name), submit: "Create", action })) await refresh();
+  const path = () => bytesOf(name.value.replace(/\/+$/, ""));
+  const action = () => target.makeFolder(path());
+  if (!(await dialog({ title: "New folder", body: field("Name", name), submit: "Create", action }))) return;
+  await refresh();
+  await target.onNewFolder?.(path());
 }
 
 /** @param {Target} target @param {boolean} isFolder */

@@ -17,11 +17,16 @@ export function size(bytes) {
   return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${SIZE_UNITS[power]}`;
 }
 
-/** The number of bytes in a text such as "1.5 GiB". Throws if it is not a size. @param {string} text */
+/**
+ * The number of bytes in a text such as "1.5 GB". Throws if it is not a size. The grammar is that of parse_size() in
+ * runtime/flag_rules.cc: every unit is a power of 1024, and a fraction of a byte is rounded up.
+ * @param {string} text
+ */
 export function parseSize(text) {
-  const [, amount, unit] = /^(\d+(?:\.\d+)?) *(|b|[kmgtp](?:ib)?)$/i.exec(text.trim()) ?? [];
-  if (amount === undefined) throw new Error(`"${text}" is not a size. Use a form such as 4096, 500 MiB or 2 TiB.`);
-  return Math.round(Number(amount) * 1024 ** "bkmgtp".indexOf(unit.charAt(0).toLowerCase()));
+  const [, amount, unit] = /^(\d+\.?\d*|\.\d+) *(?:([kmgtp])i?)?b?$/i.exec(text.trim()) ?? [];
+  const bytes = unit ? Math.ceil(Number(amount) * 1024 ** "bkmgtp".indexOf(unit.toLowerCase())) : Number(amount);
+  if (Number.isInteger(bytes)) return bytes;
+  throw new Error(`"${text}" is not a size. Use a form such as 4096, 500 MB or 1.5 TiB.`);
 }
 
 /** A text from which parseSize() returns exactly `bytes`. @param {number} bytes */

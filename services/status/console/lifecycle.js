@@ -1,5 +1,6 @@
 // A bucket's lifecycle rules. The form covers the common settings; a rule that has others is edited as XML.
 import { call, orNull } from "./api.js";
+import { ifStill } from "./conflict.js";
 import { h } from "./dom.js";
 import { count } from "./format.js";
 import { checkbox, confirmed, dialog, field, input, textarea } from "./forms.js";
@@ -69,38 +70,37 @@ export async function lifecycleCard({ name, actions }, signal) {
   const canEdit = actions.includes("s3:PutLifecycleConfiguration");
   if (!canEdit && !actions.includes("s3:GetLifecycleConfiguration")) return null;
   const url = `${bucketUrl(name)}?lifecycle`;
-  const load = async () => [
-    ...((await orNull(call("GET", url, { signal })))?.responseXML?.querySelectorAll("Rule") ?? []),
-  ];
+  const load = () => orNull(call("GET", url, { signal }));
+  /** @param {XMLHttpRequest | null} response */
+  const rulesIn = (response) => [...(response?.responseXML?.querySelectorAll("Rule") ?? [])];
   /** Reads the rules again, so as to keep what others have changed. @param {Element | undefined} old */
   const replace = async (old, /** @type {string} */ xml) => {
-    const rules = (await load()).map(xmlOf);
+    const current = await load();
+    const rules = rulesIn(current).map(xmlOf);
     const position = old ? rules.indexOf(xmlOf(old)) : rules.length;
-    if (position < 0) throw new Error("Someone else has changed this rule. Reload the page.");
+    if (position < 0) throw new Error("Not saved: someone else has changed this rule. Cancel to see it.");
     rules[position] = xml;
     const body = rules.join("");
-    await (body ? call("PUT", url, { body: tag("LifecycleConfiguration", body) }) : call("DELETE", url));
+    const headers = ifStill(current);
+    await call(body ? "PUT" : "DELETE", url, { headers, body: body ? tag("LifecycleConfiguration", body) : undefined });
   };
   /** @param {Element} [rule] */
   const edit = async (rule) => {
     const { body, xml } = ruleEditor(rule);
-    if (await dialog({ title: "Lifecycle rule", body, submit: "Save", action: () => replace(rule, xml()) }))
-      await refresh();
+    await dialog({ title: "Lifecycle rule", body, submit: "Save", action: () => replace(rule, xml()) });
+    await refresh();
   };
   /** @param {Element} rule */
-  const remove = async (rule) =>
-    (await confirmed(
-      `Delete the rule "${textIn(rule, "ID")}"?`,
-      "Objects no longer expire by this rule.",
-      "Delete",
-      () => replace(rule, ""),
-    )) && refresh();
+  const remove = (rule) =>
+    confirmed(`Delete the rule "${textIn(rule, "ID")}"?`, "Objects no longer expire by this rule.", "Delete", () =>
+      replace(rule, ""),
+    ).then(refresh);
   return card(
     "Lifecycle",
     canEdit && button("Add rule", () => edit()),
     table(
       "Lifecycle rules",
-      await load(),
+      rulesIn(await load()),
       [
         {
           title: "Rule",

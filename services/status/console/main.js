@@ -1,11 +1,12 @@
 // The console's entry point: navigation, login, the theme, and the choice of the page for a URL.
 import { accessPage } from "./access.js";
 import { accountPage } from "./account.js";
-import { ApiError, call, hasStatus, loadSession, session } from "./api.js";
+import { ApiError, call, hasStatus, loadSession, messageOf, nodeUrl, session } from "./api.js";
 import { bucketsPage } from "./buckets.js";
 import { byId, fill, focusHeading, h, icon } from "./dom.js";
 import { filesPage } from "./files.js";
-import { field, form, input, submitButton } from "./forms.js";
+import { dialog } from "./forms.js";
+import { forgetEdits, hasOpenWork, loginDialog, loginPage } from "./login.js";
 import { nodesPage } from "./nodes.js";
 import { overviewPage } from "./overview.js";
 import { currentRoute, href, redirect, refresh, startRouter } from "./router.js";
@@ -33,6 +34,9 @@ const LOADING_DELAY_MS = 200;
 
 let isSessionKnown = false;
 let shownPage = new AbortController();
+/** The login dialog that all refused requests wait for. @type {Promise<boolean> | null} */
+let renewal = null;
+let isRenewalDeclined = false;
 
 const usableSections = () => SECTIONS.filter(({ area }) => session.me && session.me.areas[area] !== "no");
 
@@ -50,8 +54,13 @@ function setTheme(chosen) {
 
 async function logOut() {
   cancelUploads();
-  await call("DELETE", "/session").catch((error) => hasStatus(error, 401) || Promise.reject(error));
-  location.replace("/"); // A new document keeps nothing of this user's.
+  try {
+    await call("DELETE", "/session");
+  } catch (error) {
+    if (!hasStatus(error, 401, 503)) throw error;
+    if (error.status === 503) await dialog({ title: "Logout incomplete", body: h("p", "", messageOf(error)) });
+  }
+  location.replace(nodeUrl("/")); // A new document keeps nothing of this user's.
 }
 
 /** @param {Route} route */
@@ -62,7 +71,7 @@ function showNavigation(route) {
     usableSections().map(({ name, title, symbol }) =>
       h("a", { href: href(name), "aria-current": name === route.section && "page" }, icon(symbol), title),
     ),
-    me?.areas.cluster === "yes" && link("/live", icon("pulse"), "Live view"),
+    me?.areas.cluster === "yes" && link(nodeUrl("/live"), icon("pulse"), "Live view"),
   );
   const theme = document.documentElement.dataset.theme ?? "system";
   const themeButton = button(`Theme: ${theme}`, () => {
@@ -81,30 +90,10 @@ function showNavigation(route) {
   document.body.classList.toggle("logged-out", !me);
 }
 
-// The form takes the place of the requested page, so the URL survives the login.
-function loginPage() {
-  const key = input("", { autocomplete: "username", required: true, "data-focus": true });
-  const secret = input("", { type: "password", autocomplete: "current-password", required: true });
-  const hint =
-    session.me?.authentication === "off"
-      ? "Use the S3 root key that this node was started with (--root-access-key)."
-      : "Use your access key. An administrator can create one for you.";
-  return h(
-    "div",
-    "card login stack",
-    heading("Log in"),
-    h("p", "soft", hint),
-    form([field("Access key", key), field("Secret key", secret)], submitButton("Log in"), async () => {
-      await loadSession({ access_key: key.value.trim(), secret_key: secret.value.trim() });
-      await render(false);
-    }),
-  );
-}
-
 /** @type {Page} */
 function pageFor(route) {
   const { me } = session;
-  if (!me || (route.section === "login" && !me.user && me.can_log_in)) return loginPage();
+  if (!me || (route.section === "login" && !me.user && me.can_log_in)) return loginPage(() => render(false));
   if (route.section === "" || route.section === "login") {
     const first = usableSections()[0];
     return first
@@ -116,7 +105,7 @@ function pageFor(route) {
   }
   const section = SECTIONS.find(({ name }) => name === route.section);
   if (!section) throw new ApiError(404, "The console has no page at this address.");
-  if (me.areas[section.area] === "login") return loginPage();
+  if (me.areas[section.area] === "login") return loginPage(() => render(false));
   if (me.areas[section.area] === "yes") return section.page(route);
   const note = me.notes[section.area];
   if (!note) throw new ApiError(403, `You do not have permission to use the page "${section.title}".`);
@@ -132,6 +121,8 @@ async function render(isSamePage) {
   if (!isSamePage) {
     for (const open of document.querySelectorAll("dialog")) open.close();
     byId("menu").ariaExpanded = "false";
+    forgetEdits();
+    isRenewalDeclined = false;
   }
   main.ariaBusy = "true";
   const timer = setTimeout(() => {
@@ -163,6 +154,24 @@ session.onExpired = () => {
   isSessionKnown = false;
   cancelUploads();
   render(false);
+};
+session.renew = async (isChange) => {
+  const user = session.me?.user;
+  if (renewal) return renewal;
+  if (!user || !hasOpenWork()) {
+    session.onExpired();
+    return false;
+  }
+  // Requests in the background must not keep the user from copying their edit.
+  if (isRenewalDeclined && !isChange) return false;
+  renewal = loginDialog(user).then((isLoggedIn) => {
+    renewal = null;
+    isRenewalDeclined = !isLoggedIn;
+    if (!isLoggedIn) cancelUploads();
+    else if (session.me?.user !== user) session.onExpired();
+    return isLoggedIn && session.me?.user === user;
+  });
+  return renewal;
 };
 byId("skip").addEventListener("click", focusHeading);
 byId("menu").addEventListener("click", () => {

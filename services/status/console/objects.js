@@ -4,18 +4,26 @@ import { h } from "./dom.js";
 import { acceptUploads, crumbsOf, describe, emptyFolder, listing } from "./folder.js";
 import { count } from "./format.js";
 import { dialog } from "./forms.js";
-import { arrayOf, bytesOf, folderOf, nameOf, shown, textOf } from "./names.js";
+import { bytesOf, folderOf, nameOf, shown, textOf } from "./names.js";
 import { PAGE_ROWS, filterBox, pager } from "./paging.js";
 import { previewPage } from "./preview.js";
 import { href, navigate } from "./router.js";
-import { bucketTabs, bucketUrl, callXml, hasVersions, keyIn, objectUrl, tag, textIn, textTag } from "./s3.js";
+import {
+  DELETE_BATCH_KEYS,
+  bucketTabs,
+  bucketUrl,
+  callXml,
+  deleteObjects,
+  hasVersions,
+  keyIn,
+  objectUrl,
+  textIn,
+} from "./s3.js";
 import { blank, button, heading, toast } from "./widgets.js";
 /** @import { Entry } from "./folder.js" */
 /** @import { Bytes, Query } from "./names.js" */
 /** @import { Route } from "./router.js" */
 /** @import { Bucket } from "./s3.js" */
-
-const DELETE_BATCH_KEYS = 1000;
 
 /** The path to a folder, including the folder. @param {Bucket} bucket @param {Bytes} prefix */
 export function bucketCrumbs({ name }, prefix) {
@@ -52,14 +60,6 @@ const objectEntry = ({ name: bucket }, key, size, modified) => ({
 const listObjects = (bucket, query, signal) =>
   callXml("GET", bucketUrl(bucket.name, { "list-type": 2, "encoding-type": "url", ...query }), { signal });
 
-/** @param {Bucket} bucket @param {Bytes[]} keys @param {AbortSignal} signal */
-async function deleteKeys(bucket, keys, signal) {
-  if (keys.length === 0) return;
-  const body = arrayOf(tag("Delete", tag("Quiet", "true"), ...keys.map((key) => tag("Object", textTag("Key", key)))));
-  const error = (await callXml("POST", `${bucketUrl(bucket.name)}?delete`, { body, signal })).querySelector("Error");
-  if (error) throw new Error(`Cannot delete "${textIn(error, "Key")}": ${textIn(error, "Message")}`);
-}
-
 /** Resolves to whether all entries were deleted. @param {Bucket} bucket @param {Entry[]} entries */
 async function removeObjects(bucket, entries) {
   const status = h("p", { role: "status", class: "soft" });
@@ -67,7 +67,11 @@ async function removeObjects(bucket, entries) {
   let deleted = 0;
   /** @param {Bytes[]} keys @param {AbortSignal} signal */
   const remove = async (keys, signal) => {
-    await deleteKeys(bucket, keys, signal);
+    await deleteObjects(
+      bucket.name,
+      keys.map((key) => ({ key })),
+      signal,
+    );
     deleted += keys.length;
     status.textContent = `${count(deleted, "object")} deleted so far.`;
   };

@@ -25,6 +25,15 @@ const DECISIONS = {
   default_deny: "Denied: no Allow applies",
 };
 
+/**
+ * @typedef {object} Verdict
+ * @property {boolean} allowed
+ * @property {keyof typeof DECISIONS} decision
+ * @property {string} reason
+ * @property {string[]} [caveats] What a real request also depends on.
+ * @property {Record<string, string[]>} [context] The values that conditions were given.
+ */
+
 /** Lines of KEY=VALUE. A repeated key has several values. @param {string} text */
 function contextOf(text) {
   /** @type {Map<string, string[]>} */
@@ -51,7 +60,7 @@ export function policyCheckView({ query, section, signal }) {
   const documentIn = (draft, what) => (draft.value.trim() ? parseJson(draft.value, what) : undefined);
   const check = async () => {
     fill(result);
-    /** @type {{allowed: boolean, decision: keyof typeof DECISIONS, reason: string, bucket_policy: string}} */
+    /** @type {Verdict} */
     const verdict = await callJson("POST", "/api/policy-check", {
       signal,
       json: {
@@ -71,8 +80,10 @@ export function policyCheckView({ query, section, signal }) {
         "verdict",
         badge(DECISIONS[verdict.decision], verdict.allowed ? "good" : "bad"),
         h("p", "name", sentence(verdict.reason)),
-        verdict.bucket_policy === "not_permitted" &&
-          h("p", "soft", "You may not read the bucket's policy, so this result does not include it."),
+        verdict.caveats?.map((caveat) => h("p", "notice name", sentence(`Note: ${caveat}`))),
+        Object.entries(verdict.context ?? {}).map(([key, values]) =>
+          h("p", "soft name", values.length > 0 ? `Tried with ${key}=${values.join(", ")}` : `Tried without ${key}`),
+        ),
       ),
     );
     result.scrollIntoView({ block: "nearest" });
@@ -94,7 +105,11 @@ export function policyCheckView({ query, section, signal }) {
             COMMON_ACTIONS.map((value) => h("option", { value })),
           ),
           field("Resource", resource, "An ARN, such as arn:aws:kv:::TABLE, or * for cluster actions."),
-          field("Condition keys", context, "Optional. One per line, such as aws:SourceIp=10.0.0.7."),
+          field(
+            "Condition keys",
+            context,
+            "One per line, such as aws:SourceIp=10.0.0.7. The defaults are the current time and your connection.",
+          ),
           result,
         ),
       ),

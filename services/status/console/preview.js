@@ -1,5 +1,5 @@
 // The page of one file or object: preview, download and sharing.
-import { call, callJson, hasStatus } from "./api.js";
+import { call, callJson, hasStatus, nodeUrl } from "./api.js";
 import { h } from "./dom.js";
 import { size, time } from "./format.js";
 import { copyField, dialog, field, select } from "./forms.js";
@@ -37,7 +37,7 @@ export async function shareDialog(name, content) {
   if (!isCreated) return;
   await dialog({
     title: `Link to "${name}"`,
-    body: [copyField("Link", location.origin + share.url), h("p", "soft", `Expires on ${time(share.expires_at_ms)}.`)],
+    body: [copyField("Link", nodeUrl(share.url)), h("p", "soft", `Expires on ${time(share.expires_at_ms)}.`)],
   });
 }
 
@@ -50,7 +50,7 @@ async function preview({ name, size: bytes = 0 }, content, signal) {
   if (bytes === 0) return blank("This file is empty");
   if (IMAGE_NAME.test(name)) {
     if (bytes > IMAGE_PREVIEW_BYTES_MAX) return noPreview(`The image is larger than ${size(IMAGE_PREVIEW_BYTES_MAX)}.`);
-    const image = h("img", { src: url, alt: shown(name), class: "preview" });
+    const image = h("img", { src: nodeUrl(url), alt: shown(name), class: "preview" });
     image.addEventListener("error", () => image.replaceWith(noPreview("The browser cannot display this image.")));
     return image;
   }
@@ -76,7 +76,7 @@ export async function previewPage(entry, crumbs, buttons, /** @type {AbortSignal
       buttons,
       content && [
         button("Share", () => shareDialog(name, content)),
-        h("a", { class: "button primary", href: content.url, download: true }, "Download"),
+        h("a", { class: "button primary", href: nodeUrl(content.url), download: true }, "Download"),
       ],
     ]),
     h(

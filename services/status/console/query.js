@@ -1,5 +1,5 @@
 // The query console: sends one request to the search API and shows the response.
-import { send, session } from "./api.js";
+import { send } from "./api.js";
 import { fill, h } from "./dom.js";
 import { duration, number } from "./format.js";
 import { confirmed, field, form, input, select, submitButton, textarea } from "./forms.js";
@@ -49,7 +49,6 @@ export function queryView({ signal }) {
             headers: { "Content-Type": isLines ? "application/x-ndjson" : "application/json" },
           },
     );
-    if (response.status === 401) session.onExpired();
     const text = response.responseText;
     fill(
       output,

@@ -1,6 +1,6 @@
 // The S3 API as the console reaches it, under /api/buckets, and the XML that it uses.
 import { ApiError, call, get } from "./api.js";
-import { decode, encode, justBefore, withQuery } from "./names.js";
+import { arrayOf, decode, encode, justBefore, withQuery } from "./names.js";
 import { href } from "./router.js";
 import { tabs } from "./widgets.js";
 /** @import { Bytes, Query } from "./names.js" */
@@ -16,6 +16,8 @@ import { tabs } from "./widgets.js";
  * @property {string[]} prefix_actions From findBucket(): what they may do in that folder, or with that object.
  * @property {string[]} upload_prefixes From findBucket(): where they may upload.
  */
+
+export const DELETE_BATCH_KEYS = 1000;
 
 /** @param {string} bucket @param {Query} [query] */
 export const bucketUrl = (bucket, query = {}) => withQuery(`/api/buckets/${encode(bucket)}`, query);
@@ -59,6 +61,18 @@ export const textTag = (name, text) =>
     name,
     text.replace(/[<>&]|[^!-\uffff]/g, (c) => `&#${c.charCodeAt(0)};`),
   );
+
+/** @param {string} bucket @param {{key: Bytes, id?: string}[]} objects `id` names a version. */
+export async function deleteObjects(bucket, objects, /** @type {AbortSignal} */ signal) {
+  for (let start = 0; start < objects.length; start += DELETE_BATCH_KEYS) {
+    const batch = objects
+      .slice(start, start + DELETE_BATCH_KEYS)
+      .map(({ key, id }) => tag("Object", textTag("Key", key), id ? textTag("VersionId", id) : ""));
+    const body = arrayOf(tag("Delete", tag("Quiet", "true"), ...batch));
+    const error = (await callXml("POST", `${bucketUrl(bucket)}?delete`, { body, signal })).querySelector("Error");
+    if (error) throw new Error(`Cannot delete "${textIn(error, "Key")}": ${textIn(error, "Message")}`);
+  }
+}
 
 /** @param {Bucket} bucket */
 export const hasVersions = (bucket) =>

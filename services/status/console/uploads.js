@@ -1,5 +1,6 @@
 // The upload queue and its panel. Uploads continue while the user moves between pages.
 import { call, hasStatus, isAborted, messageOf, send } from "./api.js";
+import { ifStill } from "./conflict.js";
 import { byId, fill, h } from "./dom.js";
 import { count, number, size } from "./format.js";
 import { checkbox, dialog, field } from "./forms.js";
@@ -13,6 +14,7 @@ import { button, iconButton, progress } from "./widgets.js";
  * @property {(path: Bytes) => string} contentUrl
  * @property {(path: Bytes) => string} uploadUrl
  * @property {(path: Bytes) => Promise<unknown>} makeFolder
+ * @property {(path: Bytes) => Promise<unknown>} [onNewFolder] Called after the button "New folder".
  *
  * @typedef {{path: string, file?: File}} Item Without a file, it is an empty folder.
  * @typedef {{target: Target, page: string, left: number, replacesAll?: boolean}} Batch The items of one drop.
@@ -60,21 +62,23 @@ function showTotals() {
   closeButton.hidden = isBusy;
 }
 
+export const isUploading = () => running.size > 0;
+
 export function cancelUploads() {
   totals.cancelled += queue.length;
   queue = [];
   for (const controller of running) controller.abort();
 }
 
-/** Asks one question at a time. @param {Upload} upload @param {AbortSignal} signal */
-function mayReplace({ path, batch }, signal) {
+/** Asks one question at a time. @param {Upload} upload @param {boolean} hasChanged @param {AbortSignal} signal */
+function mayReplace({ path, batch }, hasChanged, signal) {
   lastQuestion = lastQuestion.then(async () => {
     if (signal.aborted || batch.replacesAll !== undefined) return Boolean(batch.replacesAll);
     const forAll = checkbox(false);
     const answer = await dialog({
       title: "Replace the existing file?",
       body: [
-        h("p", "name", `"${path}" already exists.`),
+        h("p", "name", hasChanged ? `Someone else has just changed "${path}".` : `"${path}" already exists.`),
         batch.left > 1 && field("Do the same for the other files of this upload", forAll),
       ],
       submit: "Replace",
@@ -94,17 +98,23 @@ async function transfer(upload, signal, onProgress) {
   if (!file) return batch.target.makeFolder(path).then(() => true);
   /** @param {Record<string, string>} headers */
   const put = (headers) => call("PUT", batch.target.uploadUrl(path), { body: file, headers, signal, onProgress });
-  if (!batch.replacesAll) {
-    const exists =
-      file.size > PROBE_ABOVE_BYTES && (await send("HEAD", batch.target.contentUrl(path), { signal })).status === 200;
+  if (batch.replacesAll) return Boolean(await put({}));
+  const look = () => send("HEAD", batch.target.contentUrl(path), { signal });
+  let existing = file.size > PROBE_ABOVE_BYTES ? await look() : null;
+  if (existing?.status !== 200) existing = null;
+  for (let hasAsked = false; ; existing = await look()) {
+    const exists = existing !== null && existing.status !== 404;
+    if (exists && !(await mayReplace(upload, hasAsked, signal))) return false;
+    hasAsked ||= exists;
+    // Only the content that the question was about is replaced, unless the user may not read it.
+    const isUnconditional = exists && (batch.replacesAll || existing?.status !== 200);
     try {
-      if (!exists) return Boolean(await put({ "If-None-Match": "*" }));
+      return Boolean(await put(isUnconditional ? {} : ifStill(exists ? existing : null)));
     } catch (error) {
-      if (!hasStatus(error, 412)) throw error;
+      // A name can be taken although HEAD does not find it, for example by a broken symbolic link.
+      if (!hasStatus(error, 412) || isUnconditional || (existing && !exists)) throw error;
     }
-    if (!(await mayReplace(upload, signal))) return false;
   }
-  return Boolean(await put({}));
 }
 
 /** @param {Upload} upload */

@@ -1,5 +1,6 @@
 // The versions and delete markers in a folder of a bucket, and restoring from them.
 import { call } from "./api.js";
+import { undeleteFolder } from "./bulk_versions.js";
 import { h } from "./dom.js";
 import { downloadIcon } from "./folder.js";
 import { size, time } from "./format.js";
@@ -80,6 +81,11 @@ function versionActions(bucket, { key, name, id, isMarker, isLatest, modified })
   ];
 }
 
+/** @param {Bucket} bucket @param {Bytes} folder @param {string} name */
+const undeleteButton = (bucket, folder, name) =>
+  bucket.actions.includes("s3:DeleteObjectVersion") &&
+  button("Undelete", async () => (await undeleteFolder(bucket.name, folder)) && refresh(), { of: name });
+
 /** @param {Version} version */
 function stateOf({ isMarker, isLatest }) {
   if (isMarker) return badge(isLatest ? "deleted" : "delete marker", isLatest ? "warn" : "");
@@ -111,7 +117,7 @@ export async function versionsPage(route, bucket, prefix) {
     (element) => versionOf(element, prefix),
   );
   return [
-    folderHeading(bucket, prefix),
+    folderHeading(bucket, prefix, prefix && undeleteButton(bucket, prefix, "this folder")),
     bucketTabs(bucket, prefix, "Versions"),
     h(
       "div",
@@ -134,7 +140,12 @@ export async function versionsPage(route, bucket, prefix) {
             cell: (row) => !row.isFolder && !row.isMarker && size(row.bytes),
             style: "number wide-only",
           },
-          { title: "Actions", cell: (row) => !row.isFolder && versionActions(bucket, row), style: "tools" },
+          {
+            title: "Actions",
+            cell: (row) =>
+              row.isFolder ? undeleteButton(bucket, row.key, row.name.slice(0, -1)) : versionActions(bucket, row),
+            style: "tools",
+          },
         ],
         blank("No versions"),
       ),

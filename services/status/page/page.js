@@ -737,7 +737,7 @@ async function showGroups() {
   say(byId("groups-now"), hosts.map((one) => `${one.id} leads ${one.groups_led} of ${one.groups_hosted}`).join(", "));
   if (!hosts.length || Date.now() < groupsAskedAt + kGroupsEveryMs) return;
   groupsAskedAt = Date.now();
-  const told = await fetch("/cluster/groups").then((answer) => (answer.ok ? answer.text() : "[]")).catch(() => "[]");
+  const told = await fetch("cluster/groups").then((answer) => (answer.ok ? answer.text() : "[]")).catch(() => "[]");
   if (told === groupsShown) return;
   groupsShown = told;
   byId("group-list").replaceChildren(...JSON.parse(told).filter((group) => !group.merged).map((group) => {
@@ -849,7 +849,7 @@ const mustLogIn = () => session !== null && session.identities === "required" &&
 
 async function askSession(options) {
   const headers = { "X-CSRF-Token": session?.csrf_token || "none" };
-  const answer = await fetch("/session", { ...options, headers, cache: "no-store" });
+  const answer = await fetch("session", { ...options, headers, cache: "no-store" });
   const told = await answer.json();
   const refused = answer.status === 401 || answer.status === 403;
   if (!answer.ok && !refused) throw new Error(told.error);
@@ -882,7 +882,7 @@ async function ask() {
   try {
     if (session === null) await askSession({ signal: hurry.signal });
     if (mustLogIn()) return;
-    const answer = await fetch(`/overview?seconds=${seconds}&events=100`, { signal: hurry.signal, cache: "no-store" });
+    const answer = await fetch(`overview?seconds=${seconds}&events=100`, { signal: hurry.signal, cache: "no-store" });
     const told = await answer.json();
     if (answer.status === 401 || answer.status === 403) session = null;
     if (!answer.ok) throw new Error(told.error || `HTTP ${answer.status}`);
@@ -908,7 +908,7 @@ async function run() {
 }
 
 setTheme(savedTheme());
-byId("console").hidden = location.pathname === "/";
+byId("console").hidden = !location.pathname.endsWith("/live");
 byId("theme").addEventListener("click", () => {
   const current = document.documentElement.dataset.theme || "system";
   setTheme(kThemes[(kThemes.indexOf(current) + 1) % kThemes.length]);
