@@ -31,7 +31,8 @@ struct Trial {
     s3::Request request;
     std::optional<s3::Bucket> bucket;
     std::optional<pb::ObjectVersion> object;
-    bool hides_bucket_policy = false;
+    bool hides_bucket_policy = false;  // The caller may not read it,
+    bool hides_tags = false;           // or the object's tags.
 };
 
 std::optional<Policy> draft_in(const Json::Value& body, const char* field, PolicyKind kind) {
@@ -143,7 +144,8 @@ Task<> read_bucket_and_object(Call& call, Trial* trial) {
         s3::check_key(trial->key);
         const RequestContext::Values* named = trial->given.find("s3:versionid");
         const uint64_t version = named == nullptr ? kCurrentVersion : s3::version_argument(named->front());
-        if (trial->is_own_request || caller_may(call, *trial, "s3:GetObjectTagging", trial->resource)) {
+        trial->hides_tags = !caller_may(call, *trial, "s3:GetObjectTagging", trial->resource);
+        if (trial->is_own_request || !trial->hides_tags) {
             const pb::ObjectsRead read = co_await store.get(*trial->bucket, trial->key, version, false);
             trial->object = read.object();
         } else {
@@ -222,7 +224,11 @@ void decide_trial(Call& call, Trial* trial) {
         s3::Authorization authorization(call.api.gateway, guest);
         authorization.set_user(trial->user);
         authorization.allows(account, permission, trial->bucket ? &*trial->bucket : nullptr, &verdict);
-        if (!trial->hides_bucket_policy) request.context.add_all(permission.facts);
+        request.context.add_all(permission.facts);
+        if (verdict.result == Decision::kAllow && trial->object &&
+            (trial->object->sequence() == 0 || trial->object->marker())) {
+            add_caveat(call, "the object does not exist, which a user without s3:ListBucket sees as a denial");
+        }
     } else {
         Need need;
         need.rights.push_back({trial->action, trial->resource});
@@ -242,6 +248,9 @@ void decide_trial(Call& call, Trial* trial) {
             verdict.why =
                 verdict.result == Decision::kAllow ? "allowed by the bucket policy" : "denied by the bucket policy";
         }
+    }
+    for (const std::string& key : values.getMemberNames()) {
+        if (trial->hides_tags && key.starts_with("s3:existingobjecttag/")) values.removeMember(key);
     }
     if (!account.problem.empty())
         verdict = {Decision::kExplicitDeny, str_cat("denied: user ", trial->user, " ", account.problem)};

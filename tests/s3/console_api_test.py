@@ -291,6 +291,7 @@ class ConsoleApi(AccessTest):
         self.assertFalse(tried(self.eve, "", action="kv:Read", resource="arn:aws:kv:::a", document=expired)["allowed"])
         self.assertEqual(self.nodes.sandstore("policy", "check", "-", "--action=kv:Read",
                                               input=json.dumps(expired).encode()).returncode, 1)
+        self.assertIn("does not exist", tried(self.admin, "missing", user="root")["caveats"][0])
         self.assertIn("exports", tried(self.admin, "", action="fs:Write")["caveats"][0])
 
     def changes_can_be_conditional(self):

@@ -25,6 +25,15 @@ TEST(Logouts, end_one_session_and_are_removed_after_it_has_expired) {
     EXPECT_TRUE(kit.directory.retired().empty());
 }
 
+TEST(Logouts, keep_their_stored_format) {
+    ApiKit kit;
+    pb::ChangeIdentities stored;
+    stored.add_records()->set_path("retired-sessions/2515215f5d2a16578a2c82c5");
+    stored.mutable_records(0)->set_json(R"({"before":5,"ids":[7]})");
+    kit.commit(stored);
+    for (uint64_t id = 4; id <= 8; ++id) EXPECT_EQ(is_logged_out(kit.directory, "a key", id), id == 4 || id == 7) << id;
+}
+
 TEST(Logouts, are_bounded_without_reviving_a_session_or_ending_that_of_another_key) {
     ApiKit kit;
     std::vector<Logout> many(2 * kLogoutsPerKeyMax, {"busy"});
