@@ -16,6 +16,7 @@
 #include <thread>
 
 #include "apps/doctor/findings.h"
+#include "apps/operator/http_request.h"
 #include "net/address.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
@@ -109,20 +110,6 @@ int connect_to_any(const addrinfo* addresses, uint64_t until_us) {
     return last;
 }
 
-std::string_view header_of(std::string_view head, std::string_view name) {
-    for (size_t at = head.find("\r\n"); at != std::string_view::npos; at = head.find("\r\n", at + 2)) {
-        const std::string_view line = head.substr(at + 2, head.find("\r\n", at + 2) - at - 2);
-        if (line.size() > name.size() + 1 && line[name.size()] == ':' &&
-            std::equal(name.begin(), name.end(), line.begin(),
-                       [](char a, char b) { return tolower(a) == tolower(b); })) {
-            std::string_view value = line.substr(name.size() + 1);
-            while (value.starts_with(' ')) value.remove_prefix(1);
-            return value;
-        }
-    }
-    return {};
-}
-
 }  // namespace
 
 void ask_for_names(const std::vector<std::string>& places) {
@@ -158,46 +145,16 @@ ConnectProbe probe_connect(const std::string& host_and_port, int attempts, uint6
 }
 
 HttpProbe probe_http(const std::string& host_and_port, const std::string& path, uint64_t timeout_us) {
-    constexpr size_t kAnswerBytesMax = size_t{4} << 20;
+    // This bounds the wait for a name server, and tells why a connection fails.
     HttpProbe probe;
-    const std::optional<HostPort> place = parse_address(host_and_port, &probe.error);
-    if (!place) return probe;
-    const Addresses addresses = resolve(*place);
-    probe.error = addresses.error;
-    if (addresses.list == nullptr) return probe;
+    probe.error = probe_connect(host_and_port, 1, timeout_us).error;
+    if (!probe.error.empty()) return probe;
     const SystemClock clock;
-    const uint64_t until_us = clock.monotonic_us() + timeout_us;
-    const int connected = connect_to_any(addresses.list.get(), until_us);
-    if (connected < 0) {
-        probe.error = strerror(-connected);
-        return probe;
-    }
     const uint64_t asked_us = clock.wall_us();
-    const std::string request =
-        str_cat("GET ", path, " HTTP/1.1\r\nHost: ", host_and_port, "\r\nConnection: close\r\n\r\n");
-    int error = ::send(connected, request.data(), request.size(), MSG_NOSIGNAL) < 0 ? errno : 0;
-    std::string answer;
-    uint64_t answered_us = 0;
-    while (error == 0 && answer.size() < kAnswerBytesMax) {
-        error = wait_for(connected, POLLIN, until_us);
-        if (error != 0) break;
-        char buffer[16384];
-        const ssize_t count = ::recv(connected, buffer, sizeof(buffer), 0);
-        if (count < 0) error = errno;
-        if (count <= 0) break;
-        if (answered_us == 0) answered_us = clock.wall_us();
-        answer.append(buffer, static_cast<size_t>(count));
-    }
-    ::close(connected);
-    const size_t end = answer.find("\r\n\r\n");
-    if (!answer.starts_with("HTTP/1.") || end == std::string::npos) {
-        probe.error = error != 0 ? strerror(error) : "the response is not valid HTTP";
-        return probe;
-    }
-    const std::string_view head = std::string_view(answer).substr(0, end);
-    probe.code = atoi(answer.c_str() + std::strlen("HTTP/1.1 "));
-    probe.body = answer.substr(end + 4);
-    if (const auto date_us = parse_http_date_us(header_of(head, "Date"))) {
+    HttpResponse response = http_request({"GET", str_cat("http://", host_and_port, path), "", ""}, timeout_us / 1000);
+    const uint64_t answered_us = clock.wall_us();
+    probe = {response.error, response.code, std::move(response.body), std::nullopt};
+    if (const auto date_us = parse_http_date_us(response.headers["date"])) {
         // The second that the other names has begun, and has half a second to go on the average.
         const auto middle_us = static_cast<int64_t>((asked_us + answered_us) / 2);
         probe.clock_offset_us = *date_us + 500'000 - middle_us;

@@ -8,6 +8,7 @@
 #include <mutex>
 #include <stdexcept>
 
+#include "apps/operator/http_request.h"
 #include "services/s3/protocol/signature.h"
 #include "services/s3/protocol/xml.h"
 
@@ -54,16 +55,14 @@ class Endpoint {
     std::string presigned(const std::string& bucket, const std::string& key, const Ask& ask, uint64_t expires_s) const;
 
  private:
-    class Connection;
+    struct Connection;
 
     Request request_of(const std::string& bucket, const std::string& key, const Ask& ask) const;
     Reply attempt(Request request, std::string_view body);
 
     Options options_;
-    std::string authority_;
-    std::string host_;
-    uint16_t port_ = 0;
-    std::vector<std::string> addresses_;
+    HttpUrl server_;
+    std::vector<HostPort> addresses_;
     std::shared_ptr<ssl_ctx_st> tls_;
     std::atomic<uint64_t> successes_ = 0;
     std::mutex mutex_;
