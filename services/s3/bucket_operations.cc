@@ -38,7 +38,7 @@ pb::Bucket describe_bucket(Call& call) {
 
 void apply_bucket_configuration(Call& call, const Element& configuration, pb::Bucket* bucket) {
     const std::string& region = configuration["LocationConstraint"].text;
-    if (!region.empty() && region != call.options.region) {
+    if (!region.empty() && region != call.options.region && !call.options.accepts_any_region) {
         fail({400, "InvalidLocationConstraint"}, str_cat("The region of this cluster is ", call.options.region),
              error_field("LocationConstraint", region));
     }

@@ -67,7 +67,7 @@ Task<> Gateway::dispatch(Call& call) {
     if (console != nullptr) {
         claim = console_claim(*console, dispatcher_.wall_us());
     } else if (request.method != "OPTIONS") {  // A preflight has the URL that was signed for the request to come.
-        claim = claim_of(&request, options_.region, dispatcher_.wall_us());
+        claim = claim_of(&request, options_.signing_region(request), dispatcher_.wall_us());
     }
     co_await call.log_in(std::move(claim));
     if (options_.keeper) call.pace_transfers();

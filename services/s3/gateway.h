@@ -29,6 +29,15 @@ struct GatewayOptions {
     std::vector<std::string> hosts = {};  // Names that browsers may use without TLS, as is_own_host() takes them.
     uint16_t console_port = 0;            // Where browsers reach the web console on this host. 0: unknown.
     std::function<std::string()> console_key = {};  // A secret of the cluster that no web page can learn.
+    bool accepts_any_region = false;                // In signatures and for new buckets.
+
+    // Returns the region that the request must be signed for, or an empty string if any is accepted.
+    std::string_view signing_region(const Request& request) const {
+        // A client that does not know the region yet signs ListBuckets and GetBucketLocation for us-east-1.
+        const bool is_discovery = region != "us-east-1" && request.method == "GET" && request.key.empty() &&
+                                  (request.bucket.empty() || request.subresource() == "location");
+        return accepts_any_region || is_discovery ? std::string_view() : region;
+    }
 };
 
 // Returns the value of kFromPage that proves that `origin` is a web console of this cluster.

@@ -194,7 +194,7 @@ Task<> post_object(Call& call) {
         file = form.feed(bytes);
     }
     form.fields()["bucket"] = call.request.bucket;
-    std::optional<Claim> claim = claim_of_form(form.fields(), call.options.region);
+    std::optional<Claim> claim = claim_of_form(form.fields(), call.options.signing_region(call.request));
     LengthRange range;
     if (claim) {
         co_await call.log_in(std::move(claim));

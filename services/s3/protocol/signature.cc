@@ -73,7 +73,7 @@ void read_credential(std::string_view text, std::string_view region, ErrorCode m
     if (claim->access_key.empty() || text != "s3/aws4_request")
         fail(malformed, "The Credential must be KEY/YYYYMMDD/REGION/s3/aws4_request.");
     if (day != claim->time.substr(0, 8)) fail(malformed, "The Credential date does not match the request date.");
-    if (named == region) return;
+    if (named == region || region.empty()) return;
     fail(malformed, str_cat("The region '", url_encode(named), "' is wrong; expecting '", region, "'"),
          XmlWriter().add("Region", region).finish(), str_cat("x-amz-bucket-region: ", region, "\r\n"));
 }
