@@ -5,6 +5,7 @@
 #include <stdexcept>
 
 #include "apps/common/key_flags.h"
+#include "apps/gateways/minio_mode.h"
 #include "net/channel.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
@@ -81,6 +82,7 @@ std::string problem_with_gate_flags() {
             return "--root-secret-key is the publicly known secret from docker-compose.yaml; remove it or choose "
                    "another";
         }
+        if (root && minio_mode().is_on && root->secret.size() >= kMinioPasswordBytesMin) return "";
         // Earlier releases counted blanks and byte-order marks, and a node that started with them must still start.
         const bool is_short =
             root && (root->legacy_secrets.empty() ? root->secret : root->legacy_secrets[0]).size() < kSecretBytesMin;

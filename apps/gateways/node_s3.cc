@@ -2,6 +2,8 @@
 
 #include <gflags/gflags.h>
 
+#include "apps/gateways/minio_mode.h"
+#include "apps/gateways/minio_routes.h"
 #include "apps/gateways/node_console.h"
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
@@ -102,7 +104,8 @@ s3::GatewayOptions gateway_options(const NodeDoors& node) {
             .hosts = browser_hosts(node),
             // --s3-advertise means that ports are forwarded, so another program may have the console's port number.
             .console_port = FLAGS_s3_advertise.empty() ? node.http.port() : uint16_t{0},
-            .console_key = console_key_of(node)};
+            .console_key = console_key_of(node),
+            .accepts_any_region = minio_mode().accepts_any_region};
 }
 
 HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
@@ -117,7 +120,7 @@ struct Doors {
         std::string address;
         if (!FLAGS_s3_listen.empty()) {
             s3_door.emplace(node.runtime.base(), node.runtime.dispatcher(), door_options(node.descriptors),
-                            std::bind_front(&s3::Gateway::serve, &gateway));
+                            std::bind_front(&MinioRoutes::serve, &minio_routes));
             start_sweeper();
             Listener& listener = s3_door->listener();
             const std::string problem = listener.listen(FLAGS_s3_listen);
@@ -140,6 +143,7 @@ struct Doors {
 
     s3::ObjectStore store;
     s3::Gateway gateway;
+    MinioRoutes minio_routes{gateway};
     std::optional<HttpDoor> s3_door;
     std::optional<Task<>> sweeper;
     std::optional<api::ClusterApi> api;

@@ -1,4 +1,6 @@
 // sandstore node: runs one node until SIGTERM.
+#include "apps/node/node_command.h"
+
 #include <gflags/gflags.h>
 #include <malloc.h>
 
@@ -10,14 +12,17 @@
 
 #include "actors/chunk/chunk_key.h"
 #include "actors/chunk/volume_format.h"
+#include "actors/cluster/identity.h"
 #include "actors/cluster/member_record.h"
 #include "actors/fs/limits.h"
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
+#include "apps/common/files.h"
 #include "apps/common/modules.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
 #include "apps/node/memory_limit.h"
+#include "apps/node/minio_data.h"
 #include "apps/node/node.h"
 #include "apps/node/node_checks.h"
 #include "apps/node/role_flags.h"
@@ -240,12 +245,7 @@ int fail(Logger& logger, const std::string& reason) {
     return 1;
 }
 
-}  // namespace
-
-int node_command(int argc, char** argv) {
-    const ParsedCommandLine parsed = parse_flags(argc, argv, spec());
-    if (parsed.exit_code) return finish(parsed);
-    apply_variable_aliases(spec());
+int run_with_parsed_flags() {
     std::vector<pb::Member> peers;
     if (!FLAGS_peers.empty()) {
         std::string error;
@@ -267,6 +267,12 @@ int node_command(int argc, char** argv) {
     const std::vector<std::string> problems = node_problems(options);
     for (const std::string& problem : problems) usage_error(spec(), problem);
     if (!problems.empty()) return 2;
+    // Earlier releases started in any directory, and such a node must still start.
+    if (const std::string refusal = refusal_of_minio_data(options.data_directory);
+        !refusal.empty() && !exists(str_cat(options.data_directory, "/", kIdentityFile))) {
+        std::fprintf(stderr, "sandstore node: %s\n", refusal.c_str());
+        return 1;
+    }
 
     LogOptions log_options;
     parse_log_level(FLAGS_log_level, &log_options.level);
@@ -297,6 +303,21 @@ int node_command(int argc, char** argv) {
     if (const std::string reason = node.run(); !reason.empty()) return fail(logger, reason);
     logger.write(LogLevel::kInfo, SystemClock().wall_us(), "main", "Stopped", {});
     return 0;
+}
+
+}  // namespace
+
+int node_command(int argc, char** argv) {
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec());
+    if (parsed.exit_code) return finish(parsed);
+    apply_variable_aliases(spec());
+    return run_with_parsed_flags();
+}
+
+int run_node(const Environment& environment) {
+    const ParsedCommandLine parsed = parse_flags(std::span<const std::string>(), environment, spec());
+    for (const std::string& warning : parsed.warnings) std::fprintf(stderr, "%s\n", warning.c_str());
+    return parsed.exit_code ? finish(parsed) : run_with_parsed_flags();
 }
 
 }  // namespace sandstore

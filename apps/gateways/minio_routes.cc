@@ -1,0 +1,152 @@
+#include "apps/gateways/minio_routes.h"
+
+#include <algorithm>
+
+#include "apps/gateways/minio_mode.h"
+#include "runtime/text.h"
+#include "services/access/records.h"
+#include "services/policy/request_context.h"
+#include "services/s3/protocol/words.h"
+#include "services/s3/protocol/xml.h"
+#include "services/status/maintenance.h"
+#include "services/status/readiness.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kMinioStartUs = 20'000'000;  // A node that is not ready by then, as with a full disk, still serves.
+constexpr uint64_t kMinioStartPollUs = 20'000;
+constexpr size_t kMinioChecksMax = 64;
+constexpr std::string_view kMinioHeaders = "Server: Sandstore\r\nCache-Control: no-store\r\n";
+
+bool has_parameter_starting(std::string_view query, std::string_view prefix) {
+    for (size_t at = query.find(prefix); at != std::string_view::npos; at = query.find(prefix, at + 1)) {
+        if (at == 0 || query[at - 1] == '&') return true;
+    }
+    return false;
+}
+
+bool is_minio_api(std::string_view path) {
+    constexpr std::string_view kApis[] = {"/minio/admin/v", "/minio/kms/v", "/minio/v2/metrics/", "/minio/metrics/v3",
+                                          "/minio/prometheus/metrics"};
+    return std::ranges::any_of(kApis, [path](std::string_view api) { return path.starts_with(api); });
+}
+
+Task<> answer_minio_status(HttpExchange& exchange, int code) {
+    return exchange.answer(code, kMinioHeaders, 0, Payload());
+}
+
+Task<> refuse_minio_request(HttpExchange& exchange, std::string_view why) {
+    std::string text = s3::XmlWriter("Error").add("Code", s3::kNotImplemented.name).add("Message", why).finish();
+    const size_t length = text.size();
+    co_await exchange.answer(s3::kNotImplemented.http, "Server: Sandstore\r\nContent-Type: application/xml\r\n", length,
+                             Payload(std::move(text)));
+}
+
+}  // namespace
+
+MinioRoutes::MinioRoutes(s3::Gateway& gateway) : gateway_(gateway), is_starting_(minio_mode().is_on) {
+    if (is_starting_) start_.emplace(start());
+}
+
+// MinIO serves at once, so applications expect their buckets as soon as the port is open.
+Task<> MinioRoutes::start() {
+    s3::Router& router = gateway_.store().router();
+    const uint64_t until_us = router.now_us() + kMinioStartUs;
+    for (bool is_ready = false; !is_ready && router.now_us() < until_us;) {
+        co_await router.world().sleep(kMinioStartPollUs);
+        is_ready = co_await passes(Check::kWrite);
+    }
+    for (const std::string& name : minio_mode().buckets) {
+        pb::Bucket bucket;
+        bucket.set_name(name);
+        bucket.set_creator(std::string(kRootUser));
+        try {
+            co_await gateway_.store().buckets().create(bucket);
+        } catch (const std::runtime_error& error) {
+            router.world().dispatcher.logger().write(LogLevel::kError, router.wall_us(), "s3",
+                                                     "Cannot create the bucket for a directory",
+                                                     {{"bucket", name}, {"error", error.what()}});
+        }
+    }
+    is_starting_ = false;
+    for (const auto& resume : std::exchange(held_requests_, {})) resume(true);
+}
+
+Task<> MinioRoutes::serve(HttpExchange& exchange) {
+    const RequestHead& head = exchange.head();
+    if (gateway_.options().needs_tls && !exchange.is_secure()) return gateway_.serve(exchange);  // It refuses.
+    std::string_view query = head.target;
+    const std::string_view path = s3::take_until(&query, "?");
+    // A signed request is for an object: a bucket may be called "minio".
+    if (path.starts_with("/minio/health/") && (head.method == "GET" || head.method == "HEAD") &&
+        !head.headers.contains("authorization") && query.find("Signature=") == std::string_view::npos) {
+        if (path == "/minio/health/live") return answer_minio_status(exchange, 200);
+        if (path == "/minio/health/ready") return answer_check(exchange, Check::kWrite);
+        if (path == "/minio/health/cluster/read") return answer_check(exchange, Check::kRead);
+        if (path == "/minio/health/cluster") {
+            const bool is_maintenance = has_parameter_starting(query, "maintenance=true");
+            return answer_check(exchange, is_maintenance ? Check::kMaintenance : Check::kWrite);
+        }
+    }
+    if (is_minio_api(path)) return refuse_unless_object(exchange);
+    if (head.method == "GET" && has_parameter_starting(query, "events=s3") && path.find('/', 1) >= path.size() - 1) {
+        return refuse_minio_request(exchange, "Listening for bucket notifications (mc watch) is not supported.");
+    }
+    return is_starting_ ? serve_after_start(exchange) : gateway_.serve(exchange);
+}
+
+Task<> MinioRoutes::serve_after_start(HttpExchange& exchange) {
+    const Awaited<bool> started;
+    held_requests_.emplace_back(started.callback());
+    co_await started;
+    co_await gateway_.serve(exchange);
+}
+
+Task<bool> MinioRoutes::passes(Check check) {
+    s3::Router& router = gateway_.store().router();
+    pb::ClusterStatus status;
+    try {
+        status = co_await router.status(check != Check::kMaintenance);
+    } catch (const std::runtime_error&) {
+        co_return false;
+    }
+    if (check == Check::kMaintenance) co_return may_be_stopped(status, router.world().dispatcher.node_id()).yes;
+    if (status.nodes().empty()) co_return false;
+    co_return std::ranges::all_of(ready_checks(status.nodes(0)), [check](const ReadyCheck& part) {
+        return part.passed || (check == Check::kRead && (part.name == "disk" || part.name == "chunks"));
+    });
+}
+
+// The response has no body, because the reason is the cluster's state. /readyz on the HTTP port gives it.
+Task<> MinioRoutes::answer_check(HttpExchange& exchange, Check check) {
+    bool has_passed = false;
+    if (!is_starting_ && checks_in_flight_ < kMinioChecksMax) {
+        ++checks_in_flight_;
+        // The coroutine is destroyed if its connection is evicted.
+        const std::unique_ptr<size_t, void (*)(size_t*)> slot(&checks_in_flight_, [](size_t* count) { --*count; });
+        has_passed = co_await passes(check);
+    }
+    const int failure = check == Check::kMaintenance ? s3::kPreconditionFailed.http : s3::kUnavailable.http;
+    const int code = has_passed ? 200 : failure;
+    co_await answer_minio_status(exchange, code);
+}
+
+Task<> MinioRoutes::refuse_unless_object(HttpExchange& exchange) {
+    const Fields& headers = exchange.head().headers;
+    const std::string& domain = gateway_.options().domain;
+    bool may_be_object = value_in(headers, "user-agent").find("madmin-go") == std::string_view::npos;
+    const bool is_virtual_host =
+        !domain.empty() && lower_case(value_in(headers, "host")).find(lower_case("." + domain)) != std::string::npos;
+    try {
+        if (may_be_object && !is_virtual_host) co_await gateway_.store().buckets().find("minio");
+    } catch (const s3::Error& error) {
+        may_be_object = error.code != s3::kNoSuchBucket;
+    }
+    if (may_be_object) co_return co_await gateway_.serve(exchange);
+    co_await refuse_minio_request(exchange,
+                                  "MinIO's administration and metrics APIs (mc admin) are not supported. Use "
+                                  "Sandstore's web console, its /metrics, or the sandstore command.");
+}
+
+}  // namespace sandstore

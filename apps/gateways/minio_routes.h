@@ -1,0 +1,36 @@
+// MinIO's additions to the S3 port (docs/guides/migrating.md): answers its health checks, refuses its other APIs with
+// NotImplemented, and passes everything else to the S3 gateway. It stands before authentication, because probes have no
+// key and MinIO's tools sign these requests in ways that S3 does not accept.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "services/s3/gateway.h"
+
+namespace sandstore {
+
+class MinioRoutes {
+ public:
+    explicit MinioRoutes(s3::Gateway& gateway);  // `gateway` must outlive this.
+
+    Task<> serve(HttpExchange& exchange);
+
+ private:
+    enum class Check { kWrite, kRead, kMaintenance };
+
+    Task<> start();
+    Task<> serve_after_start(HttpExchange& exchange);
+    Task<bool> passes(Check check);
+    Task<> answer_check(HttpExchange& exchange, Check check);
+    Task<> refuse_unless_object(HttpExchange& exchange);
+
+    s3::Gateway& gateway_;
+    bool is_starting_ = false;
+    std::vector<std::function<void(bool)>> held_requests_;  // Until start() ends.
+    size_t checks_in_flight_ = 0;
+    std::optional<Task<>> start_;
+};
+
+}  // namespace sandstore
