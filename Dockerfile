@@ -63,6 +63,7 @@ COPY --from=build /image/root/ /
 # A named volume takes over the owner of the directory it is mounted on.
 COPY --from=build --chown=10001:10001 /image/empty/ /var/lib/sandstore/
 COPY --from=build --chown=10001:10001 /image/empty/ /var/log/sandstore/
+COPY --from=build --chown=10001:10001 /image/empty/ /data/
 ARG PROFILE
 ARG COMMUNICATOR
 ARG DISCOVERY
@@ -103,6 +104,15 @@ CMD ["--help"]
 # --- The same with a shell, for looking around: docker build --target debug -------------------------------------------
 FROM node AS debug
 COPY --from=build /image/shell/ /bin/
+
+# --- In place of MinIO's image: docker build --target minio -----------------------------------------------------------
+# Compose files written for that image expect root, which can write to any bind mount, and Bash.
+FROM debian:bookworm-slim AS minio
+COPY --from=build /image/root/usr/ /usr/
+VOLUME /data
+EXPOSE 9000
+ENTRYPOINT ["/usr/local/bin/sandstore"]
+CMD ["server", "--help"]
 
 # --- Without a target: the image for the nodes ------------------------------------------------------------------------
 FROM node

@@ -12,6 +12,8 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
+#include "apps/common/demo_socket.h"
+#include "apps/common/server_socket.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
 #include "apps/operator/http_call.h"
@@ -204,6 +206,14 @@ void print_status(const pb::ClusterStatus& status) {
     for (const std::string& line : repair_lines(status)) std::printf("%s\n", line.c_str());
 }
 
+// A listen address without a host, or for all of them, is asked on this machine.
+std::string local_http_address(std::string address) {
+    if (address.starts_with(':')) address = "127.0.0.1" + address;
+    if (address.starts_with("0.0.0.0:")) address.replace(0, 7, "127.0.0.1");
+    if (address.starts_with("[::]:")) address.replace(0, 4, "[::1]");
+    return address;
+}
+
 HttpAnswer check_health(const std::string& address) {
     const char* question = FLAGS_maintenance ? "/health?maintenance" : "/readyz?verbose";
     const char* scheme = program_security() ? "https://" : "http://";
@@ -215,6 +225,10 @@ HttpAnswer check_health(const std::string& address) {
     // The node may have ignored the alias.
     if (answer.code != 200 && answer.code != 503) {
         answer = http_call(str_cat(scheme, address, question), "", timeout_ms);
+    }
+    if (answer.code == 0 && flag_source("http") == "default") {
+        const std::string server = ask_demo_socket(kServerSocket)[kServerHttpVariable];
+        if (!server.empty()) answer = http_call(str_cat(scheme, local_http_address(server), question), "", timeout_ms);
     }
     return answer;
 }
@@ -245,11 +259,7 @@ int status_command(int argc, char** argv) {
 int health_command(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, health_spec());
     if (parsed.exit_code) return finish(parsed);
-    // A listen address without a host, or for all of them, is asked on this machine.
-    std::string address = FLAGS_http;
-    if (address.starts_with(':')) address = "127.0.0.1" + address;
-    if (address.starts_with("0.0.0.0:")) address.replace(0, 7, "127.0.0.1");
-    if (address.starts_with("[::]:")) address.replace(0, 4, "[::1]");
+    const std::string address = local_http_address(FLAGS_http);
     std::this_thread::sleep_for(std::chrono::microseconds(parse_duration_us(FLAGS_health_delay).value_or(0)));
     const auto deadline =
         std::chrono::steady_clock::now() + std::chrono::microseconds(parse_duration_us(FLAGS_health_wait).value_or(0));

@@ -91,6 +91,7 @@ constexpr Belonging kCommands[] = {
     {"cert", "TLS", "on"},
     {"s3", "TLS", "on"},
     {"migrate", "TLS", "on"},
+    {"server", "TLS", "on"},
     {"user", "TLS", "on"},
     {"group", "TLS", "on"},
     {"key", "TLS", "on"},

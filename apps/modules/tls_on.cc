@@ -11,6 +11,7 @@
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
 #include "apps/gateways/node_s3.h"
+#include "apps/minio/minio_commands.h"
 #include "apps/s3/s3_commands.h"
 #include "runtime/input_text.h"
 #include "runtime/text.h"
@@ -68,6 +69,7 @@ std::vector<Command> commands() {
     all.push_back({"cert", cert_command, "create, inspect and revoke TLS certificates"});
     all.push_back({"s3", s3_command, "manage S3 buckets and objects, like `aws s3`"});
     all.push_back({"migrate", migrate_command, "copy a bucket between S3 services"});
+    all.push_back({"server", server_command, "run a single node in place of `minio server`"});
     return all;
 }
 

@@ -103,8 +103,18 @@ int mount_for_mount_fuse(int argc, char** argv) {
     return mount->run(argc + 1, arguments.data());
 }
 
+// The container image has the names of the programs in MinIO's as links. `server` tells them apart by argv[0].
+int run_for_minio(int argc, char** argv) {
+    const Command* server = find_command("server");
+    return server == nullptr ? unknown_command("server") : server->run(argc, argv);
+}
+
 int run(int argc, char** argv) {
     if (argc > 0 && called_as("smoke", argv[0])) return smoke_command(argc, argv);
+    for (const char* program : {"minio", "docker-entrypoint.sh", "mc", "curl"}) {
+        if (argc > 0 && called_as(program, argv[0])) return run_for_minio(argc, argv);
+    }
+    if (argc > 1 && std::string_view(argv[1]) == "minio") return run_for_minio(argc - 1, argv + 1);
     if (called_by_mount_fuse(argc, argv)) return mount_for_mount_fuse(argc, argv);
     int first = 1;
     if (first < argc && std::string_view(argv[first]) == "--server") ++first;

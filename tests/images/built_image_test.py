@@ -20,6 +20,7 @@ IMAGE = ""
 BYTES_MAX = {"minimal": 12_000_000, "lean": 25_000_000}
 OTHER_PROFILES_BYTES_MAX = 40_000_000
 PROGRAMS = ["/usr/local/bin/sandstore", "/usr/local/bin/smoke"]
+MINIO_LINKS = ["/usr/bin/curl", "/usr/bin/docker-entrypoint.sh", "/usr/bin/mc", "/usr/bin/minio"]
 
 
 def docker(*arguments, **options):
@@ -88,13 +89,14 @@ class Image(unittest.TestCase):
     def test_there_is_nothing_to_run_but_the_two_programs(self):
         executable = [name for name, (member, _) in self.files.items()
                       if (member.isreg() and member.mode & 0o111) or (member.issym() and name.startswith("/usr"))]
-        self.assertEqual(sorted(executable), PROGRAMS)
+        self.assertEqual(sorted(executable), MINIO_LINKS + PROGRAMS)
+        self.assertEqual({self.files[name][0].linkname for name in MINIO_LINKS}, {"../local/bin/sandstore"})
         self.assertNotIn("/etc/nsswitch.conf", self.files)
 
-    def test_its_user_owns_the_two_directories_and_nothing_else(self):
+    def test_its_user_owns_the_data_directories_and_nothing_else(self):
         self.assertEqual(self.config["User"], "10001:10001")
         owned = sorted(name for name, (member, _) in self.files.items() if member.uid or member.gid)
-        self.assertEqual(owned, ["/var/lib/sandstore", "/var/log/sandstore"])
+        self.assertEqual(owned, ["/data", "/var/lib/sandstore", "/var/log/sandstore"])
 
     def test_how_it_is_run(self):
         self.assertEqual(self.config["Entrypoint"], ["/usr/local/bin/sandstore"])
@@ -117,6 +119,17 @@ class Image(unittest.TestCase):
                           "--network=none", f"--entrypoint=/usr/local/bin/{program}", IMAGE, "--help")
             self.assertEqual(done.returncode, 0, done.stderr.decode())
             self.assertIn(words, done.stdout.decode())
+
+    def test_it_takes_the_command_and_health_checks_of_minio(self):
+        if docker("run", "--rm", IMAGE, "server", "--help").returncode != 0:
+            self.skipTest("needs TLS=on")
+        started = docker("run", "--detach", "--read-only", "--cap-drop=ALL", "--network=none", "--volume=/data", IMAGE,
+                         "server", "/data", "--console-address", ":9001", check=True)
+        container = started.stdout.decode().strip()
+        self.addCleanup(docker, "rm", "--force", "--volumes", container)
+        for check in ("mc ready local", "curl -f http://localhost:9000/minio/health/live", "sandstore health"):
+            done = docker("exec", container, *check.split())
+            self.assertEqual(done.returncode, 0, done.stderr + docker("logs", container).stderr)
 
     def test_its_bill_of_materials(self):
         document = json.loads(self.content("/usr/share/sandstore/sbom.spdx.json"))

@@ -1,0 +1,147 @@
+// The commands of MinIO's client that health checks and start scripts run inside the server's container.
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <cstdio>
+#include <system_error>
+#include <thread>
+
+#include "apps/common/files.h"
+#include "apps/minio/minio_commands.h"
+#include "apps/s3/endpoint.h"
+#include "runtime/flag_environment.h"
+#include "runtime/input_text.h"
+#include "runtime/one_line.h"
+#include "runtime/private_files.h"
+#include "runtime/text.h"
+#include "services/s3/protocol/words.h"
+
+namespace sandstore {
+namespace {
+
+constexpr auto kMcReadyPatience = std::chrono::minutes(1);
+constexpr auto kMcReadyPause = std::chrono::milliseconds(250);
+constexpr uint64_t kMcRequestTimeoutMs = 5'000;
+constexpr size_t kMcAliasBytesMax = 16 << 10;
+
+std::string alias_directory() {
+    return plain_variable(process_environment(), "HOME") + "/.sandstore-mc";
+}
+
+std::string alias_file(std::string_view alias) {
+    if (alias.empty() || alias.find_first_of("./") != std::string_view::npos)
+        throw std::invalid_argument(str_cat("invalid alias \"", alias, "\""));
+    return str_cat(alias_directory(), "/", alias);
+}
+
+// An alias is stored as in the variable MC_HOST_<alias>: SCHEME://[KEY:SECRET@]HOST:PORT.
+s3::Endpoint::Options options_of_alias(std::string_view alias) {
+    std::string error;
+    std::string text = plain_variable(process_environment(), str_cat("MC_HOST_", alias));
+    if (text.empty()) text = read_input_bytes(alias_file(alias), kMcAliasBytesMax, &error).value_or("");
+    if (text.empty() && alias == "local") text = "http://localhost:9000";
+    if (text.empty()) throw std::runtime_error(str_cat("unknown alias \"", alias, "\"; define it with `mc alias set`"));
+    std::string_view rest = text;
+    const std::string_view scheme = s3::take_until(&rest, "://");
+    const size_t host_at = rest.rfind('@') + 1;
+    std::string_view secret = rest.substr(0, std::max<size_t>(host_at, 1) - 1);
+    const std::string key(s3::take_until(&secret, ":"));
+    return {str_cat(scheme, "://", s3::trimmed(rest.substr(host_at), "/")),
+            {key, std::string(secret), "us-east-1"},
+            "",
+            ""};
+}
+
+void mc_ready(std::string_view alias, bool only_reads) {
+    const std::string url = options_of_alias(s3::trimmed(alias, "/")).url;
+    const std::string check = str_cat(url, "/minio/health/cluster", only_reads ? "/read" : "");
+    const auto deadline = std::chrono::steady_clock::now() + kMcReadyPatience;
+    while (true) {
+        const HttpAnswer answer = http_call(check, "", kMcRequestTimeoutMs);
+        if (answer.code == 200) break;
+        if (std::chrono::steady_clock::now() >= deadline) {
+            throw std::runtime_error(str_cat(
+                url, " is not ready: ", answer.code == 0 ? answer.error : str_cat("HTTP status ", answer.code)));
+        }
+        std::this_thread::sleep_for(kMcReadyPause);
+    }
+    std::puts(str_cat("The cluster '", alias, "' is ready").c_str());
+}
+
+// Scripts repeat this command until the server accepts the key.
+void mc_set_alias(const std::string& alias, const std::string& url, const std::string& key, const std::string& secret) {
+    const std::string path = alias_file(alias);
+    try {
+        s3::Endpoint({url, {key, secret, "us-east-1"}, "", ""}).call("", "", {});
+    } catch (const s3::Refused& refused) {
+        if (!std::string_view(refused.what()).starts_with("AccessDenied")) throw;  // The key may not list buckets.
+    }
+    std::error_code error = create_private_directory(alias_directory());
+    const std::string text = std::string(url).insert(url.find("//") + 2, str_cat(key, ":", secret, "@"));
+    if (!error) error.assign(write_file_durably(path, text), std::generic_category());
+    if (error) throw std::system_error(error, "cannot write " + path);
+    std::puts(str_cat("Added `", alias, "` successfully.").c_str());
+}
+
+// A server with a configured region names it when it refuses another: "... expecting 'REGION'".
+void put_bucket_in_any_region(s3::Endpoint::Options options, const std::string& bucket) {
+    try {
+        s3::Endpoint(options).call(bucket, "", {"PUT"});
+    } catch (const s3::Refused& refused) {
+        std::string_view region = refused.what();
+        if (!s3::take_until(&region, "expecting '").starts_with("AuthorizationHeaderMalformed")) throw;
+        options.who.region = s3::take_until(&region, "'");
+        s3::Endpoint(options).call(bucket, "", {"PUT"});
+    }
+}
+
+void mc_make_bucket(const std::string& target, bool may_exist) {
+    std::string_view rest = s3::trimmed(target, "/");
+    s3::Endpoint::Options options = options_of_alias(s3::take_until(&rest, "/"));
+    if (rest.empty() || rest.find('/') != std::string_view::npos)
+        throw std::invalid_argument(str_cat("expected ALIAS/BUCKET, not ", target));
+    const std::string bucket(rest);
+    try {
+        put_bucket_in_any_region(std::move(options), bucket);
+    } catch (const s3::Refused& refused) {
+        if (!may_exist || !std::string_view(refused.what()).starts_with("BucketAlreadyOwnedByYou")) throw;
+    }
+    std::puts(str_cat("Bucket created successfully `", target, "`.").c_str());
+}
+
+void run_mc(std::vector<std::string> words) {
+    const auto take_flag = [&words](std::string_view flag) { return std::erase(words, flag) > 0; };
+    for (const char* flag : {"--quiet", "-q", "--no-color", "--insecure"}) take_flag(flag);
+    const bool may_exist = take_flag("--ignore-existing") + take_flag("-p") > 0;
+    const bool only_reads = take_flag("--cluster-read");
+    const auto is = [&words](std::initializer_list<std::string_view> command) {
+        return words.size() > command.size() && std::equal(command.begin(), command.end(), words.begin());
+    };
+    const auto is_flag = [](const std::string& word) { return word.starts_with('-'); };
+    if (is({"config", "host", "add"})) words.erase(words.begin());  // The earlier name of `alias set`.
+    if (is({"ready"}) && words.size() == 2) return mc_ready(words[1], only_reads);
+    if ((is({"alias", "set"}) || is({"host", "add"})) && words.size() == 6)
+        return mc_set_alias(words[2], words[3], words[4], words[5]);
+    if (is({"mb"}) && std::ranges::none_of(words, is_flag)) {
+        for (size_t i = 1; i < words.size(); ++i) mc_make_bucket(words[i], may_exist);
+        return;
+    }
+    throw std::invalid_argument(
+        "this command is not supported. Sandstore's mc has only `ready ALIAS`, `alias set ALIAS URL KEY SECRET` and "
+        "`mb [--ignore-existing] ALIAS/BUCKET`; use MinIO's own mc, or `sandstore s3`");
+}
+
+}  // namespace
+
+int mc_command(int argc, char** argv) {
+    std::signal(SIGPIPE, SIG_IGN);
+    try {
+        run_mc({argv + 1, argv + argc});
+        return 0;
+    } catch (const std::exception& error) {
+        std::fprintf(stderr, "mc: %s\n", one_line(error.what()).c_str());
+        return 1;
+    }
+}
+
+}  // namespace sandstore

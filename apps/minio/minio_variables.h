@@ -1,0 +1,27 @@
+// Translates MinIO's environment variables into those of a Sandstore node.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "runtime/flags.h"
+
+namespace sandstore {
+
+struct MinioVariables {
+    // Reads the MINIO_ variables and the files that they name. Throws std::invalid_argument for a value that cannot be
+    // used, and for a feature whose absence would go unnoticed, such as encryption.
+    explicit MinioVariables(Environment environment);
+
+    // For the node: the caller's SANDSTORE_ variables, and where these are not set, the translations. Other names are
+    // dropped, because a Compose file often gives one env file to all its services.
+    Environment node;
+    std::string address;          // Empty: not set.
+    std::string console_address;  // Likewise.
+    bool has_console = true;
+    bool has_default_credentials = false;
+    std::vector<std::string> volumes;
+    std::vector<std::string> unused;  // The names of the MINIO_ variables that have no effect.
+};
+
+}  // namespace sandstore

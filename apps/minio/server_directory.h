@@ -1,0 +1,26 @@
+// The directory that `sandstore server` is given. Everything of Sandstore's is in its subdirectory .sandstore, so the
+// other names remain free for the directories with which MinIO's users create buckets.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace sandstore {
+
+struct ServerDirectory {
+    // Changes nothing. Throws std::runtime_error if the directory holds the data of MinIO or of `sandstore node`.
+    explicit ServerDirectory(const std::string& directory);
+
+    // Creates .sandstore and the cluster key. Throws std::runtime_error if that fails, or if default credentials would
+    // replace the user's own.
+    void prepare(bool has_default_credentials) const;
+
+    std::string path;
+    std::string own_path;
+    std::string node_path;
+    std::string cluster_key_path;
+    std::vector<std::string> buckets;
+    std::vector<std::string> warnings;
+};
+
+}  // namespace sandstore

@@ -1,0 +1,187 @@
+"""`sandstore server` in place of `minio server`, as Compose files start and check it."""
+import json
+import os
+import pathlib
+import subprocess
+import tempfile
+import unittest
+import urllib.request
+
+from s3_kit import S3, S3Test, start_with_s3, xml
+
+# isort: split
+from harness import PATIENCE_S, SANDSTORE, clean_environment, data_parent, free_port, http_get, run, spawn, wait_until
+
+ROOT = {"MINIO_ROOT_USER": "admin", "MINIO_ROOT_PASSWORD": "password"}
+
+
+class MinioTest(S3Test):
+    def setUp(self):
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir=data_parent())))
+        self.data = self.home / "data"
+        self.port, self.console = free_port(), free_port()
+        self.url = f"http://127.0.0.1:{self.port}"
+        self.addresses = ["--address", f"127.0.0.1:{self.port}", "--console-address", f"127.0.0.1:{self.console}"]
+        for name in ("minio", "mc", "curl", "docker-entrypoint.sh"):  # As in the image.
+            (self.home / name).symlink_to(os.path.abspath(SANDSTORE))
+        self.server = None
+        self.addCleanup(self.stop)
+
+    def environment(self, variables):
+        kept = {name: value for name, value in clean_environment().items() if not name.startswith(("MINIO_", "MC_"))}
+        return {**kept, "HOME": str(self.home), "PATH": f"{self.home}:{kept['PATH']}", **variables}
+
+    def start(self, *command, **variables):
+        """Returns as soon as the port is open, which is when applications send their first request."""
+        self.stop()
+        with open(self.home / "log", "wb") as log:
+            self.server = spawn(command or [SANDSTORE, "server", self.data, *self.addresses], stdout=log,
+                                stderr=subprocess.STDOUT, env=self.environment(variables))
+
+        def is_live():
+            self.assertIsNone(self.server.poll(), self.log())
+            return http_get(f"{self.url}/minio/health/live")[0] == 200
+        wait_until("the server listens", is_live)
+
+    def stop(self):
+        if self.server:
+            self.server.terminate()
+            self.server.wait(PATIENCE_S)
+
+    def log(self):
+        return (self.home / "log").read_text()
+
+    def shell(self, line, **variables):
+        done = run(["sh", "-c", line], env=self.environment(variables), text=True)
+        return done.returncode, done.stdout + done.stderr
+
+    def client(self, key="admin", secret="password", **options):
+        return S3(self.port, key, secret, **options)
+
+    def console_login(self, key, secret):
+        body = json.dumps({"access_key": key, "secret_key": secret}).encode()
+        return http_get(urllib.request.Request(f"http://127.0.0.1:{self.console}/session", body,
+                                               {"Content-Type": "application/json", "X-CSRF-Token": "none"}),
+                        PATIENCE_S)[0]
+
+    def refusal(self, *arguments, **variables):
+        """Returns the error of a command that must change nothing."""
+        before = sorted(self.home.rglob("*"))
+        done = run([SANDSTORE, *arguments], env=self.environment(variables), text=True)
+        self.assertIn(done.returncode, (1, 2), done.stderr)
+        self.assertEqual(sorted(self.home.rglob("*")), before)
+        return done.stderr
+
+    def test_a_start_script_creates_buckets_and_passes_the_health_checks(self):
+        # The last variables are an application's, from a shared env file.
+        self.start("sh", "-c", f"mkdir -p {self.data}/photos {self.data}/log/a {self.data}/Not_A_Bucket && "
+                   f"exec docker-entrypoint.sh minio server {' '.join(self.addresses)} {self.data}", **ROOT,
+                   MINIO_BUCKET="photos", LOG_LEVEL="VERBOSE", SSL_ENABLED="true", NODE_ID="web 1")
+        s3 = self.client(region="eu-west-3")
+        s3.put("photos/a", b"first")
+        self.assertEqual(s3.get("").all("Buckets/Bucket/Name"), ["log", "photos"])
+        self.assertEqual(s3.send("GET", self.client(region="auto").presign("GET", "photos/a")).body, b"first")
+        s3.put("there", xml(CreateBucketConfiguration={"LocationConstraint": "eu-west-3"}))
+        self.assertRegex(self.log(), "Not_A_Bucket: that is not a valid bucket name(.|\n)*no effect: MINIO_BUCKET\n")
+
+        for route in ("live", "ready", "cluster", "cluster/read"):
+            self.assertEqual(self.shell(f"curl -f {self.url}/minio/health/{route}"), (0, ""), route)
+        self.assertEqual(http_get(f"{self.url}/minio/health/cluster?maintenance=true", PATIENCE_S)[0], 412)
+        self.assertIn("200 OK", self.shell(f"curl -fsI -m 20 127.0.0.1:{self.port}/minio/health/live")[1])
+        self.assertEqual(self.shell(f"curl -so /dev/null -w '%{{http_code}}' {self.url}/photos/a"), (0, "403"))
+        self.assertEqual(self.shell(f"curl --fail {self.url}/photos/a")[0], 22)
+        self.assertEqual(self.shell(f"curl -f http://127.0.0.1:{free_port()}/")[0], 7)
+        self.assertEqual(self.shell(f"curl -X PUT {self.url}/photos/a")[0], 2)
+        self.assertEqual(self.shell("mc ready local", MC_HOST_local=self.url), (0, "The cluster 'local' is ready\n"))
+        self.assertEqual(self.shell(f"mc alias set my {self.url} admin wrong-password")[0], 1)
+        self.assertIn("unknown alias", self.shell("mc ready my")[1])
+        self.assertIn("not supported", self.shell("mc anonymous set public my/photos")[1])
+
+        self.assertEqual(self.console_login("admin", "password"), 200)
+        for route in ("status", "metrics"):
+            self.assertEqual(http_get(f"http://127.0.0.1:{self.console}/{route}", PATIENCE_S)[0], 401)
+
+    def test_minio_apis_are_not_implemented_unless_a_bucket_has_their_name(self):
+        self.start(**ROOT)
+        s3, admin = self.client(), self.client(region="")
+        for answer in (admin.ask("GET", "minio/admin/v3/info"), s3.ask("GET", "minio/v2/metrics/cluster"),
+                       s3.ask("GET", "photos/", {"events": "s3:ObjectCreated:*", "ping": 10})):
+            self.assertIn("not supported", self.expect("501 NotImplemented", answer).one("Message"))
+        s3.put("minio")
+        for key in ("minio/health/live", "minio/admin/v3/info"):
+            s3.put(key, b"mine")
+            self.assertEqual(s3.get(key).body, b"mine")
+            self.assertEqual(s3.send("GET", s3.presign("GET", key)).body, b"mine")
+        self.expect("501 NotImplemented", admin.ask("GET", "minio/admin/v3/info", user_agent="MinIO madmin-go/3.0"))
+
+    def test_credentials_and_region_may_change_between_starts(self):
+        self.start(SANDSTORE, "minio", "server", self.data, *self.addresses)
+        self.assertIn("default credentials", self.log())
+        first = self.client("minioadmin", "minioadmin")
+        first.put("photos")
+        first.put("photos/a", b"kept" * 10_000)
+
+        (self.home / "secret").write_text("p@ss:word\n")
+        (self.home / "config.env").write_text('# Set by hand\nexport MINIO_SITE_REGION="eu-west-1"\n')
+        self.start("minio", "server", MINIO_VOLUMES=str(self.data), MINIO_ADDRESS=f"127.0.0.1:{self.port}",
+                   MINIO_ACCESS_KEY="root", MINIO_SECRET_KEY_FILE=str(self.home / "secret"),
+                   MINIO_CONFIG_ENV_FILE=str(self.home / "config.env"))
+        self.assertEqual(self.client("root", "p@ss:word", region="eu-west-1").get("photos/a").body, b"kept" * 10_000)
+        self.expect("403 InvalidAccessKeyId", self.client("minioadmin", "minioadmin").ask("GET", ""))
+        elsewhere = self.client("root", "p@ss:word")
+        self.expect("400 AuthorizationHeaderMalformed", elsewhere.ask("GET", "photos/a"))
+        self.assertEqual(elsewhere.get("photos", "location").one("."), "eu-west-1")
+        status, output = self.shell(f"mc alias set my {self.url} root p@ss:word && mc mb -p my/photos my/more")
+        self.assertEqual(status, 0, output)
+        self.assertEqual(elsewhere.get("").all("Buckets/Bucket/Name"), ["more", "photos"])
+
+        self.stop()
+        self.assertIn("last served with its own credentials", self.refusal("server", self.data, *self.addresses))
+
+    def test_a_node_without_a_majority_is_live_but_not_ready(self):
+        first, *others = start_with_s3(self.cluster()).nodes
+
+        def check(route):
+            return http_get(f"http://127.0.0.1:{first.s3_port}/minio/health/{route}", PATIENCE_S)[0]
+        for route in ("cluster", "cluster?maintenance=true"):
+            wait_until(f"{route} passes", lambda route=route: check(route) == 200)
+        for node in others:
+            node.kill()
+        wait_until("the node has lost its leader", lambda: check("cluster") == 503)
+        self.assertEqual([check(route) for route in ("live", "ready", "cluster/read", "cluster?maintenance=true")],
+                         [200, 503, 503, 412])
+
+    def test_minio_data_is_refused_untouched(self):
+        (self.data / ".minio.sys").mkdir(parents=True)
+        node = ["node", "--node-id=a", "--replicator=noop", f"--listen=127.0.0.1:{self.port}",
+                f"--http-listen=127.0.0.1:{self.console}", "--data-dir"]
+        for command in (["server", *self.addresses, self.data], ["server", *self.addresses, self.home],
+                        [*node, self.data]):
+            self.assertIn("sandstore migrate --from s3://", self.refusal(*command, **ROOT))
+        (self.data / ".minio.sys").rmdir()
+        (self.data / "photos/a").mkdir(parents=True)
+        (self.data / "photos/a/xl.meta").touch()
+        self.assertIn("MinIO's format", self.refusal("server", self.data, *self.addresses, **ROOT))
+
+    def test_what_cannot_be_honoured_is_refused(self):
+        (self.home / "public.crt").touch()
+        data = str(self.data)
+        for words, arguments, variables in (
+                ("needs a directory", [], {}),
+                ("several drives", [data + "{1...4}"], {}),
+                ("several drives", [data + "1", data + "2"], {}),
+                ("distributed mode", ["http://127.0.0.{1...4}" + data], {}),
+                ("no FTP", [data, "--ftp=address=:8021"], {}),
+                ("would serve HTTPS", [data, "--certs-dir", self.home], {}),
+                ("at least 8 characters", [data], {"MINIO_ROOT_PASSWORD": "seven77"}),
+                ("must be set together", [data], {"MINIO_ROOT_PASSWORD": ""}),
+                ("cannot read MINIO_ROOT_PASSWORD_FILE", [data], {"MINIO_ROOT_PASSWORD_FILE": data}),
+                ("SANDSTORE_ENCRYPTION_KEY_FILE", [data], {"MINIO_KMS_AUTO_ENCRYPTION": "on"}),
+                ("no bucket notifications", [data], {"MINIO_NOTIFY_WEBHOOK_ENABLE": "on"})):
+            with self.subTest(words):
+                self.assertIn(words, self.refusal("server", *self.addresses, *arguments, **{**ROOT, **variables}))
+        self.assertIn("only `minio server`", self.refusal("minio", "gateway", "nas", data))
+
+
+if __name__ == "__main__":
+    unittest.main()
