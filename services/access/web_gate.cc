@@ -1,13 +1,12 @@
 #include "services/access/web_gate.h"
 
-#include <event2/http.h>
-
 #include <algorithm>
 #include <cstdlib>
 
 #include "net/http/browsers.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "runtime/text/percent.h"
 
 namespace sandstore {
 namespace {
@@ -56,12 +55,10 @@ pb::Status outcome_of(const HttpAnswerText& answer) {
 }
 
 pb::AccessCall call_in(const WebRequest& request) {
-    size_t length = 0;
-    const std::unique_ptr<char, void (*)(void*)> path(
-        evhttp_uridecode(request.path.c_str() + kAccess.size(), 0, &length), std::free);
+    const std::string path = request.path.substr(kAccess.size());
     pb::AccessCall call;
     call.set_method(only_reads(request) ? "GET" : request.head.first);
-    if (path) call.set_path(path.get(), length);
+    call.set_path(percent_decode(path, false).value_or(path));
     call.set_json(request.body);
     return call;
 }

@@ -1,6 +1,5 @@
 #include "services/status/http_server.h"
 
-#include <event2/http.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,6 +12,7 @@
 #include "net/listener.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
+#include "runtime/text/percent.h"
 #include "services/status/http_answers.h"
 #include "services/status/page_files.h"
 
@@ -34,13 +34,7 @@ constexpr char kConsolePolicy[] = "; require-trusted-types-for 'script'; trusted
 
 QueryParameters query_of(std::string_view rest) {
     QueryParameters parameters;
-    const auto decoded = [](std::string_view text) {
-        size_t length = 0;
-        char* bytes = evhttp_uridecode(std::string(text).c_str(), 1, &length);
-        const std::string value(bytes == nullptr ? "" : bytes, bytes == nullptr ? 0 : length);
-        free(bytes);
-        return value;
-    };
+    const auto decoded = [](std::string_view text) { return percent_decode(text, true).value_or(std::string(text)); };
     // A name may have no value, as in ?verbose.
     while (!rest.empty()) {
         const std::string_view part = rest.substr(0, rest.find('&'));

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "net/tls/signer.h"
+#include "runtime/text/base64.h"
 #include "services/objects/router.h"
 #include "services/policy/decision.h"
 #include "services/search/sources/source_permissions.h"
@@ -55,29 +56,12 @@ void demand_access(const pb::Status& status) {
     }
 }
 
-// Returns nothing for invalid text.
-std::string decode_basic_credentials(std::string_view text) {
-    constexpr std::string_view kDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    while (text.ends_with('=')) text.remove_suffix(1);
-    std::string bytes;
-    uint32_t buffer = 0;
-    unsigned bits = 0;
-    for (const char letter : text) {
-        const size_t digit = kDigits.find(letter);
-        if (digit == std::string_view::npos) return "";
-        buffer = buffer << 6 | static_cast<uint32_t>(digit);
-        bits += 6;
-        if (bits >= 8) bytes += static_cast<char>(buffer >> (bits -= 8));
-    }
-    return bytes;
-}
-
 // Returns "KEY:SECRET", or nothing for another scheme.
 std::string credentials_in(std::string_view authorization) {
     const std::string scheme(authorization.substr(0, authorization.find(' ')));
     const std::string_view rest =
         authorization.substr(std::min(authorization.find_first_not_of(' ', scheme.size()), authorization.size()));
-    if (strcasecmp(scheme.c_str(), "basic") == 0) return decode_basic_credentials(rest);
+    if (strcasecmp(scheme.c_str(), "basic") == 0) return base64_decode_lenient(rest).value_or("");
     return std::string(strcasecmp(scheme.c_str(), "bearer") == 0 ? rest : "");
 }
 
