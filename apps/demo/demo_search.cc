@@ -3,12 +3,12 @@
 #include <gflags/gflags.h>
 
 #include <algorithm>
-#include <cctype>
 
 #include "apps/common/modules.h"
 #include "apps/demo/demo_ports.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
+#include "runtime/text/percent.h"
 
 DEFINE_uint32(
     search_port, 9200,
@@ -18,13 +18,6 @@ namespace sandstore {
 namespace {
 
 const FlagRule kSearchPortRule("search_port", number_between(1, 65'535 - 9));
-
-std::string encoded_for_url(const std::string& text) {
-    std::string encoded;
-    for (const unsigned char letter : text)
-        encoded += str_format(std::isalnum(letter) != 0 || letter == '-' || letter == '_' ? "%c" : "%%%02X", letter);
-    return encoded;
-}
 
 }  // namespace
 
@@ -54,8 +47,8 @@ std::vector<std::string> DemoSearch::flags_of(size_t node) const {
 std::string DemoSearch::settings(const DemoUser* user) const {
     if (ports_.empty()) return "";
     const std::string start = user == nullptr ? "http://"
-                                              : str_cat("https://", encoded_for_url(user->access_key), ":",
-                                                        encoded_for_url(user->secret), "@");
+                                              : str_cat("https://", percent_encode(user->access_key, "-_"), ":",
+                                                        percent_encode(user->secret, "-_"), "@");
     return str_cat("export OPENSEARCH_URL='", start, "127.0.0.1:", ports_[0], "'\n");
 }
 
