@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <optional>
+#include <utility>
 
 #include "apps/minio/minio_commands.h"
 #include "apps/operator/http_request.h"
