@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/frontend/resource_monitor.h"
 #include "actors/keyspace/request_check.h"
 #include "actors/objects/object_keys.h"
 #include "runtime/text.h"
@@ -12,6 +13,8 @@ namespace {
 
 // Other groups on the node use up the same room for inline content at the same time.
 constexpr uint64_t kInlineShareInFlight = 4;
+// Inline content is an optimization, so it leaves most of the state memory to what has no other place.
+constexpr uint64_t kInlineShareOfState = 3;
 constexpr uint64_t kMemoryPerRowByte = 4;        // For rows so small that the overhead dominates.
 constexpr size_t kCatalogBookkeepingBytes = 32;  // Of one value.
 
@@ -155,6 +158,18 @@ uint64_t room_of(const pb::MemoryStatus& memory) {
     return memory.limit_bytes() - std::min(memory.limit_bytes(), memory.used_bytes());
 }
 
+uint64_t inline_room_of(const pb::MemoryStatus& memory) {
+    if (memory.limit_bytes() == 0) return UINT64_MAX;
+    const uint64_t share = memory.limit_bytes() / kInlineShareOfState;
+    return share - std::min(share, memory.used_bytes());
+}
+
+// A group may be within its service's share although the node is full, or out of that share although it is not.
+bool is_nearly_full(const pb::MemoryStatus& memory) {
+    return memory.limit_bytes() != 0 &&
+           memory.used_bytes() >= memory.limit_bytes() / 100 * ResourceMonitor::kResumePercent;
+}
+
 std::string in_mebibytes(uint64_t bytes) {
     return str_format("%.1f MiB", static_cast<double>(bytes) / (1 << 20));
 }
@@ -167,7 +182,7 @@ bool may_go_on_full_disk(const pb::Mutation& mutation, bool from_node) {
 }
 
 bool has_room_to_split(const pb::GroupLimits& limits) {
-    return !limits.disk_low() && !limits.memory().full();
+    return !limits.disk_low() && !limits.memory().full() && !is_nearly_full(limits.memory());
 }
 
 // The closed range keeps its rows for ten minutes, and no delete reaches them. So merges leave a quarter free.
@@ -182,13 +197,22 @@ std::string Admission::why_refused(const pb::Mutation& mutation, bool from_node)
     const pb::MemoryStatus& memory = limits_.memory();
     if (!memory.full()) return "";
     const Effect effect = effect_of(mutation, from_node);
-    const bool is_far_over = memory.used_bytes() > memory.limit_bytes() + memory.limit_bytes() / 4;
+    const bool is_far_over =
+        memory.limit_bytes() != 0 && memory.used_bytes() > memory.limit_bytes() + memory.limit_bytes() / 4;
     if (effect == Effect::kFrees || effect == Effect::kKeepsSize || (effect == Effect::kMayAdd && !is_far_over)) {
         return "";
+    }
+    if (limits_.disk_low() && !is_nearly_full(memory)) {
+        return str_cat("the disk of ", limits_.node_id(), " is nearly full, and the remaining space is reserved for ",
+                       "other services (twice --disk-reserve). Delete data, or add disk space");
     }
     return str_cat(limits_.node_id(), " has reached its memory limit for replicated state (",
                    in_mebibytes(memory.used_bytes()), " used, limit ", in_mebibytes(memory.limit_bytes()),
                    "). Delete data, or give the node more memory (--state-memory)");
+}
+
+uint64_t Admission::inline_bytes_max(uint64_t setting) const {
+    return inline_room_of(limits_.memory()) == 0 ? std::min(setting, kAlwaysInlineBytes) : setting;
 }
 
 Admission::Claim Admission::add_limits(uint32_t feature_level, pb::Command* command) {
@@ -206,8 +230,10 @@ Admission::Claim Admission::add_limits(uint32_t feature_level, pb::Command* comm
         claim.is_copy = true;
         ++copies_in_flight_;
     }
-    const uint64_t bytes = limits_.has_inline_room_bytes() ? inline_bytes_of(mutation.change_object()) : 0;
-    if (bytes != 0 && inline_bytes_in_flight_ + bytes > limits_.inline_room_bytes() / kInlineShareInFlight) {
+    const uint64_t bytes = inline_bytes_of(mutation.change_object());
+    const uint64_t room = std::min(inline_room_of(limits_.memory()),
+                                   limits_.has_inline_room_bytes() ? limits_.inline_room_bytes() : UINT64_MAX);
+    if (bytes != 0 && inline_bytes_in_flight_ + bytes > room / kInlineShareInFlight) {
         command->set_inline_full(true);
     } else {
         claim.inline_bytes = bytes;

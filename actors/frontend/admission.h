@@ -35,6 +35,9 @@ class Admission {
     // Why the mutation must be refused with ENOSPC, naming the node and its limit. Empty: it may be proposed.
     std::string why_refused(const pb::Mutation& mutation, bool from_node) const;
 
+    // The largest write whose content clients should store inline, given the setting of --inline-size.
+    uint64_t inline_bytes_max(uint64_t setting) const;
+
     // Adds to the command the limits that only the state machine can apply, if the log's `feature_level` permits.
     // The claim must be released when the proposal has ended.
     Claim add_limits(uint32_t feature_level, pb::Command* command);

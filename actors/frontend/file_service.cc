@@ -411,7 +411,9 @@ void FileService::on_propose_reply(Message message, Context& context) {
     if (reply->mutation_result().session_id() != 0 && !level_0_) {
         reply->mutable_mutation_result()->set_feature_level(feature_level_);
     }
-    if (takes_content_) reply->mutable_mutation_result()->set_inline_bytes_max(settings_.inline_bytes_max());
+    if (takes_content_)
+        reply->mutable_mutation_result()->set_inline_bytes_max(
+            admission_.inline_bytes_max(settings_.inline_bytes_max()));
     logged_term_ = role_.term();  // Raft fails all proposals before it announces another term.
     if (pending.origin.kind == Kind::kHousekeeping) return on_housekeeping_ended(pb::Status(), context);
     const pb::StatusCode code = reply->mutation_result().status().code();

@@ -1,6 +1,7 @@
 #include "actors/frontend/resource_monitor.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "actors/log/disk_reserve.h"
 #include "actors/raft/replica_resources.h"
@@ -36,6 +37,10 @@ void ResourceMonitor::receive(Message message, Context& context) {
             return on_resource_limits(message->resource_limits(), context);
         case pb::Envelope::kGroupUsage:
             return on_group_usage(message->group_usage(), context);
+        case pb::Envelope::kGroupsChanged:
+            for (const pb::Group& group : message->groups_changed().groups())
+                owners_[group.id()] = owner_of_table(group.name());
+            return;
         case pb::Envelope::kDiskReply:
             disk_request_ = 0;
             return on_disk_reply(message->disk_reply(), context);
@@ -68,6 +73,9 @@ void ResourceMonitor::on_group_usage(const pb::GroupUsage& usage, Context& conte
                usage.saved_snapshot_bytes(),
                usage.saving()};
     }
+    const auto owner = owners_.find(usage.group());
+    now.owner = is_new && owner != owners_.end() ? owner->second : before.owner;
+    shares_.note_size(now.owner, before.memory_bytes, now.memory_bytes);
     total_.memory_bytes += now.memory_bytes - before.memory_bytes;
     total_.log_memory_bytes += now.log_memory_bytes - before.log_memory_bytes;
     total_.object_row_bytes += now.object_row_bytes - before.object_row_bytes;
@@ -75,8 +83,9 @@ void ResourceMonitor::on_group_usage(const pb::GroupUsage& usage, Context& conte
     found->second = now;
     if (usage.ended()) {
         replicas_.erase(found);
+        owners_.erase(usage.group());
     } else if (is_new) {
-        context.send({pb::ACTOR_RAFT, usage.group()}, message_of(pb::NodeResources(broadcast_)));
+        context.send({pb::ACTOR_RAFT, usage.group()}, message_of(resources_for(now.owner)));
     }
     judge_memory(context);
     release_log_memory(context);
@@ -101,6 +110,7 @@ void ResourceMonitor::judge_memory(Context& context) {
     memory.set_used_bytes(used);
     memory.set_limit_bytes(limit);
     memory.set_full(full);
+    shares_.note_memory(full, limit);
     current_.set_memory_ceiling_bytes(limits_.memory_ceiling_bytes());
     if (limits_.has_inline_limit_bytes()) {
         const uint64_t usable = limits_.inline_limit_bytes() - limits_.inline_limit_bytes() / kInlineMarginShare;
@@ -164,12 +174,42 @@ void ResourceMonitor::on_disk_reply(const pb::DiskReply& reply, Context& context
     const uint64_t wanted = needed <= reserve / 2 ? 0 : needed + limits_.segment_bytes();
     // A snapshot in progress already occupies the space that is kept for it.
     const uint64_t free_bytes = reply.free_bytes() + (current_.no_snapshot_space() ? 0 : being_written);
+    shares_.note_disk(reply.free_bytes(), reserve);
     current_.set_no_snapshot_space(free_bytes < wanted);
     current_.set_disk_low(reply.free_bytes() < reserve + 2 * (limits_.segment_bytes() + needed));
     broadcast_if_news(context);
 }
 
 // --- The groups
+
+// A group that is out of its share of the disk is stopped like one that is out of memory, because a full disk would
+// make the whole node unready. Admission tells the two apart by the figures.
+pb::NodeResources ResourceMonitor::resources_for(StateOwner owner) const {
+    pb::NodeResources resources = broadcast_;
+    resources.mutable_memory()->set_full(services_[static_cast<size_t>(owner)].is_stopped);
+    if (shares_.is_out_of_disk(owner)) resources.set_disk_low(true);
+    return resources;
+}
+
+bool ResourceMonitor::update_services(Context& context) {
+    bool has_changed = false;
+    for (size_t number = 0; number < services_.size(); ++number) {
+        const auto owner = static_cast<StateOwner>(number);
+        Service& service = services_[number];
+        if (service.bytes_gauge == nullptr) {
+            const MetricLabels labels = {{"service", std::string(kStateOwnerNames[number])}};
+            service.bytes_gauge = &context.metrics().gauge("sandstore_service_state_bytes",
+                                                           "Memory that one service's replicated state takes.", labels);
+            service.stopped_gauge = &context.metrics().gauge(
+                "sandstore_service_full", "Whether a service has used up its share of state memory or disk.", labels);
+        }
+        const bool is_stopped = shares_.is_out_of_memory(owner) || shares_.is_out_of_disk(owner);
+        has_changed = std::exchange(service.is_stopped, is_stopped) != is_stopped || has_changed;
+        service.bytes_gauge->set(static_cast<double>(shares_.state_bytes(owner)));
+        service.stopped_gauge->set(is_stopped ? 1 : 0);
+    }
+    return has_changed;
+}
 
 bool ResourceMonitor::is_news() const {
     const ReplicaResources now = ReplicaResources::of(current_);
@@ -188,11 +228,11 @@ bool ResourceMonitor::is_news() const {
 }
 
 void ResourceMonitor::broadcast_if_news(Context& context) {
-    if (!is_news()) return;
+    if (!update_services(context) && !is_news()) return;
     broadcast_ = current_;
     context.send(pb::ACTOR_GROUP_LOGS, message_of(pb::NodeResources(broadcast_)));
     for (const auto& [group, replica] : replicas_) {
-        context.send({pb::ACTOR_RAFT, group}, message_of(pb::NodeResources(broadcast_)));
+        context.send({pb::ACTOR_RAFT, group}, message_of(resources_for(replica.owner)));
     }
 }
 

@@ -3,12 +3,14 @@
 // leader, whose FileService applies it (admission.h).
 //
 // In    ResourceLimits from the node, first and whenever they change; GroupUsage from the groups' replicators and
-//       GroupHost; DiskReply, RequestFailed, TimerFired
+//       GroupHost; GroupsChanged from GroupHost, with the name of each group that it starts; DiskReply,
+//       RequestFailed, TimerFired
 // Out   NodeResources to each replicator and GroupLogs; ReleaseLogMemory to replicators; MemoryStatus to the
 //       StatusService; DiskRequest (free space) to PORT_CHUNK_DISK, which holds the snapshots
 //
 // Memory: the node is full from 95 % of its limit, and until usage has fallen below 93 %. Log caches and indexes are
 // not part of the limit; they are released when together they exceed an eighth of it.
+// ServiceShares decides which services' groups are told that the node is full.
 //
 // Disk: deletes free space only through a snapshot, so writes stop while there is still room to take one of each group.
 //
@@ -18,6 +20,7 @@
 #include <cstdint>
 #include <map>
 
+#include "actors/frontend/service_shares.h"
 #include "messages/disk.pb.h"
 #include "messages/raft.pb.h"
 #include "runtime/actor.h"
@@ -44,6 +47,7 @@ class ResourceMonitor final : public Actor {
         uint64_t snapshot_bytes = 0;
         uint64_t saved_snapshot_bytes = 0;
         bool saving = false;
+        StateOwner owner = StateOwner::kFiles;
     };
 
     void on_resource_limits(const pb::ResourceLimits& limits, Context& context);
@@ -52,6 +56,8 @@ class ResourceMonitor final : public Actor {
     void ask_free_space(Context& context);
     void release_log_memory(Context& context);
     void judge_memory(Context& context);
+    bool update_services(Context& context);  // Returns whether one has stopped or resumed.
+    pb::NodeResources resources_for(StateOwner owner) const;
     bool is_news() const;
     void broadcast_if_news(Context& context);
 
@@ -61,6 +67,15 @@ class ResourceMonitor final : public Actor {
     pb::NodeResources current_;
     pb::NodeResources broadcast_;  // As the replicators know it.
     uint64_t release_after_us_ = 0;
+
+    struct Service {
+        bool is_stopped = false;  // As its replicators know it.
+        Gauge* bytes_gauge = nullptr;
+        Gauge* stopped_gauge = nullptr;
+    };
+    ServiceShares shares_;
+    std::map<uint32_t, StateOwner> owners_;  // By group, but for the root group.
+    std::array<Service, kStateOwnerNames.size()> services_;
 
     TimerId disk_timer_ = 0;
     RequestId disk_request_ = 0;

@@ -443,6 +443,13 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     // Which node leads the first group is the operator's choice; the others are spread over all that may lead.
     if (raft.election_priority() != 0) raft.clear_election_priority();
     if (group.has_shard()) adapt_to_shard(group, &raft);
+    if (raft.reports_usage()) {
+        pb::GroupsChanged started;
+        pb::Group& named = *started.add_groups();
+        named.set_id(id);
+        named.set_name(group.name());
+        context.send(pb::ACTOR_RESOURCES, message_of(std::move(started)));
+    }
     context.send({pb::ACTOR_RAFT, id}, message_of(std::move(raft)));
     pb::StartStateMachine state_machine = settings_->state_machine();
     state_machine.set_is_shard(group.has_shard());

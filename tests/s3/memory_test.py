@@ -45,10 +45,14 @@ class MemoryLimit(S3Test):
         reason = r"node-3 has reached its memory limit .* limit 2.0 MiB"
         self.assertRegex(self.fill(cluster), reason)
         self.assertEqual(gauge(small, "full"), 1)
-        for path in ("bucket/new", "other"):
-            self.assertRegex(self.expect("507 InsufficientStorage", s3.ask("PUT", path)).one("Message"), reason)
-        for command in (["mkdir", "/new"], ["put", "-", "/new"]):
-            self.assertRegex(cluster.sandstore("fs", *command).stderr.decode(), reason)
+        # The other services continue, each until it has used up a share of its own.
+        cluster.put("/new", b"new")
+        s3.put("bucket/new", b"new")
+        keys = [f"bucket/{number:0900}" for number in range(200)]
+        refused = next(answer for key in keys if (answer := s3.ask("PUT", key)).status != 200)
+        self.assertRegex(self.expect("507 InsufficientStorage", refused).one("Message"), reason)
+        cluster.fs("mkdir", "/directory")
+        self.expect("200", s3.delete_many("bucket", [{"Key": key[7:]} for key in [*keys, "bucket/new"]]))
 
         self.assertEqual(cluster.sandstore("cluster", "snapshot", small.node_id).returncode, 0)
         small.kill()
@@ -84,6 +88,18 @@ class MemoryLimit(S3Test):
             mapped = int(re.search(r"VmData:\s*(\d+)", status.read()).group(1)) << 10
         resource.prlimit(node.child.pid, resource.RLIMIT_DATA, (mapped + 200 * MIB,) * 2)
         wait_until("the limit is half of what is left", lambda: 50 * MIB < gauge(node, "limit_bytes") < 150 * MIB)
+
+    def test_small_content_goes_to_chunks_before_it_fills_the_state(self):
+        cluster = start_with_s3(self.cluster(size=1, **{"state-memory": "2MiB"}))
+        s3 = S3(cluster.nodes[0].s3_port)
+        s3.put("bucket")
+        os.mkdir(tree := f"{cluster.folder}/tree")
+        for number in range(500):
+            s3.put(f"bucket/{number}", os.urandom(4096))
+            with open(f"{tree}/{number}", "wb") as file:
+                file.write(os.urandom(4096))
+        cluster.fs("put", "-r", tree, "/tree")
+        self.assertEqual(gauge(cluster.nodes[0], "full"), 0)
 
     def test_inline_content_of_all_buckets_and_gateways_stays_within_its_limit(self):
         cluster = start_with_s3(self.cluster(**{"s3-inline-memory": "128KiB"}))

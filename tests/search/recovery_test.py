@@ -239,7 +239,7 @@ class Recovery(ClusterTest):
         keys = iter(range(1000))
         wait_until("a table fills the memory",
                    lambda: self.nodes.sandstore("kv", "put", str(next(keys)), "x" * 120_000).returncode != 0)
-        wait_until("the memory limit refuses writes", lambda: self.write(search) == 429)
+        wait_until("search has used up its own share", lambda: self.write(search, {"line": "x " * 20_000}) == 429)
         self.await_health(search, "yellow")
         search.ok("DELETE", "/other")
         self.command("kv", "drop", "default")

@@ -100,7 +100,7 @@ SimOptions with_small_follower() {
     return options;
 }
 
-TEST(MemoryLimit, a_full_follower_stops_growth_in_all_its_groups_until_rows_are_deleted) {
+TEST(MemoryLimit, a_full_follower_stops_growth_in_the_groups_of_one_service_until_rows_are_deleted) {
     LimitedCluster limited(1, with_small_follower());
     const uint32_t busy = limited.make_table("busy");
     const uint32_t idle = limited.make_table("idle");
@@ -117,7 +117,7 @@ TEST(MemoryLimit, a_full_follower_stops_growth_in_all_its_groups_until_rows_are_
     EXPECT_EQ(limited.put(idle, 1, 1).code(), pb::STATUS_ENOSPC);
     pb::Mutation mkdir;
     mkdir.mutable_make_directory()->mutable_at()->set_path("/new");
-    EXPECT_EQ(limited.change_root(mkdir).code(), pb::STATUS_ENOSPC);
+    EXPECT_EQ(limited.change_root(mkdir).code(), pb::STATUS_OK) << "files have a share of their own";
     EXPECT_EQ(limited.count_rows(busy), static_cast<uint64_t>(rows));
 
     limited.wait(10 * kSecond);
@@ -126,7 +126,6 @@ TEST(MemoryLimit, a_full_follower_stops_growth_in_all_its_groups_until_rows_are_
     limited.wait(kSecond);
     EXPECT_EQ(limited.put(idle, 1, 1).code(), pb::STATUS_OK);
     EXPECT_EQ(limited.put(busy, rows).code(), pb::STATUS_OK);
-    EXPECT_EQ(limited.change_root(mkdir).code(), pb::STATUS_OK);
 }
 
 TEST(MemoryLimit, a_follower_that_was_down_does_not_catch_up_beyond_what_it_can_hold) {
