@@ -46,6 +46,7 @@ std::string Inbound::node() const {
 
 Connection::SendResult Inbound::send(Message& message) {
     const bool reply = message->reply_to() != 0;
+    if (reply && reply_memory_) reply_memory_->release(message->reply_to());
     const Connection::SendResult result = connection_->send(message);
     if (reply && result == Connection::SendResult::kQueued && unanswered_ > 0) unanswered_--;
     return result;
@@ -53,6 +54,9 @@ Connection::SendResult Inbound::send(Message& message) {
 
 void Inbound::on_message(Connection&, Message message) {
     if (greeted_ && message->request_id() != 0) unanswered_++;
+    const ReplyMemory::Verdict verdict = reply_memory_ ? reply_memory_->admit(message) : ReplyMemory::Verdict::kServe;
+    if (verdict == ReplyMemory::Verdict::kTooMany) return end("too many requests wait for the memory budget");
+    if (verdict == ReplyMemory::Verdict::kQueued) return;
     if (greeted_) return owner_.on_inbound_message(*this, std::move(message));
     on_hello(std::move(message));
 }
@@ -97,6 +101,10 @@ void Inbound::answer_hello(pb::HelloReply reply) {
         limits.payload_bytes_max = 0;
     }
     connection_->set_frame_limits(limits);
+    if (limits.memory_waits && net_.memory != nullptr) {
+        reply_memory_ = std::make_unique<ReplyMemory>(
+            net_.base, *net_.memory, [this](Message request) { owner_.on_inbound_message(*this, std::move(request)); });
+    }
     if (is_client()) connection_->count_unread(net_.memory);
     if (is_client()) connection_->set_idle_timeout_us(options_.client_idle_us);
 }

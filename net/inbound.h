@@ -7,6 +7,7 @@
 #include "messages/net.pb.h"
 #include "net/connection.h"
 #include "net/handshake.h"
+#include "net/reply_memory.h"
 #include "net/transport_options.h"
 
 namespace sandstore {
@@ -74,6 +75,7 @@ class Inbound : private ConnectionOwner {
     pb::HelloReply challenge_;
     bool awaits_answer_ = false;  // To its hello.
     LoopTimer hello_timer_;
+    std::unique_ptr<ReplyMemory> reply_memory_;  // Of a client that waits for the memory budget.
     std::shared_ptr<Connection> connection_;
 };
 

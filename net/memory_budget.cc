@@ -73,7 +73,8 @@ MemoryBudget::MemoryBudget(event_base* base, MetricsRegistry& metrics, size_t by
                              "Times that reading from a client was paused because the memory budget was exhausted.")),
       refusals_(metrics.counter(
           "sandstore_memory_refusals_total",
-          "Client connections closed because they waited for, or held, the memory budget for too long.")) {
+          "Client connections closed because they waited for, or held, the memory budget for too long.")),
+      probe_(MemoryUse::kClients, [this](uint64_t) { return used(); }) {
     account_->wake = FileDescriptor(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
     if (!account_->wake.open()) throw std::runtime_error("cannot create an eventfd for the memory budget");
     const auto on_wake = [](evutil_socket_t, short, void* budget) { static_cast<MemoryBudget*>(budget)->serve(); };
@@ -96,12 +97,16 @@ MemoryBudget::~MemoryBudget() = default;
 std::optional<MemoryCharge> MemoryBudget::ask(size_t bytes, MemoryWaiter& waiter) {
     SANDSTORE_CHECK(bytes <= kFrameBytesMax, "bytes=", bytes);
     if (queue_.empty() && has_room(bytes)) return take(bytes, true);
+    enqueue(bytes, waiter);
+    return std::nullopt;
+}
+
+void MemoryBudget::enqueue(size_t bytes, MemoryWaiter& waiter) {
     waits_.add();
     queue_.push_back({&waiter, bytes});
     account_->awaited = true;
     // Given back between the look and the mark, nobody would wake the loop.
     wake(*account_);
-    return std::nullopt;
 }
 
 void MemoryBudget::forget(MemoryWaiter& waiter) {
@@ -121,7 +126,9 @@ void MemoryBudget::remove_unread(size_t bytes) {
 
 bool MemoryBudget::has_room(size_t bytes) const {
     if (bytes == 0) return !exhausted();
-    return account_->used + bytes <= bytes_max_ && account_->receiving + bytes <= receiving_max_;
+    // The waiting frame is served when the memory in use has been given back, even if the node stays exhausted.
+    const size_t allowed = node_memory().is_exhausted() ? kFrameBytesMax : bytes_max_;
+    return account_->used + bytes <= allowed && account_->receiving + bytes <= receiving_max_;
 }
 
 void MemoryBudget::serve() {

@@ -17,6 +17,7 @@
 #include "net/event_handle.h"
 #include "runtime/disk/disk_files.h"
 #include "runtime/metrics.h"
+#include "runtime/node_memory.h"
 
 namespace sandstore {
 
@@ -68,6 +69,7 @@ class MemoryBudget {
     // For a whole frame that is about to be received; 0: only that there is room at all. Nothing: `waiter` is in the
     // queue, and hears when it is its turn.
     std::optional<MemoryCharge> ask(size_t bytes, MemoryWaiter& waiter);
+    void enqueue(size_t bytes, MemoryWaiter& waiter);  // As ask(), but always through the queue.
     void forget(MemoryWaiter& waiter);
     // For those who must not wait.
     MemoryCharge take(size_t bytes, bool receiving);
@@ -95,6 +97,7 @@ class MemoryBudget {
     EventPointer wake_event_;
     Counter& waits_;
     Counter& refusals_;
+    const MemoryProbe probe_;
 };
 
 }  // namespace sandstore

@@ -79,6 +79,7 @@ struct NodeOptions {
     uint64_t scrub_bytes_per_s = 1 << 20;    // How fast all chunks are verified in the background. 0: they are not.
     bool chunks_on_disk = true;
 
+    std::optional<uint64_t> memory_limit_bytes;      // Absent: what the system grants the process.
     std::optional<uint64_t> state_memory_bytes;      // Absent: derived from the system's limits. 0: no limit.
     std::optional<uint64_t> s3_inline_memory_bytes;  // Absent: no limit on this node.
 

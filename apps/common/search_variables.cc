@@ -169,6 +169,7 @@ void apply_max_memory(AliasSetter& aliases) {
     if (!bytes) return aliases.ignore("MAX_MEMORY", "expected a size from 128M to 1T, such as 512M or 2GB");
     // A value that was meant for another program could put the state of an existing node over its limit.
     if (!is_search_node()) return aliases.ignore("MAX_MEMORY", kNeedsSearchNode);
+    aliases.set("MAX_MEMORY", "memory_limit", str_cat(*bytes >> 20, "MiB"));
     for (const auto& [flag, eighths, bytes_min] : kMemoryShares) {
         aliases.set("MAX_MEMORY", flag, str_cat(std::max(*bytes / 8 * eighths, bytes_min) >> 20, "MiB"));
     }

@@ -2,6 +2,7 @@
 
 #include <gflags/gflags.h>
 
+#include "apps/common/memory_flags.h"
 #include "apps/gateways/node_console.h"
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
@@ -26,7 +27,8 @@ DEFINE_string(s3_listen, "",
 DEFINE_string(
     s3_advertise, "",
     "S3 address for browsers, as host:port or :port; empty: the web console's host with the --s3-listen port");
-DEFINE_string(s3_cache, "64MiB", "size of the cache for recently read objects of up to 1 MiB");
+DEFINE_string(s3_cache, "64MiB",
+              "size of the cache for recently read objects of up to 1 MiB; by default at most 1/16 of --memory-limit");
 DEFINE_string(s3_region, "us-east-1", "region that S3 clients use in request signatures");
 DEFINE_string(s3_domain, "",
               "domain for virtual-hosted-style requests (BUCKET.DOMAIN); path-style requests always work");
@@ -69,7 +71,8 @@ s3::World world_of(const NodeDoors& node) {
 s3::StoreOptions store_options() {
     return {.inline_bytes_max = parse_size(FLAGS_s3_inline_size).value(),
             .inline_memory_bytes = parse_size(FLAGS_s3_inline_memory).value(),
-            .cache_bytes = parse_size(FLAGS_s3_cache).value(),
+            .transfer_memory_bytes = s3::transfer_buffer_bytes(),
+            .cache_bytes = share_from_flag(MemoryUse::kS3Cache, "s3_cache"),
             .reclaim_delay_us = parse_duration_us(FLAGS_s3_reclaim_delay).value(),
             .day_us = parse_duration_us(FLAGS_s3_day).value()};
 }

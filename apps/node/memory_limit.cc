@@ -1,15 +1,19 @@
 #include "apps/node/memory_limit.h"
 
+#include <sched.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <fstream>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
+#include "apps/common/node_options.h"
 #include "runtime/message_of.h"
+#include "runtime/node_memory.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -92,6 +96,28 @@ std::optional<uint64_t> cgroup_cpu_limit(const std::string& root) {
     return lowest;
 }
 
+uint32_t usable_cpus() {
+    cpu_set_t mask;
+    CPU_ZERO(&mask);
+    const uint64_t cpus =
+        sched_getaffinity(0, sizeof(mask), &mask) == 0 ? CPU_COUNT(&mask) : std::thread::hardware_concurrency();
+    return static_cast<uint32_t>(std::max<uint64_t>(1, std::min(cpus, cgroup_cpu_limit().value_or(cpus))));
+}
+
+uint64_t AvailableMemory::process_bytes() const {
+    return bytes + kProgramBytes;
+}
+
+AvailableMemory machine_memory(std::optional<uint64_t> flag_bytes) {
+    AvailableMemory memory{static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE)), "physical memory"};
+    const auto apply = [&memory](std::optional<uint64_t> limit, std::string_view source) {
+        if (limit) lower_to(*limit - std::min(*limit, kProgramBytes), source, &memory);
+    };
+    apply(flag_bytes, "--memory-limit");
+    apply(cgroup_memory_limit(), "cgroup");
+    return memory;
+}
+
 // The reserve is for buffers, log caches, heap fragmentation and the copies that snapshots and splits make.
 void fill_memory_limits(std::optional<uint64_t> wanted_bytes, const AvailableMemory& available,
                         pb::ResourceLimits* limits) {
@@ -104,10 +130,11 @@ void fill_memory_limits(std::optional<uint64_t> wanted_bytes, const AvailableMem
     limits->set_memory_ceiling_bytes(limit != 0 && limit < ceiling ? ceiling : 0);
 }
 
-MemoryLimitWatcher::MemoryLimitWatcher(event_base* base, PortHost& host, std::optional<uint64_t> wanted_bytes,
+MemoryLimitWatcher::MemoryLimitWatcher(event_base* base, PortHost& host, const NodeOptions& options,
                                        pb::ResourceLimits limits)
     : host_(host),
-      wanted_bytes_(wanted_bytes),
+      flag_bytes_(options.memory_limit_bytes),
+      wanted_bytes_(options.state_memory_bytes),
       limits_(std::move(limits)),
       heap_start_(heap_end()),
       timer_(base, [this] { check(); }) {
@@ -115,13 +142,7 @@ MemoryLimitWatcher::MemoryLimitWatcher(event_base* base, PortHost& host, std::op
 }
 
 AvailableMemory MemoryLimitWatcher::available_memory() {
-    if (checks_ % kChecksPerCgroupRead == 0) {
-        const auto physical = static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE));
-        machine_ = {physical, "physical memory"};
-        if (const std::optional<uint64_t> limit = cgroup_memory_limit()) {
-            lower_to(*limit - std::min(*limit, kProgramBytes), "cgroup", &machine_);
-        }
-    }
+    if (checks_ % kChecksPerCgroupRead == 0) machine_ = machine_memory(flag_bytes_);
     AvailableMemory available = machine_;
     // Resource limits also count thread stacks and other mappings. The state lives on the heap, which never shrinks
     // but is reused, so the whole heap is available.
@@ -145,6 +166,9 @@ void MemoryLimitWatcher::check() {
     if (checks_++ != 0 && change <= available.bytes / kIgnoredChangeShare) return;
     sent_ = available;
     fill_memory_limits(wanted_bytes_, available, &limits_);
+    node_memory().set_limit(available.process_bytes());
+    const uint64_t state_bytes = limits_.memory_limit_bytes();
+    node_memory().set_share(MemoryUse::kState, state_bytes == 0 ? available.bytes : state_bytes);
     Message message = message_of(pb::ResourceLimits(limits_));
     message->set_to_actor(pb::ACTOR_RESOURCES);
     message->set_from_actor(pb::ACTOR_EXTERNAL);

@@ -35,6 +35,7 @@
 #include "apps/node/debug_faults.h"
 #include "apps/node/encrypt_directory.h"
 #include "apps/node/memory_limit.h"
+#include "apps/node/memory_sampler.h"
 #include "net/channel.h"
 #include "net/figures_sampler.h"
 #include "net/transport.h"
@@ -113,6 +114,7 @@ struct Node::Parts {
     std::shared_ptr<void> s3;
     std::unique_ptr<FiguresSampler> sampler;
     std::unique_ptr<MemoryLimitWatcher> memory_limit;
+    std::unique_ptr<MemorySampler> memory_sampler;
     EventPtr on_terminate;
     EventPtr on_interrupt;
     EventPtr on_hang_up;
@@ -300,6 +302,13 @@ TransportOptions transport_options_for(const DescriptorPlan& descriptors) {
     return options;
 }
 
+// Each HTTP port takes half of these connections.
+DescriptorPlan within_memory(DescriptorPlan descriptors) {
+    const uint64_t per_port = node_memory().share(MemoryUse::kConnections) / kHttpConnectionBytes;
+    descriptors.connections = std::min<uint64_t>(descriptors.connections, 2 * per_port);
+    return descriptors;
+}
+
 // A flag that was forgotten must not open what was closed. Empty, or a sentence.
 std::string keep_closed(const NodeOptions& options) {
     const std::string mark = options.data_directory + "/identities-required";
@@ -369,6 +378,7 @@ std::string Node::start() {
     try {
         if (const std::string problem = listen(); !problem.empty()) return problem;
         add_actors(dispatcher);
+        parts_->memory_sampler = std::make_unique<MemorySampler>(runtime.base(), metrics_);
         const LocalAddress log_disk{pb::PORT_LOG_DISK};
         runtime.own_port(log_disk,
                          std::make_unique<ThreadDisk>(runtime.base(), dispatcher, log_disk, options_.data_directory,
@@ -380,8 +390,8 @@ std::string Node::start() {
     } catch (const std::runtime_error& problem) {
         return problem.what();
     }
-    parts_->memory_limit = std::make_unique<MemoryLimitWatcher>(runtime.base(), dispatcher, options_.state_memory_bytes,
-                                                                resource_limits(options_));
+    parts_->memory_limit =
+        std::make_unique<MemoryLimitWatcher>(runtime.base(), dispatcher, options_, resource_limits(options_));
     send_start(dispatcher, options_);
     for (const Module* module : modules()) {
         if (module->start) module->start(dispatcher, options_);
@@ -423,8 +433,8 @@ std::string Node::listen() {
     }
     if (!tls_module().open_doors) return "";
     const auto cipher = [this] { return parts_->disk_cipher(options_.data_directory, logger_); };
-    parts_->s3 = tls_module().open_doors(
-        {runtime, descriptors, *parts_->transport, *parts_->http, gates.keeper, options_, cipher, gates.sessions});
+    parts_->s3 = tls_module().open_doors({runtime, within_memory(descriptors), *parts_->transport, *parts_->http,
+                                          gates.keeper, options_, cipher, gates.sessions});
     return "";
 }
 

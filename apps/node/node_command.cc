@@ -1,12 +1,10 @@
 // sandstore node: runs one node until SIGTERM.
 #include <gflags/gflags.h>
-#include <malloc.h>
 
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
-#include <thread>
 
 #include "actors/chunk/chunk_key.h"
 #include "actors/chunk/volume_format.h"
@@ -14,10 +12,12 @@
 #include "actors/fs/limits.h"
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
+#include "apps/common/memory_flags.h"
 #include "apps/common/modules.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
 #include "apps/node/memory_limit.h"
+#include "apps/node/memory_sampler.h"
 #include "apps/node/node.h"
 #include "apps/node/node_checks.h"
 #include "apps/node/role_flags.h"
@@ -54,11 +54,15 @@ DEFINE_string(scrub_rate, "1MiB",
 DEFINE_string(chunk_size, "8MiB", "maximum size of a chunk of file data");
 DEFINE_string(inline_size, "4KiB",
               "writes up to this size are stored inline in the Raft log, which saves a round trip; 0: never inline");
+DEFINE_string(memory_limit, "auto",
+              "memory limit of the node, from which all other memory budgets derive; auto: the cgroup's limit, or else "
+              "physical memory");
 DEFINE_string(memory_budget, "256MiB",
-              "memory limit for client traffic: partly received requests, writes in flight and unread responses");
+              "memory for client traffic: partly received requests, writes in flight and unread responses; by default "
+              "at most 1/8 of --memory-limit");
 DEFINE_string(state_memory, "auto",
-              "memory limit for replicated state (metadata, rows, inline content); auto: derive it from the cgroup, "
-              "resource limits and physical memory; 0: no limit");
+              "memory limit for replicated state (metadata, rows, inline content); auto: derive it from "
+              "--memory-limit; 0: no limit");
 DEFINE_string(code_after, "1h",
               "how long a file must be unmodified before erasure coding is applied (see `fs setcoding`)");
 DEFINE_string(range_size, "512MiB", "split a table's key range when its rows exceed this size; 0: no size limit");
@@ -84,31 +88,12 @@ namespace sandstore {
 
 namespace {
 
-// Giving hundreds of megabytes back to the system in one go, as after a snapshot, would hold up the loop for
-// milliseconds. Setting one of the limits ends glibc's own adjustment of both, so both are set.
-void keep_freed_memory() {
-    mallopt(M_TRIM_THRESHOLD, 1 << 30);
-    mallopt(M_MMAP_THRESHOLD, 32 << 20);
-    mallopt(M_MXFAST,
-            0);  // Fast bins are merged again before every larger allocation, which costs more than they save.
-    // Freed memory serves only its own arena. By default each thread has one, which keeps that thread's peak.
-    if (std::getenv("MALLOC_ARENA_MAX") == nullptr)
-        mallopt(M_ARENA_MAX, static_cast<int>(std::max(2U, std::thread::hardware_concurrency() / 2)));
-}
-
-// At most 512 MiB, by the cgroup's limit or by the share that MAX_MEMORY gives to the replicated state.
-bool has_little_memory(const NodeOptions& options) {
-    constexpr uint64_t kLittleBytes = uint64_t{512} << 20;
-    const uint64_t state_bytes = options.state_memory_bytes.value_or(0);
-    return (state_bytes != 0 && state_bytes <= kLittleBytes / 8 * 3) ||
-           cgroup_memory_limit().value_or(UINT64_MAX) <= kLittleBytes;
-}
-
-// Otherwise each arena keeps its own peak, and together they can exceed a small limit.
-void return_freed_memory() {
-    mallopt(M_TRIM_THRESHOLD, 2 << 20);
-    mallopt(M_MMAP_THRESHOLD, 256 << 10);
-    mallopt(M_ARENA_MAX, 2);
+// The modules derive their budgets from the account when the node starts.
+void open_memory_account(NodeOptions* options) {
+    NodeMemory& memory = node_memory();
+    memory.set_limit(machine_memory(options->memory_limit_bytes).process_bytes());
+    options->memory_budget_bytes = share_from_flag(MemoryUse::kClients, "memory_budget");
+    configure_allocator(options->state_memory_bytes.value_or(0));
 }
 
 const FlagRule kNodeIdRule("node_id", {"letters, digits, '-', '_', '.'; at most 63",
@@ -125,6 +110,9 @@ const FlagRule kVacuumRateRule("vacuum_rate", size_between(0, uint64_t{1} << 40)
 const FlagRule kScrubRateRule("scrub_rate", size_between(0, uint64_t{1} << 40));
 const FlagRule kChunkSizeRule("chunk_size", size_between(64 << 10, kChunkBytesStored));
 const FlagRule kInlineSizeRule("inline_size", size_between(0, kInlineExtentBytesMax));
+const FlagRule kMemoryLimitRule("memory_limit", {"auto, or a size of at least 128MiB", [](std::string_view text) {
+                                                     return text == "auto" || parse_size(text).value_or(0) >= 128 << 20;
+                                                 }});
 const FlagRule kMemoryBudgetRule("memory_budget", size_between(64 << 20, uint64_t{1} << 40));
 const FlagRule kStateMemoryRule("state_memory", {"auto, 0, or a size of at least 1MiB", [](std::string_view text) {
                                                      const std::optional<uint64_t> bytes = parse_size(text);
@@ -168,8 +156,8 @@ const CommandSpec& spec() {
                    group("Storage", {&chunk_store_module()},
                          {"snapshot_log_size", "disk_reserve", "chunk_size", "inline_size", "volume_size",
                           "vacuum_garbage", "vacuum_rate", "scrub_rate", "code_after", "range_size", "range_rows",
-                          "repair_interval", "repair_delay", "repair_rate", "memory_budget", "state_memory", "spin",
-                          "keep_copy_on_write"}),
+                          "repair_interval", "repair_delay", "repair_rate", "memory_limit", "memory_budget",
+                          "state_memory", "spin", "keep_copy_on_write"}),
                    group("Logging", {&communicator_module(), &trace_module()},
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},
@@ -208,6 +196,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.vacuum_percent = FLAGS_vacuum_garbage;
     options.vacuum_bytes_per_s = parse_size(FLAGS_vacuum_rate).value();
     options.scrub_bytes_per_s = parse_size(FLAGS_scrub_rate).value();
+    if (FLAGS_memory_limit != "auto") options.memory_limit_bytes = parse_size(FLAGS_memory_limit);
     options.memory_budget_bytes = parse_size(FLAGS_memory_budget).value();
     if (FLAGS_state_memory != "auto") options.state_memory_bytes = parse_size(FLAGS_state_memory);
     options.spin_us = parse_duration_us(FLAGS_spin).value();
@@ -290,8 +279,7 @@ int node_command(int argc, char** argv) {
                      "(see docs/operations/authentication.md, or confirm with --insecure)",
                      {});
     }
-    keep_freed_memory();
-    if (has_little_memory(options)) return_freed_memory();
+    open_memory_account(&options);
     Node node(std::move(options), logger);
     if (const std::string problem = node.start(); !problem.empty()) return fail(logger, problem);
     if (const std::string reason = node.run(); !reason.empty()) return fail(logger, reason);

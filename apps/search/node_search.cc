@@ -1,13 +1,13 @@
 #include "apps/search/node_search.h"
 
 #include <gflags/gflags.h>
-#include <sched.h>
 
 #include <algorithm>
 #include <optional>
 #include <stdexcept>
 
 #include "actors/table/search_tables.h"
+#include "apps/common/memory_flags.h"
 #include "apps/node/memory_limit.h"
 #include "apps/search/index_namer.h"
 #include "net/http/browsers.h"
@@ -30,14 +30,15 @@ DEFINE_string(search_advertise, "",
               "address of this node in the search API's node list, as host:port or :port; empty: --search-listen");
 DEFINE_uint32(search_threads, 0, "number of threads for searches, and again for indexing; 0: one per CPU, up to 32");
 DEFINE_string(search_cache, "128MiB",
-              "size of the cache for blocks of search segments; by default at most 1/4 of the cgroup's memory limit");
+              "size of the cache for blocks of search segments; by default at most 1/4 of --memory-limit");
 DEFINE_string(search_buffer, "512MiB",
-              "memory for the search API's requests and responses in flight; beyond it, requests get HTTP 429");
+              "memory for the search API's requests and responses in flight, beyond which they get HTTP 429; by "
+              "default at most 1/8 of --memory-limit");
 
 namespace sandstore {
 namespace {
 
-constexpr int kSearchThreadsDefaultMax = 32;
+constexpr uint32_t kSearchThreadsDefaultMax = 32;
 constexpr uint64_t kCatalogCheckMinUs = 1'000'000;
 constexpr uint64_t kCatalogCheckPerNodeUs = 50'000;  // It bounds the load that a large cluster puts on the masters.
 
@@ -51,18 +52,7 @@ const FlagRule kSearchBufferRule("search_buffer", size_between(1 << 20, uint64_t
 
 size_t search_threads() {
     if (FLAGS_search_threads != 0) return FLAGS_search_threads;
-    cpu_set_t cpus;
-    CPU_ZERO(&cpus);
-    const int count = sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) : kSearchThreadsDefaultMax;
-    return std::min<uint64_t>(std::clamp(count, 1, kSearchThreadsDefaultMax), cgroup_cpu_limit().value_or(UINT64_MAX));
-}
-
-// A default is lowered to a quarter of the cgroup's limit.
-uint64_t search_memory_flag_bytes(const char* name) {
-    const gflags::CommandLineFlagInfo flag = gflags::GetCommandLineFlagInfoOrDie(name);
-    const uint64_t bytes = parse_size(flag.current_value).value();
-    const uint64_t share = flag.is_default ? cgroup_memory_limit().value_or(UINT64_MAX) / 4 : UINT64_MAX;
-    return std::min(bytes, std::max<uint64_t>(share, 1 << 20));
+    return std::min(usable_cpus(), kSearchThreadsDefaultMax);
 }
 
 search::GatewayOptions search_gateway_options(const NodeDoors& node) {
@@ -72,7 +62,8 @@ search::GatewayOptions search_gateway_options(const NodeDoors& node) {
     return {.keeper = node.keeper,
             .needs_tls = security && security->use() == Security::Use::kRequired,
             .hosts = std::move(hosts),
-            .buffered_bytes_max = search_memory_flag_bytes("search_buffer")};
+            .buffered_bytes_max =
+                share_from_flag(MemoryUse::kSearchRequests, "search_buffer", search::Call::kCopiesOfHeldBytes)};
 }
 
 HttpDoor::Options search_door_options(const DescriptorPlan& descriptors) {
@@ -181,7 +172,7 @@ std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store,
                               {.data_directory = node.options.data_directory,
                                .cipher = node.disk_cipher(),
                                .faults = node.options.faults,
-                               .cache_bytes = search_memory_flag_bytes("search_cache"),
+                               .cache_bytes = share_from_flag(MemoryUse::kSearchCache, "search_cache"),
                                .scrub_bytes_per_s = node.options.scrub_bytes_per_s});
     using Parts = std::pair<std::shared_ptr<void>, std::shared_ptr<void>>;
     return std::make_shared<Parts>(std::move(service), search::IndexNamer::attach(node.http, store.router(), pool));

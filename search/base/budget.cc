@@ -1,8 +1,46 @@
 #include "search/base/budget.h"
 
+#include <mutex>
+
 #include "search/base/error.h"
 
 namespace sandstore::search {
+
+namespace {
+
+constexpr uint64_t kChargeStepBytes = 256 << 10;
+
+}  // namespace
+
+void Budget::charge_node(uint64_t bytes, std::string_view purpose) {
+    const uint64_t wanted = memory_bytes_ + bytes + kChargeStepBytes;
+    if (node_bytes_.grow_or_refuse(wanted - node_bytes_.bytes())) return;
+    const uint64_t share = node_memory().share(MemoryUse::kSearchWork);
+    was_crowded_out_ = wanted <= share;
+    Error error(429, "circuit_breaking_exception",
+                str_cat("[parent] Data too large, data for [", purpose, "] would be [", wanted,
+                        "] bytes, and the node has at most [", share, "] for all searches; ",
+                        was_crowded_out_ ? "try again" : "ask for fewer hits or buckets", ", or raise --memory-limit"));
+    error.with("bytes_wanted", wanted).with("bytes_limit", share);
+    throw Error(error.with("durability", was_crowded_out_ ? "TRANSIENT" : "PERMANENT"));
+}
+
+std::string run_with_budget(const std::function<bool()>& is_expired,
+                            const std::function<std::string(Budget*)>& search) {
+    static std::mutex one_at_a_time;
+    {
+        Budget budget(Budget::kMemoryBytesDefault, is_expired);
+        try {
+            return search(&budget);
+        } catch (const Error&) {
+            if (!budget.was_crowded_out()) throw;
+        }
+    }
+    const std::lock_guard lock(one_at_a_time);
+    Budget budget(Budget::kMemoryBytesDefault, is_expired);
+    budget.work(Budget::kWorkBetweenChecks);  // The wait may have used up the request's time.
+    return search(&budget);
+}
 
 void Budget::refuse(uint64_t bytes, std::string_view purpose) const {
     const uint64_t wanted = bytes > UINT64_MAX - memory_bytes_ ? UINT64_MAX : memory_bytes_ + bytes;

@@ -37,11 +37,17 @@ void SearchContexts::check_limits(Kind kind, size_t bytes) const {
 void SearchContexts::put(Kind kind, std::string_view token, SearchContext context, int64_t keep_alive_ms,
                          int64_t wall_ms) {
     std::string key = context_key(kind, context.owner, token);
-    Entry entry{std::make_shared<const SearchContext>(std::move(context)), keep_alive_ms, 0};
+    Entry entry{std::make_shared<const SearchContext>(std::move(context)), keep_alive_ms, 0, nullptr};
     const size_t bytes = entry.context->bytes + kContextOverheadBytes;
     std::vector<Pointer> removed;
     const std::lock_guard lock(mutex_);
-    if (const auto old = entries_.find(key); old != entries_.end()) {
+    const auto old = entries_.find(key);
+    // Hits and replies belong to a search in progress, which open scrolls must not stop.
+    const bool lasts = kind == Kind::kScroll || kind == Kind::kPointInTime;
+    entry.memory =
+        std::make_unique<ContextMemory>(lasts ? MemoryUse::kSearchContexts : MemoryUse::kSearchWork, bytes,
+                                        lasts ? entry.context->reader.get() : nullptr, old != entries_.end());
+    if (old != entries_.end()) {
         if (keep_alive_ms == 0) entry.keep_alive_ms = old->second.keep_alive_ms;
         erase(old, &removed);
     }

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "search/phases/context_memory.h"
 #include "search/phases/phase_messages.h"
 #include "search/phases/shard_searcher.h"
 
@@ -59,6 +60,7 @@ class SearchContexts {
         Pointer context;
         int64_t keep_alive_ms = 0;
         int64_t expires_ms = 0;
+        std::unique_ptr<ContextMemory> memory;
     };
     using Entries = std::map<std::string, Entry>;  // By kind, owner and token.
 

@@ -38,13 +38,14 @@ std::string Shard::answer(const ShardRequest& request, const JobInputs& inputs) 
     switch (request.kind) {
         case ShardRequest::Kind::kSearch: {
             refresh_if_due(inputs.wall_ms);
-            Budget budget(Budget::kMemoryBytesDefault, inputs.is_expired);
             {
                 const std::lock_guard lock(mutex_);
                 ++counters_.search_total;
             }
-            return searcher_.handle(request.body, {store_.reader(), newest_definition(), &budget, inputs.wall_ms,
-                                                   inputs.random, inputs.clock_ms});
+            return run_with_budget(inputs.is_expired, [&](Budget* budget) {
+                return searcher_.handle(request.body, {store_.reader(), newest_definition(), budget, inputs.wall_ms,
+                                                       inputs.random, inputs.clock_ms});
+            });
         }
         case ShardRequest::Kind::kGet:
             return get(GetRequest::decode(request.body), inputs.wall_ms).encode();

@@ -74,6 +74,7 @@ struct BlockCache::Partition {
 
 BlockCache::BlockCache(uint64_t bytes_max)
     : partition_count_(std::clamp<uint64_t>(bytes_max / kCachePartitionBytesMin, 1, kCachePartitionsMax)),
+      bytes_max_(bytes_max),
       partition_bytes_max_(bytes_max / partition_count_),
       partitions_(std::make_unique<Partition[]>(partition_count_)) {}
 
@@ -98,14 +99,24 @@ BlockCache::Object BlockCache::find_object(uint64_t owner, uint64_t key) {
 
 void BlockCache::insert_object(uint64_t owner, uint64_t key, Object object, uint64_t bytes) {
     bytes += kCacheEntryBytes;
-    if (bytes > std::min<uint64_t>(partition_bytes_max_, UINT32_MAX)) return;
+    const uint64_t limit = partition_bytes_max_;
+    if (bytes > std::min<uint64_t>(limit, UINT32_MAX)) return;
     Partition& partition = partition_of(owner, key);
     const std::lock_guard lock(partition.mutex);
     if (partition.slot_of(owner, key).object != nullptr) return;
-    while (partition.stats.bytes + bytes > partition_bytes_max_) partition.evict();
+    while (partition.stats.bytes + bytes > limit) partition.evict();
     if (2 * ++partition.size > partition.slots.size()) partition.grow();
     partition.slot_of(owner, key) = {owner, key, std::move(object), static_cast<uint32_t>(bytes), 0};
     partition.stats.bytes += bytes;
+}
+
+void BlockCache::set_limit(uint64_t bytes) {
+    const uint64_t limit = std::min(bytes, bytes_max_) / partition_count_;
+    if (partition_bytes_max_.exchange(limit) <= limit) return;
+    for (uint32_t i = 0; i < partition_count_; ++i) {
+        const std::lock_guard lock(partitions_[i].mutex);
+        while (partitions_[i].stats.bytes > limit) partitions_[i].evict();
+    }
 }
 
 BlockCache::Stats BlockCache::stats() const {

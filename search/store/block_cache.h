@@ -39,13 +39,16 @@ class BlockCache {
     }
 
     Stats stats() const;
+    // Evicts down to `bytes` and stays within that, or within the size given at construction if that is less.
+    void set_limit(uint64_t bytes);
 
  private:
     struct Partition;
     Partition& partition_of(uint64_t owner, uint64_t key) const;
 
     uint32_t partition_count_;
-    uint64_t partition_bytes_max_;
+    uint64_t bytes_max_;
+    std::atomic<uint64_t> partition_bytes_max_;
     std::unique_ptr<Partition[]> partitions_;
     std::atomic<uint64_t> next_owner_ = 1;
 };

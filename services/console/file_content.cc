@@ -136,6 +136,8 @@ Task<> store_body(Call& call, uint64_t inode) {
     s3::ObjectStore& store = call.api.gateway.store();
     const uint64_t announced = call.exchange.head().content_length.value_or(UINT64_MAX);
     const Need need = file_need("fs:Write");
+    MemoryReservation memory(MemoryUse::kTransfers);
+    if (announced > s3::kSmallTransferBytes) co_await s3::reserve_or_slow_down(&memory, s3::WriteMemory::kUploadBytes);
     std::optional<Task<>> storing;
     std::string received;
     bool is_complete = false;
@@ -225,20 +227,22 @@ Task<Message> open_file(Call& call, std::string path, pb::StatusCode tolerated) 
 
 Task<> download_file(Call& call) {
     const std::string path = checked_path(call, call.required("path"));
-    const s3::ObjectStore::Transfer transfer(call.api.gateway.store());
+    s3::Transfer transfer(call.api.gateway.store());
     const Message opened = co_await open_file(call, path);
     OpenFile file{opened->query_result().attributes(), opened->query_result().content(), std::nullopt};
     s3::ByteRange left;
     std::string headers = describe_download(call, path, file, &left);
     if (call.method() == "HEAD") co_return co_await call.exchange.answer(call.code, headers, left.length, Payload());
-    if (left.length > transfer.piece_bytes()) {
+    co_await transfer.admit(left.length);
+    uint64_t length = transfer.next_piece_bytes(left.length);
+    if (left.length > length) {
         co_await try_to_lease(call, path, &file);
         call.code = 200;
         headers = describe_download(call, path, file, &left);
     }
     const uint64_t total = left.length;
     const auto read_next = [&] {
-        const uint64_t length = std::min<uint64_t>(left.length, transfer.piece_bytes());
+        length = left.length == total ? std::min(length, total) : transfer.next_piece_bytes(left.length);
         left.length -= length;
         return read_piece(call.router, file, std::exchange(left.offset, left.offset + length), length);
     };

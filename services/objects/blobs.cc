@@ -43,6 +43,8 @@ BlobWriter::BlobWriter(ObjectStore& store, BucketPointer bucket, std::string key
       reservation_(store, bucket_, key_) {}
 
 Task<> BlobWriter::write(std::string_view bytes) {
+    if (memory_.bytes() == 0 && std::max(expected_bytes_, size() + bytes.size()) > kSmallTransferBytes)
+        co_await reserve_or_slow_down(&memory_, WriteMemory::kUploadBytes);
     if (reservation_.is_reserved()) co_await reservation_.keep();
     while (!bytes.empty()) {
         const size_t in_piece = std::max(grant_.bytes(), WriteMemory::kFreeBytes) - piece_.size();
@@ -186,7 +188,10 @@ BlobReader::BlobReader(ObjectStore& store, BucketPointer bucket, const pb::Objec
       level_(level) {}
 
 Task<BlobReader::Piece> BlobReader::next() {
-    if (!ahead_) ahead_.emplace(fetch());
+    if (!ahead_) {
+        if (left_ > kSmallTransferBytes) co_await transfer_.admit(left_);
+        ahead_.emplace(fetch());
+    }
     const Task<Piece> asked = std::move(*ahead_);
     ahead_.reset();
     Piece piece = co_await asked;
@@ -206,7 +211,7 @@ Task<BlobReader::Piece> BlobReader::fetch() {
         offset_ -= object_.parts(part_++).size();
     if (part_ == object_.parts_size()) fail(kInternalError, "The object's size exceeds the total size of its parts");
     const pb::ObjectPart& part = object_.parts(part_);
-    const uint64_t length = std::min(std::min(left_, part.size() - offset_), transfer_.piece_bytes());
+    const uint64_t length = transfer_.next_piece_bytes(std::min(left_, part.size() - offset_));
     piece.blob = part.blob();
     piece.offset = offset_;
     offset_ += length;

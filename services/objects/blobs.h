@@ -65,8 +65,9 @@ class BlobWriter {
     const pb::Acknowledge acknowledge_;
     BlobReservation reservation_;
     uint64_t expected_bytes_ = 0;
-    std::string piece_;         // The bytes from `stored_` on.
-    WriteMemory::Grant grant_;  // For `piece_`.
+    MemoryReservation memory_{MemoryUse::kTransfers};  // For the pieces that have no grant.
+    std::string piece_;                                // The bytes from `stored_` on.
+    WriteMemory::Grant grant_;                         // For `piece_`.
     uint64_t stored_ = 0;
     uint64_t chunk_begin_ = 0;  // The bytes from here to `stored_` are in temporary chunks.
     bool has_file_ = false;
@@ -94,7 +95,7 @@ class BlobReader {
     Task<Payload> read(const std::string& blob, uint64_t offset, uint64_t length);
 
     ObjectStore& store_;
-    const ObjectStore::Transfer transfer_;
+    Transfer transfer_;
     const BucketPointer bucket_;
     const pb::ObjectVersion& object_;
     int part_ = 0;

@@ -1,7 +1,6 @@
 #include "services/objects/object_store.h"
 
 #include <algorithm>
-#include <bit>
 
 #include "runtime/text.h"
 #include "services/objects/anti_entropy.h"
@@ -13,8 +12,6 @@ constexpr int kAttempts = 8;  // Of a writer and a deletion that keep getting in
 constexpr uint64_t kRetentionDayUs = 86'400'000'000;
 constexpr uint64_t kPutsPerMeasure = 251;
 constexpr uint64_t kRepairEveryUs = 10'000'000;  // At most.
-constexpr size_t kPieceBytesMin = 128 << 10;
-constexpr size_t kPieceBytesMax = 4 << 20;
 
 template <typename Value>
 Task<> without_result(Task<Value> task) {
@@ -43,13 +40,6 @@ pb::KeyRange rows_of(const pb::ReadObjects& question) {
 }
 
 }  // namespace
-
-// Each has one piece on its way and one at the socket.
-size_t ObjectStore::Transfer::piece_bytes() const {
-    const size_t all = store_.options_.transfer_memory_bytes;
-    const size_t share = (all - std::min(all, store_.write_memory_.used_bytes())) / (2 * store_.transfers_);
-    return std::clamp(std::bit_floor(share), kPieceBytesMin, kPieceBytesMax);
-}
 
 uint64_t ObjectStore::inline_bytes_max(const BucketPointer& bucket, const std::string& key) {
     // Only a read tells how large its range is.

@@ -9,6 +9,7 @@
 #include "services/objects/blob_cache.h"
 #include "services/objects/bucket_quota.h"
 #include "services/objects/buckets.h"
+#include "services/objects/transfer.h"
 #include "services/objects/write_memory.h"
 
 namespace sandstore::s3 {
@@ -75,19 +76,9 @@ class ObjectStore {
     // How much of a new object may stand in its row.
     uint64_t inline_bytes_max(const BucketPointer& bucket, const std::string& key);
 
-    // A read in progress. Reads share the memory that uploads leave, so that none waits for a slow client.
-    class Transfer {
-     public:
-        explicit Transfer(ObjectStore& store) : store_(store) { ++store_.transfers_; }
-        Transfer(const Transfer&) = delete;
-        ~Transfer() { --store_.transfers_; }
-        size_t piece_bytes() const;
-
-     private:
-        ObjectStore& store_;
-    };
-
  private:
+    friend class Transfer;
+
     Task<pb::ObjectsRead> read(std::string table, pb::ReadObjects question, Reading* reading = nullptr);
     Task<> demand_same_rows(std::string table, pb::KeyRange rows);
     Task<pb::ObjectChanged> send(const Bucket& bucket, const pb::ChangeObject& step);
@@ -103,6 +94,7 @@ class ObjectStore {
     std::set<std::string> changed_buckets_;
     uint64_t next_repair_us_ = 0;
     size_t transfers_ = 0;
+    uint64_t read_buffer_bytes_ = 0;  // What they hold of StoreOptions::transfer_memory_bytes.
     uint64_t puts_ = 0;
     Errands errands_;
 };

@@ -22,17 +22,19 @@ WriteMemory::WriteMemory(const World& world, size_t bytes_max)
 
 Task<WriteMemory::Grant> WriteMemory::grant_to_fill(size_t bytes) {
     const uint64_t until_us = world_.dispatcher.now_us() + kGrantWaitMaxUs;
-    for (uint64_t pause_us = kGrantFirstPauseUs; filling_bytes_ + bytes > filling_bytes_max_;) {
+    MemoryReservation memory(MemoryUse::kTransfers);
+    for (uint64_t pause_us = kGrantFirstPauseUs;
+         filling_bytes_ + bytes > filling_bytes_max_ || !memory.try_grow_optional(bytes);) {
         if (storing_bytes_ == 0 || world_.dispatcher.now_us() >= until_us) co_return Grant();
         co_await world_.sleep(pause_us);
         pause_us = std::min(2 * pause_us, kGrantPauseMaxUs);
     }
-    co_return Grant(&filling_bytes_, bytes);
+    co_return Grant(&filling_bytes_, std::move(memory));
 }
 
 Task<WriteMemory::Grant> WriteMemory::grant_to_merge(size_t bytes) {
     while (merging_bytes_ + bytes > merging_bytes_max_) co_await world_.sleep(kGrantPauseMaxUs);
-    co_return Grant(&merging_bytes_, bytes);
+    co_return Grant(&merging_bytes_, MemoryReservation(MemoryUse::kTransfers, bytes));
 }
 
 }  // namespace sandstore::s3

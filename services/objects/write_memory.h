@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "runtime/node_memory.h"
 #include "services/objects/router.h"
 
 namespace sandstore::s3 {
@@ -13,16 +14,22 @@ class WriteMemory {
  public:
     // An upload may buffer this much without a grant.
     static constexpr size_t kFreeBytes = 128 << 10;
+    // What an upload reserves before it starts: one such piece is stored while the next is filled.
+    static constexpr size_t kUploadBytes = 2 * kFreeBytes;
 
     // A share of the memory, which is returned on destruction. The WriteMemory must outlive it.
     class Grant {
      public:
         Grant() = default;
         Grant(size_t* counter, size_t bytes) : counter_(counter), bytes_(bytes) { *counter_ += bytes_; }
+        Grant(size_t* counter, MemoryReservation memory) : Grant(counter, memory.bytes()) {
+            memory_ = std::move(memory);
+        }
         Grant(Grant&& other) noexcept { *this = std::move(other); }
         Grant& operator=(Grant&& other) noexcept {
             std::swap(counter_, other.counter_);
             std::swap(bytes_, other.bytes_);
+            std::swap(memory_, other.memory_);
             return *this;
         }
         ~Grant() {
@@ -33,6 +40,7 @@ class WriteMemory {
      private:
         size_t* counter_ = nullptr;
         size_t bytes_ = 0;
+        MemoryReservation memory_{MemoryUse::kTransfers};
     };
 
     WriteMemory(const World& world, size_t bytes_max);

@@ -56,6 +56,9 @@ Task<Json::Value> read_one(Call& call, const std::string& key, const pb::ObjectE
 Task<Json::Value> read_all(Call& call, const std::vector<BatchItem>& items) {
     std::vector<std::string> keys;
     for (const BatchItem& item : items) keys.push_back(item.key);
+    // A request that holds memory must not wait for more, so the document's reservation is replaced.
+    call.memory.resize(0);
+    co_await reserve_for_document(&call.memory, kJsonBytesMax / 2);
     const pb::ObjectsRead found = co_await call.store.get_all(*call.bucket, keys, &call.reading);
     uint64_t bytes = 0;
     std::vector<Task<Json::Value>> reads;

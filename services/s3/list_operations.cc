@@ -10,6 +10,7 @@ namespace {
 
 using List = ObjectStore::List;
 
+constexpr uint64_t kListedEntryBytes = 3 << 10;  // With a long key: its row, its entry and its XML.
 constexpr uint32_t kListedMax = 1000;
 constexpr size_t kTokenCheckBytes = 4;
 
@@ -48,6 +49,7 @@ class Page {
 
     // What follows the marker. `within`: the row of that very key to go on at, if it is not done with.
     Task<> read(std::string marker, std::string within) {
+        co_await reserve_or_slow_down(&call_.memory, most_ * kListedEntryBytes);
         const std::string_view common = common_prefix(marker, list.prefix(), list.delimiter());
         if (!common.empty()) {
             within = behind_prefix(common);

@@ -12,6 +12,7 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr uint64_t kPartsListedMax = 1000;
+constexpr uint64_t kListedPartMemoryBytes = 1 << 10;
 // The ETags of parts save UploadPartCopy a read of the source. More of them than this might not fit the object's row.
 constexpr size_t kPartEtagsKeptMax = 4096;
 
@@ -243,6 +244,7 @@ Task<> upload_part(Call& call) {
 Task<> list_parts(Call& call) {
     const uint32_t most = call.request.count("max-parts", kPartsListedMax, kPartsListedMax);
     uint32_t last = call.request.count("part-number-marker", 0, kPartsMax);
+    co_await reserve_or_slow_down(&call.memory, most * kListedPartMemoryBytes);
     const pb::ObjectsRead found =
         co_await call.store.parts(*call.bucket, call.request.key, upload_of(call), last, most + 1);
     demand(found.refusal());

@@ -30,6 +30,10 @@ class JobRunner {
                 const std::function<int64_t()>& clock_ms = {});
 
     BlockCache::Stats cache_stats() const { return cache_.stats(); }
+    uint64_t limit_cache(uint64_t bytes) {  // Returns its size afterwards.
+        cache_.set_limit(bytes);
+        return cache_.stats().bytes;
+    }
 
  private:
     struct Turn;

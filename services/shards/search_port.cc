@@ -9,6 +9,7 @@
 #include "actors/shard/shard_service.h"
 #include "runtime/event_runtime.h"
 #include "runtime/metrics.h"
+#include "runtime/node_memory.h"
 #include "services/shards/job_runner.h"
 #include "services/shards/segment_scrubber.h"
 
@@ -114,6 +115,7 @@ class SearchPort final : public Port {
     SegmentScrubber scrubber_;
     Gauge& jobs_;
     Gauge& cache_bytes_;
+    const MemoryProbe cache_probe_{MemoryUse::kSearchCache, std::bind_front(&JobRunner::limit_cache, &runner_)};
     size_t job_count_ = 0;
     std::atomic<bool> is_stopping_ = false;
     std::map<uint32_t, std::deque<std::shared_ptr<Job>>> ordered_;  // By group. The first job of each is running.

@@ -14,7 +14,9 @@
 namespace sandstore::search {
 namespace {
 
-constexpr int kBackgroundNiceness = 5;
+// Search's threads yield to the event loop and the disk threads, which all services need.
+constexpr int kForegroundNiceness = 2;
+constexpr int kBackgroundNiceness = 7;
 
 // What a task shares with the worker that runs its function.
 struct Borrowed {
@@ -102,9 +104,8 @@ void WorkerPool::serve(Lane lane, std::condition_variable* waker) {
     sigset_t signals;
     sigfillset(&signals);
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-    if (lane == Lane::kBackground) {
-        setpriority(PRIO_PROCESS, gettid(), getpriority(PRIO_PROCESS, gettid()) + kBackgroundNiceness);
-    }
+    const int niceness = lane == Lane::kBackground ? kBackgroundNiceness : kForegroundNiceness;
+    setpriority(PRIO_PROCESS, gettid(), getpriority(PRIO_PROCESS, gettid()) + niceness);
     Queue& queue = queues_[static_cast<size_t>(lane)];
     std::unique_lock lock(mutex_);
     for (bool must_wake_loop = false;;) {

@@ -53,13 +53,15 @@ class VariableAliases : public testing::Test {
     std::string apply(std::vector<std::string> arguments = {}) {
         const CommandSpec spec = {
             .name = "node",
-            .groups = {{"Node", {"node_id", "cluster_id", "data_dir", "listen", "http_listen", "peers", "log_level"}},
-                       {"Roles", {"roles", "storage_tier", "max_shards", "masters", "state_memory", "memory_budget"}},
-                       {"Search", search_module().node_flags},
-                       {"Discovery", discovery_module().node_flags},
-                       {"Replication", replicator_module().node_flags},
-                       {"Security", tls_module().node_flags},
-                       {"S3", tls_module().s3_flags}}};
+            .groups = {
+                {"Node", {"node_id", "cluster_id", "data_dir", "listen", "http_listen", "peers", "log_level"}},
+                {"Roles",
+                 {"roles", "storage_tier", "max_shards", "masters", "memory_limit", "state_memory", "memory_budget"}},
+                {"Search", search_module().node_flags},
+                {"Discovery", discovery_module().node_flags},
+                {"Replication", replicator_module().node_flags},
+                {"Security", tls_module().node_flags},
+                {"S3", tls_module().s3_flags}}};
         EXPECT_EQ(parse_flags(arguments, environment, spec).error, "");
         std::string warnings;
         for (const std::string& warning : apply_variable_aliases(environment)) str_append(&warnings, warning, "\n");
@@ -155,10 +157,10 @@ TEST_F(VariableAliases, configure_a_data_node) {
         EXPECT_EQ(apply({"--roles=data", "--search-buffer=1GiB"}), "");
         std::string values;
         for (const char* flag : {"masters", "storage_tier", "max_shards", "search_threads", "state_memory",
-                                 "search_cache", "search_buffer", "memory_budget"}) {
+                                 "search_cache", "search_buffer", "memory_budget", "memory_limit"}) {
             str_append(&values, flag_value(flag), " ");
         }
-        EXPECT_EQ(values, "m:9301 warm 7 3 768MiB 512MiB 1GiB 256MiB ");
+        EXPECT_EQ(values, "m:9301 warm 7 3 768MiB 512MiB 1GiB 256MiB 2048MiB ");
     }
     for (const char* size : {"2048", "-2G", "2X", "nan", "2 G B", "9999T"}) {
         environment["MAX_MEMORY"] = size;

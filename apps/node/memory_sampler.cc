@@ -1,0 +1,124 @@
+#include "apps/node/memory_sampler.h"
+
+#include <fcntl.h>
+#include <malloc.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <sstream>
+#include <stdexcept>
+
+#include "apps/node/memory_limit.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kIdleSampleUs = 200'000;
+constexpr uint64_t kBusySampleUs = 20'000;  // While requests wait, or a third of the memory is in use.
+constexpr uint64_t kTrimEveryUs = 500'000;
+constexpr uint64_t kSmallNodeBytes = NodeMemory::kSmallLimitBytes;
+constexpr uint64_t kStackAndCodeBytes = uint64_t{16} << 20;  // The part of the program's file that is in use.
+
+// Otherwise each arena keeps its own peak, and together they can exceed the limit.
+void return_freed_memory() {
+    mallopt(M_TRIM_THRESHOLD, 2 << 20);
+    mallopt(M_MMAP_THRESHOLD, 256 << 10);
+}
+
+void export_memory_account(MetricsRegistry& metrics) {
+    const NodeMemory& memory = node_memory();
+    metrics.gauge("sandstore_node_memory_limit_bytes", "Memory limit of the node, from which all shares derive.")
+        .set(static_cast<double>(memory.limit()));
+    metrics.gauge("sandstore_node_memory_used_bytes", "Memory that is resident or reserved.")
+        .set(static_cast<double>(memory.used()));
+    for (size_t number = 0; number < kMemoryUses; ++number) {
+        const auto use = static_cast<MemoryUse>(number);
+        const MetricLabels labels = {{"use", std::string(name_of(use))}};
+        metrics.gauge("sandstore_memory_share_limit_bytes", "Upper bound of one use of memory.", labels)
+            .set(static_cast<double>(memory.share(use)));
+        metrics.gauge("sandstore_memory_share_used_bytes", "Memory charged to one use.", labels)
+            .set(static_cast<double>(memory.used(use)));
+        metrics.measured_counter("sandstore_memory_share_waits_total", "Requests that waited for memory.", labels)
+            .set(static_cast<double>(memory.waits(use)));
+        metrics.measured_counter("sandstore_memory_share_refusals_total", "Reservations that were refused.", labels)
+            .set(static_cast<double>(memory.refusals(use)));
+    }
+}
+
+}  // namespace
+
+// Giving hundreds of megabytes back to the system in one go, as after a snapshot, would hold up the loop for
+// milliseconds. Setting one of the thresholds ends glibc's own adjustment of both, so both are set.
+void configure_allocator(uint64_t state_bytes) {
+    mallopt(M_TRIM_THRESHOLD, 1 << 30);
+    mallopt(M_MMAP_THRESHOLD, 32 << 20);
+    // Fast bins are merged again before every larger allocation, which costs more than they save.
+    mallopt(M_MXFAST, 0);
+    // Freed memory serves only its own arena. By default each thread has one, which keeps that thread's peak.
+    if (std::getenv("MALLOC_ARENA_MAX") == nullptr)
+        mallopt(M_ARENA_MAX, static_cast<int>(std::max(2U, usable_cpus() / 2)));
+    if (node_memory().limit() > kSmallNodeBytes && (state_bytes == 0 || state_bytes > kSmallNodeBytes / 8 * 3)) return;
+    return_freed_memory();
+    mallopt(M_ARENA_MAX, 2);
+}
+
+MemorySampler::MemorySampler(event_base* base, MetricsRegistry& metrics)
+    : statm_(open("/proc/self/statm", O_RDONLY | O_CLOEXEC)),
+      wake_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
+      state_probe_(
+          MemoryUse::kState,
+          [&metrics](uint64_t) { return static_cast<uint64_t>(metrics.gauge_total("sandstore_state_memory_bytes")); }),
+      timer_(base, [this] { sample(); }) {
+    if (!wake_.open()) throw std::runtime_error("cannot create an eventfd for the memory account");
+    const auto on_wake = [](evutil_socket_t wake, short, void*) {
+        eventfd_t count = 0;
+        eventfd_read(wake, &count);
+        node_memory().resume_waiters();
+    };
+    wake_event_.reset(event_new(base, wake_.number(), EV_READ | EV_PERSIST, on_wake, nullptr));
+    event_add(wake_event_.get(), nullptr);
+    node_memory().set_waker([this] { eventfd_write(wake_.number(), 1); });
+    export_memory_account(metrics);
+    metrics.before_render([&metrics] { export_memory_account(metrics); });
+    timer_.start_us(0);
+}
+
+MemorySampler::~MemorySampler() {
+    node_memory().set_waker(nullptr);
+}
+
+// Without the pages of files, which the kernel can reclaim. Without /proc, only reservations count.
+uint64_t MemorySampler::resident_bytes() const {
+    std::array<char, 128> text = {};
+    if (pread(statm_.number(), text.data(), text.size() - 1, 0) <= 0) return 0;
+    uint64_t mapped_pages = 0;
+    uint64_t resident_pages = 0;
+    uint64_t file_pages = 0;
+    std::istringstream(text.data()) >> mapped_pages >> resident_pages >> file_pages;
+    return (resident_pages - std::min(resident_pages, file_pages)) * sysconf(_SC_PAGESIZE) + kStackAndCodeBytes;
+}
+
+void MemorySampler::sample() {
+    NodeMemory& memory = node_memory();
+    memory.sample(resident_bytes());
+    if (memory.is_short() || memory.squeezes_caches()) trim_heap();
+    const bool is_busy = memory.has_waiters() || memory.used() > memory.limit() / 3;
+    const uint64_t pause_us = is_busy ? kBusySampleUs : kIdleSampleUs;
+    since_trim_us_ += pause_us;
+    timer_.start_us(pause_us);
+    memory.resume_waiters();
+}
+
+// Free pages inside the heap count against the limit until they are trimmed, which takes too long for the loop.
+void MemorySampler::trim_heap() {
+    const bool is_running = trim_.valid() && trim_.wait_for(std::chrono::seconds(0)) == std::future_status::timeout;
+    if (is_running || since_trim_us_ < kTrimEveryUs) return;
+    since_trim_us_ = 0;
+    return_freed_memory();
+    trim_ = std::async(std::launch::async | std::launch::deferred, malloc_trim, 0);
+}
+
+}  // namespace sandstore

@@ -1,0 +1,90 @@
+#include "runtime/node_memory.h"
+
+#include <gtest/gtest.h>
+
+#include <optional>
+
+#include "runtime/task.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kAccountMiB = uint64_t{1} << 20;
+
+class LimitedMemory : public testing::Test {
+ protected:
+    LimitedMemory() { memory.set_limit(256 * kAccountMiB); }
+    MemoryReservation reservation(MemoryUse use, uint64_t mebibytes = 0) {
+        return MemoryReservation(use, mebibytes * kAccountMiB, memory);
+    }
+
+    NodeMemory memory;
+};
+
+Task<bool> await_growth(MemoryReservation* reservation, uint64_t mebibytes, uint64_t timeout_us = 3'600'000'000) {
+    co_return co_await reservation->grow_when_free(mebibytes * kAccountMiB, timeout_us);
+}
+
+TEST_F(LimitedMemory, shares_follow_the_limit_unless_they_are_set) {
+    memory.set_share(MemoryUse::kS3Cache, 5);
+    EXPECT_EQ(memory.share(MemoryUse::kSearchCache), 64 * kAccountMiB);
+    memory.set_limit(128 * kAccountMiB);
+    EXPECT_EQ(memory.share(MemoryUse::kSearchCache), 32 * kAccountMiB);
+    EXPECT_EQ(memory.share(MemoryUse::kS3Cache), 5U);
+}
+
+TEST_F(LimitedMemory, a_reservation_must_fit_its_share_and_the_free_memory) {
+    MemoryReservation work = reservation(MemoryUse::kSearchWork);
+    EXPECT_FALSE(work.try_grow(81 * kAccountMiB));
+    EXPECT_TRUE(work.try_grow(40 * kAccountMiB));
+    memory.sample(200 * kAccountMiB);
+    EXPECT_FALSE(work.grow_or_refuse(20 * kAccountMiB));
+    EXPECT_EQ(work.bytes(), 40 * kAccountMiB);
+    EXPECT_EQ(memory.refusals(MemoryUse::kSearchWork), 1U);
+}
+
+TEST_F(LimitedMemory, a_part_of_each_share_is_granted_when_memory_is_exhausted) {
+    memory.sample(250 * kAccountMiB);
+    ASSERT_TRUE(memory.is_exhausted());
+    MemoryReservation transfers = reservation(MemoryUse::kTransfers);
+    EXPECT_FALSE(transfers.try_grow_optional(kAccountMiB));
+    EXPECT_TRUE(transfers.try_grow(6 * kAccountMiB));
+    EXPECT_FALSE(transfers.try_grow(kAccountMiB));
+}
+
+TEST_F(LimitedMemory, caches_shrink_before_requests_are_refused_and_grow_again) {
+    uint64_t cached = 64 * kAccountMiB;
+    const MemoryProbe cache(
+        MemoryUse::kSearchCache, [&](uint64_t allowance) { return cached = allowance; }, memory);
+    for (int i = 0; i < 8; ++i) memory.sample(20 * kAccountMiB + cached);
+    EXPECT_EQ(cached, 64 * kAccountMiB);
+    memory.sample(130 * kAccountMiB + cached);
+    EXPECT_LT(cached, 40 * kAccountMiB);
+    EXPECT_TRUE(reservation(MemoryUse::kSearchWork).try_grow(30 * kAccountMiB));
+    for (int i = 0; i < 8; ++i) memory.sample(20 * kAccountMiB + cached);
+    EXPECT_EQ(cached, 64 * kAccountMiB);
+}
+
+TEST_F(LimitedMemory, waiters_are_served_in_order_and_can_be_cancelled_or_time_out) {
+    MemoryReservation holder = reservation(MemoryUse::kS3Requests, 15);
+    MemoryReservation large = reservation(MemoryUse::kS3Requests);
+    MemoryReservation small = reservation(MemoryUse::kS3Requests);
+    std::optional<Task<bool>> cancelled(await_growth(&large, 16));
+    Task<bool> late = await_growth(&large, 16, 0);
+    Task<bool> first = await_growth(&large, 8);
+    Task<bool> second = await_growth(&small, 1);
+    cancelled.reset();
+    memory.resume_waiters();
+    ASSERT_TRUE(late.is_done());
+    EXPECT_FALSE(late.take());
+    EXPECT_FALSE(first.is_done() || second.is_done());
+    holder.resize(0);
+    memory.resume_waiters();
+    ASSERT_TRUE(first.is_done() && second.is_done());
+    EXPECT_TRUE(first.take() && second.take());
+    EXPECT_EQ(memory.used(MemoryUse::kS3Requests), 9 * kAccountMiB);
+    EXPECT_FALSE(memory.has_waiters());
+}
+
+}  // namespace
+}  // namespace sandstore
