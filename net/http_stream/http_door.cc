@@ -247,7 +247,8 @@ Task<bool> HttpExchange::receive() {
     if (pauses && !channel_->has_unread()) co_await wait(EV_READ);
     while (true) {
         // Who has not said yet who they are gets little memory.
-        const iovec area{door_.buffer_.data(), parser_->has_head() ? kReadBytes : kRequestBytes};
+        const iovec area{door_.buffer_.data(),
+                         parser_->has_head() && !node_memory().prefers_small_buffers() ? kReadBytes : kRequestBytes};
         const ssize_t n = channel_->read({&area, 1});
         if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) co_return false;
         if (n > 0) {

@@ -13,6 +13,7 @@
 #include "net/http_stream/request_parser.h"
 #include "net/listener.h"
 #include "net/sleep.h"
+#include "runtime/node_memory.h"
 #include "runtime/task.h"
 
 namespace sandstore {
@@ -108,6 +109,7 @@ class HttpExchange {
     bool expects_continue_ = false;
     bool is_answered_ = false;
     uint64_t unsent_ = 0;
+    const MemoryReservation memory_{MemoryUse::kConnections, kHttpConnectionBytes / 2};  // It is idle at times.
     std::optional<Task<>> task_;
 };
 

@@ -31,7 +31,8 @@ class Call {
     ConsoleApi& api;
     HttpExchange& exchange;
     s3::Router& router;
-    Gatekeeper* const keeper;  // Null: authentication is off.
+    Gatekeeper* const keeper;                           // Null: authentication is off.
+    MemoryReservation memory{MemoryUse::kApiRequests};  // For the request's body and the result.
     Guest guest;
     std::string path;  // Without the query, and not decoded.
     std::string name;  // What the path has in place of the route's {}.

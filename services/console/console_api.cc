@@ -1,6 +1,7 @@
 #include "services/console/console_api.h"
 
 #include "services/console/handlers.h"
+#include "services/console/request_memory.h"
 
 namespace sandstore::console {
 namespace {
@@ -105,6 +106,7 @@ Task<> ConsoleApi::dispatch(Call& call) {
         if (body.find_first_not_of("{} \r\n") != std::string::npos)
             fail(s3::kInvalidArgument, "this request takes no body");
     }
+    co_await reserve_request_memory(call, route.path);
     co_await route.run(call);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "runtime/text.h"
+#include "services/etcd/call_memory.h"
 
 namespace sandstore::etcd {
 namespace {
@@ -10,8 +11,7 @@ namespace {
 constexpr size_t kBodyBytesMax = (size_t{2} << 20) + (size_t{256} << 10);  // 1.5 MiB in base64, and the JSON around it.
 constexpr size_t kPublicBodyBytesMax = 4096;
 constexpr size_t kAuditedPathBytesMax = 256;
-constexpr size_t kBufferedBytesMax = size_t{256} << 20;  // Of all calls together.
-constexpr size_t kSmallCallBytes = 16 << 10;  // Always granted, so that keepalives pass when large calls use the rest.
+constexpr size_t kCopiesOfBody = 4;  // The text, its JSON tree, the request and its copy for retries.
 constexpr uint64_t kClientCheckAfterUs = 1'000'000;
 constexpr std::string_view kJsonHeaders = "Content-Type: application/json\r\nX-Content-Type-Options: nosniff\r\n";
 
@@ -30,25 +30,10 @@ Call::Call(Shared& gateway, HttpExchange& connection, uint64_t number)
 }
 
 Call::~Call() {
-    release(held_bytes_);
     if (!pass_) return;
     pass_->event.operation = str_cat("etcd:", operation);
     pass_->event.request = str_cat("etcd-", number_);
     keeper_->finish(std::move(*pass_), outcome_, uncharged_bytes_);
-}
-
-void Call::hold(size_t bytes) {
-    if (held_bytes_ + bytes > kSmallCallBytes && shared.buffered_bytes + bytes > kBufferedBytesMax) {
-        fail(Code::kResourceExhausted, kTooManyRequests,
-             str_cat("the gateway's buffers are full (limit ", kBufferedBytesMax, " bytes); try again"));
-    }
-    held_bytes_ += bytes;
-    shared.buffered_bytes += bytes;
-}
-
-void Call::release(size_t bytes) {
-    held_bytes_ -= bytes;
-    shared.buffered_bytes -= bytes;
 }
 
 Task<> Call::read_body() {
@@ -60,7 +45,7 @@ Task<> Call::read_body() {
             if (access_ != Access::kPublic) exchange.welcome();
             co_return;
         }
-        hold(piece.size());
+        hold(kCopiesOfBody * piece.size());
         body_ += piece;
         uncharged_bytes_ += piece.size();
     }
@@ -75,6 +60,8 @@ Task<> Call::guard_attempt() {
 }
 
 Task<pb::KeyspaceResult> Call::change(pb::ChangeKeyspace request) {
+    const size_t result_bytes = result_bytes_of(request.txn());
+    const MemoryReservation for_result = co_await reserve_for_read(result_bytes);
     outcome_ = make_status(pb::STATUS_UNAVAILABLE, "the connection was closed before the write was acknowledged");
     KeyspaceClient::Guard guard = std::bind_front(&Call::guard_attempt, this);
     pb::KeyspaceResult result = co_await shared.keyspace.change(std::move(request), std::move(guard));
@@ -84,6 +71,8 @@ Task<pb::KeyspaceResult> Call::change(pb::ChangeKeyspace request) {
 }
 
 Task<pb::KeyspaceResult> Call::read(pb::ReadKeyspace request, bool allow_stale) {
+    const size_t result_bytes = result_bytes_of(request);
+    const MemoryReservation for_result = co_await reserve_for_read(result_bytes);
     KeyspaceClient::Guard guard = std::bind_front(&Call::reauthorize, this);
     pb::KeyspaceResult result = co_await shared.keyspace.read(std::move(request), allow_stale, std::move(guard));
     co_await reauthorize();  // The read may have waited, and may show what was written after the key was removed.
@@ -92,12 +81,7 @@ Task<pb::KeyspaceResult> Call::read(pb::ReadKeyspace request, bool allow_stale) 
 
 Task<> Call::reply(std::string json, int status) {
     const size_t bytes = json.size();
-    if (has_written_) {  // A committed write must be acknowledged, so its response is counted but never refused.
-        held_bytes_ += bytes;
-        shared.buffered_bytes += bytes;
-    } else {
-        hold(bytes);
-    }
+    hold(bytes);
     http_status_ = status;
     uncharged_bytes_ += bytes;
     co_await exchange.answer(status, kJsonHeaders, bytes, Payload(std::move(json)));

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "runtime/node_memory.h"
 #include "services/etcd/gateway.h"
 #include "services/etcd/json_codec.h"
 
@@ -62,6 +63,9 @@ class Call {
     // Counts `bytes` against the gateway's memory limit until release(), or the end of the call. Throws at the limit.
     void hold(size_t bytes);
     void release(size_t bytes);
+    // Waits for the memory that the result of a read may take. Throws if there is none in time. What is built from the
+    // result is then counted, but not refused.
+    Task<MemoryReservation> reserve_for_read(size_t bytes);
 
     Shared& shared;
     HttpExchange& exchange;
@@ -85,7 +89,8 @@ class Call {
     bool is_settled_ = false;
     bool has_written_ = false;
     std::string body_;
-    size_t held_bytes_ = 0;
+    bool has_read_ = false;
+    MemoryReservation memory_{MemoryUse::kEtcdRequests};
     uint64_t uncharged_bytes_ = 0;
     int http_status_ = kOk;
 };

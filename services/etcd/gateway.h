@@ -39,7 +39,6 @@ struct Shared {
     MemberList members;
     Gauge& watch_streams_gauge;
     size_t watch_streams = 0;
-    size_t buffered_bytes = 0;  // Of request bodies and of responses that are being sent.
 };
 
 // The HttpDoor that calls it must be destroyed first, and the router last.

@@ -5,6 +5,7 @@
 
 #include "runtime/text.h"
 #include "services/etcd/call.h"
+#include "services/etcd/call_memory.h"
 #include "services/etcd/operations.h"
 
 namespace sandstore::etcd {
@@ -18,6 +19,7 @@ constexpr uint64_t kEventsTimeoutUs = 1'000'000;
 constexpr uint64_t kEventsRetryUs = 50'000;
 // The events of one revision are sent in one response unless they exceed this size.
 constexpr size_t kRevisionBytesMax = size_t{4} << 20;
+constexpr size_t kWatchOverheadBytes = 1024;  // Apart from its keys, which count with the request's body.
 constexpr int64_t kNoWatch = -1;
 
 class WatchStream {
@@ -164,13 +166,14 @@ class WatchStream {
             revision = page.revision();
             const size_t held = events.size();
             add_events(watch, &page, &query, &events);
+            page = pb::KeyspaceResult();
             call_.hold(events.size() - held);
             if (query.from_event() != 0 && events.size() >= kRevisionBytesMax) {
                 co_await send_events(at, revision, std::exchange(events, std::string()), watch.request.fragment());
                 owes_last_fragment = watch.request.fragment();
             }
         } while (query.from_event() != 0);
-        if (!events.empty() || owes_last_fragment) co_await send_events(at, revision, events, false);
+        if (!events.empty() || owes_last_fragment) co_await send_events(at, revision, std::move(events), false);
         shared_.watches.catch_up(&watch.place, query.from_revision());
         is_woken_ |= watch.place.is_behind;
     }
@@ -194,6 +197,7 @@ class WatchStream {
     // The hub sets the watch's failure if the keyspace stays unreachable.
     Task<pb::KeyspaceResult> read_page(const Watch& watch, const pb::ReadKeyspace::Events& query) {
         while (true) {
+            const MemoryReservation for_page = co_await call_.reserve_for_read(kEventPageBytesMax);
             std::optional<pb::KeyspaceResult> page = co_await shared_.keyspace.read_events(query, kEventsTimeoutUs);
             if (watch.place.failure) throw Error(*watch.place.failure);
             if (page) co_return std::move(*page);
@@ -210,12 +214,14 @@ class WatchStream {
         return send(response);
     }
 
-    Task<> send_events(Watches::iterator at, int64_t revision, std::string_view events, bool is_fragment) {
+    Task<> send_events(Watches::iterator at, int64_t revision, std::string&& events, bool is_fragment) {
         at->second.last_sent_us = shared_.dispatcher.now_us();
         call_.release(events.size());
         Etcd::WatchResponse response = response_for(at->first, revision);
         response.set_fragment(is_fragment);
-        return send(response, events);
+        Task<> sending = send(response, events);
+        std::string().swap(events);  // A slow client must not keep this copy.
+        return sending;
     }
 
     Task<> send(const Etcd::WatchResponse& response, std::string_view events = "") {
@@ -272,6 +278,7 @@ Task<> watch(Call& call) {
         fail(Code::kResourceExhausted, kTooManyRequests,
              str_cat("this node has too many watch streams (limit ", call.shared.options.watch_streams_max, ")"));
     }
+    call.hold(requests.size() * kWatchOverheadBytes);
     WatchStream stream(call);
     co_await stream.run(requests);
 }

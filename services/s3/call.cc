@@ -51,6 +51,7 @@ Task<std::string> Call::read() {
 
 Task<std::string> Call::read_document(uint64_t bytes_max) {
     expect_body(authorize_document(bytes_max), {400, "MaxMessageLengthExceeded"});
+    co_await reserve_for_document(&memory, decoder_->length().value_or(body_bytes_left_));
     ContentCheck check(request.headers, pb::CHECKSUM_NONE);
     std::string document;
     while (true) {

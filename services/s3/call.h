@@ -33,6 +33,7 @@ class Call {
     HttpExchange& exchange;
     ObjectStore& store;
     const GatewayOptions& options;
+    MemoryReservation memory{MemoryUse::kS3Requests};  // For documents, in the request or in the response.
     Request request;
     std::string_view operation = "Unknown";
     BucketPointer bucket;      // Of the request, where it names one that has to be there.

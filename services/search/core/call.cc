@@ -18,6 +18,7 @@ namespace {
 
 constexpr std::string_view kCommonParameters = "pretty human error_trace filter_path format";
 constexpr size_t kSmallCallBytes = 32 << 10;  // Always granted, so that health checks pass when bulks use the rest.
+constexpr uint64_t kBodyWaitUs = 1'000'000;
 constexpr uint64_t kClientCheckAfterUs = 1'000'000;
 
 const std::string* find_value(const Call::Values& values, std::string_view name) {
@@ -213,23 +214,33 @@ void Call::set_outcome(const Error* failure) {
 
 void Call::hold(size_t bytes) {
     const uint64_t wanted = shared.buffered_bytes + bytes;
-    if (held_bytes_ + bytes > kSmallCallBytes && wanted > shared.buffered_bytes_max) {
+    if (held_bytes_ + bytes > kSmallCallBytes &&
+        (wanted > shared.buffered_bytes_max || !memory_.grow_or_refuse(kCopiesOfHeldBytes * bytes))) {
         const bool is_alone_too_large = held_bytes_ + bytes > shared.buffered_bytes_max;
         Error error(429, "circuit_breaking_exception",
                     str_cat("[in_flight_requests] Data too large, data for [<http_request>] would be [", wanted,
-                            "b], which is larger than the limit of [", shared.buffered_bytes_max, "b]; ",
-                            is_alone_too_large ? "send a smaller request" : "try again", ", or raise --search-buffer"));
+                            "b], which is larger than the limit of [", shared.buffered_bytes_max,
+                            "b] or than the free memory; ", is_alone_too_large ? "send a smaller request" : "try again",
+                            ", or raise --memory-limit or --search-buffer"));
         error.with("bytes_wanted", wanted).with("bytes_limit", shared.buffered_bytes_max);
         throw Error(error.with("durability", is_alone_too_large ? "PERMANENT" : "TRANSIENT"));
     }
     held_bytes_ += bytes;
     shared.buffered_bytes = wanted;
+    memory_.resize(kCopiesOfHeldBytes * held_bytes_);
+}
+
+Task<> Call::await_memory(size_t bytes) {
+    if (bytes <= kSmallCallBytes || bytes > shared.buffered_bytes_max) co_return;
+    MemoryReservation room(MemoryUse::kSearchRequests);
+    [[maybe_unused]] const bool is_free = co_await room.grow_when_free(kCopiesOfHeldBytes * bytes, kBodyWaitUs);
 }
 
 void Call::release(size_t bytes) {
     bytes = std::min(bytes, held_bytes_);
     held_bytes_ -= bytes;
     shared.buffered_bytes -= bytes;
+    memory_.resize(kCopiesOfHeldBytes * held_bytes_);
 }
 
 Task<> Call::compute(size_t bytes, std::function<void()> work) {

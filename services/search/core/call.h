@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "runtime/node_memory.h"
 #include "runtime/task.h"
 #include "search/base/error.h"
 #include "search/base/json.h"
@@ -65,6 +66,7 @@ class Call {
  public:
     static constexpr size_t kBodyBytesMax = size_t{100} << 20;  // After decompression.
     static constexpr size_t kInlineBytesMax = 32 << 10;         // Parse or render more than this on the WorkerPool.
+    static constexpr size_t kCopiesOfHeldBytes = 3;             // The text, its parsed form and what is made of that.
     using Values = std::vector<std::pair<std::string, std::string>>;
 
     Call(Shared& gateway, HttpExchange& connection, uint64_t number);
@@ -145,6 +147,7 @@ class Call {
     Task<> refuse_plainly(int status, const std::string& message);  // With a string as "error".
 
     void check_parameters() const;
+    Task<> await_memory(size_t bytes);  // Waits briefly until hold() would accept them.
     Task<std::string> read_piece();
     Task<> compress_and_send(std::string bytes, std::string_view content_type, int status);
     Task<> send(std::string bytes, std::string_view content_type, int status, bool is_gzipped);
@@ -162,6 +165,7 @@ class Call {
     std::string unread_;                 // Of the body: read from the connection, but not yet by the handler.
     std::string headers_;                // Of the response.
     size_t held_bytes_ = 0;
+    MemoryReservation memory_{MemoryUse::kSearchRequests};
     size_t sent_bytes_ = 0;
     bool is_refused_ = false;
     int status_ = 0;  // Of the response, once it is being sent.

@@ -36,6 +36,7 @@ Task<std::optional<std::string>> Call::open_body() {
     if (length > 0 || head.chunked) {
         body_ = std::make_unique<RequestBody>(*exchange_, shared.router.world(), kBodyBytesMax);
         // A body that cannot fit is refused before the client sends it.
+        co_await await_memory(length);
         hold(length);
         release(length);
         if (!is_acceptable) unread_ = co_await read_piece();

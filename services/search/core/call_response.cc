@@ -88,6 +88,7 @@ Task<> Call::send(std::string bytes, std::string_view content_type, int status, 
         route_->permission == Permission::kWrite) {  // A write must be acknowledged.
         held_bytes_ = length;
         shared.buffered_bytes += length;
+        memory_.resize(length);
     } else {
         hold(length);
     }
