@@ -181,7 +181,7 @@ class Metrics(ClusterTest):
         known = files.documented()
         for where, expression in files.dashboard_expressions():
             families = {files.family_of(name, known) for name in files.METRIC_NAME.findall(expression)}
-            if not families & MAY_BE_EMPTY:
+            if not families & (MAY_BE_EMPTY | MAY_BE_ABSENT):
                 wait_until(f"{where}: {expression} has data", lambda: prometheus.query(expression))
             else:
                 prometheus.query(expression)  # It is understood, at least.

@@ -53,7 +53,8 @@ class Monitoring(unittest.TestCase):
 
     def test_dashboards_are_whole(self):
         self.assertEqual([path.stem for path in files.DASHBOARDS],
-                         ["sandstore-chunks", "sandstore-cluster", "sandstore-node", "sandstore-raft"])
+                         ["sandstore-chunks", "sandstore-cluster", "sandstore-memory", "sandstore-node",
+                          "sandstore-raft", "sandstore-services"])
         source = (files.MONITORING / "grafana/provisioning/datasources/prometheus.yml").read_text()
         for path in files.DASHBOARDS:
             board = json.loads(path.read_text())
