@@ -109,7 +109,7 @@ resources:
     cpu: 100m
     memory: 512Mi
   limits:
-    memory: 2Gi
+    memory: 2Gi  # The node derives all its memory budgets from this limit.
 
 # Of the init containers, the sidecar, hooks, backups and the test.
 jobResources:
