@@ -238,7 +238,7 @@ class Overload:
     def use_tables(self, text):
         assert self.console().send("PUT /api/tables/light/row", text, key="key")[0] == 200
         status, body = self.console().send("GET /api/tables/light/row", key="key")
-        assert status == 200 and text.encode() in body, body
+        assert status == 200 and json.loads(body)["value"] == b64(text.encode()), body
 
     def use_etcd(self, text):
         assert self.etcd("put", key=b64(b"light"), value=b64(text.encode()))[0] == 200
