@@ -35,6 +35,7 @@ class Call {
     RequestAccess access;
     Gatekeeper* const keeper = access.keeper;  // Null: authentication is off.
     Guest& guest = access.guest;
+    MemoryReservation memory{MemoryUse::kApiRequests};  // For the request's body and the result.
     std::string path;  // Without the query, and not decoded.
     std::string name;  // What the path has in place of the route's {}.
     Fields query;
