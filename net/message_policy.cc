@@ -73,6 +73,7 @@ Travels between_nodes(Body body) {
         case Body::kRowsMoved:
         case Body::kGroupsCensus:
         case Body::kShardCall:
+        case Body::kShardTrim:
             return Travels::kFreely;
 
         case Body::kRequestFailed:
@@ -98,6 +99,7 @@ Travels between_nodes(Body body) {
             return Travels::kAsReply;
 
         case Body::kPropose:  // What is proposed was looked at by the same program (actors/state/known.h).
+        case Body::kJobHealth:
         case Body::kTimerFired:
         case Body::kPeerUp:
         case Body::kPeerDown:
@@ -229,7 +231,8 @@ bool is_actor(pb::ActorKind actor) {
 bool is_open_to_clients(const pb::ShardCall& call) {
     const bool is_ping = call.group() == 0 && call.kind() == pb::ShardCall::LOCAL;
     return is_ping || call.kind() == pb::ShardCall::GET || call.kind() == pb::ShardCall::MAINTAIN ||
-           call.kind() == pb::ShardCall::WRITE;
+           call.kind() == pb::ShardCall::WRITE || call.kind() == pb::ShardCall::VERIFY ||
+           call.kind() == pb::ShardCall::INSPECT || call.kind() == pb::ShardCall::RECOVER;
 }
 
 std::string not_for(const pb::Envelope& envelope, std::string_view sender) {

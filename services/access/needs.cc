@@ -226,6 +226,10 @@ Need need_of(const pb::ShardCall& call, const Payload& payload) {
     constexpr std::string_view kVerifyWithoutDefinition("\6\0\0", 3);
     constexpr std::string_view kExportWithoutDefinition("\7\0\0", 3);
     if (call.group() == 0) return looks("cluster:GetStatus");  // A ping: the root group is no shard.
+    if (call.kind() == pb::ShardCall::VERIFY || call.kind() == pb::ShardCall::INSPECT ||
+        call.kind() == pb::ShardCall::RECOVER) {
+        return changes("cluster:RecoverTables");
+    }
     const std::string head = payload.slice(0, std::min(payload.size(), kExportWithoutDefinition.size())).to_string();
     const bool only_reads = (call.kind() == pb::ShardCall::MAINTAIN && head == kVerifyWithoutDefinition) ||
                             (call.kind() == pb::ShardCall::GET && head == kExportWithoutDefinition);
