@@ -45,7 +45,7 @@ void refuse_token_list() {
 }
 
 void add_token(TokenList* list, const Token& token) {
-    if (list->tokens.size() >= TokenList::kTokensMax) refuse_token_list();
+    if (list->tokens.size() >= list->tokens_max) refuse_token_list();
     list->tokens.push_back(token);
 }
 

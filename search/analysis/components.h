@@ -74,7 +74,7 @@ class TokenFilter : public AnalysisComponent {
 
 // Adds the bytes [start, end) of the text at the next position.
 inline void add_text_token(TokenList* list, size_t start, size_t end, TokenType type = TokenType::kWord) {
-    if (list->tokens.size() >= TokenList::kTokensMax) refuse_token_list();
+    if (list->tokens.size() >= list->tokens_max) refuse_token_list();
     Token& token = list->tokens.emplace_back();
     token.offset = token.start = static_cast<uint32_t>(start);
     token.length = static_cast<uint32_t>(end - start);

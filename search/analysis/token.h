@@ -60,6 +60,8 @@ struct TokenList {
     uint32_t end_position = 0;  // The first position after the text, counting stop words at its end.
     uint32_t text_bytes = 0;    // The size of the original text.
     AnalysisWork work;          // Of all texts that this list was used for.
+    // The caller may lower this to save memory. Analysis then fails with as many tokens in the list.
+    size_t tokens_max = kTokensMax;
 };
 
 }  // namespace sandstore::search

@@ -44,8 +44,9 @@ bool has_typed_value(const Json& value) {
 
 }  // namespace
 
-DocumentWalker::DocumentWalker(const MappingTree& tree, IndexedDocument* out, std::string_view id)
-    : tree_(tree), is_checking_(out == nullptr), id_(id), values_(tree, out) {}
+DocumentWalker::DocumentWalker(const MappingTree& tree, IndexedDocument* out, std::string_view id,
+                               DocumentMemory* memory)
+    : tree_(tree), is_checking_(out == nullptr), id_(id), values_(tree, out, memory) {}
 
 void DocumentWalker::walk(const Json& source, std::string_view routing) {
     if (is_checking_ && !source.is_object()) refuse_document("Malformed content, must start with an object");

@@ -14,8 +14,8 @@ namespace sandstore::search {
 // Turns the values of fields into terms and columns. For one document.
 class ValueIndexer {
  public:
-    // With a null `out` it only checks the values.
-    ValueIndexer(const MappingTree& tree, IndexedDocument* out);
+    // With a null `out` it only checks the values. `memory` may be null.
+    ValueIndexer(const MappingTree& tree, IndexedDocument* out, DocumentMemory* memory);
 
     // Adds one value, which is not an array of values, to the field and to its multi-fields. Throws 400, naming the
     // document `id`, if it does not fit.
@@ -51,7 +51,10 @@ class ValueIndexer {
     void add_converted(const FieldNode& field, const Json& value);
     void add_term(const FieldNode& field, std::string_view term);
     void mark_present(const FieldNode& field);
+    void analyze(const FieldNode& field, std::string_view text);
     void charge(size_t terms, size_t bytes);
+    uint64_t memory_left_bytes() const;
+    [[noreturn]] void refuse_for_memory();
     bool writes(const FieldNode& /*field*/) const { return out_ != nullptr; }
     IndexedField& output(const FieldNode& field);
 
@@ -61,6 +64,8 @@ class ValueIndexer {
     std::vector<Target> objects_;  // From the outermost.
     Target* target_ = &root_;      // Where output() goes.
     size_t cost_ = 0;
+    DocumentMemory* memory_;
+    uint64_t memory_bytes_ = 0;
     TokenList tokens_;
 };
 
@@ -68,7 +73,7 @@ class ValueIndexer {
 class DocumentWalker {
  public:
     // With a null `out` it checks, and throws 400 at the first fault. Otherwise it skips faults and unmapped fields.
-    DocumentWalker(const MappingTree& tree, IndexedDocument* out, std::string_view id);
+    DocumentWalker(const MappingTree& tree, IndexedDocument* out, std::string_view id, DocumentMemory* memory);
 
     void walk(const Json& source, std::string_view routing = {});
     bool has_new_fields() const { return !added_.empty(); }

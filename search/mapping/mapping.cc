@@ -137,13 +137,13 @@ std::vector<Mapping::Match> Mapping::fields_matching(std::string_view pattern) c
     return matches;
 }
 
-bool Mapping::check(const Json& source, Json* new_fields, std::string_view id) const {
+bool Mapping::check(const Json& source, Json* new_fields, std::string_view id, DocumentMemory* memory) const {
     // A source that an update has merged was never parsed as a whole, and every replica must parse it after the commit.
     if (json_size(source).values > Json::kValuesMax)
         illegal_argument("document [", id, "] would have more than ", Json::kValuesMax, " values");
     // A replica of such an index may run a release that cannot parse these.
     if (analyzers().limits().version == AnalysisVersion::kOriginal) refuse_huge_numbers(source);
-    DocumentWalker walker(*tree_, nullptr, id);
+    DocumentWalker walker(*tree_, nullptr, id, memory);
     walker.walk(source);
     if (!walker.has_new_fields()) return true;
     Json own = canonical_for(walker.new_fields(), *tree_->analyzers, tree_->settings);
@@ -159,8 +159,8 @@ bool Mapping::check(const Json& source, Json* new_fields, std::string_view id) c
     return false;
 }
 
-void Mapping::index(const Json& source, IndexedDocument* out, std::string_view routing) const {
-    DocumentWalker(*tree_, out, {}).walk(source, routing);
+void Mapping::index(const Json& source, IndexedDocument* out, std::string_view routing, DocumentMemory* memory) const {
+    DocumentWalker(*tree_, out, {}, memory).walk(source, routing);
 }
 
 Json Mapping::fetch(const Field& field, const Json& source, const DateOptions& dates) const {

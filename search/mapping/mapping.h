@@ -34,6 +34,12 @@ struct SourceOptions {
     std::vector<std::string> excludes;
 };
 
+// Bounds the memory that analyzing, buffering and flushing one document takes, by an estimate.
+struct DocumentMemory {
+    uint64_t bytes_max = UINT64_MAX;
+    bool is_exceeded = false;  // The result. The document was then not checked or indexed completely.
+};
+
 struct MappingTree;
 
 class Mapping {
@@ -76,10 +82,12 @@ class Mapping {
     // mapping has all its fields. Otherwise the document must be checked again after with_new_fields(*new_fields).
     // `new_fields` starts as null and may collect the fields of many documents. It takes a document's fields only if
     // they fit with those that it has, so with_new_fields() on this mapping succeeds. It always takes the first's.
-    bool check(const Json& source, Json* new_fields, std::string_view id = {}) const;
+    // Also throws if the document exceeds `memory`.
+    bool check(const Json& source, Json* new_fields, std::string_view id = {}, DocumentMemory* memory = nullptr) const;
 
     // Replaces the content of `out`, reusing its buffers. Never throws: it skips what check() would refuse.
-    void index(const Json& source, IndexedDocument* out, std::string_view routing = {}) const;
+    void index(const Json& source, IndexedDocument* out, std::string_view routing = {},
+               DocumentMemory* memory = nullptr) const;
 
     // The values of `field` in `source` as the `fields` option returns them: an array in source order, converted to the
     // field's type, without malformed and ignored values. Throws 400 for a format that the field cannot use.

@@ -14,6 +14,9 @@ constexpr size_t kDocumentCostBytesMax = size_t{256} << 20;
 // Values that are not indexed are charged too, which bounds the time.
 constexpr size_t kVisitedValueCostBytes = 8;
 constexpr size_t kMalformedValueCostBytes = 256;
+// For DocumentMemory: a term is a token, a part of the IndexedDocument, a key in the write buffer and a posting.
+constexpr uint64_t kMemoryPerTermBytes = 96;
+constexpr uint64_t kMemoryPerValueByte = 3;
 constexpr uint32_t kTermPositionMax = INT32_MAX - 2 * TokenList::kTokensMax;
 
 void check_term_length(const Field& field, std::string_view term) {
@@ -42,8 +45,11 @@ void check_term_length(const Field& field, std::string_view term) {
 
 }  // namespace
 
-ValueIndexer::ValueIndexer(const MappingTree& tree, IndexedDocument* out)
-    : tree_(tree), out_(out), root_{nullptr, out, std::vector<Slot>(out != nullptr ? tree.nodes.size() : 0)} {
+ValueIndexer::ValueIndexer(const MappingTree& tree, IndexedDocument* out, DocumentMemory* memory)
+    : tree_(tree),
+      out_(out),
+      root_{nullptr, out, std::vector<Slot>(out != nullptr ? tree.nodes.size() : 0)},
+      memory_(memory) {
     if (out == nullptr) return;
     out->vectors.clear();
     out->nested.clear();
@@ -181,10 +187,13 @@ void ValueIndexer::add_keyword(const FieldNode& field, std::string_view text) {
 
 void ValueIndexer::add_text(const FieldNode& field, std::string_view text) {
     if (!field.is_indexed) return;
-    if (out_ == nullptr && field.has_bounded_terms && !field.has_doc_values && text.size() < TokenList::kTokensMax) {
+    // The estimate is too high for most texts, so those that it would bring near the memory limit are analyzed.
+    const bool is_small =
+        text.size() < TokenList::kTokensMax && text.size() * kMemoryPerTermBytes < memory_left_bytes();
+    if (out_ == nullptr && field.has_bounded_terms && !field.has_doc_values && is_small) {
         return charge(text.size() / 2 + 1, text.size());
     }
-    field.analyzer->analyze(text, &tokens_);
+    analyze(field, text);
     if (!field.has_bounded_terms) {
         for (const Token& token : tokens_.tokens) check_term_length(field, tokens_.term(token));
     }
@@ -231,7 +240,33 @@ void ValueIndexer::mark_present(const FieldNode& field) {
     add_term(*tree_.field_names, field.path);
 }
 
+void ValueIndexer::analyze(const FieldNode& field, std::string_view text) {
+    tokens_.tokens_max = std::min<uint64_t>(TokenList::kTokensMax, memory_left_bytes() / kMemoryPerTermBytes);
+    try {
+        field.analyzer->analyze(text, &tokens_);
+    } catch (const Error&) {
+        const size_t count = tokens_.tokens.size();
+        if (count >= tokens_.tokens_max && count < TokenList::kTokensMax) refuse_for_memory();
+        throw;
+    }
+}
+
+uint64_t ValueIndexer::memory_left_bytes() const {
+    return memory_ == nullptr ? UINT64_MAX : memory_->bytes_max - std::min(memory_->bytes_max, memory_bytes_);
+}
+
+void ValueIndexer::refuse_for_memory() {
+    memory_->is_exceeded = true;
+    memory_bytes_ = memory_->bytes_max;
+    illegal_argument("indexing the document would take more than the ", memory_->bytes_max,
+                     " bytes of memory that this node has for it; shorten it, use an analyzer that produces fewer "
+                     "terms, or give the nodes more memory");
+}
+
 void ValueIndexer::charge(size_t terms, size_t bytes) {
+    const uint64_t needed_bytes = terms * kMemoryPerTermBytes + bytes * kMemoryPerValueByte;
+    if (needed_bytes > memory_left_bytes()) refuse_for_memory();
+    memory_bytes_ += needed_bytes;
     cost_ += terms * sizeof(IndexedField::Term) + bytes;
     // The check estimates, so indexing has a margin.
     if (cost_ <= (out_ == nullptr ? 1 : 2) * kDocumentCostBytesMax) return;
