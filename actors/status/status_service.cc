@@ -41,6 +41,8 @@ void StatusService::receive(Message message, Context& context) {
         case pb::Envelope::kAllowDeletions:
         case pb::Envelope::kRunRepair:
             return on_operator_request(std::move(message), context);
+        case pb::Envelope::kJobHealth:
+            return failing_jobs_.note(message->job_health(), context);
         case pb::Envelope::kRepairState:
             repair_state_ = std::move(*message->mutable_repair_state());
             return;

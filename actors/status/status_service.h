@@ -14,6 +14,7 @@
 //      ChunkStats            from the ChunkService of every member, now and then.
 //      CopiesReport          from the Mover, where this node leads.
 //      GroupsHere            from GroupHost.
+//      JobHealth             from this node's background jobs.
 //      PeerUp, PeerDown      from PORT_TRANSPORT.
 //      RaftStatus, StateHash, ClusterStatus, GroupsReport (or RequestFailed): answers to its own requests;
 //                            MembershipChanged, StatusReply, SnapshotSaved: to those of operators.
@@ -39,6 +40,7 @@
 
 #include "actors/status/address_check.h"
 #include "actors/status/change_watch.h"
+#include "actors/status/failing_jobs.h"
 #include "actors/status/operator_requests.h"
 #include "actors/status/profile_registrar.h"
 #include "actors/status/raft_gauges.h"
@@ -130,6 +132,7 @@ class StatusService final : public Actor {
     std::map<std::string, pb::ChunkStats> chunk_stats_;  // By node id; of members only.
     uint64_t own_stats_at_us_ = 0;                       // When this node's came last; 0: none yet.
     pb::RepairState repair_state_;
+    FailingJobs failing_jobs_;
     pb::MemoryStatus memory_;
     pb::CopiesReport copies_report_;  // Without rounds unless this node leads.
     pb::GroupsHere groups_here_;

@@ -87,6 +87,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
         line.mutable_chunks()->set_problem(
             str_cat("the chunk store has not responded for ", silent_us / 1'000'000, " s"));
     }
+    failing_jobs_.add_to(&line);
     if (!repair_state_.problem().empty()) *line.mutable_repair() = repair_state_;
     if (!memory_.limit_source().empty()) *line.mutable_memory() = memory_;
     if (groups_here_.hosted() > 0 || groups_here_.has_replicas()) *line.mutable_groups() = groups_here_;

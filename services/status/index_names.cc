@@ -37,6 +37,9 @@ bool name_indices(const IndexNames& names, std::string* text) {
 std::vector<std::string*> texts_with_indices(pb::ClusterStatus* status) {
     std::vector<std::string*> texts;
     for (pb::NodeStatus& node : *status->mutable_nodes()) {
+        for (pb::JobHealth& job : *node.mutable_failing_jobs()) {
+            if (mentions_index(job.error())) texts.push_back(job.mutable_error());
+        }
         if (!mentions_index(node.groups().replicas().not_ready())) continue;
         texts.push_back(node.mutable_groups()->mutable_replicas()->mutable_not_ready());
     }

@@ -1,6 +1,7 @@
 #include "services/status/maintenance.h"
 
 #include <algorithm>
+#include <set>
 
 #include "runtime/members.h"
 #include "runtime/text.h"
@@ -159,7 +160,12 @@ std::vector<std::string> members_down(const pb::ClusterStatus& status) {
 
 std::vector<std::string> warnings(const pb::ClusterStatus& status) {
     std::vector<std::string> found;
+    std::set<std::pair<std::string_view, std::string_view>> failures;  // Several nodes may run the same job.
     for (const pb::NodeStatus& node : status.nodes()) {
+        for (const pb::JobHealth& job : node.failing_jobs()) {
+            if (!failures.emplace(job.job(), job.error()).second) continue;
+            found.push_back(str_cat("the background job ", job.job(), " is failing on ", node.id(), ": ", job.error()));
+        }
         if (node.repair().deletions_stopped()) found.push_back(node.repair().problem());
         if (node.copies_report().maintenance()) {
             found.emplace_back(

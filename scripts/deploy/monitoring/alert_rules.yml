@@ -99,6 +99,15 @@ groups:
           summary: "Some data depends on one node, rack or zone"
           description: "`sandstore status` shows an example and the remedy."
           runbook: docs/operations/troubleshooting.md#under-replicated-tables
+      - alert: SandstoreBackgroundJobFailing
+        expr: sandstore_background_job_failing{job="sandstore"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The background job {{ $labels.name }} is failing on {{ $labels.instance }}"
+          description: "`sandstore status` shows the reason."
+          runbook: docs/operations/troubleshooting.md#a-background-job-is-failing
       - alert: SandstoreMemoryFull
         expr: sandstore_state_memory_full{job="sandstore"} == 1
         for: 1m

@@ -152,6 +152,18 @@ tests:
       - expr: count(ALERTS{alertname="SandstoreFailureDomainExposed", alertstate="firing"}) or vector(0)
         eval_time: 50m
         exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreBackgroundJobFailing
+    interval: 1m
+    input_series:
+      - series: 'sandstore_background_job_failing{job="sandstore", instance="node-1", name="search_lifecycle"}'
+        values: '0x10 1x50'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreBackgroundJobFailing", alertstate="firing"}) or vector(0)
+        eval_time: 20m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreBackgroundJobFailing", alertstate="firing"}) or vector(0)
+        eval_time: 50m
+        exp_samples: [{labels: '{}', value: 1}]
   - name: SandstoreMemoryFull
     interval: 1m
     input_series:
