@@ -1,6 +1,7 @@
 #include "services/objects/sweeper.h"
 
 #include "runtime/crc32c.h"
+#include "runtime/job_report.h"
 #include "runtime/metrics.h"
 #include "services/objects/lifecycle.h"
 
@@ -151,7 +152,8 @@ Task<> keep_sweeping(ObjectStore& store) {
     Router& router = store.router();
     const uint64_t turn_us =
         std::min(kTurnMaxUs, std::min(store.options().reclaim_delay_us, store.options().day_us) / 2);
-    std::set<std::string> busy;  // Buckets that are swept until they have no loose blobs.
+    std::set<std::string> busy;                   // Buckets that are swept until they have no loose blobs.
+    std::map<std::string, std::string> failures;  // By bucket. It may be several turns until the next sweep.
     for (uint64_t turn = router.wall_us() / turn_us;; ++turn) {
         co_await router.world().sleep(turn_us);
         std::vector<BucketPointer> buckets;
@@ -161,6 +163,10 @@ Task<> keep_sweeping(ObjectStore& store) {
             std::set<std::string> changed = store.take_changed_buckets();
             changed.merge(busy);
             busy.clear();
+            std::erase_if(failures, [&](const auto& failure) {
+                const auto name_of = [](const BucketPointer& bucket) { return bucket->settings.name(); };
+                return std::ranges::count(buckets, failure.first, name_of) == 0;
+            });
             const size_t count = buckets.size();
             std::erase_if(buckets, [&](const BucketPointer& bucket) {
                 const bool is_busy = changed.contains(bucket->settings.name());
@@ -169,17 +175,22 @@ Task<> keep_sweeping(ObjectStore& store) {
             });
         } catch (const Error& error) {
             complain(router, "all", error);
+            failures[""] = str_cat("cannot list the buckets: ", error.what());
         }
         for (const BucketPointer& bucket : buckets) {
             busy.insert(bucket->settings.name());  // A sweep that fails is repeated.
+            failures.erase(bucket->settings.name());
             try {
                 bool has_loose_blobs = false;
                 co_await sweep(store, bucket, &has_loose_blobs);
                 if (!has_loose_blobs) busy.erase(bucket->settings.name());
             } catch (const Error& error) {
                 complain(router, bucket->settings.name(), error);
+                if (error.code == kNoSuchBucket) continue;
+                failures[bucket->settings.name()] = str_cat("bucket ", bucket->settings.name(), ": ", error.what());
             }
         }
+        report_job(router.world().dispatcher, "s3_lifecycle", failures.empty() ? "" : failures.begin()->second);
     }
 }
 

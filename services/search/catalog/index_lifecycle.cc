@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/table/search_tables.h"
+#include "runtime/job_report.h"
 #include "search/index/index_changes.h"
 #include "search/index/records.h"
 #include "services/search/catalog/catalog_errors.h"
@@ -140,13 +141,13 @@ Task<> IndexLifecycle::keep_repairing(uint64_t interval_us) {
     for (uint64_t round = 1;; ++round) {
         co_await router_.world().sleep(interval_us);
         if (round % kRepairsPerUnload == 0) mirror_.unload_idle_mappings();
+        std::string failure;
         try {
             co_await repair();
-        } catch (const Error&) {
-            // The next round tries again, here and on the other nodes.
-        } catch (const s3::Error&) {
-            // Likewise.
+        } catch (const std::exception& error) {
+            failure = error.what();  // The next round tries again, here and on the other nodes.
         }
+        report_job(router_.world().dispatcher, "search_catalog", std::move(failure));
     }
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "runtime/job_report.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/indexer/source_job.h"
 #include "services/search/sources/source_permissions.h"
@@ -32,12 +33,18 @@ Task<> Indexer::keep_supervising() {
         co_await router.world().sleep(kSupervisorTickUs);
         const bool has_changed = learn_indices(shared_.catalog.last_known());
         if (!has_changed && (router.now_us() < next_us || (!is_due && attached_.empty()))) continue;
+        std::string failure;
         try {
             co_await supervise();
             is_due = false;
-        } catch (const std::exception&) {
+        } catch (const std::exception& error) {
             is_due = true;  // The masters have no majority, or the cluster is still starting.
+            if (!attached_.empty()) failure = error.what();
         }
+        for (const auto& job : jobs_) {
+            if (failure.empty()) failure = job.second->failure();
+        }
+        report_job(router.world().dispatcher, "search_indexer", std::move(failure));
         next_us = router.now_us() + std::max(kLeaseCheckMinUs, kLeaseCheckPerNodeUs * router.world().nodes.size());
     }
 }

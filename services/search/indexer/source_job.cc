@@ -61,6 +61,11 @@ bool SourceJob::is_paused() const {
     return !index.is_open() || blocks.write || blocks.read_only || blocks.read_only_allow_delete;
 }
 
+std::string SourceJob::failure() const {
+    const std::string& error = lease_.record.error;
+    return error.empty() ? "" : str_cat("index ", index_.definition()->name, ": ", error);
+}
+
 Task<> SourceJob::demand_lease(bool /*is_retry*/) {
     if (!lease_.is_held()) fail(503, "exception", "the job's lease has expired");
     co_return;

@@ -22,6 +22,7 @@ class SourceJob {
     SourceJob(Shared& shared, IndexPointer index, SourceRecord previous);
 
     bool has_ended() const { return lease_.is_lost(); }
+    std::string failure() const;  // Why the last round failed. Empty: it did not.
     void set_definition(IndexPointer index) { index_.set_definition(std::move(index)); }
 
  private:
