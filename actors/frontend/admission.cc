@@ -72,9 +72,25 @@ bool deletes_from_catalog(const pb::ChangeRows& rows) {
            std::ranges::all_of(rows.changes(), frees);
 }
 
+// The steps of a lifecycle policy lead to the deletion of an index. Each replaces the index's record, and perhaps its
+// settings, so they cannot add up.
+bool advances_policy(const pb::ChangeRows& rows) {
+    const auto is_record = [](const pb::ChangeRows::Change& change) {
+        return change.put().key().starts_with("record/index/");
+    };
+    const auto replaces = [&](const pb::ChangeRows::Change& change) {
+        const std::string& key = change.put().key();
+        return change.has_remove() || is_record(change) || key == "head" || key.starts_with("task/") ||
+               key.starts_with("index/");
+    };
+    return rows.conditions_size() == 1 && rows.conditions(0).key() == "head" &&
+           std::ranges::any_of(rows.changes(), is_record) && std::ranges::all_of(rows.changes(), replaces);
+}
+
 Effect effect_of(const pb::ChangeRows& rows, bool from_node) {
     const bool only_removes = std::ranges::none_of(rows.changes(), &pb::ChangeRows::Change::has_put);
-    const bool serves_delete = from_node && (replaces_one_row(rows) || deletes_from_catalog(rows));
+    const bool serves_delete =
+        from_node && (replaces_one_row(rows) || deletes_from_catalog(rows) || advances_policy(rows));
     return only_removes || serves_delete ? Effect::kFrees : Effect::kGrows;
 }
 
