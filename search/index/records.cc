@@ -4,26 +4,29 @@
 
 #include "search/base/error.h"
 #include "search/base/values.h"
+#include "search/index/attached_source.h"
 #include "search/index/index_changes.h"
 
 namespace sandstore::search {
 namespace {
 
-// Of the matching templates, the one with the highest priority wins. A name that begins with a dot needs a
-// pattern that does too.
+// A name that begins with a dot needs a pattern that does too.
+bool matches_policy_template(const Json& rule, const IndexDefinition& index) {
+    return std::ranges::any_of(rule.get("index_patterns").items(), [&](const Json& pattern) {
+        return matches_pattern(pattern.text(), index.name) &&
+               (!index.name.starts_with('.') || pattern.text().starts_with('.'));
+    });
+}
+
+// Of the matching templates, the one with the highest priority wins.
 const Json* policy_for_new_index(const Metadata& metadata, const IndexDefinition& index) {
     const Json* best = nullptr;
     int64_t best_priority = -1;
     for (auto at = metadata.records.lower_bound(kPolicyRecords);
          at != metadata.records.end() && at->first.starts_with(kPolicyRecords); ++at) {
         for (const Json& rule : at->second->get("policy").get("ism_template").items()) {
-            const auto matches = [&](const Json& pattern) {
-                return matches_pattern(pattern.text(), index.name) &&
-                       (!index.name.starts_with('.') || pattern.text().starts_with('.'));
-            };
             const int64_t priority = rule.get("priority").as_int64("priority");
-            if (priority <= best_priority || std::ranges::none_of(rule.get("index_patterns").items(), matches))
-                continue;
+            if (priority <= best_priority || !matches_policy_template(rule, index)) continue;
             best = at->second.get();
             best_priority = priority;
         }
@@ -72,6 +75,12 @@ Json start_of_policy(const Json& policy_record, Json caller, int64_t now_ms) {
                          {"action", 0}});
 }
 
+bool was_adopted_by_template(const Json& managed, const IndexDefinition& index) {
+    const auto matches = [&](const Json& rule) { return matches_policy_template(rule, index); };
+    return source_of(index) && managed.find(kNamedByUser) == nullptr &&
+           std::ranges::any_of(managed.get("policy").get("ism_template").items(), matches);
+}
+
 IndexPointer write_index_of(const Metadata& metadata, std::string_view alias) {
     const auto members = metadata.aliases().find(alias);
     if (members == metadata.aliases().end()) return nullptr;
@@ -90,7 +99,8 @@ void add_created_index(Metadata* metadata, const IndexPointer& index, int64_t no
     } else {
         metadata->put(index);
     }
-    const Json* policy = settings.contains(kRestoreSetting) ? nullptr : policy_for_new_index(*metadata, *index);
+    if (settings.contains(kRestoreSetting) || source_of(*index)) return;
+    const Json* policy = policy_for_new_index(*metadata, *index);
     if (policy == nullptr) return;
     metadata->set_record(index_record_key(*index),
                          Json::object({{"managed", start_of_policy(*policy, policy->get("caller"), now_ms)}}));

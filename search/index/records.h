@@ -29,12 +29,17 @@ std::string index_record_key(const IndexDefinition& index);
 // that an author cannot change what runs with the permissions of `caller`, who attached it.
 Json start_of_policy(const Json& policy_record, Json caller, int64_t now_ms);
 
+// A member of "managed", for an attached index whose name a user has given, without a wildcard, to attach the policy.
+inline constexpr const char* kNamedByUser = "named";
+// Whether an attached index has this policy only because release 584177c6 applied the policy's template to it.
+bool was_adopted_by_template(const Json& managed, const IndexDefinition& index);
+
 // Returns the index to which an alias writes, or null if it has none.
 IndexPointer write_index_of(const Metadata& metadata, std::string_view alias);
 
 // Adds a new index. In the same step, it moves the alias of a rollover to it, and attaches the policy whose
-// ism_template matches, unless it is being restored. Throws as check_can_add() does, and kRolloverOvertaken if the
-// alias has another write index by now; `metadata` is then unchanged.
+// ism_template matches, unless it is attached or being restored. Throws as check_can_add() does, and
+// kRolloverOvertaken if the alias has another write index by now; `metadata` is then unchanged.
 void add_created_index(Metadata* metadata, const IndexPointer& index, int64_t now_ms);
 
 }  // namespace sandstore::search

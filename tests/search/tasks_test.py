@@ -214,8 +214,18 @@ class Tasks(AccessTest):
         self.assertEqual(self.admin.request("HEAD", "/logs-old").status, 404)
         wait_until("the failure is shown",
                    lambda: self.admin.ok("GET", f"{ISM}/explain/other-old")["other-old"]["action"]["failed"])
+        wait_until("health shows it", lambda: b"search_lifecycle is failing" in self.node.get("/health")[1])
         self.assertEqual(self.admin.ok("POST", f"{ISM}/retry/other-old")["updated_indices"], 1)
         wait_until("root has deleted it", lambda: self.admin.request("HEAD", "/other-old").status == 404)
+        wait_until("the warning ends", lambda: b"is failing" not in self.node.get("/health")[1])
+
+        self.ok(self.root, "fs", "mkdir", "/files")
+        self.admin.ok("PUT", "/_sources/logs-files-old", {"directory": "/files"})
+        self.assertEqual(self.admin.ok("GET", f"{ISM}/explain/logs-files-old")["total_managed_indices"], 0)
+        refused = self.admin.ok("POST", f"{ISM}/add/*-old", {"policy_id": "drop"})["failed_indices"]
+        self.assertIn("without a wildcard", refused[0]["reason"])
+        self.admin.ok("POST", f"{ISM}/add/logs-files-old", {"policy_id": "drop"})
+        wait_until("the named index is deleted", lambda: self.admin.request("HEAD", "/logs-files-old").status == 404)
 
     def check_reindex(self):
         for request, body in [("POST /_reindex", copy("secret", "logs-2")), ("POST /_reindex", copy("logs", "secret")),

@@ -1,6 +1,8 @@
 // _plugins/_ism: storing lifecycle policies, attaching them to indices, and showing their progress.
 #include <algorithm>
 
+#include "search/base/values.h"
+#include "search/index/attached_source.h"
 #include "search/index/records.h"
 #include "services/search/admin/support.h"
 #include "services/search/lifecycle/policy.h"
@@ -172,8 +174,15 @@ struct PolicyAssignment {
     void operator()(const IndexDefinition& index, Metadata* draft) const {
         index.check_access(IndexDefinition::Access::kReadMetadata);
         Json record = draft->record(index_record_key(index));
-        const std::string& problem = (*problems)[index.name] = change(index, *draft, &record["managed"]);
+        std::string& problem = (*problems)[index.name];
+        const bool needs_name = needs_policy() && source_of(index);
+        if (needs_name && std::ranges::count(names, index.name) == 0) {
+            problem = "This index is attached to a directory or bucket. Name it without a wildcard to give it a policy";
+            return;
+        }
+        problem = change(index, *draft, &record["managed"]);
         if (!problem.empty()) return;
+        if (needs_name) record["managed"][kNamedByUser] = true;
         if (record.get("managed").is_null()) record.erase("managed");
         draft->set_record(index_record_key(index), record.members().empty() ? Json() : std::move(record));
     }
@@ -183,13 +192,18 @@ struct PolicyAssignment {
     Json caller;
     int64_t now_ms = 0;
     std::shared_ptr<std::map<std::string, std::string>> problems;  // By index. Empty: it was changed.
+    std::vector<std::string> names;                                // As in the request.
 };
 
 Task<> assign_policy(Call& call, PolicyAssignment::Kind kind) {
     Json body = co_await call.json_body();
     const auto problems = std::make_shared<std::map<std::string, std::string>>();
-    const PolicyAssignment assignment{kind, std::move(body), caller_to_json(call.caller()), admin::wall_ms(call),
-                                      problems};
+    const PolicyAssignment assignment{kind,
+                                      std::move(body),
+                                      caller_to_json(call.caller()),
+                                      admin::wall_ms(call),
+                                      problems,
+                                      split_list(call.path_value("index"))};
     assignment.check();
     call.audit(assignment.body.get("policy_id").text());
     const admin::Selection selection =

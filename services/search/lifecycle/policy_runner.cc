@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "runtime/job_report.h"
 #include "search/index/index_changes.h"
 #include "search/index/records.h"
 #include "services/objects/router.h"
@@ -41,7 +42,8 @@ struct PolicyChange {
             draft->put_next_version(std::move(changed));
         }
         record["managed"] = after;
-        draft->set_record(index_record_key(*index), std::move(record));
+        if (after.is_null()) record.erase("managed");
+        draft->set_record(index_record_key(*index), record.members().empty() ? Json() : std::move(record));
     }
 
     IndexPointer index;
@@ -78,8 +80,13 @@ class PolicyStep {
 
     bool is_transition() const { return position_ >= state_.get("actions").items().size(); }
 
-    // Returns whether the index has advanced. A failure is stored for _ism/explain, unless it is transient.
+    // Returns whether the index has advanced. A failure is stored for _ism/explain, unless a retry will do.
     Task<bool> run() {
+        if (was_adopted_by_template(managed_, *change_.index)) {
+            change_.after = Json();
+            co_await commit();
+            co_return false;
+        }
         bool has_advanced = false;
         std::optional<Error> failure;
         try {
@@ -95,7 +102,8 @@ class PolicyStep {
         change_.settings.clear();
         change_.after = managed_;
         change_.after["failure"] = failure->reason.substr(0, kPolicyFailureBytesMax);
-        if (!is_transient(*failure) && change_.after != managed_) co_await commit();
+        const bool lacks_space = failure->status == 429 && failure->type == "cluster_block_exception";
+        if ((lacks_space || !is_transient(*failure)) && change_.after != managed_) co_await commit();
         co_return false;
     }
 
@@ -170,6 +178,15 @@ const Json& managed_record(const Metadata& metadata, const IndexDefinition& inde
     return metadata.record(index_record_key(index)).get("managed");
 }
 
+std::string first_policy_failure(const Metadata& metadata) {
+    for (const auto& [name, index] : metadata.indices()) {
+        const Json* failure = managed_record(metadata, *index).find("failure");
+        if (failure != nullptr && metadata.settings.applies_policies)
+            return str_cat("index ", name, ": ", failure->text());
+    }
+    return "";
+}
+
 // One round makes at most one transition, which bounds the work of a policy with a cycle.
 Task<> advance_index(Shared& shared, std::string name) {
     for (int transitions = 0;;) {
@@ -198,11 +215,14 @@ uint64_t PolicyRunner::interval_us() const {
 Task<> PolicyRunner::keep_running() {
     while (true) {
         co_await shared_.router.world().sleep(interval_us());
+        std::string failure;
         try {
             co_await run_round();
-        } catch (const std::exception&) {
-            // The catalog has no majority. The next round tries again.
+            failure = first_policy_failure(*shared_.catalog.last_known());
+        } catch (const std::exception& error) {
+            failure = error.what();  // The next round tries again.
         }
+        report_job(shared_.router.world().dispatcher, "search_lifecycle", std::move(failure));
     }
 }
 
