@@ -36,6 +36,9 @@ void ResourceMonitor::receive(Message message, Context& context) {
             return on_resource_limits(message->resource_limits(), context);
         case pb::Envelope::kGroupUsage:
             return on_group_usage(message->group_usage(), context);
+        case pb::Envelope::kNodeResources:
+            has_shard_service_ = true;
+            return context.send(pb::ACTOR_SHARDS, message_of(pb::NodeResources(broadcast_)));
         case pb::Envelope::kDiskReply:
             disk_request_ = 0;
             return on_disk_reply(message->disk_reply(), context);
@@ -191,6 +194,7 @@ void ResourceMonitor::broadcast_if_news(Context& context) {
     if (!is_news()) return;
     broadcast_ = current_;
     context.send(pb::ACTOR_GROUP_LOGS, message_of(pb::NodeResources(broadcast_)));
+    if (has_shard_service_) context.send(pb::ACTOR_SHARDS, message_of(pb::NodeResources(broadcast_)));
     for (const auto& [group, replica] : replicas_) {
         context.send({pb::ACTOR_RAFT, group}, message_of(pb::NodeResources(broadcast_)));
     }

@@ -61,6 +61,7 @@ class ResourceMonitor final : public Actor {
     pb::NodeResources current_;
     pb::NodeResources broadcast_;  // As the replicators know it.
     uint64_t release_after_us_ = 0;
+    bool has_shard_service_ = false;  // It has subscribed, by sending an empty NodeResources.
 
     TimerId disk_timer_ = 0;
     RequestId disk_request_ = 0;
