@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "search/mapping/mapping.h"
 #include "search/shard/batch.h"
+#include "search/shard/document_writer.h"
 #include "search/shard/write_decider.h"
 
 namespace sandstore::search {
@@ -15,8 +15,12 @@ constexpr int64_t kRefreshGraceMs = 200;
 
 }  // namespace
 
-Shard::Shard(FileSystem& files, BlockCache& cache, std::string directory, const StoreOptions& options)
-    : files_(files), directory_(std::move(directory)), store_(files, cache, directory_, options) {
+Shard::Shard(FileSystem& files, BlockCache& cache, std::string directory, const StoreOptions& options,
+             IndexingMemory& memory)
+    : files_(files),
+      directory_(std::move(directory)),
+      store_(files, cache, directory_, options, ShardStore::Unlisted::kKeep),
+      indexing_memory_(memory) {
     if (const std::optional<std::string> committed = store_.user_data()) state_.decode(*committed);
     definition_ = state_.definition;
     publish_progress(state_.batches, 0);
@@ -24,8 +28,9 @@ Shard::Shard(FileSystem& files, BlockCache& cache, std::string directory, const 
 
 Shard::Decision Shard::decide(std::span<const std::string_view> requests, const JobInputs& inputs) {
     const std::lock_guard lock(writer_mutex_);
+    indexing_memory_.make_room();
     Decision decision;
-    WriteDecider decider(store_, state_, inputs.random, inputs.wall_ms);
+    WriteDecider decider(store_, state_, indexing_memory_, inputs.random, inputs.wall_ms);
     for (const std::string_view bytes : requests) {
         if (decider.is_full()) break;
         std::optional<WriteRequest> write;
@@ -53,39 +58,13 @@ void Shard::apply(std::string_view bytes, int64_t wall_ms) {
     const std::lock_guard lock(writer_mutex_);
     const WriteBatch batch = WriteBatch::decode(bytes);
     if (batch.number != state_.batches || batch.previous_id != state_.history) {
+        // The ShardService looks for the words "does not follow".
         corrupt("batch ", batch.number, " of the log does not follow the ", state_.batches, " batches in ", directory_);
     }
     is_within_batch_ = true;
     if (!batch.definition.empty()) state_.definition = keep_newest(batch.definition);
     if (state_.definition == nullptr) corrupt("the first batch of ", directory_, " has no index definition");
-    const Mapping& mapping = *state_.definition->mapping();
-    StoredDocument stored;
-    IndexedDocument indexed;
-    uint64_t deletes = 0;
-    state_.next_seq_no = batch.first_seq_no;
-    for (const WriteBatch::Operation& operation : batch.operations) {
-        stored.seq_no = state_.next_seq_no++;
-        if (operation.kind == WriteBatch::Operation::Kind::kDelete) {
-            store_.remove(operation.id);
-            state_.tombstones.put(operation.id, str_cat(operation.version), batch.wall_ms);
-            ++deletes;
-            continue;
-        }
-        stored.id = operation.id;
-        stored.routing = operation.routing;
-        stored.version = operation.version;
-        stored.source = operation.source;
-        mapping.index(Json::parse(operation.source), &indexed, operation.routing);
-        store_.put(stored, indexed, operation.kind == WriteBatch::Operation::Kind::kAdd);
-        state_.tombstones.erase(operation.id);
-    }
-    state_.advance_clock(batch.wall_ms);
-    for (const WriteBatch::Reply& reply : batch.replies)
-        state_.replies.put(reply.request_id, reply.bytes, state_.clock_ms);
-    state_.replies.forget_before(state_.clock_ms - ShardState::kRepliesKeptMs);
-    state_.tombstones.forget_before(batch.wall_ms - state_.definition->settings().gc_deletes_ms);
-    state_.batches = batch.number + 1;
-    state_.history = batch.id;
+    DocumentWriter(store_, indexing_memory_, indexing_account_).apply(batch, &state_);
     is_within_batch_ = false;
 
     if (!batch.operations.empty() && unrefreshed_since_ms_ == 0) {
@@ -94,6 +73,8 @@ void Shard::apply(std::string_view bytes, int64_t wall_ms) {
     if (batch.refresh || is_refresh_wanted_) refresh();
     const ShardProgress before = progress();
     publish_progress(before.durable, before.unflushed_bytes + bytes.size());
+    const auto deletes = static_cast<uint64_t>(
+        std::ranges::count(batch.operations, WriteBatch::Operation::Kind::kDelete, &WriteBatch::Operation::kind));
     const std::lock_guard counters_lock(mutex_);
     counters_.index_total += batch.operations.size() - deletes;
     counters_.delete_total += deletes;
@@ -104,6 +85,7 @@ void Shard::flush() {
     if (is_within_batch_) fail(503, kIoFailure, "the shard failed in the middle of a batch, and is being reopened");
     if (progress().durable == state_.batches) return;
     store_.commit(state_.encode());
+    indexing_account_.update();
     publish_progress(state_.batches, 0);
     const std::lock_guard counters_lock(mutex_);
     ++counters_.flush_total;
@@ -158,6 +140,7 @@ void Shard::refresh_if_due(int64_t wall_ms) {
 
 void Shard::refresh() {
     store_.refresh();
+    indexing_account_.update();
     unrefreshed_since_ms_ = 0;
     is_refresh_wanted_ = false;
     const std::lock_guard lock(mutex_);

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "search/phases/shard_searcher.h"
+#include "search/shard/indexing_memory.h"
 #include "search/shard/operations.h"
 #include "search/shard/shard_state.h"
 #include "search/store/shard_store.h"
@@ -41,14 +42,16 @@ class Shard {
     static constexpr uint64_t kFilePartBytes = uint64_t{2} << 20;
     static constexpr const char* kCopiedCommit = "copied-commit";  // The name of HeldCommit::commit_bytes in a copy.
 
-    // Opens the last commit. `files` and `cache` must outlive the shard.
-    Shard(FileSystem& files, BlockCache& cache, std::string directory, const StoreOptions& options);
+    // Opens the last commit, and keeps unlisted files. `files`, `cache` and `memory` must outlive the shard.
+    Shard(FileSystem& files, BlockCache& cache, std::string directory, const StoreOptions& options,
+          IndexingMemory& memory = IndexingMemory::unlimited());
 
     struct Decision {
         std::vector<std::string> responses;  // Encoded ShardResponses, for at least the first request.
         std::string batch;                   // Its id is JobInputs::random. Empty: nothing has to be logged.
         bool refreshes = false;
     };
+    // Throws 429 if the IndexingMemory is full and cannot be freed.
     Decision decide(std::span<const std::string_view> requests, const JobInputs& inputs);
     // Throws corrupt() unless this is the next batch of the shard's history. After any failure, close the shard.
     void apply(std::string_view batch, int64_t wall_ms);
@@ -94,6 +97,8 @@ class Shard {
     FileSystem& files_;
     const std::string directory_;
     ShardStore store_;
+    IndexingMemory& indexing_memory_;
+    IndexingMemory::Account indexing_account_{indexing_memory_, store_};
     ShardSearcher searcher_;
 
     std::mutex writer_mutex_;  // Guards the next three.

@@ -13,6 +13,8 @@ namespace sandstore::search {
 
 struct ShardState {
     static constexpr int64_t kRepliesKeptMs = 300'000;
+    // The upper bits of `batches` count the forced recoveries that have lost writes (salvage.h).
+    static constexpr int kRecoveryShift = 40;
 
     std::string encode() const;
     void decode(std::string_view bytes);  // Into a new state. Throws corrupt().

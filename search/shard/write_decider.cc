@@ -12,6 +12,7 @@ namespace sandstore::search {
 namespace {
 
 constexpr std::string_view kVersionConflict = "version_conflict_engine_exception";
+constexpr uint64_t kMemoryPerSourceByteMax = 16'384;  // With n-grams of many sizes in several fields.
 
 Json parse_source(std::string_view text) {
     try {
@@ -44,10 +45,11 @@ bool merge_update(const Json& update, Json* source) {
 }
 
 // Saves a round to the catalog for each later document with new fields.
-void add_new_fields(const Mapping& mapping, const WriteItem& item, Json* new_fields) {
+void add_new_fields(const Mapping& mapping, const WriteItem& item, IndexingMemory& memory, Json* new_fields) {
     if (item.action != WriteItem::Action::kIndex && item.action != WriteItem::Action::kCreate) return;
     try {
-        mapping.check(Json::parse(item.body), new_fields);
+        const auto check = [&](DocumentMemory* limit) { mapping.check(Json::parse(item.body), new_fields, {}, limit); };
+        memory.run_document(memory.bytes_max(), check);
     } catch (const Error&) {
         return;  // The item fails when its turn comes.
     }
@@ -55,8 +57,9 @@ void add_new_fields(const Mapping& mapping, const WriteItem& item, Json* new_fie
 
 }  // namespace
 
-WriteDecider::WriteDecider(const ShardStore& store, const ShardState& state, uint64_t batch_id, int64_t wall_ms)
-    : store_(store), state_(state) {
+WriteDecider::WriteDecider(const ShardStore& store, const ShardState& state, IndexingMemory& memory, uint64_t batch_id,
+                           int64_t wall_ms)
+    : store_(store), state_(state), memory_(memory) {
     batch_.number = state.batches;
     batch_.id = batch_id;
     batch_.previous_id = state.history;
@@ -76,7 +79,7 @@ std::string WriteDecider::decide(WriteRequest given, const IndexPointer& definit
     Json new_fields;
     for (WriteItem& item : request.items) {
         if (!new_fields.is_null()) {
-            add_new_fields(*definition_->mapping(), item, &new_fields);
+            add_new_fields(*definition_->mapping(), item, memory_, &new_fields);
             continue;
         }
         if (is_full() && !reply.results.empty()) break;
@@ -117,8 +120,7 @@ std::optional<WriteResult> WriteDecider::decide_item(WriteItem* item, Json* new_
         illegal_argument("document [", item->id, "] has ", item->body.size(), " bytes; the limit is ",
                          kDocumentBytesMax);
     }
-    const bool is_checked = item->action != WriteItem::Action::kDelete && !item->is_restored;
-    if (is_checked && !definition_->mapping()->check(source, new_fields, item->id)) return std::nullopt;
+    if (item->action != WriteItem::Action::kDelete && !check_document(*item, source, new_fields)) return std::nullopt;
     check_version(*item, current);
     return log(*item, current);
 }
@@ -148,6 +150,24 @@ bool WriteDecider::prepare_update(WriteItem* item, const Current& current, Json*
     }
     item->body = source->dump();
     return true;
+}
+
+// Returns false if the document has new fields. A restored document is refused only if it cannot be indexed.
+bool WriteDecider::check_document(const WriteItem& item, const Json& source, Json* new_fields) const {
+    if (item.is_restored && item.body.size() < memory_.bytes_max() / kMemoryPerSourceByteMax) return true;
+    bool is_mapped = true;
+    const auto check = [&](DocumentMemory* limit) {
+        if (item.is_restored) {
+            IndexedDocument indexed;
+            definition_->mapping()->index(source, &indexed, item.routing, limit);
+        } else {
+            is_mapped = definition_->mapping()->check(source, new_fields, item.id, limit);
+        }
+    };
+    if (memory_.run_document(memory_.bytes_max(), check)) return is_mapped;
+    illegal_argument("indexing document [", item.id, "] would take more than the ", memory_.bytes_max(),
+                     " bytes of memory that the node has for it; shorten it, use an analyzer that produces fewer "
+                     "terms, or give the nodes more memory");
 }
 
 WriteDecider::Current WriteDecider::current_of(const std::string& id) const {

@@ -10,6 +10,7 @@
 #include <unordered_map>
 
 #include "search/shard/batch.h"
+#include "search/shard/indexing_memory.h"
 #include "search/shard/operations.h"
 #include "search/shard/shard_state.h"
 #include "search/store/shard_store.h"
@@ -20,8 +21,9 @@ class WriteDecider {
  public:
     static constexpr size_t kBatchBytes = size_t{960} << 10;  // The item that passes this size is the last one.
 
-    // `store` and `state` must outlive it, unchanged.
-    WriteDecider(const ShardStore& store, const ShardState& state, uint64_t batch_id, int64_t wall_ms);
+    // `store` and `state` must outlive it, unchanged. It refuses documents that exceed the whole of `memory`.
+    WriteDecider(const ShardStore& store, const ShardState& state, IndexingMemory& memory, uint64_t batch_id,
+                 int64_t wall_ms);
 
     // Returns the encoded WriteReply, for at least one item unless the mapping must change first. Definitions of
     // successive calls must not get older. Throws only if the store fails.
@@ -41,6 +43,7 @@ class WriteDecider {
 
     std::optional<WriteResult> decide_item(WriteItem* item, Json* new_fields);
     bool prepare_update(WriteItem* item, const Current& current, Json* source);
+    bool check_document(const WriteItem& item, const Json& source, Json* new_fields) const;
     Current current_of(const std::string& id) const;
     std::string source_of(const std::string& id) const;
     void check_version(const WriteItem& item, const Current& current) const;
@@ -49,6 +52,7 @@ class WriteDecider {
 
     const ShardStore& store_;
     const ShardState& state_;
+    IndexingMemory& memory_;
     IndexPointer definition_;
     WriteBatch batch_;
     size_t bytes_ = 0;

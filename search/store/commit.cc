@@ -18,6 +18,8 @@ const FileSystem::Entry* find_listed(const std::vector<FileSystem::Entry>& listi
     return found == listing.end() ? nullptr : &*found;
 }
 
+}  // namespace
+
 std::shared_ptr<const LiveDocs> read_deletes(const StoreFile& file, uint32_t doc_count) {
     std::string content;
     verify_paged_file(*file.directory, file.record, &content);
@@ -38,8 +40,6 @@ std::shared_ptr<const LiveDocs> read_deletes(const StoreFile& file, uint32_t doc
     require(reader.at_end());
     return live;
 }
-
-}  // namespace
 
 std::string CommitRecord::encode() const {
     std::string bytes = store_file_header(kCommitMagic);

@@ -50,6 +50,9 @@ std::optional<std::string> read_commit_file(StoreDirectory& directory, const std
 void check_commit_files(const StoreDirectory& directory, const CommitRecord& record,
                         const std::vector<FileSystem::Entry>& listing);
 
+// Reads the deletes of a segment with `doc_count` documents. Throws corrupt().
+std::shared_ptr<const LiveDocs> read_deletes(const StoreFile& file, uint32_t doc_count);
+
 // Writes and syncs the deletes of a segment that has some.
 void write_deletes(const ShardSegment& segment, const std::shared_ptr<StoreFile>& file);
 

@@ -1,6 +1,7 @@
 #include "search/store/shard_store.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "search/base/error.h"
 #include "search/store/segment_merger.h"
@@ -12,6 +13,7 @@ namespace {
 
 constexpr uint32_t kShardDocsMax = kNoMoreDocs - 128;
 constexpr uint64_t kWriteBufferBytesMax = uint64_t{1} << 30;  // Keeps the buffer's 32-bit indexes from overflowing.
+constexpr uint64_t kBufferPeakFactor = 2;  // Growing copies the buffer's arrays, and writing inverts and sorts them.
 
 uint64_t segment_memory_bytes(const ShardSegment& segment) {
     return segment.reader->memory_bytes() + (segment.live == nullptr ? 0 : segment.live->words().size_bytes());
@@ -19,8 +21,9 @@ uint64_t segment_memory_bytes(const ShardSegment& segment) {
 
 }  // namespace
 
-ShardStore::ShardStore(FileSystem& files, BlockCache& cache, std::string directory, const StoreOptions& options)
-    : state_(std::make_unique<State>(files, cache, std::move(directory), options)) {}
+ShardStore::ShardStore(FileSystem& files, BlockCache& cache, std::string directory, const StoreOptions& options,
+                       Unlisted unlisted)
+    : state_(std::make_unique<State>(files, cache, std::move(directory), options, unlisted)) {}
 
 ShardStore::~ShardStore() = default;
 
@@ -84,6 +87,16 @@ void ShardStore::commit(std::string_view user_data) {
     state_->directory->remove_unused();
 }
 
+void ShardStore::spill() {
+    try {
+        const std::lock_guard writer_lock(state_->writer_mutex);
+        state_->spill();
+    } catch (const Error&) {
+        state_->directory->remove_unused();
+        throw;
+    }
+}
+
 std::shared_ptr<const ShardReader> ShardStore::realtime_reader() {
     const std::lock_guard writer_lock(state_->writer_mutex);
     if (!state_->has_invisible_writes) return state_->visible;
@@ -120,6 +133,19 @@ uint64_t ShardStore::uncommitted_bytes() const {
     uint64_t bytes = view.buffer == nullptr ? 0 : view.buffer->memory_bytes();
     for (const ShardSegment& segment : view.segments) {
         if (segment.reader->is_in_memory()) bytes += segment_memory_bytes(segment);
+    }
+    return bytes;
+}
+
+uint64_t ShardStore::spillable_bytes() const {
+    const std::lock_guard lock(state_->mutex);
+    const State::View& view = *state_->view;
+    uint64_t bytes = view.buffer == nullptr ? 0 : kBufferPeakFactor * view.buffer->memory_bytes();
+    const std::span<const ShardSegment> own = std::span(view.segments).subspan(count_file_segments(view.segments));
+    for (const ShardSegment& segment : own) bytes += segment_memory_bytes(segment);
+    for (const ShardSegment& segment : state_->visible->segments()) {
+        if (!segment.reader->is_in_memory()) continue;
+        if (std::ranges::count(own, segment.reader, &ShardSegment::reader) == 0) bytes += segment_memory_bytes(segment);
     }
     return bytes;
 }
@@ -217,6 +243,25 @@ void ShardStore::verify() const {
         check_commit_files(directory, CommitRecord::decode(*bytes), listing);
     }
     for (const FileRecord& file : commit->record.files) verify_paged_file(directory, file);
+}
+
+bool ShardStore::has_unlisted() const {
+    const std::lock_guard lock(state_->mutex);
+    return !state_->unlisted_files.empty();
+}
+
+void ShardStore::remove_unlisted() {
+    {
+        const std::lock_guard lock(state_->mutex);
+        for (std::string& name : std::exchange(state_->unlisted_files, {}))
+            state_->directory->mark_unused(std::move(name));
+    }
+    state_->directory->remove_unused();
+}
+
+std::vector<std::string> ShardStore::spilled_files() const {
+    const std::lock_guard writer_lock(state_->writer_mutex);
+    return state_->spilled_files();
 }
 
 void ShardStore::abandon() {

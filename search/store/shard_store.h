@@ -41,9 +41,12 @@ class ShardStore {
  public:
     using IsCancelled = std::function<bool()>;
 
-    // Opens the last commit, if there is one, and removes all other files in `directory`. Creates nothing until the
-    // first commit. `files` and `cache` must outlive the store, its readers and its held commits.
-    ShardStore(FileSystem& files, BlockCache& cache, std::string directory, const StoreOptions& options = {});
+    enum class Unlisted : uint8_t { kRemove, kKeep };
+
+    // Opens the last commit, if there is one, and removes or keeps all other files in `directory`. Creates nothing
+    // until the first commit or spill. `files` and `cache` must outlive the store, its readers and its held commits.
+    ShardStore(FileSystem& files, BlockCache& cache, std::string directory, const StoreOptions& options = {},
+               Unlisted unlisted = Unlisted::kRemove);
     ~ShardStore();  // Commits nothing. Readers stay usable while their files exist.
 
     // Of the last commit. No value if there is none, and the store therefore opened empty.
@@ -59,6 +62,9 @@ class ShardStore {
     void refresh();
     // Makes all writes so far durable, together with `user_data`. Does not change which documents reader() sees.
     void commit(std::string_view user_data);
+    // Frees what spillable_bytes() counts, by writing it to files. The next commit adopts them; until then they are
+    // not durable. Does not change which documents reader() sees.
+    void spill();
     // A view of all writes so far. Does not change which documents reader() sees.
     std::shared_ptr<const ShardReader> realtime_reader();
 
@@ -69,10 +75,12 @@ class ShardStore {
     std::optional<DocumentVersion> lookup(std::string_view id) const;
     std::optional<StoredDocument> get(std::string_view id) const;
 
-    // These four read no file, and wait for no disk operation.
+    // These five read no file, and wait for no disk operation.
     bool needs_refresh() const;
     // What a commit would free: the write buffer and the segments in memory.
     uint64_t uncommitted_bytes() const;
+    // The write buffer with the memory that writing it takes, and the segments in memory, also those of reader().
+    uint64_t spillable_bytes() const;
     // All memory outside the BlockCache, except what only readers older than reader() hold.
     uint64_t memory_bytes() const;
     StoreStats stats() const;
@@ -95,6 +103,11 @@ class ShardStore {
     static void install(FileSystem& files, const std::string& directory, std::string_view commit_bytes);
     // Reads the commit file and every page of its files from disk, past the cache. Throws corrupt() for any damage.
     void verify() const;
+
+    // The segment and deletes files that opening has kept. A crash leaves such files, and so does a lost commit file.
+    bool has_unlisted() const;
+    void remove_unlisted();
+    std::vector<std::string> spilled_files() const;  // Those that no commit has adopted.
 
     // Call before erasing or refilling the directory. Once it returns, the store and its readers never write or remove
     // a file. Whatever needs the disk, a running merge included, fails with already_closed_exception (503).

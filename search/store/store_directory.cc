@@ -1,11 +1,19 @@
 #include "search/store/store_directory.h"
 
 #include "search/base/error.h"
+#include "search/base/values.h"
 
 namespace sandstore::search {
 
 std::string FileRecord::name() const {
     return str_cat(number, kind == Kind::kSegment ? ".seg" : ".del");
+}
+
+std::optional<FileRecord> FileRecord::of_name(std::string_view name) {
+    const std::optional<int64_t> number = parse_int64(name.substr(0, name.find('.')));
+    if (!number || *number <= 0 || *number > INT64_MAX / 2) return std::nullopt;
+    const FileRecord record{name.ends_with(".seg") ? Kind::kSegment : Kind::kDeletes, static_cast<uint64_t>(*number)};
+    return record.name() == name ? std::optional(record) : std::nullopt;
 }
 
 std::string StoreDirectory::path_of(std::string_view name) const {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <shared_mutex>
 #include <string>
 #include <string_view>
@@ -51,6 +52,7 @@ class StoreDirectory {
 struct FileRecord {
     enum class Kind : uint8_t { kSegment, kDeletes };
     std::string name() const;
+    static std::optional<FileRecord> of_name(std::string_view name);  // Only the kind and the number.
 
     Kind kind = Kind::kSegment;
     uint64_t number = 0;  // Unique in the directory, from 1.

@@ -36,8 +36,13 @@ void replace_segments(std::vector<ShardSegment>& segments, MergeRange range, con
 
 }  // namespace
 
+size_t count_file_segments(std::span<const ShardSegment> segments) {
+    const auto is_file = [](const ShardSegment& segment) { return !segment.reader->is_in_memory(); };
+    return std::partition_point(segments.begin(), segments.end(), is_file) - segments.begin();
+}
+
 ShardStore::State::State(FileSystem& files, BlockCache& block_cache, std::string path,
-                         const StoreOptions& store_options)
+                         const StoreOptions& store_options, Unlisted unlisted)
     : cache(block_cache), options(store_options), directory(std::make_shared<StoreDirectory>(files, std::move(path))) {
     check_store_options(options);
     const std::vector<FileSystem::Entry> listing = directory->list();
@@ -48,7 +53,13 @@ ShardStore::State::State(FileSystem& files, BlockCache& block_cache, std::string
         for (const FileRecord& file : committed->record.files) used.push_back(file.name());
     }
     for (const FileSystem::Entry& entry : listing) {
-        if (std::find(used.begin(), used.end(), entry.name) == used.end()) directory->remove(entry.name);
+        if (std::find(used.begin(), used.end(), entry.name) != used.end()) continue;
+        if (unlisted == Unlisted::kRemove) {
+            directory->remove(entry.name);
+        } else if (const std::optional<FileRecord> file = FileRecord::of_name(entry.name)) {
+            next_file_number_ = std::max<uint64_t>(next_file_number_, file->number + 1);
+            unlisted_files.push_back(entry.name);
+        }
     }
     replace_view(committed == nullptr ? std::vector<ShardSegment>() : committed->segments, nullptr);
     visible = snapshot();
@@ -135,7 +146,7 @@ ShardSegment ShardStore::State::merge_into(PagedWriter out, std::span<const Shar
 
 // Turns the write buffer into a segment in memory, and merges small ones there.
 void ShardStore::State::seal_buffer() {
-    const size_t files = committed == nullptr ? 0 : committed->segments.size();
+    const size_t files = count_file_segments(view->segments);
     std::vector<ShardSegment> segments = view->segments;
     if (view->buffer != nullptr && view->buffer->live_count() > 0) {
         PagedWriter out;
@@ -194,29 +205,69 @@ void ShardStore::State::write_commit(const std::shared_ptr<Commit>& commit, std:
     if (!has_invisible_writes) visible = snapshot();
 }
 
-void ShardStore::State::commit(std::string_view user_data) {
-    const size_t files = committed == nullptr ? 0 : committed->segments.size();
+// Writes the buffer and the segments in memory to one file. Returns a segment without a reader if they are empty.
+ShardSegment ShardStore::State::write_from_memory() {
+    const size_t files = count_file_segments(view->segments);
     // In a bulk load, all new documents are in the buffer, which then goes to its file without a copy in memory.
     const std::shared_ptr<WriteBuffer> buffer = view->buffer;
-    const bool writes_buffer =
-        buffer != nullptr && buffer->live_count() == buffer->doc_count() && view->segments.size() == files;
-    if (!writes_buffer) seal_buffer();
+    if (buffer != nullptr && buffer->live_count() == buffer->doc_count() && view->segments.size() == files) {
+        PagedWriter out(new_file(FileRecord::Kind::kSegment));
+        buffer->write(options, view->segments, &out);
+        return {std::make_shared<SegmentReader>(out.finish_and_open(cache)), nullptr, 0};
+    }
+    seal_buffer();
+    if (view->segments.size() == files) return {};
+    return merge_into(PagedWriter(new_file(FileRecord::Kind::kSegment)), std::span(view->segments).subspan(files));
+}
+
+void ShardStore::State::spill() {
+    const ShardSegment written = write_from_memory();
+    std::vector<ShardSegment> segments = view->segments;
+    const size_t files = count_file_segments(segments);
+    replace_segments(segments, {files, segments.size() - files}, written);
+    {
+        const std::shared_ptr<View> old = view;  // Frees the buffer after the mutex is released.
+        const std::lock_guard lock(mutex);
+        replace_view(std::move(segments), nullptr);
+        if (!has_invisible_writes) visible = snapshot();
+    }
+    spill_visible();
+}
+
+// Until the next refresh, which may never come, searches need the segments in memory that the last one saw.
+void ShardStore::State::spill_visible() {
+    const std::shared_ptr<const ShardReader> old = visible;
+    const size_t files = count_file_segments(old->segments());
+    if (files == old->segments().size()) return;
+    std::vector<ShardSegment> segments(old->segments().begin(), old->segments().end());
+    replace_segments(segments, {files, segments.size() - files},
+                     merge_into(PagedWriter(new_file(FileRecord::Kind::kSegment)), old->segments().subspan(files)));
+    const std::lock_guard lock(mutex);
+    visible = std::make_shared<ShardReader>(std::move(segments), cache.new_owner());
+}
+
+std::vector<std::string> ShardStore::State::spilled_files() const {
+    std::vector<std::string> names;
+    if (!doubtful_commits_.empty()) return names;
+    const size_t files = count_file_segments(view->segments);
+    for (size_t i = committed == nullptr ? 0 : committed->segments.size(); i < files; ++i) {
+        names.push_back(view->segments[i].reader->file().file()->record.name());
+    }
+    return names;
+}
+
+void ShardStore::State::commit(std::string_view user_data) {
+    const size_t kept = committed == nullptr ? 0 : committed->segments.size();
+    const size_t files = count_file_segments(view->segments);
     auto next = std::make_shared<Commit>();
     next->record.user_data = user_data;
     for (size_t i = 0; i < files; ++i) {
         const ShardSegment& segment = view->segments[i];
         if (segment.live_count() == 0 && !is_merging_) continue;
-        const bool is_unchanged = segment.live_count() == committed->segments[i].live_count();
+        const bool is_unchanged = i < kept && segment.live_count() == committed->segments[i].live_count();
         next->add(segment, is_unchanged ? committed->deletes_files[i] : new_deletes_file(segment));
     }
-    if (view->segments.size() > files) {
-        PagedWriter out(new_file(FileRecord::Kind::kSegment));
-        next->add(merge_into(std::move(out), std::span(view->segments).subspan(files)), nullptr);
-    } else if (writes_buffer) {
-        PagedWriter out(new_file(FileRecord::Kind::kSegment));
-        buffer->write(options, view->segments, &out);
-        next->add({std::make_shared<SegmentReader>(out.finish_and_open(cache)), nullptr, 0}, nullptr);
-    }
+    if (const ShardSegment written = write_from_memory(); written.reader != nullptr) next->add(written, nullptr);
     write_commit(next, next->segments, nullptr);
 }
 

@@ -14,13 +14,17 @@
 
 namespace sandstore::search {
 
+// The number of leading segments that are files. All others are in memory.
+size_t count_file_segments(std::span<const ShardSegment> segments);
+
 // Lock order: merge_mutex, writer_mutex, mutex.
 class ShardStore::State {
  public:
     // The current view. Its list of segments is fixed; a refresh, commit or merge makes a new view. A replaced view
     // keeps its bitmaps as they were, so a lookup that is still using it sees a consistent recent state.
     struct View {
-        // First those of the last commit, in the same order, then those in memory. `reader` may be used without a lock.
+        // First those of the last commit, in the same order, then spilled files, then those in memory. `reader` may be
+        // used without a lock.
         std::vector<ShardSegment> segments;
         std::vector<LiveDocs*> writable;      // Each segment's bitmap if only this view has it, otherwise null.
         std::shared_ptr<WriteBuffer> buffer;  // Null while it would be empty.
@@ -34,7 +38,8 @@ class ShardStore::State {
         std::string record;
     };
 
-    State(FileSystem& files, BlockCache& block_cache, std::string path, const StoreOptions& store_options);
+    State(FileSystem& files, BlockCache& block_cache, std::string path, const StoreOptions& store_options,
+          Unlisted unlisted);
 
     // Needs no lock. Finds only live documents.
     std::optional<Found> find(std::string_view id, bool wants_record) const;
@@ -48,7 +53,9 @@ class ShardStore::State {
 
     // These need writer_mutex.
     void seal_buffer();
+    void spill();
     void commit(std::string_view user_data);
+    std::vector<std::string> spilled_files() const;
 
     // Needs merge_mutex. Runs `work`, which calls merge_files(), and returns false if that was cancelled.
     bool run_merges(const std::function<void()>& work);
@@ -68,12 +75,15 @@ class ShardStore::State {
     std::shared_ptr<const Commit> committed;  // Null before the first commit.
     bool has_invisible_writes = false;
     uint64_t merge_count = 0;
+    std::vector<std::string> unlisted_files;  // Guarded by `mutex` alone.
 
  private:
     std::shared_ptr<StoreFile> new_file(FileRecord::Kind kind);
     std::shared_ptr<const StoreFile> new_deletes_file(const ShardSegment& segment);
     ShardSegment merge_into(PagedWriter out, std::span<const ShardSegment> inputs,
                             const IsCancelled& is_cancelled = {});
+    ShardSegment write_from_memory();
+    void spill_visible();
     void write_commit(const std::shared_ptr<Commit>& commit, std::vector<ShardSegment> segments,
                       std::shared_ptr<WriteBuffer> buffer);
     bool is_commit_file_unchanged();

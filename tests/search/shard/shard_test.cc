@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "search/shard/replica_files.h"
+#include "search/shard/salvage.h"
 #include "tests/search/kit/memory_file_system.h"
 
 namespace sandstore::search {
@@ -17,7 +18,7 @@ class ShardTest : public testing::Test {
 
     void open(uint32_t group = 1) {
         if (shard) shard->store().abandon();
-        shard = std::make_unique<Shard>(files, cache, ReplicaFiles(files, group).path(), StoreOptions::tiny());
+        shard = std::make_unique<Shard>(files, cache, ReplicaFiles(files, group).path(), StoreOptions::tiny(), *memory);
     }
 
     // Each item is {"index"|"create"|"update"|"delete": ID, "body": ..., "version": N, "if_seq_no": N}.
@@ -72,6 +73,8 @@ class ShardTest : public testing::Test {
 
     MemoryFileSystem files;
     BlockCache cache{1 << 20};
+    IndexingMemory small_memory{256 << 10};
+    IndexingMemory* memory = &IndexingMemory::unlimited();
     std::unique_ptr<Shard> shard;
     IndexDefinition index = IndexDefinition::create(
         "test", "0123456789012345678901",
@@ -181,6 +184,227 @@ TEST_F(ShardTest, an_export_has_the_documents_of_its_first_request) {
     EXPECT_TRUE(first.documents[0].source == large);
     EXPECT_EQ(second.documents[0].id, "b");
     EXPECT_EQ(second.cursor, "");
+}
+
+class ShardMemoryTest : public ShardTest {
+ protected:
+    ShardMemoryTest() {
+        index = IndexDefinition::create("test", "0123456789012345678901", Json::parse(R"({
+            "settings": {"refresh_interval": -1, "max_ngram_diff": 9, "analysis": {
+                "tokenizer": {"grams": {"type": "ngram", "min_gram": 3, "max_gram": 12}},
+                "analyzer": {"grams": {"tokenizer": "grams"}}}},
+            "mappings": {"properties": {"grams": {"type": "text", "analyzer": "grams"},
+                                        "words": {"type": "text"}}}})"));
+        memory = &small_memory;
+        open();
+    }
+
+    static std::string documents(int first, int count, const std::string& field, int words) {
+        Json items = Json::array();
+        for (int id = first; id < first + count; ++id) {
+            std::string text;
+            for (int word = 0; word < words; ++word) str_append(&text, id * 7919 + word * 104'729, " ");
+            items.push(Json::object({{"index", str_cat(id)}, {"body", Json::object({{field, text}})}}));
+        }
+        return items.dump();
+    }
+};
+
+TEST_F(ShardMemoryTest, a_batch_spills_to_files_which_are_neither_visible_nor_durable_early) {
+    write(documents(0, 100, "grams", 10));
+    EXPECT_GT(shard->store().spilled_files().size(), 5U);
+    EXPECT_LE(small_memory.used_bytes(), small_memory.bytes_max());
+    EXPECT_EQ(source("0", false), "missing");
+    open();
+    EXPECT_EQ(source("0"), "missing");
+    shard->apply(batches.at(0), wall_ms);
+    write(R"([{"delete":"1"}, {"index":"2","body":{}}])");
+    shard->flush();
+    shard->store().remove_unlisted();
+    open();
+    EXPECT_FALSE(shard->store().has_unlisted());
+    EXPECT_EQ(source("1") + source("2"), "missing{}");
+    EXPECT_EQ(VerifyReply::decode(serve(ShardRequest::Kind::kVerify)).documents, 99U);
+}
+
+TEST_F(ShardMemoryTest, an_idle_shard_gives_up_its_memory_and_keeps_what_searches_see) {
+    write(documents(0, 10, "grams", 10));
+    shard->store().refresh();
+    write(R"([{"delete":"0"}, {"index":"new","body":{}}])");
+    std::unique_ptr<Shard> idle = std::move(shard);
+    ASSERT_GT(idle->store().spillable_bytes(), 0U);
+    IndexingMemory no_room(1);
+    IndexingMemory::Account account(no_room, idle->store());
+    account.update();
+    no_room.make_room();
+    EXPECT_EQ(idle->store().spillable_bytes(), 0U);
+    EXPECT_TRUE(idle->store().reader()->get("0") && !idle->store().reader()->get("new"));
+    EXPECT_TRUE(!idle->store().get("0") && idle->store().get("new"));
+}
+
+TEST_F(ShardMemoryTest, a_document_that_cannot_fit_is_refused_before_it_is_logged) {
+    EXPECT_EQ(write(documents(0, 1, "grams", 100)), "400");
+    EXPECT_EQ(write(documents(0, 1, "words", 5000)), "400");
+    EXPECT_TRUE(batches.empty());
+    EXPECT_EQ(write(documents(0, 1, "words", 1500)), "created 1@0");
+}
+
+TEST_F(ShardMemoryTest, a_logged_document_that_cannot_fit_fails_the_batch_without_damage) {
+    memory = &IndexingMemory::unlimited();
+    open(2);
+    write(documents(0, 1, "grams", 200));
+    memory = &small_memory;
+    open();
+    try {
+        shard->apply(batches.at(0), wall_ms);
+        FAIL() << "the batch was applied";
+    } catch (const Error& error) {
+        EXPECT_EQ(error.type, "circuit_breaking_exception");
+    }
+}
+
+TEST_F(ShardMemoryTest, a_full_disk_stops_writes_before_the_log_outgrows_the_memory) {
+    files.changes_until_full = 0;
+    int written = 0;
+    try {
+        for (; written < 100; ++written) write(documents(written, 1, "grams", 10));
+    } catch (const Error& error) {
+        EXPECT_EQ(error.status, 429);
+    }
+    EXPECT_LT(written, 100);
+    EXPECT_EQ(shard->progress().applied, batches.size());
+    files.changes_until_full = -1;
+    EXPECT_EQ(write(documents(written, 1, "grams", 10)), str_cat("created 1@", written));
+}
+
+// Two replicas have the documents 0 to 29, except 15. Group 1 has them in three segments, and group 2 in one.
+class SalvageTest : public ShardTest {
+ protected:
+    SalvageTest() {
+        for (int part = 0; part < 3; ++part) {
+            Json items = Json::array();
+            for (int id = 10 * part; id < 10 * part + 10; ++id) {
+                items.push(Json::object({{"index", str_cat(id)}, {"body", body_of(id)}}));
+            }
+            if (part == 2) items.push(Json::object({{"delete", "15"}}));
+            write(items.dump());
+            shard->flush();
+        }
+        open(2);
+        for (const std::string& batch : batches) shard->apply(batch, wall_ms);
+        shard->flush();
+        request.dropped = request.batches = 3;
+    }
+
+    static std::string body_of(int id) {
+        std::string text;
+        for (uint64_t word = 1; word < 30; ++word) str_append(&text, (id * 31 + word) * 0x9E3779B97F4A7C15);
+        return Json::object({{"o", Json::object({{"x", text}})}}).dump();
+    }
+
+    std::string& file(const std::string& path) { return files.files.at(path).bytes; }
+    void flip(const std::string& path, size_t percent) { file(path)[file(path).size() * percent / 100] ^= 1; }
+
+    // Salvages group 1, with the remains of group 2 if `has_peer`, and opens the result. Returns what is lost.
+    std::string salvage_first(bool has_peer) {
+        shard->store().abandon();
+        ReplicaFiles replica(files, 1);
+        replica.discard_copy();
+        for (const FileSystem::Entry& entry : files.list(has_peer ? "group-2/index" : "none")) {
+            replica.write_copy(entry.name, 0, ReplicaFiles(files, 2).read_remains(entry.name, 0), 1);
+        }
+        const std::vector<std::string_view> tail(batches.begin() + static_cast<int>(request.dropped), batches.end());
+        const std::string definition = index.encode();
+        request.definition = definition;
+        request.tail = tail;
+        const SalvageResult result =
+            salvage(files, cache, small_memory, StoreOptions::tiny(), replica, request, {wall_ms, 7, {}});
+        set_aside = result.has_copy ? replica.use_copy() : "";
+        open();
+        return result.loss;
+    }
+
+    uint64_t count() { return VerifyReply::decode(serve(ShardRequest::Kind::kVerify)).documents; }
+
+    SalvageRequest request;
+    std::string set_aside;
+};
+
+TEST_F(SalvageTest, damage_in_different_documents_loses_nothing) {
+    const std::string verified = serve(ShardRequest::Kind::kVerify);
+    files.files.erase("group-1/index/1.seg");
+    flip("group-2/index/1.seg", 70);
+    EXPECT_THROW(salvage_first(false), Error);
+    EXPECT_EQ(salvage_first(true), "");
+    EXPECT_EQ(serve(ShardRequest::Kind::kVerify), verified);
+    EXPECT_EQ(shard->progress().durable, 3U);
+    EXPECT_EQ(set_aside, "");
+}
+
+TEST_F(SalvageTest, a_newer_peer_fills_a_gap_and_the_log_does_the_rest) {
+    write(R"([{"delete":"0"}, {"index":"1","body":{}}, {"index":"new","body":{}}])");
+    shard->flush();
+    const std::string verified = serve(ShardRequest::Kind::kVerify);
+    request.batches = 4;
+    flip("group-1/index/1.seg", 10);
+    EXPECT_EQ(salvage_first(true), "");
+    shard->apply(batches.back(), wall_ms);
+    EXPECT_EQ(serve(ShardRequest::Kind::kVerify), verified);
+}
+
+TEST_F(SalvageTest, only_force_gives_up_damaged_documents_and_it_counts_them) {
+    flip("group-1/index/1.seg", 30);
+    EXPECT_THROW(salvage_first(false), Error);
+    request.is_forced = true;
+    const std::string loss = salvage_first(false);
+    const uint64_t left = count();
+    EXPECT_TRUE(left >= 25 && left < 29) << left;
+    EXPECT_EQ(loss, str_cat(29 - left, " documents are damaged on every replica; ", left, " documents remain"));
+    EXPECT_EQ(source("15"), "missing");
+    EXPECT_TRUE(files.files.contains(set_aside + "/1.seg"));
+    ReplicaFiles(files, 1).erase();
+    EXPECT_TRUE(files.list(set_aside).empty());
+}
+
+TEST_F(SalvageTest, an_older_replica_continues_with_the_tail_after_the_lost_writes) {
+    index.merge_mapping(Json::parse(R"({"properties":{"later":{"type":"keyword"}}})"));
+    ++index.version;
+    write(R"([{"delete":"0"}, {"index":"lost","body":{}}])");
+    write(R"([{"index":"0","body":{"later":"x"}}])");
+    request = {.dropped = 4, .batches = 5, .is_forced = true, .definition = {}, .tail = {}};
+    EXPECT_EQ(salvage_first(false),
+              "2 writes between 1970-01-01T00:16:40Z and 1970-01-01T00:16:40Z are lost; 29 documents remain");
+    EXPECT_EQ(source("0") + source("lost"), R"({"later":"x"}missing)");
+    EXPECT_TRUE(shard->store().reader()->field_stats("later").doc_count == 1);
+    EXPECT_GT(shard->progress().durable, 5U);
+    EXPECT_GT(ShardStats::decode(serve(ShardRequest::Kind::kStats)).next_seq_no, 34U);
+}
+
+TEST_F(SalvageTest, segments_outlive_a_lost_commit_file) {
+    files.files.erase("group-1/index/commit");
+    open();
+    EXPECT_TRUE(shard->store().has_unlisted());
+    request.is_forced = true;
+    EXPECT_NE(salvage_first(false).find("30 documents are from older files"), std::string::npos);
+    EXPECT_EQ(source("29"), body_of(29));
+}
+
+TEST_F(SalvageTest, an_interrupted_replacement_keeps_the_old_files_or_the_new_ones) {
+    flip("group-1/index/1.seg", 30);
+    request.is_forced = true;
+    const auto before = files.files;
+    for (int64_t changes = 0; set_aside.empty(); ++changes) {
+        files.files = before;
+        files.changes_until_full = changes;
+        try {
+            salvage_first(false);
+        } catch (const Error&) {
+            files.changes_until_full = -1;
+            ReplicaFiles(files, 1).discard_copy();
+            if (files.files.contains("group-1/index/commit")) continue;
+            FAIL() << "no commit after " << changes << " changes";
+        }
+    }
 }
 
 // The fixture holds a replica's files and the batch that follows them. SANDSTORE_RECORD_FIXTURE names a file to write.
