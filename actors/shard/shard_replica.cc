@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/table/search_tables.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 
@@ -54,6 +55,15 @@ void ShardReplica::on_call(Message message, Context& context) {
         case pb::ShardCall::WRITE:
             queue_write(std::move(call), context);
             break;
+        case pb::ShardCall::INSPECT:
+            return inspect(call, context);
+        case pb::ShardCall::RECOVER:
+            queue_recovery(std::move(call), context);
+            break;
+        case pb::ShardCall::LIST_REMAINS:
+        case pb::ShardCall::READ_REMAINS:
+            return offer_remains(std::move(call), context);
+        case pb::ShardCall::VERIFY:
         case pb::ShardCall::LOCAL:
         case pb::ShardCall::LIST_FILES:
         case pb::ShardCall::READ_FILE:
@@ -94,8 +104,10 @@ void ShardReplica::on_reply(Message message, Context& context) {
         has_contexts_ = has_contexts_ || message->shard_job_done().has_contexts();
         wants_merge_ = wants_merge_ || message->shard_job_done().wants_merge();
     } else if (note_job(message, context)) {
+        note_outcome(pb::ShardJob::MERGE, {}, context);
         wants_merge_ = wants_merge_ || message->shard_job_done().wants_merge();
     } else {
+        note_outcome(pb::ShardJob::MERGE, shard_status_of(message), context);
         wants_merge_ = true;
         activities_[kMerge].pause = context.arm_timer(kMergeRetryUs, kMerge, record_.id());
     }
@@ -119,6 +131,8 @@ void ShardReplica::end(Context& context) {
     decision_.reset();
     engine_job_ = pb::ShardJob::CLOSE;
     refuse_all(kWhy, context);
+    end_recovery(make_status(pb::STATUS_UNAVAILABLE, kWhy), "", context);
+    note_outcome(pb::ShardJob::CLOSE, {}, context);
     for (const auto& [id, call] : serving_) {
         node_.requests.erase(id);
         refuse(call, pb::STATUS_UNAVAILABLE, kWhy, context);
@@ -147,6 +161,7 @@ void ShardReplica::advance(Context& context) {
     if (cannot_flush() && applied_ < head_.batches && !decision_) {
         refuse_all(str_cat("the replica cannot write segments: ", flush_failure_.message()), context);
     }
+    if (!apply_failure_.empty() && !is_open_) refuse_all(apply_failure_, context);
     keep_tail(context);
     confirm(context);
     append_next(context);
@@ -170,6 +185,7 @@ void ShardReplica::advance(Context& context) {
 // The engine changes a shard in one job at a time.
 void ShardReplica::advance_engine(Context& context) {
     if (!activities_[kEngine].is_idle() || copy_) return;
+    if (must_flush_before_rebuild()) return run(job(pb::ShardJob::FLUSH, context), {}, context);
     if (needs_rebuild()) return begin_rebuild(context);
     if (!is_open_) return run(job(pb::ShardJob::OPEN, context), {}, context);
     if (decision_) {
@@ -177,6 +193,8 @@ void ShardReplica::advance_engine(Context& context) {
         const Payload batch = std::exchange(decision_, std::nullopt)->batch;
         return run(job(pb::ShardJob::APPLY, context), {batch}, context);
     }
+    // Until the replica is known to be complete, such files may hold documents that exist nowhere else.
+    if (has_unlisted_ && is_complete()) return run(job(pb::ShardJob::REMOVE_UNLISTED, context), {}, context);
     if (wants_flush()) return run(job(pb::ShardJob::FLUSH, context), {}, context);
     if (applied_ >= head_.batches) {
         decide(context);
@@ -203,8 +221,9 @@ bool ShardReplica::wants_flush() const {
     if (flush_failure_.code() != pb::STATUS_OK) return is_flush_due_;
     const bool is_crowded = node_.unflushed_bytes > node_.limits.node_unflushed_bytes &&
                             unflushed_bytes_ >= node_.limits.flush_bytes / kTailGrowthDuringCopy;
-    return is_flush_due_ || is_crowded || is_short_of_room_ || overtaken_ || durable_ < copies_.dropped() ||
-           unflushed_bytes_ >= node_.limits.flush_bytes;
+    const bool is_trimmed = trim_ && durable_ < trim_->batches && applied_ >= trim_->batches;
+    return is_flush_due_ || is_crowded || is_trimmed || is_short_of_room_ || overtaken_ ||
+           durable_ < copies_.dropped() || unflushed_bytes_ >= node_.limits.flush_bytes;
 }
 
 void ShardReplica::on_engine_reply(Message message, Context& context) {
@@ -218,22 +237,30 @@ void ShardReplica::on_engine_reply(Message message, Context& context) {
     }
     const pb::ShardJob::Kind kind = std::exchange(engine_job_, pb::ShardJob::OPEN);
     const bool is_ok = note_job(message, context);
+    const pb::Status& status = shard_status_of(message);
+    if (kind != pb::ShardJob::DECIDE) note_outcome(kind, status, context);
     if (kind == pb::ShardJob::FLUSH) {
-        flush_failure_ = shard_status_of(message);
+        flush_failure_ = status;
         is_flush_due_ = false;
         context.cancel_timer(std::exchange(activities_[kFlushDue].pause, 0));
         if (!is_ok) activities_[kFlushDue].pause = context.arm_timer(kRetryMaxUs, kFlushDue, record_.id());
     }
     if (is_ok) {
         is_open_ = true;
+        apply_failure_.clear();
         succeed(kEngine);
         note_progress(message->shard_job_done());
         if (kind == pb::ShardJob::DECIDE) on_decided(message, context);
+    } else if (kind == pb::ShardJob::APPLY) {
+        is_open_ = false;  // A batch that failed halfway is undone by opening the files again.
+        has_diverged_ = is_damaged_ && (has_diverged_ || status.message().find("does not follow") != std::string::npos);
+        if (is_damaged_) return;
+        apply_failure_ = str_cat("the replica cannot apply its log: ", status.message());
+        activities_[kEngine].pause = context.arm_timer(kApplyRetryUs, kEngine, record_.id());
+    } else if (kind == pb::ShardJob::DECIDE && status.code() == pb::STATUS_ENOSPC) {
+        fail_writes(writes_.size(), status.code(), status.message(), context);
     } else if (kind != pb::ShardJob::FLUSH) {
-        // A batch that failed halfway is undone by opening the files again.
-        if (kind == pb::ShardJob::APPLY) is_open_ = false;
-        const std::string& why = shard_status_of(message).message();
-        if (!is_damaged_) refuse_all(why, context);
+        if (!is_damaged_) refuse_all(status.message(), context);
         retry_later(kEngine, context);
     }
 }
@@ -269,7 +296,29 @@ bool ShardReplica::note_job(const Message& reply, Context& context) {
     return false;
 }
 
+// Keeps the StatusService informed of jobs that fail. Damage is reported as a missing replica instead. CLOSE ends all.
+void ShardReplica::note_outcome(pb::ShardJob::Kind kind, const pb::Status& status, Context& context) {
+    auto& failing = node_.failing_jobs;
+    const auto has_ended = [&](const auto& entry) {
+        return entry.first.first == record_.id() && (entry.first.second == kind || kind == pb::ShardJob::CLOSE);
+    };
+    if (status.code() != pb::STATUS_OK && !is_damaged_) {
+        const std::string& table = record_.name();
+        failing[{record_.id(), kind}] =
+            str_cat(pb::ShardJob::Kind_Name(kind), " of shard ", table.substr(table.rfind(':') + 1), " of index ",
+                    index_uuid_of(table), ": ", status.message());
+    } else if (std::erase_if(failing, has_ended) == 0) {
+        return;
+    }
+    Message message;
+    pb::JobHealth& health = *message->mutable_job_health();
+    health.set_job("search_shards");
+    if (!failing.empty()) health.set_error(failing.begin()->second);
+    context.send(pb::ACTOR_STATUS, std::move(message));
+}
+
 void ShardReplica::note_progress(const pb::ShardJobDone& done) {
+    has_unlisted_ = done.has_unlisted();
     applied_ = done.applied();
     history_ = done.history();
     durable_ = done.durable();

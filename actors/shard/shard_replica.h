@@ -6,9 +6,11 @@
 // ids and results, which makes a retry harmless, here or on another replica.
 //
 // Segments. Every replica applies committed batches to its engine, and flushes by itself. Flushed batches are dropped
-// from the rows (copies_plan.h). A replica that lacks dropped batches, or finds damage, copies another one's files.
+// from the rows (copies_plan.h). A replica that lacks dropped batches, or finds damage, copies another one's files. If
+// none has intact files, it salvages the documents in the remains of all (search/shard/salvage.h): automatically if
+// that loses nothing, and otherwise when an operator forces it.
 //
-// Files: shard_replica.cc (the engine's progress), _reads.cc, _writes.cc, _rebuild.cc.
+// Files: shard_replica.cc (the engine's progress), _reads.cc, _writes.cc, _rebuild.cc, _salvage.cc.
 #pragma once
 
 #include <cstdint>
@@ -43,6 +45,7 @@ struct ShardNode {
     uint64_t unflushed_bytes = 0;
     uint64_t write_bytes = 0;
     size_t calls = 0;
+    std::map<std::pair<uint32_t, pb::ShardJob::Kind>, std::string> failing_jobs;  // By group and kind, for JobHealth.
 };
 
 class ShardReplica {
@@ -57,6 +60,12 @@ class ShardReplica {
     static constexpr uint64_t kRetryMaxUs = 1'000'000;
     static constexpr uint64_t kLeaderWaitUs = 1'500'000;   // Then calls fail, and ShardClient decides whether to retry.
     static constexpr uint64_t kMergeRetryUs = 60'000'000;  // A failed merge may have filled the disk for a while.
+    static constexpr uint64_t kApplyRetryUs = 5'000'000;   // Each attempt indexes all unflushed batches again.
+    static constexpr uint64_t kSalvagePauseMinUs = 2'000'000;  // Each attempt reads the files of all replicas.
+    static constexpr uint64_t kSalvagePauseMaxUs = 300'000'000;
+    static constexpr uint32_t kSalvagePeersMax = 4;
+    static constexpr uint64_t kTrimLastsUs = 1'000'000;     // Unless the ShardTrim is repeated.
+    static constexpr uint64_t kTrimPatienceUs = 4'000'000;  // For other replicas to flush.
     static constexpr uint64_t kExpireEveryUs = 5'000'000;
     static constexpr uint64_t kTailGrowthDuringCopy = 8;
     static constexpr uint64_t kUnflushedGrowthMax =
@@ -71,6 +80,7 @@ class ShardReplica {
     void on_rows_changed(uint64_t row_bytes, Context& context);
     void on_call(Message message, Context& context);
     void on_reply(Message message, Context& context);  // To a request that is listed in ShardNode::requests.
+    void on_trim(const pb::ShardTrim& trim, Context& context);
     void on_timer(uint32_t tag, Context& context);
     void end(Context& context);  // Refuses what waits, and closes the engine's shard. The last call.
 
@@ -114,6 +124,7 @@ class ShardReplica {
     void on_engine_reply(Message message, Context& context);
     void on_tail(pb::RowsRead* page, Context& context);
     bool note_job(const Message& reply, Context& context);
+    void note_outcome(pb::ShardJob::Kind kind, const pb::Status& status, Context& context);
     void note_progress(const pb::ShardJobDone& done);
     void note_rows(const pb::RowsRead& rows);
     void note_head(const ShardHead& head);
@@ -145,6 +156,7 @@ class ShardReplica {
     void append_next(Context& context);
     void on_append_reply(const Message& message, Context& context);
     void fail_writes(size_t count, pb::StatusCode code, std::string_view why, Context& context);
+    uint64_t awaited_from(const Context& context);
     void update_copies(Context& context);
     void on_copies_reply(const Message& message, Context& context);
     RequestId propose(pb::ChangeRows change, Context& context);
@@ -152,11 +164,26 @@ class ShardReplica {
 
     // shard_replica_rebuild.cc
     bool needs_rebuild() const { return is_damaged_ || (is_open_ && applied_ < copies_.dropped()); }
+    bool must_flush_before_rebuild() const;
+    std::vector<std::string> other_data_nodes() const;
     void begin_rebuild(Context& context);
     void on_rebuild_reply(Message message, Context& context);
+    void abandon_copy(const pb::Status& status, Context& context);
+    void finish_rebuild(const pb::ShardJobDone& done, Context& context);
     void copy_next(Context& context);
     void keep_tail(Context& context);
-    void run_rebuild_job(pb::ShardJob job, Payload payload, Context& context);
+    void run_rebuild_job(pb::ShardJob job, const std::vector<Payload>& parts, Context& context);
+
+    // shard_replica_salvage.cc
+    void inspect(const Call& call, Context& context);
+    void queue_recovery(Call call, Context& context);
+    void end_recovery(const pb::Status& status, std::string report, Context& context);
+    void offer_remains(Call call, Context& context);
+    bool wants_salvage(const Context& context) const;
+    void begin_salvage(Context& context);
+    void salvage_next(Context& context);
+    void on_remains_listed(const Message& message, Context& context);
+    void on_salvage_tail(Message message, Context& context);
 
     ShardNode& node_;
     pb::Group record_;
@@ -177,6 +204,9 @@ class ShardReplica {
     pb::ShardJob::Kind engine_job_ = pb::ShardJob::OPEN;
     bool is_open_ = false;
     bool is_damaged_ = false;
+    bool has_diverged_ = false;  // With is_damaged_: the files are of another history than the log.
+    bool has_unlisted_ = false;
+    std::string apply_failure_;  // Why the engine is closed for now.
     uint64_t applied_ = 0;
     uint64_t history_ = 0;
     uint64_t durable_ = 0;
@@ -212,7 +242,26 @@ class ShardReplica {
     std::optional<ShardHead> overtaken_;  // The log's head, if the engine is ahead of it after a forced recovery.
     uint64_t keeps_tail_until_us_ = 0;
 
+    struct Trim {
+        uint64_t batches = 0;  // To be dropped.
+        uint64_t forced_from_us = 0;
+        uint64_t until_us = 0;
+    };
+    std::optional<Trim> trim_;
+    uint64_t holds_writes_until_us_ = 0;
+
     // Rebuilding.
+    struct Salvage {
+        bool is_forced = false;
+        std::vector<std::string> unasked;  // Nodes.
+        std::string silent;                // Those that did not respond, for the report.
+        uint32_t peers = 0;                // Whose remains have been or are being fetched.
+        bool is_listing = false;
+        uint64_t dropped = 0;  // With `batches`, the tail as of the start.
+        uint64_t batches = 0;
+        std::optional<TailReader> tail_reader;
+        std::vector<Payload> tail;
+    };
     struct Copy {
         std::string source;  // Empty: the tail has every batch.
         pb::ShardReply listing;
@@ -221,10 +270,17 @@ class ShardReplica {
         uint64_t unreported_bytes = 0;  // Received, but not yet counted against the repair rate.
         bool is_reporting = false;
         pb::ShardJob::Kind job = pb::ShardJob::BEGIN_COPY;
+        std::optional<Salvage> salvage;  // Then `source` and `listing` are those of one peer after another.
     };
     std::optional<Copy> copy_;
     size_t sources_tried_ = 0;
-    bool needs_tail_ = false;  // From the start of a copy until the replica has applied what was written meanwhile.
+    bool needs_tail_ = false;      // From the start of a copy until the replica has applied what was written meanwhile.
+    size_t failed_copies_ = 0;     // In a row.
+    bool is_salvage_due_ = false;  // It starts when the rows are confirmed.
+    uint64_t salvage_pause_us_ = 0;
+    uint64_t salvage_after_us_ = 0;
+    uint64_t remains_hold_ = 0;  // Changes whenever the files may.
+    std::optional<Call> recovery_;
 };
 
 // The status of any reply that a replica receives.

@@ -8,6 +8,28 @@
 #include "runtime/text.h"
 
 namespace sandstore {
+namespace {
+
+pb::ShardJob::Kind job_kind_for(pb::ShardCall::Kind kind) {
+    switch (kind) {
+        case pb::ShardCall::MAINTAIN:
+            return pb::ShardJob::MAINTAIN;
+        case pb::ShardCall::LIST_FILES:
+            return pb::ShardJob::LIST_FILES;
+        case pb::ShardCall::READ_FILE:
+            return pb::ShardJob::READ_FILE;
+        case pb::ShardCall::VERIFY:
+            return pb::ShardJob::VERIFY;
+        case pb::ShardCall::LIST_REMAINS:
+            return pb::ShardJob::LIST_REMAINS;
+        case pb::ShardCall::READ_REMAINS:
+            return pb::ShardJob::READ_REMAINS;
+        default:
+            return pb::ShardJob::SERVE;
+    }
+}
+
+}  // namespace
 
 // A replica confirms once without any caller, because until then it does not know whether it lacks documents.
 void ShardReplica::confirm(Context& context) {
@@ -37,7 +59,7 @@ void ShardReplica::on_confirm_reply(const Message& message, Context& context) {
     }
     note_rows(message->query_result().rows());
     if (head.batches < applied_before_confirm_) overtaken_ = head;
-    if (head.batches == applied_ && head.history != history_) is_damaged_ = true;  // Its files are of another history.
+    if (head.batches == applied_ && head.history != history_) is_damaged_ = has_diverged_ = true;
     if (!std::exchange(was_confirmed_, true)) batches_at_start_ = head.batches;
     for (Call& call : std::exchange(confirming_, {})) {
         const bool is_search = call.request.kind() == pb::ShardCall::SEARCH;
@@ -56,6 +78,7 @@ void ShardReplica::on_confirm_failed(const Message& reply, Context& context) {
     const std::string why = is_behind ? "the replica is starting, or is behind its leader"
                                       : str_cat("the shard has no majority (", shard_status_of(reply).message(), ")");
     for (const Call& call : std::exchange(unconfirmed_, {})) refuse(call, pb::STATUS_UNAVAILABLE, why, context);
+    if (!copy_) end_recovery(make_status(pb::STATUS_UNAVAILABLE, why), "", context);
 }
 
 void ShardReplica::serve_ready(Context& context) {
@@ -77,14 +100,10 @@ void ShardReplica::serve_ready(Context& context) {
 
 void ShardReplica::serve(Call call, Context& context) {
     const pb::ShardCall& request = call.request;
-    pb::ShardJob work = job(pb::ShardJob::SERVE, context);
-    if (request.kind() == pb::ShardCall::MAINTAIN) work.set_kind(pb::ShardJob::MAINTAIN);
-    if (request.kind() == pb::ShardCall::LIST_FILES || request.kind() == pb::ShardCall::READ_FILE) {
-        work.set_kind(request.kind() == pb::ShardCall::LIST_FILES ? pb::ShardJob::LIST_FILES : pb::ShardJob::READ_FILE);
-        work.set_hold(request.hold());
-        work.set_file(request.file());
-        work.set_offset(request.offset());
-    }
+    pb::ShardJob work = job(job_kind_for(request.kind()), context);
+    work.set_hold(request.hold());
+    work.set_file(request.file());
+    work.set_offset(request.offset());
     // A merge goes on when its caller has stopped waiting.
     if (call.asker.deadline_us != 0 && work.kind() == pb::ShardJob::SERVE)
         work.set_timeout_us(call.asker.deadline_us - context.now_us());

@@ -7,17 +7,34 @@
 
 namespace sandstore {
 
+// The log may have dropped these batches, and no other replica may have them any more.
+bool ShardReplica::must_flush_before_rebuild() const {
+    return needs_rebuild() && is_open_ && applied_ > durable_ && flush_failure_.code() == pb::STATUS_OK;
+}
+
+std::vector<std::string> ShardReplica::other_data_nodes() const {
+    std::vector<std::string> nodes;
+    for (const pb::GroupReplica& replica : record_.replicas()) {
+        if (!replica.witness() && replica.node() != node_.id) nodes.push_back(replica.node());
+    }
+    return nodes;
+}
+
 void ShardReplica::begin_rebuild(Context& context) {
     if (!was_confirmed_ || decision_ || !activities_[kRebuild].is_idle()) return;
     if (copies_.dropped() == 0) {
         copy_ = Copy();
         return run_rebuild_job(job(pb::ShardJob::BEGIN_COPY, context), {}, context);
     }
-    std::vector<std::string> sources;
-    for (const pb::GroupReplica& replica : record_.replicas()) {
-        if (!replica.witness() && replica.node() != node_.id) sources.push_back(replica.node());
+    if (is_salvage_due_) return begin_salvage(context);
+    if (wants_salvage(context)) {
+        // A salvage relies on the log to have every batch from `dropped` on, so that number must be current.
+        is_salvage_due_ = true;
+        was_confirmed_ = false;
+        return confirm(context);
     }
-    if (sources.empty()) return;
+    const std::vector<std::string> sources = other_data_nodes();
+    if (sources.empty()) return retry_later(kRebuild, context);
     copy_.emplace(Copy()).source = sources[sources_tried_++ % sources.size()];
     pb::ShardCall call;
     call.set_group(record_.id());
@@ -32,24 +49,17 @@ void ShardReplica::on_rebuild_reply(Message message, Context& context) {
         activities_[kRebuild].pause = context.arm_timer(std::min(wait_us, kCopyPauseMaxUs), kRebuild, record_.id());
         return;
     }
+    if (copy_->salvage && copy_->salvage->is_listing) return on_remains_listed(message, context);
+    if (copy_->salvage && copy_->salvage->tail_reader) return on_salvage_tail(std::move(message), context);
     const pb::Status& status = shard_status_of(message);
     if (message->shard_job_done().sync_failed()) note_job(message, context);
     const bool is_listing = message->has_shard_reply() && copy_->job == pb::ShardJob::BEGIN_COPY;
-    const bool is_too_old = is_listing && message->shard_reply().batches() < copies_.dropped();
-    const bool is_cut_short = message->has_shard_reply() && !is_listing && message.payload.empty();
-    if (status.code() != pb::STATUS_OK || is_too_old || is_cut_short) {
-        const LogLevel level = copy_->listing.hold() == 0 ? LogLevel::kDebug : LogLevel::kWarning;
-        context.log(level, "Cannot copy a search shard's files; retrying",
-                    {{"shard", record_.name()}, {"from", copy_->source}, {"error", status.message()}});
-        if (copy_->job == pb::ShardJob::END_COPY) is_open_ = false;
-        if (copy_->listing.hold() != 0) {
-            context.send(pb::PORT_SEARCH, message_of(job(pb::ShardJob::BEGIN_COPY, context)));  // Frees the space.
-        }
-        copy_.reset();
-        needs_tail_ = false;
-        if (status.code() != pb::STATUS_ENOSPC) return retry_later(kRebuild, context);
-        activities_[kRebuild].pause = context.arm_timer(kCopyWithoutSpaceRetryUs, kRebuild, record_.id());
-        return;
+    if (status.code() != pb::STATUS_OK) return abandon_copy(status, context);
+    if (is_listing && message->shard_reply().batches() < copies_.dropped()) {
+        return abandon_copy(make_status(pb::STATUS_UNAVAILABLE, "its files are too old"), context);
+    }
+    if (message->has_shard_reply() && !is_listing && message.payload.empty()) {
+        return abandon_copy(make_status(pb::STATUS_UNAVAILABLE, "a file ends early"), context);
     }
     if (is_listing) {
         context.info("Rebuilding a search shard", {{"shard", record_.name()}, {"from", copy_->source}});
@@ -61,12 +71,53 @@ void ShardReplica::on_rebuild_reply(Message message, Context& context) {
         pb::ShardJob write = job(pb::ShardJob::WRITE_FILE, context);
         write.set_file(copy_->listing.files(copy_->file).name());
         write.set_offset(copy_->offset);
+        if (copy_->salvage) write.set_peer(copy_->salvage->peers);
         copy_->offset += message.payload.size();
         if (node_.limits_repair) copy_->unreported_bytes = message.payload.size();
-        return run_rebuild_job(std::move(write), std::move(message.payload), context);
+        return run_rebuild_job(std::move(write), {message.payload}, context);
     }
-    if (copy_->job != pb::ShardJob::END_COPY) return copy_next(context);
+    if (copy_->job != pb::ShardJob::END_COPY && copy_->job != pb::ShardJob::SALVAGE) return copy_next(context);
+    finish_rebuild(message->shard_job_done(), context);
+}
+
+void ShardReplica::abandon_copy(const pb::Status& status, Context& context) {
+    const Copy copy = *std::exchange(copy_, std::nullopt);
+    const bool has_files = copy.listing.hold() != 0 || copy.salvage;
+    context.log(
+        has_files ? LogLevel::kWarning : LogLevel::kDebug,
+        copy.salvage ? "Cannot salvage a search shard's documents" : "Cannot copy a search shard's files; retrying",
+        {{"shard", record_.name()}, {"from", copy.source}, {"error", status.message()}});
+    if (copy.job == pb::ShardJob::END_COPY) is_open_ = false;
+    if (has_files)
+        context.send(pb::PORT_SEARCH, message_of(job(pb::ShardJob::BEGIN_COPY, context)));  // Frees the space.
+    if (copy.job == pb::ShardJob::END_COPY && status.code() == pb::STATUS_CORRUPTED && !copy.source.empty()) {
+        pb::ShardCall verify;  // The source may not know of its damage.
+        verify.set_group(record_.id());
+        verify.set_kind(pb::ShardCall::VERIFY);
+        context.ask({copy.source, pb::ACTOR_SHARDS}, message_of(verify), kJobTimeoutUs);
+    }
+    if (copy.salvage) {
+        salvage_after_us_ = context.now_us() + salvage_pause_us_;
+        if (copy.salvage->is_forced) end_recovery(status, "", context);
+    }
+    failed_copies_ = copy.salvage ? 0 : failed_copies_ + 1;
+    needs_tail_ = false;
+    if (status.code() != pb::STATUS_ENOSPC) return retry_later(kRebuild, context);
+    activities_[kRebuild].pause = context.arm_timer(kCopyWithoutSpaceRetryUs, kRebuild, record_.id());
+}
+
+void ShardReplica::finish_rebuild(const pb::ShardJobDone& done, Context& context) {
+    std::string report = done.report();
+    if (copy_->salvage) {
+        salvage_after_us_ = context.now_us() + salvage_pause_us_;
+        if (!report.empty() && !copy_->salvage->silent.empty()) {
+            str_append(&report, "; ", copy_->salvage->silent, " did not respond");
+        }
+    }
     context.info("Search shard rebuilt", {{"shard", record_.name()}, {"from", copy_->source}});
+    if (!report.empty()) context.warn("A search shard was recovered", {{"shard", record_.name()}, {"report", report}});
+    end_recovery({}, std::move(report), context);
+    note_outcome(pb::ShardJob::CLOSE, {}, context);
     // Jobs on the old files may still report damage.
     for (const auto& [id, call] : std::exchange(serving_, {})) {
         node_.requests.erase(id);
@@ -76,11 +127,13 @@ void ShardReplica::on_rebuild_reply(Message message, Context& context) {
     copy_.reset();
     succeed(kRebuild);
     is_open_ = true;
-    is_damaged_ = is_tail_behind_ = was_confirmed_ = false;
+    is_damaged_ = has_diverged_ = is_salvage_due_ = is_tail_behind_ = was_confirmed_ = false;
+    failed_copies_ = 0;
+    apply_failure_.clear();
     applied_before_confirm_ = 0;
     overtaken_.reset();
     flush_failure_.Clear();
-    note_progress(message->shard_job_done());
+    note_progress(done);
 }
 
 // Asks every other data replica not to drop the batches that follow the copy. Otherwise a copy that takes longer than
@@ -92,9 +145,8 @@ void ShardReplica::keep_tail(Context& context) {
     pb::ShardCall call;
     call.set_group(record_.id());
     call.set_kind(pb::ShardCall::READ_FILE);
-    for (const pb::GroupReplica& replica : record_.replicas()) {
-        if (replica.witness() || replica.node() == node_.id) continue;
-        context.ask({replica.node(), pb::ACTOR_SHARDS}, message_of(call), kRaftTimeoutUs);
+    for (const std::string& node : other_data_nodes()) {
+        context.ask({node, pb::ACTOR_SHARDS}, message_of(call), kRaftTimeoutUs);
     }
 }
 
@@ -112,13 +164,14 @@ void ShardReplica::copy_next(Context& context) {
         copy_->offset = 0;
     }
     if (copy_->file == files.size()) {
+        if (copy_->salvage) return salvage_next(context);
         pb::ShardJob install = job(pb::ShardJob::END_COPY, context);
         *install.mutable_files() = files;
         return run_rebuild_job(std::move(install), {}, context);
     }
     pb::ShardCall call;
     call.set_group(record_.id());
-    call.set_kind(pb::ShardCall::READ_FILE);
+    call.set_kind(copy_->salvage ? pb::ShardCall::READ_REMAINS : pb::ShardCall::READ_FILE);
     call.set_hold(copy_->listing.hold());
     call.set_file(files[copy_->file].name());
     call.set_offset(copy_->offset);
@@ -127,9 +180,15 @@ void ShardReplica::copy_next(Context& context) {
         ask({copy_->source, pb::ACTOR_SHARDS}, message_of(std::move(call)), kCopyTimeoutUs, context);
 }
 
-void ShardReplica::run_rebuild_job(pb::ShardJob job, Payload payload, Context& context) {
+void ShardReplica::run_rebuild_job(pb::ShardJob job, const std::vector<Payload>& parts, Context& context) {
     copy_->job = job.kind();
-    job.add_lengths(payload.size());
+    job.set_diverged(has_diverged_);
+    if (job.kind() == pb::ShardJob::END_COPY || job.kind() == pb::ShardJob::SALVAGE) remains_hold_ = 0;
+    Payload payload;
+    for (const Payload& part : parts) {
+        job.add_lengths(part.size());
+        payload.append(part);
+    }
     activities_[kRebuild].request =
         ask(pb::PORT_SEARCH, message_of(std::move(job), std::move(payload)), kJobTimeoutUs, context);
 }

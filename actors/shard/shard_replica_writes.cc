@@ -19,6 +19,10 @@ void ShardReplica::queue_write(Call call, Context& context) {
         return refuse(call, pb::STATUS_ENOSPC,
                       str_cat("node ", node_.id, " cannot write segments: ", flush_failure_.message()), context);
     }
+    if (context.now_us() < holds_writes_until_us_) {
+        return refuse(call, pb::STATUS_RESOURCE_EXHAUSTED,
+                      "the shard's recent writes take too much memory until its replicas have flushed them", context);
+    }
     node_.write_bytes += call.payload.size();
     writes_.push_back(std::move(call));
 }
@@ -121,6 +125,24 @@ void ShardReplica::fail_writes(size_t count, pb::StatusCode code, std::string_vi
     }
 }
 
+void ShardReplica::on_trim(const pb::ShardTrim& trim, Context& context) {
+    const uint64_t now_us = context.now_us();
+    if (!trim_ || now_us >= trim_->until_us || copies_.dropped() >= trim_->batches) {
+        trim_ = Trim{head_.batches, now_us + kTrimPatienceUs, 0};
+    }
+    trim_->until_us = now_us + kTrimLastsUs;
+    if (trim.holds_writes()) holds_writes_until_us_ = now_us + kTrimLastsUs / 2;
+    advance(context);
+}
+
+// A trim gives up at once on a replica that needs a copy anyway, and after a while on those that do not flush. One
+// that is copying is waited for, or its copy would never catch up.
+uint64_t ShardReplica::awaited_from(const Context& context) {
+    if (trim_ && context.now_us() >= trim_->until_us) trim_.reset();
+    if (!trim_ || context.now_us() < keeps_tail_until_us_) return 0;
+    return context.now_us() < trim_->forced_from_us ? copies_.dropped() : trim_->batches;
+}
+
 void ShardReplica::update_copies(Context& context) {
     if (!is_complete() || !activities_[kCopies].is_idle()) return;
     for (Call& call : std::exchange(hand_overs_, {})) {
@@ -147,7 +169,8 @@ void ShardReplica::update_copies(Context& context) {
     } else {
         const bool is_needed = context.now_us() < keeps_tail_until_us_;
         const bool is_large = tail_bytes_ > node_.limits.tail_bytes * (is_needed ? kTailGrowthDuringCopy : 1);
-        OwnCopy own{node_.id, durable_, is_large || (is_short_of_room_ && !is_needed), !hand_overs_.empty()};
+        OwnCopy own{node_.id, durable_, is_large || (is_short_of_room_ && !is_needed), !hand_overs_.empty(),
+                    awaited_from(context)};
         if (planted("shard-drops-unflushed-batches")) own.durable = applied_;
         const std::optional<pb::ShardCopies> next = plan_copies(copies_, record_, own);
         if (!next) {

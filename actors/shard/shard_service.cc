@@ -7,19 +7,34 @@
 #include "runtime/text.h"
 
 namespace sandstore {
+namespace {
+
+constexpr uint64_t kWaitingWritesBytesMin = uint64_t{8} << 20;
+
+}  // namespace
 
 void ShardService::receive(Message message, Context& context) {
     if (message->reply_to() != 0) return on_reply(std::move(message), context);
-    if (!message->from_node().empty() && !message->has_shard_call()) return context.unexpected(message);
+    const bool may_be_remote = message->has_shard_call() || message->has_shard_trim();
+    if (!message->from_node().empty() && !may_be_remote) return context.unexpected(message);
     switch (message->body_case()) {
         case pb::Envelope::kHostShard:
             return on_host_shard(message, context);
+        case pb::Envelope::kNodeResources:
+            return on_resources(message->node_resources(), context);
+        case pb::Envelope::kShardTrim:
+            if (const auto replica = replicas_.find(message->shard_trim().group()); replica != replicas_.end()) {
+                replica->second.on_trim(message->shard_trim(), context);
+            }
+            return;
         case pb::Envelope::kGroupShape:
+            tails_.set_bytes(message->from_instance(), message->group_shape().bytes(), context);
             if (const auto replica = replicas_.find(message->from_instance()); replica != replicas_.end()) {
                 replica->second.on_rows_changed(message->group_shape().bytes(), context);
             }
             return;
         case pb::Envelope::kTimerFired:
+            if (message->timer_fired().data() == 0) return tails_.on_timer(context);
             if (const auto replica = replicas_.find(message->timer_fired().data()); replica != replicas_.end()) {
                 replica->second.on_timer(message->timer_fired().tag(), context);
             }
@@ -42,6 +57,8 @@ void ShardService::on_host_shard(const Message& message, Context& context) {
     if (host.event() == pb::HostShard::RUN) {
         node_.id = host.node_id();
         node_.limits_repair = host.limits_repair();
+        if (!std::exchange(has_subscribed_, true)) context.send(pb::ACTOR_RESOURCES, message_of(pb::NodeResources()));
+        tails_.add(group, node_.id);
         const auto own = std::ranges::find(group.replicas(), node_.id, &pb::GroupReplica::node);
         if (own == group.replicas().end() || own->witness()) return end_replica(group.id(), context);
         const auto [replica, is_new] = replicas_.try_emplace(group.id(), node_, group, context);
@@ -49,11 +66,19 @@ void ShardService::on_host_shard(const Message& message, Context& context) {
         return;
     }
     end_replica(group.id(), context);
+    tails_.remove(group.id());
     if (host.event() != pb::HostShard::ERASE) return;
     pb::ShardJob job;
     job.set_group(group.id());
     job.set_kind(pb::ShardJob::ERASE);
     erasures_.emplace(context.ask(pb::PORT_SEARCH, message_of(job), ShardReplica::kJobTimeoutUs), reply_to(message));
+}
+
+void ShardService::on_resources(const pb::NodeResources& resources, Context& context) {
+    tails_.set_memory(resources, context);
+    const uint64_t limit = resources.memory().limit_bytes();
+    const uint64_t bytes_max = ShardLimits().node_write_bytes;
+    node_.limits.node_write_bytes = limit == 0 ? bytes_max : std::clamp(limit / 8, kWaitingWritesBytesMin, bytes_max);
 }
 
 void ShardService::on_reply(Message message, Context& context) {

@@ -1,9 +1,11 @@
 // ShardService (ACTOR_SHARDS): the data replicas of search shards on one node. shard_replica.h has the protocol.
 //
 // In    HostShard (from GroupHost); GroupShape (from a shard's StateMachine: its rows have changed); ShardCall (from
-//       gateways, the Balancer and the ShardServices of other nodes); TimerFired; the replies to its own requests
+//       gateways, the Balancer and the ShardServices of other nodes); ShardTrim; NodeResources (from the
+//       ResourceMonitor, once it has subscribed); TimerFired; the replies to its own requests
 // Out   ShardJob to PORT_SEARCH; ReadIndex to a shard's RaftNode and Query to its StateMachine; Mutation
-//       (change_shard_rows) to its leader's FileService; ShardCall to other ShardServices; ShardCopyState to GroupHost
+//       (change_shard_rows) to its leader's FileService; ShardCall and ShardTrim to ShardServices; ShardCopyState to
+//       GroupHost; JobHealth to the StatusService
 //
 // Persists nothing itself: batches are in the Raft log, and the engine behind the port owns the segment files. It never
 // looks into a document, a query or a batch. An idle replica has no timer.
@@ -13,6 +15,7 @@
 #include <map>
 
 #include "actors/shard/shard_replica.h"
+#include "actors/shard/tail_budget.h"
 
 namespace sandstore {
 
@@ -27,12 +30,15 @@ class ShardService final : public Actor {
 
  private:
     void on_host_shard(const Message& message, Context& context);
+    void on_resources(const pb::NodeResources& resources, Context& context);
     void on_reply(Message message, Context& context);
     void end_replica(uint32_t group, Context& context);
 
     ShardNode node_;
     std::map<uint32_t, ShardReplica> replicas_;
     std::map<RequestId, ReplyTo> erasures_;
+    TailBudget tails_;
+    bool has_subscribed_ = false;
 };
 
 }  // namespace sandstore

@@ -3,7 +3,8 @@
 //
 // It adopts the replicas that nodes set aside after `cluster recover`, asks the replicas of every range whether they
 // have a majority, recovers those that have none, and checks that each table's ranges hold all keys. One step may
-// depend on another, so with --force it repeats them until nothing is left to do or to wait for.
+// depend on another, so with --force it repeats them until nothing is left to do or to wait for. Last, it recovers the
+// search shards that have no data replica with all documents.
 #include <gflags/gflags.h>
 #include <json/json.h>
 
@@ -24,6 +25,7 @@
 #include "apps/cluster/index_labels.h"
 #include "apps/cluster/range_adoption.h"
 #include "apps/common/client_flags.h"
+#include "apps/common/search_tools.h"
 #include "apps/operator/cluster_operator.h"
 #include "client/calls.h"
 #include "client/table.h"
@@ -52,7 +54,8 @@ const CommandSpec& recover_tables_spec() {
         .summary =
             "Recover tables, or key ranges of tables, that have permanently lost a majority of their replicas. Each "
             "continues from its most up-to-date surviving replica and gets new replicas. Acknowledged writes may be "
-            "lost. After `cluster recover`, also adopt the ranges that the nodes have set aside.",
+            "lost. After `cluster recover`, also adopt the ranges that the nodes have set aside. A search shard whose "
+            "replicas all lack documents continues with those that survive.",
         .usage = "sandstore cluster recover-tables [--force] [flags] [TABLE...]",
         .groups = {cluster_flags(), {"Options", {"force=force_tables", "discard_lost_catalog", "json"}}},
         .positionals_max = 10'000,
@@ -60,7 +63,7 @@ const CommandSpec& recover_tables_spec() {
         .notes =
             "Without --force nothing is changed. Without TABLE all tables, buckets and search shards are checked. "
             "Ranges\n"
-            "that have a majority are left alone.\n"
+            "that have a majority are left alone, and so are shards that also have a replica with all documents.\n"
             "Exit status: 0 success or nothing to do, 1 failure or, with --force, lost keys, 2 usage error.",
     };
     return kSpec;
@@ -73,8 +76,10 @@ struct RangeOutcome {
     std::string left;
     std::string survivor;  // Once it goes on.
     std::string problem;
-    std::string adoption;  // What was, or would be, changed in the root group's records.
-    bool is_dead = false;  // It had no majority.
+    std::string adoption;          // What was, or would be, changed in the root group's records.
+    bool is_dead = false;          // It had no majority.
+    bool lacks_documents = false;  // Of a shard: no data replica had them all.
+    std::string loss;              // What the shard has lost; in a dry run, what its replicas lack.
 };
 using RangeOutcomes = std::map<uint32_t, RangeOutcome>;
 
@@ -138,7 +143,7 @@ class TableRecovery {
             if (open.empty()) break;
             if (was_late && is_late()) return str_cat("timeout: not finished with ", joined_names(open), "; try again");
         }
-        return "";
+        return recover_documents();
     }
 
     const RangeOutcomes& outcomes() const { return outcomes_; }
@@ -448,6 +453,32 @@ class TableRecovery {
         return status.code() != pb::STATUS_OK && status.code() != pb::STATUS_ESTALE;
     }
 
+    // --- Shards without all their documents
+
+    std::string recover_documents() {
+        std::vector<pb::Group> shards;
+        for (const pb::Group& group : groups_) {
+            if (!group.has_shard() || group.gone_at_us() != 0 || offline_.contains(group.name())) continue;
+            const auto known = outcomes_.find(group.id());
+            const bool has_no_majority =
+                known != outcomes_.end() &&
+                (!known->second.problem.empty() || (known->second.is_dead && known->second.survivor.empty()));
+            if (!has_no_majority && (named_.empty() || named_.contains(group.name()))) shards.push_back(group);
+        }
+        if (shards.empty() || search_tools() == nullptr) return "";
+        std::vector<ShardRecovery> found;
+        const ClientStatus status =
+            search_tools()->recover_shards(client_.options(), shards, FLAGS_force_tables, &found);
+        for (const ShardRecovery& shard : found) {
+            RangeOutcome& outcome = outcome_of(shard.group, shard.table);
+            outcome.lacks_documents = true;
+            outcome.problem = shard.problem;
+            outcome.loss = shard.loss;
+            (FLAGS_force_tables ? outcome.survivor : outcome.left) = shard.survivor;
+        }
+        return status.ok() ? "" : str_cat("cannot check the search shards: ", status.text());
+    }
+
     Client client_;
     const pb::RaftConfiguration root_;
     const std::set<std::string> named_;
@@ -464,8 +495,19 @@ class TableRecovery {
 std::string sentence_for(uint32_t group, const RangeOutcome& outcome) {
     const std::string label = is_search_table(outcome.table) ? table_label(outcome.table) : "table " + outcome.table;
     std::string text = str_cat(outcome.table.empty() ? "" : label + ", ", "group ", group, ": ");
-    if (!outcome.problem.empty()) return str_cat(text, "not recovered: ", outcome.problem);
+    if (!outcome.problem.empty()) {
+        return str_cat(text, "not recovered: ", outcome.problem, outcome.loss.empty() ? "" : "; ", outcome.loss);
+    }
     str_append(&text, outcome.adoption);
+    if (outcome.lacks_documents) {
+        if (!outcome.adoption.empty()) text += "; ";
+        if (outcome.survivor.empty()) {
+            return str_cat(text, "no data replica has all documents (", outcome.loss, "); would continue on ",
+                           outcome.left, " with those that survive on any reachable replica");
+        }
+        return str_cat(text, "recovered on ", outcome.survivor, ": ",
+                       outcome.loss.empty() ? "every document survived on some replica" : outcome.loss);
+    }
     if (!outcome.is_dead) {
         return outcome.adoption.empty() ? text + "a majority of its nodes respond; no recovery is needed" : text;
     }
@@ -488,6 +530,7 @@ void print_json(const RangeOutcomes& outcomes) {
         line["left"] = outcome.left;
         line["goes_on_with"] = outcome.survivor;
         line["adoption"] = outcome.adoption;
+        line["loss"] = outcome.loss;
         line["problem"] = outcome.problem;
         json.append(std::move(line));
     }

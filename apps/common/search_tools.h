@@ -1,5 +1,5 @@
-// What `backup`, `fsck` and `scrub` do with search indices. apps/search_tools implements it, and only builds with
-// search link that library. For one thread; every call blocks.
+// What `backup`, `fsck`, `scrub` and `cluster recover-tables` do with search indices. apps/search_tools implements it,
+// and only builds with search link that library. For one thread; every call blocks.
 #pragma once
 
 #include <cstdint>
@@ -80,6 +80,15 @@ struct SegmentReport {
     std::string problem;               // Why the files could not be checked.
 };
 
+// A shard that has a majority, but no reachable data replica with all documents.
+struct ShardRecovery {
+    uint32_t group = 0;
+    std::string table;
+    std::string survivor;  // The node on which it continues, or would.
+    std::string loss;      // What is lost; in a dry run, what each replica lacks.
+    std::string problem;   // Why it was not recovered.
+};
+
 struct SearchTools {
     std::unique_ptr<IndexExport> (*make_export)(const ClientOptions& options);
     std::unique_ptr<IndexRestore> (*make_restore)(const ClientOptions& options, std::string backup_id);
@@ -89,6 +98,9 @@ struct SearchTools {
     SegmentReport (*check_segments)(const std::string& data_directory, const std::string& replica);
     // The names of the indices by UUID, possibly stale. Empty if the catalog cannot be read.
     std::map<std::string, std::string> (*read_index_names)(const ClientOptions& options);
+    // Adds those of `shards` that need a recovery to `found`. With `is_forced`, they continue with what survives.
+    ClientStatus (*recover_shards)(const ClientOptions& options, const std::vector<pb::Group>& shards, bool is_forced,
+                                   std::vector<ShardRecovery>* found);
 };
 
 // Null in a build without search (no_search_tools.cc).

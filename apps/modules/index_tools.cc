@@ -1,4 +1,4 @@
-// What backup, fsck and scrub do with search indices.
+// What backup, fsck, scrub and recover-tables do with search indices.
 #include "apps/common/search_tools.h"
 
 #include "apps/search_tools/tools.h"
@@ -6,8 +6,9 @@
 namespace sandstore {
 
 const SearchTools* search_tools() {
-    static constexpr SearchTools kTools = {search::make_index_export, search::make_index_restore, search::check_indices,
-                                           search::check_segments, search::read_index_names};
+    static constexpr SearchTools kTools = {search::make_index_export, search::make_index_restore,
+                                           search::check_indices,     search::check_segments,
+                                           search::read_index_names,  search::recover_shards};
     return &kTools;
 }
 

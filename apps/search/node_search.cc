@@ -65,6 +65,10 @@ uint64_t search_memory_flag_bytes(const char* name) {
     return std::min(bytes, std::max<uint64_t>(share, 1 << 20));
 }
 
+uint64_t search_indexing_bytes() {
+    return std::clamp<uint64_t>(cgroup_memory_limit().value_or(UINT64_MAX) / 8, 8 << 20, 512 << 20);
+}
+
 search::GatewayOptions search_gateway_options(const NodeDoors& node) {
     const std::shared_ptr<Security> security = program_security();
     std::vector<std::string> hosts = node.http.hosts();
@@ -182,6 +186,7 @@ std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store,
                                .cipher = node.disk_cipher(),
                                .faults = node.options.faults,
                                .cache_bytes = search_memory_flag_bytes("search_cache"),
+                               .indexing_bytes = search_indexing_bytes(),
                                .scrub_bytes_per_s = node.options.scrub_bytes_per_s});
     using Parts = std::pair<std::shared_ptr<void>, std::shared_ptr<void>>;
     return std::make_shared<Parts>(std::move(service), search::IndexNamer::attach(node.http, store.router(), pool));

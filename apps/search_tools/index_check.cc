@@ -137,10 +137,14 @@ class IndexCheck {
         using Outcome = ReplicaAnswer::Outcome;
         const bool has_intact = std::ranges::count(answers, Outcome::kOk, &ReplicaAnswer::outcome) > 0;
         const bool has_silent = std::ranges::count(answers, Outcome::kUnavailable, &ReplicaAnswer::outcome) > 0;
+        const std::string recovery_advice =
+            "`sandstore cluster recover-tables --force` continues with the documents that survive. Or " +
+            restore_advice(index);
         const std::string rebuild_advice =
-            has_intact   ? "It is being rebuilt from another replica; run fsck again when /health passes"
-            : has_silent ? "Bring back a node with another replica. If none is left, " + restore_advice(index)
-                         : "No replica is intact. If fsck finds this again, " + restore_advice(index);
+            has_intact ? "It is being rebuilt from another replica; run fsck again when /health passes"
+            : has_silent
+                ? "Bring back a node with another replica. If none is left, " + recovery_advice
+                : "No replica is intact, so they repair each other. If fsck finds this again, " + recovery_advice;
         IndexFinding unavailable{"unavailable", index, shard, {}, "", ""};
         std::map<uint64_t, std::pair<std::string, VerifyReply>> first_at;  // By sequence number.
         for (const ReplicaAnswer& answer : answers) {

@@ -48,6 +48,10 @@ class SearchConnection {
     CatalogPointer read_catalog(bool may_be_stale = false) { return wait(mirror_->read(may_be_stale)); }
     // Sends kExport or kVerify to one data replica, once. Throws only if the permission is denied.
     Task<ReplicaAnswer> ask_replica(uint32_t group, std::string node, ShardRequest::Kind kind, std::string body);
+    // Sends any call, once. Returns the ShardReply or RequestFailed.
+    Message ask_node(std::string node, Message call, uint64_t timeout_us) {
+        return wait(caller_->ask(std::move(node), std::move(call), timeout_us));
+    }
 
  private:
     void run_until(const std::function<bool()>& is_done);

@@ -10,5 +10,7 @@ std::unique_ptr<IndexRestore> make_index_restore(const ClientOptions& options, s
 IndexReport check_indices(const ClientOptions& options, bool drops_orphans);
 SegmentReport check_segments(const std::string& data_directory, const std::string& replica);
 std::map<std::string, std::string> read_index_names(const ClientOptions& options);
+ClientStatus recover_shards(const ClientOptions& options, const std::vector<pb::Group>& shards, bool is_forced,
+                            std::vector<ShardRecovery>* found);
 
 }  // namespace sandstore::search

@@ -4,6 +4,7 @@
 
 #include "messages/envelope.pb.h"
 #include "search/shard/replica_files.h"
+#include "search/shard/salvage.h"
 #include "search/shard/shard.h"
 
 namespace sandstore::search {
@@ -13,6 +14,13 @@ struct JobRunner::Turn {
         done.add_lengths(bytes.size());
         out.append(Payload(std::move(bytes)));
     }
+    void add_files(const std::vector<FileSystem::Entry>& files) {
+        for (const FileSystem::Entry& file : files) {
+            pb::DiskFile* listed = done.add_files();
+            listed->set_name(file.name);
+            listed->set_size(file.bytes);
+        }
+    }
 
     const pb::ShardJob& job;
     pb::ShardJobDone& done;
@@ -21,10 +29,18 @@ struct JobRunner::Turn {
     std::vector<std::string_view> parts;
 };
 
-JobRunner::JobRunner(DiskFileSystem::Execute disk, uint64_t cache_bytes, const StoreOptions& options)
-    : files_(std::move(disk)), cache_(cache_bytes), options_(options) {}
+JobRunner::JobRunner(DiskFileSystem::Execute disk, uint64_t cache_bytes, const StoreOptions& options,
+                     uint64_t indexing_bytes)
+    : files_(std::move(disk)),
+      cache_(cache_bytes),
+      options_(options),
+      indexing_memory_(std::make_unique<IndexingMemory>(indexing_bytes)) {}
 
 JobRunner::~JobRunner() = default;
+
+uint64_t JobRunner::indexing_bytes_used() const {
+    return indexing_memory_->used_bytes();
+}
 
 bool JobRunner::is_ordered(const Message& job) {
     switch (job->shard_job().kind()) {
@@ -34,6 +50,7 @@ bool JobRunner::is_ordered(const Message& job) {
         case pb::ShardJob::LIST_FILES:
         case pb::ShardJob::READ_FILE:
         case pb::ShardJob::EXPIRE:
+        case pb::ShardJob::VERIFY:
             return false;
         default:
             return true;
@@ -79,6 +96,7 @@ void JobRunner::run_on_directory(Turn* turn) {
     const auto directory = [&] { return ReplicaFiles(files_, job.group()); };
     switch (job.kind()) {
         case pb::ShardJob::OPEN:
+            close(job.group());
             directory().discard_copy();
             return open(job.group());
         case pb::ShardJob::CLOSE:
@@ -89,18 +107,48 @@ void JobRunner::run_on_directory(Turn* turn) {
         case pb::ShardJob::BEGIN_COPY:
             return directory().discard_copy();
         case pb::ShardJob::WRITE_FILE:
-            return directory().write_copy(job.file(), job.offset(), turn->parts.at(0));
+            return directory().write_copy(job.file(), job.offset(), turn->parts.at(0), job.peer());
         case pb::ShardJob::END_COPY: {
             std::vector<std::string> names;
             for (const pb::DiskFile& file : job.files()) names.push_back(file.name());
             directory().verify_copy(names);
             close(job.group());
-            directory().use_copy(names);
+            use_copy(turn);
             return open(job.group());
         }
+        case pb::ShardJob::LIST_REMAINS:
+            close(job.group());  // A merge would change the files.
+            turn->done.set_hold(job.hold());
+            return turn->add_files(files_.list(directory().path()));
+        case pb::ShardJob::READ_REMAINS:
+            return turn->add_part(directory().read_remains(job.file(), job.offset()));
+        case pb::ShardJob::SALVAGE:
+            close(job.group());
+            salvage_replica(turn);
+            return open(job.group());
         default:
             return;
     }
+}
+
+void JobRunner::salvage_replica(Turn* turn) {
+    const pb::ShardJob& job = turn->job;
+    SalvageRequest request{job.dropped(), job.batches(), job.diverged(), job.forced(), {}, {}};
+    if (job.forced()) {
+        request.definition = turn->parts.at(0);
+        request.tail = std::span(turn->parts).subspan(1);
+    }
+    ReplicaFiles directory(files_, job.group());
+    const SalvageResult result = salvage(files_, cache_, *indexing_memory_, options_, directory, request, turn->inputs);
+    turn->done.set_report(result.loss);
+    result.has_copy ? use_copy(turn) : directory.discard_copy();
+}
+
+void JobRunner::use_copy(Turn* turn) {
+    const std::string set_aside = ReplicaFiles(files_, turn->job.group()).use_copy(turn->job.diverged());
+    if (set_aside.empty()) return;
+    std::string& report = *turn->done.mutable_report();
+    str_append(&report, report.empty() ? "" : "; ", "the earlier files are set aside in ", set_aside);
 }
 
 void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
@@ -132,11 +180,7 @@ void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
             std::vector<FileSystem::Entry> files;
             turn->done.set_hold(job.random() | 1);
             held_batches = shard->hold_files(turn->done.hold(), wall_ms, &files);
-            for (const FileSystem::Entry& file : files) {
-                pb::DiskFile* listed = turn->done.add_files();
-                listed->set_name(file.name);
-                listed->set_size(file.bytes);
-            }
+            turn->add_files(files);
             break;
         }
         case pb::ShardJob::READ_FILE:
@@ -144,6 +188,12 @@ void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
             break;
         case pb::ShardJob::EXPIRE:
             shard->expire(wall_ms);
+            break;
+        case pb::ShardJob::VERIFY:
+            shard->store().verify();
+            break;
+        case pb::ShardJob::REMOVE_UNLISTED:
+            shard->store().remove_unlisted();
             break;
         default:
             break;
@@ -153,6 +203,7 @@ void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
     turn->done.set_history(progress.history);
     turn->done.set_durable(held_batches.value_or(progress.durable));
     turn->done.set_unflushed_bytes(progress.unflushed_bytes);
+    turn->done.set_has_unlisted(shard->store().has_unlisted());
     turn->done.set_has_contexts(shard->has_contexts());
     if (job.kind() != pb::ShardJob::SERVE) turn->done.set_wants_merge(shard->store().wants_merge());
 }
@@ -164,8 +215,8 @@ std::shared_ptr<Shard> JobRunner::find(uint32_t group) {
 }
 
 void JobRunner::open(uint32_t group) {
-    close(group);
-    auto shard = std::make_shared<Shard>(files_, cache_, ReplicaFiles(files_, group).path(), options_);
+    auto shard =
+        std::make_shared<Shard>(files_, cache_, ReplicaFiles(files_, group).path(), options_, *indexing_memory_);
     const std::lock_guard lock(mutex_);
     shards_[group] = std::move(shard);
 }
@@ -174,8 +225,13 @@ void JobRunner::close(uint32_t group) {
     const std::shared_ptr<Shard> shard = find(group);
     if (shard == nullptr) return;
     shard->store().abandon();
-    const std::lock_guard lock(mutex_);
-    shards_.erase(group);
+    {
+        const std::lock_guard lock(mutex_);
+        shards_.erase(group);
+    }
+    // The next opening would keep these files, and a batch that keeps failing would fill the disk with them.
+    const std::string directory = ReplicaFiles(files_, group).path();
+    for (const std::string& name : shard->store().spilled_files()) files_.remove(str_cat(directory, "/", name));
 }
 
 }  // namespace sandstore::search

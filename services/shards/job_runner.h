@@ -14,11 +14,16 @@
 
 namespace sandstore::search {
 
+class IndexingMemory;
 class Shard;
 
 class JobRunner {
  public:
-    JobRunner(DiskFileSystem::Execute disk, uint64_t cache_bytes, const StoreOptions& options = {});
+    static constexpr uint64_t kIndexingBytesDefault = uint64_t{512} << 20;
+
+    // `indexing_bytes` is the limit of the IndexingMemory (search/shard/indexing_memory.h).
+    JobRunner(DiskFileSystem::Execute disk, uint64_t cache_bytes, const StoreOptions& options = {},
+              uint64_t indexing_bytes = kIndexingBytesDefault);
     ~JobRunner();
 
     // Whether the job changes its shard. Such jobs of one group must run one at a time, in the order sent. All others
@@ -30,12 +35,15 @@ class JobRunner {
                 const std::function<int64_t()>& clock_ms = {});
 
     BlockCache::Stats cache_stats() const { return cache_.stats(); }
+    uint64_t indexing_bytes_used() const;  // Thread-safe.
 
  private:
     struct Turn;
 
     void run_on_directory(Turn* turn);
     void run_on_shard(Shard* shard, Turn* turn);
+    void salvage_replica(Turn* turn);
+    void use_copy(Turn* turn);
     std::shared_ptr<Shard> find(uint32_t group);
     void open(uint32_t group);
     void close(uint32_t group);
@@ -43,6 +51,7 @@ class JobRunner {
     DiskFileSystem files_;
     BlockCache cache_;
     const StoreOptions options_;
+    const std::unique_ptr<IndexingMemory> indexing_memory_;
     std::mutex mutex_;
     std::map<uint32_t, std::shared_ptr<Shard>> shards_;
 };

@@ -29,9 +29,12 @@ Lane lane_of_job(pb::ShardJob::Kind kind) {
         case pb::ShardJob::EXPIRE:
         case pb::ShardJob::LIST_FILES:
         case pb::ShardJob::READ_FILE:
+        case pb::ShardJob::READ_REMAINS:
             return Lane::kRequests;
         case pb::ShardJob::MERGE:
         case pb::ShardJob::MAINTAIN:
+        case pb::ShardJob::VERIFY:
+        case pb::ShardJob::SALVAGE:
             return Lane::kBackground;
         default:
             return Lane::kWrites;
@@ -46,7 +49,7 @@ class SearchPort final : public Port {
           unflushed_weight_(std::min((kAmpleCacheBytes - 1) / options.cache_bytes + 1, kUnflushedWeightMax)),
           disk_(options.data_directory, options.faults, options.cipher),
           runner_(std::bind_front(&DiskFiles::execute, &disk_), options.cache_bytes,
-                  {.hash_seed = random_seed_of_system()}),
+                  {.hash_seed = random_seed_of_system()}, options.indexing_bytes),
           scrubber_(runtime.base(), runtime.dispatcher(), disk_, options.scrub_bytes_per_s),
           jobs_(
               host_.metrics().gauge("sandstore_search_jobs", "Jobs that wait for or run on search's worker threads.")),
@@ -95,7 +98,8 @@ class SearchPort final : public Port {
         host_.reply(reply_to(job->request), {pb::PORT_SEARCH}, std::move(*job->reply));
         if (!JobRunner::is_ordered(job->request)) return;
         const pb::ShardJob& done = job->request->shard_job();
-        if (done.kind() == pb::ShardJob::OPEN || done.kind() == pb::ShardJob::END_COPY) scrubber_.add(done.group());
+        const bool has_new_files = done.kind() == pb::ShardJob::END_COPY || done.kind() == pb::ShardJob::SALVAGE;
+        if (done.kind() == pb::ShardJob::OPEN || has_new_files) scrubber_.add(done.group());
         if (done.kind() == pb::ShardJob::CLOSE) scrubber_.remove(done.group());
         const auto queue = ordered_.find(done.group());
         queue->second.pop_front();

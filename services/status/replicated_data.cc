@@ -310,6 +310,12 @@ class RangeData final : public ReplicatedData {
             finding_text(report.unavailable(), lacks_documents ? "is unavailable" : "has no majority");
         if (dead.empty()) return finding_text(report.refusing_writes(), "refuses writes");
         if (has_full_log(cluster)) return dead + ". Free some disk space";
+        if (lacks_documents) {
+            return str_cat(dead,
+                           ". Start the missing nodes. If none has all documents, `sandstore cluster recover-tables` "
+                           "shows what survives, and with --force continues from that; an index that has lost all data "
+                           "replicas of a shard must be deleted");
+        }
         return str_cat(dead,
                        ". Start the missing nodes, or run `sandstore cluster recover-tables` if their data is lost",
                        has_shards ? "; an index that has lost all data replicas of a shard must be deleted" : "");

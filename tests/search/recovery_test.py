@@ -13,6 +13,10 @@ from access_kit import AccessTest
 from harness import PATIENCE_S, ClusterTest, main, wait_until
 
 FLAGS = {"repair-interval": "1s", "repair-delay": "10m", "scrub-rate": "0"}
+RETENTION = {"policy": {"default_state": "hot", "states": [
+    {"name": "hot", "actions": [{"read_only": {}}],
+     "transitions": [{"state_name": "expired", "conditions": {"min_index_age": "1ms"}}]},
+    {"name": "expired", "actions": [{"delete": {}}]}]}}
 
 
 def lines(first, count=20):
@@ -64,10 +68,10 @@ class Recovery(ClusterTest):
                    lambda: search.request("GET", f"/{index}/_count").body.get("count") == count)
 
     @staticmethod
-    def damage(node, directory):
+    def damage(node, directory, offset=100):
         segment = max(map(pathlib.Path, glob.glob(f"{node.data_dir}/{directory}/index/*.seg")), key=os.path.getsize)
         with segment.open("r+b") as file:
-            file.seek(100)
+            file.seek(offset)
             file.write(b"damage")
 
     def test_damage_is_named_and_rebuilt_and_a_lost_index_is_restored_alone(self):
@@ -115,6 +119,46 @@ class Recovery(ClusterTest):
         self.command("backup", "restore", folder, "--index=pair", "--as=whole")
         self.command("backup", "restore", folder, "--index=single", f"--backup={complete}")
         self.await_count(search, "single", 20)
+
+    def test_damaged_replicas_repair_each_other_and_an_older_one_continues_on_request(self):
+        search = self.start(3, **{"state-memory": "4MiB"})
+        search.ok("PUT", "/logs", {"mappings": {"enabled": False}})
+        search.await_green("logs")
+
+        def load(prefix, count):
+            search.load("logs", {f"{prefix}{n}": {"blob": os.urandom(10_000).hex()} for n in range(count)})
+        load("old", 20)
+        search.flush()
+        search.ok("POST", "/logs/_forcemerge?max_num_segments=1")
+        directory, (older, newer), (witness,) = self.shard_of(search, "logs")
+        search = self.client(witness)
+        self.damage(older, directory, 20_000)
+        self.damage(newer, directory, 150_000)
+        self.assertEqual([fault for fault, *_ in self.findings()], ["damaged", "damaged"])
+        wait_until("the replicas are repaired", lambda: not self.findings())
+        self.assertIn("Salvaging", older.log() + newer.log())
+        self.await_count(search, "logs", 20)
+
+        # The writes that the other replica misses are more than the nodes' memory for all replicated state.
+        older.kill()
+        for part in range(10):
+            load(f"new{part}-", 25)
+            self.nodes.put("/file", b"still writable")
+        newer.kill()
+        older.start()
+        wait_until("/health names the remedy", lambda: b"continues from that" in witness.get("/health")[1])
+        self.command("cluster", "recover-tables", says=f"would continue on {older.node_id}")
+        self.assertEqual(search.ok("GET", "/_cluster/health/logs")["status"], "red")
+        self.command("cluster", "recover-tables", "--force", says=" are lost")
+        load("later", 1)
+        count = search.ok("GET", "/logs/_count")["count"]
+        self.assertTrue(21 <= count < 271, count)
+        search.ok("GET", "/logs/_doc/old0")
+
+        newer.start()
+        wait_until("the returning replica follows", lambda: "set aside" in newer.log() and not self.findings())
+        self.assertTrue(glob.glob(f"{newer.data_dir}/{directory}/index-set-aside-1/*.seg"))
+        self.await_count(self.client(newer), "logs", count)
 
     def test_the_last_node_continues_from_files_that_are_newer_than_its_log(self):
         search = self.start(3)
@@ -205,12 +249,13 @@ class Recovery(ClusterTest):
         wait_until(f"the cluster is {status}", lambda: search.ok("GET", "/_cluster/health")["status"] == status)
 
     def test_a_full_disk_gives_429_until_it_clears(self):
-        search = self.start(1, **{"debug-faults": "true", "max-shards": "3"})
+        search = self.start(1, **{"debug-faults": "true", "max-shards": "4"})
+        search.ok("PUT", "/_plugins/_ism/policies/retention", RETENTION)
         search.ok("PUT", "/logs", {"mappings": {"enabled": False}})
-        for index in ("logs", "spare"):
+        for index in ("logs", "spare", "expiring"):
             search.load(index, lines(0))
         reason = search.refused(400, "validation_exception", "PUT", "/many", {"settings": {"number_of_shards": 2}})
-        self.assertRegex(reason, "maximum shards open.*--max-shards=3")
+        self.assertRegex(reason, "maximum shards open.*--max-shards=4")
         search.ok("PUT", "/*/_settings", {"number_of_replicas": 0})
 
         def set_disk_full(is_full):
@@ -226,13 +271,16 @@ class Recovery(ClusterTest):
         self.assertEqual(self.write(search), 429)
         self.assertEqual(search.ok("GET", "/spare/_count")["count"], 20)
         search.ok("DELETE", "/spare")
+        search.ok("POST", "/_plugins/_ism/add/expiring", {"policy_id": "retention"})
+        wait_until("the policy has deleted the index", lambda: search.request("HEAD", "/expiring").status == 404)
         set_disk_full(False)
         wait_until("writes resume", lambda: self.write(search) != 429)
         self.await_health(search, "green")
 
     def test_the_memory_limit_gives_429_until_it_clears(self):
         search = self.start(1, **{"state-memory": "1MiB"})
-        for index in ("logs", "other"):
+        search.ok("PUT", "/_plugins/_ism/policies/retention", RETENTION)
+        for index in ("logs", "other", "expiring"):
             search.load(index, lines(0))
         search.ok("PUT", "/*/_settings", {"number_of_replicas": 0})
         self.await_health(search, "green")
@@ -241,6 +289,8 @@ class Recovery(ClusterTest):
                    lambda: self.nodes.sandstore("kv", "put", str(next(keys)), "x" * 120_000).returncode != 0)
         wait_until("the memory limit refuses writes", lambda: self.write(search) == 429)
         self.await_health(search, "yellow")
+        search.ok("POST", "/_plugins/_ism/add/expiring", {"policy_id": "retention"})
+        wait_until("the policy has deleted the index", lambda: search.request("HEAD", "/expiring").status == 404)
         search.ok("DELETE", "/other")
         self.command("kv", "drop", "default")
         wait_until("writes resume", lambda: self.write(search) != 429)

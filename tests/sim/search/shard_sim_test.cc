@@ -98,6 +98,44 @@ class ShardRun {
         for (int count = 0; count < 3; ++count) EXPECT_TRUE(finish(client.get(index_, 0, {"new"}, false)).at(0));
     }
 
+    // Returns what the recovery says is lost. If that is nothing, every acknowledged write is checked.
+    std::string damage_every_replica_and_recover() {
+        keep_busy(4 * kSecond);
+        is_over_ = true;
+        cluster_.runtime().run_for(15 * kSecond);
+        await_health();
+        const pb::Group group = record();
+        std::vector<std::string> damaged;
+        for (const pb::GroupReplica& replica : group.replicas()) {
+            SimDisk& disk = cluster_.disk(replica.node());
+            std::vector<std::string> files = disk.files();
+            std::erase_if(files, [](const std::string& file) { return file.find("/index/") == std::string::npos; });
+            if (files.empty()) continue;
+            const std::string& file = files[dice_.below(files.size())];
+            disk.flip_bit(file, dice_.below(disk.contents(file).size()));
+            damaged.push_back(replica.node());
+        }
+        for (const std::string& id : damaged)
+            finish(any_node().client.call(index_, 0, ShardRequest::Kind::kVerify, "", {id}));
+        cluster_.runtime().run_for(dice_.below(5 * kSecond));
+        pb::ShardReply reply;
+        for (int attempt = 0; attempt < 20; ++attempt) {
+            reply = finish(ask_to_recover(group.id(), damaged.front()))->shard_reply();
+            if (reply.status().code() != pb::STATUS_UNAVAILABLE) break;
+            cluster_.runtime().run_for(200 * kMs);
+        }
+        if (reply.report().empty()) {
+            check_everything();
+        } else {
+            await_health();
+            finish(put_once(any_node().client));
+            const std::vector<ShardAnswer> answers = await_health();
+            for (const ShardAnswer& answer : answers) expect(answer.body == answers[0].body, "the replicas differ");
+        }
+        EXPECT_EQ(problem_, "");
+        return reply.report();
+    }
+
  private:
     struct Node {
         Node(s3::World world, std::unique_ptr<SimSearchPort> engine)
@@ -134,6 +172,16 @@ class ShardRun {
         const Awaited<bool> over;
         cluster_.runtime().schedule(delay_us, std::bind_front(over.callback(), true));
         co_await over;
+    }
+
+    Task<Message> ask_to_recover(uint32_t group, std::string node) {
+        Message call;
+        call->mutable_shard_call()->set_group(group);
+        call->mutable_shard_call()->set_kind(pb::ShardCall::RECOVER);
+        call.payload = Payload(index_->encode());
+        const Awaited<Message> reply;
+        cluster_.runtime().node(node)->ask(pb::ACTOR_SHARDS, std::move(call), 60 * kSecond, reply.callback());
+        co_return co_await reply;
     }
 
     Node& any_node() { return nodes_.begin()->second; }
@@ -402,6 +450,15 @@ TEST(SimShard, a_witness_keeps_writes_going_without_one_data_node) {
 
 TEST(SimShard, a_replica_that_is_behind_serves_no_stale_search) {
     ShardRun(1).search_beside_a_replica_that_is_behind();
+}
+
+TEST(SimShard, replicas_that_are_all_damaged_recover_and_report_any_loss) {
+    int without_loss = 0;
+    for (uint64_t seed = 1; seed <= setting("SANDSTORE_SHARD_SEEDS", 3); ++seed) {
+        SCOPED_TRACE(seed);
+        without_loss += ShardRun(seed).damage_every_replica_and_recover().empty() ? 1 : 0;
+    }
+    EXPECT_GT(without_loss, 0);
 }
 
 TEST(SimShard, injected_bugs_are_found) {

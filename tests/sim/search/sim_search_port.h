@@ -16,13 +16,15 @@ namespace sandstore::search {
 class SimSearchPort final : public Port {
  public:
     static constexpr uint64_t kCacheBytes = 16 << 10;
+    static constexpr uint64_t kIndexingBytes = 8 << 10;  // On some nodes. Their stores spill after a few documents.
 
     // Destroy it when the node stops. The runtime and the disk must outlive it.
     SimSearchPort(SimRuntime& runtime, Dispatcher& dispatcher, SimDisk& disk, uint64_t seed)
         : runtime_(runtime),
           dispatcher_(dispatcher),
           dice_(seed, pb::PORT_SEARCH),
-          runner_(std::bind_front(&SimDisk::execute, &disk), kCacheBytes, StoreOptions::tiny()) {}
+          runner_(std::bind_front(&SimDisk::execute, &disk), kCacheBytes, StoreOptions::tiny(),
+                  kIndexingBytes << seed % 8) {}
 
     void handle(Message message) override {
         uint64_t at_us = runtime_.now_us() + delay_us();

@@ -71,6 +71,13 @@ TEST(ShardCopies, batches_are_dropped_when_all_data_replicas_have_them_or_the_ta
     EXPECT_FALSE(plan_copies(forced, group, {"b", 5, true, true})) << "a replica that lacks batches cannot take over";
 }
 
+TEST(ShardCopies, a_trim_waits_only_for_replicas_that_keep_up) {
+    const pb::Group group = shard_on_a_and_b(pb::GroupReplica::STAYS);
+    const pb::ShardCopies first = plan_copies({}, group, {"b", 5}).value();
+    EXPECT_EQ(plan_copies(first, group, {.node = "a", .durable = 9, .awaited_from = 5})->dropped(), 5U);
+    EXPECT_EQ(plan_copies(first, group, {.node = "a", .durable = 9, .awaited_from = 6})->dropped(), 9U);
+}
+
 TEST(ShardCopies, a_leaving_replica_drops_nothing_after_the_hand_over) {
     const pb::Group group = shard_on_a_and_b(pb::GroupReplica::GOES);
     EXPECT_EQ(plan_copies({}, group, {"a", 9, true})->dropped(), 9U);
