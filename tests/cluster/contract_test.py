@@ -2,12 +2,15 @@
 
 A new kind of replicated data adds a class here. One cluster holds all kinds at once, as a real one does.
 """
+import base64
 import contextlib
 import json
 import os
+import re
 import shutil
 import sys
 
+from etcd_kit import Gateway, serve_etcd_api
 from harness import PATIENCE_S, ClusterTest, free_port, main, wait_until
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "s3"))
@@ -26,7 +29,7 @@ def succeed(cluster, *arguments):
 
 
 def start_with_gateways(cluster):
-    return start_with_s3(serve_search(cluster))
+    return start_with_s3(serve_search(serve_etcd_api(cluster)))
 
 
 def s3_of(cluster):
@@ -108,6 +111,23 @@ class Bucket:
         return nodes_of_table(cluster, "s3.photos.")
 
 
+class EtcdKeys:
+    content = b"leader"
+    short_as = Table.short_as
+
+    @staticmethod
+    def client(cluster):
+        return contextlib.closing(Gateway(cluster.running()[0].etcd_port))
+
+    def write(self, cluster):
+        with self.client(cluster) as etcd:
+            etcd.await_healthy().put("key", self.content)
+
+    def read(self, cluster):
+        with self.client(cluster) as etcd:
+            return base64.b64decode(etcd.get("key")["value"])
+
+
 class Shard:
     """Two data replicas and a witness. One document is in segment files, and the other only in the log."""
     content = ("flushed", "logged")
@@ -128,13 +148,15 @@ class Shard:
         with self.client(cluster) as search:
             return tuple(search.ok("GET", f"/logs/_source/{number}")["text"] for number in (0, 1))
 
-    def nodes(self, cluster):
+    def table(self, cluster):
         with self.client(cluster) as search:
-            uuid = search.ok("GET", "/logs/_settings")["logs"]["settings"]["index"]["uuid"]
-        return nodes_of_table(cluster, f"search:{uuid}:")
+            return "search:" + search.ok("GET", "/logs/_settings")["logs"]["settings"]["index"]["uuid"] + ":0"
+
+    def nodes(self, cluster):
+        return nodes_of_table(cluster, self.table(cluster))
 
 
-KINDS = (RootGroup(), Chunks(), Stripes(), Table(), Bucket(), Shard())
+KINDS = (RootGroup(), Chunks(), Stripes(), Table(), Bucket(), EtcdKeys(), Shard())
 
 
 class Contract(ClusterTest):
@@ -145,8 +167,8 @@ class Contract(ClusterTest):
         self.await_green(cluster.nodes[0], "/health")
         return cluster
 
-    def assert_all_is_there(self, cluster):
-        for kind in KINDS:
+    def assert_all_is_there(self, cluster, kinds=KINDS):
+        for kind in kinds:
             with self.subTest(kind=type(kind).__name__):
                 self.assertEqual(kind.read(cluster), kind.content)
 
@@ -177,7 +199,8 @@ class Contract(ClusterTest):
     def joined(cluster, node_id):
         node = cluster.join(node_id)
         serve_search(cluster, [node])
-        node.s3_port = free_port()
+        node.s3_port, node.etcd_port = free_port(), free_port()
+        node.flags["etcd-api-listen"] = f"127.0.0.1:{node.etcd_port}"
         node.flags.update({"s3-listen": f"127.0.0.1:{node.s3_port}", "root-access-key": KEY, "root-secret-key": SECRET})
         return node
 
@@ -249,6 +272,47 @@ class Contract(ClusterTest):
         self.destroy(drained)
         self.assertNotIn(drained.node_id, Table().nodes(cluster) + Bucket().nodes(cluster) + Shard().nodes(cluster))
         self.assert_all_is_there(cluster)
+
+    def test_a_forced_recovery_keeps_what_the_survivors_hold(self):
+        cluster = self.filled(3)
+        groups = json.loads(succeed(cluster, "cluster", "groups", "--json"))
+        group = {one["table"]: one for one in groups}[Shard().table(cluster)]
+        first, second, witness = (cluster.node(replica["node"]) for replica in
+                                  sorted(group["replicas"], key=lambda replica: bool(replica.get("witness"))))
+
+        def recover(node, *flags):
+            return succeed(cluster, "cluster", "recover", "--force", f"--data-dir={node.data_dir}", *flags).decode()
+        cluster.await_caught_up()
+        for node in cluster.nodes:
+            node.kill()
+        self.destroy(second)
+        recover(witness, re.search(r"--founding=\S+", recover(first)).group())
+        for node in (first, witness):
+            node.start()
+        succeed(cluster, "cluster", "add", witness.node_id, witness.address, f"--servers={first.address}")
+        succeed(cluster, "cluster", "recover-tables", "--force")
+        self.assert_all_is_there(cluster)
+
+        first.kill()
+        self.destroy(witness)
+        recover(first)
+        first.start()
+        succeed(cluster, "cluster", "recover-tables", "--force")
+        self.assert_all_is_there(cluster, [kind for kind in KINDS if not isinstance(kind, Stripes)])
+        lost = cluster.sandstore("fs", "cat", "/cold/file", "--timeout=1s")  # One fragment of three is left.
+        self.assertNotEqual(lost.returncode, 0)
+
+    def test_the_loss_of_a_zone_stops_nothing(self):
+        cluster = self.filled(5, zones="node-1=a,node-2=a,node-3=b,node-4=b,node-5=c")
+        wait_until("nothing depends on one zone", lambda: b"failure domain" not in cluster.nodes[0].get("/health")[1])
+        for node in cluster.nodes[:2]:
+            self.destroy(node)
+        cluster.await_leader()
+        self.assert_all_is_there(cluster)
+        for kind in KINDS:
+            if not isinstance(kind, (Stripes, Bucket)):  # These two create what exists by now.
+                kind.write(cluster)
+        s3_of(cluster).put("photos/later", Bucket.content)
 
     def test_a_cluster_that_shrinks_is_judged_against_its_configured_redundancy(self):
         cluster = self.filled(3)
