@@ -8,7 +8,7 @@
 #include <memory>
 #include <utility>
 
-#include "search/shard/document_writer.h"
+#include "search/shard/batch_indexer.h"
 #include "search/store/surviving_documents.h"
 
 namespace sandstore::search {
@@ -78,7 +78,7 @@ class Salvage {
     }
 
     // Returns what is lost.
-    std::string write(ShardStore& store, DocumentWriter& writer) {
+    std::string write(ShardStore& store, BatchIndexer& writer) {
         ShardState state;
         if (base_->rank != 0) state.decode(*base_->documents.user_data());
         if (!is_complete()) use_newest_definition(&state);
@@ -172,7 +172,7 @@ class Salvage {
         return text;
     }
 
-    void apply_tail(DocumentWriter& writer, ShardState* state, std::string* loss) const {
+    void apply_tail(BatchIndexer& writer, ShardState* state, std::string* loss) const {
         const uint64_t missing = request_.dropped - std::min(request_.dropped, state->batches);
         const bool is_counted = missing < kCountedBatchesMax;
         if (missing > 0 && base_->rank != 0) {
@@ -222,7 +222,7 @@ SalvageResult salvage(FileSystem& files, BlockCache& cache, IndexingMemory& memo
     if (!work.plan() && !request.is_forced) corrupt("some documents are intact on no reachable replica");
     ShardStore store(files, cache, replica.copy_path(), options);
     IndexingMemory::Account account(memory, store);
-    DocumentWriter writer(store, memory, account);
+    BatchIndexer writer(store, memory, account);
     return {true, work.write(store, writer)};
 }
 

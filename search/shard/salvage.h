@@ -34,7 +34,7 @@ struct SalvageResult {
 };
 
 // The replica must be closed; its files stay unchanged. Throws corrupt() if documents would be lost and the request is
-// not forced, or if there are no files to read; also the errors of DocumentWriter.
+// not forced, or if there are no files to read; also the errors of BatchIndexer.
 SalvageResult salvage(FileSystem& files, BlockCache& cache, IndexingMemory& memory, const StoreOptions& options,
                       const ReplicaFiles& replica, const SalvageRequest& request, const JobInputs& inputs);
 

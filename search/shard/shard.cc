@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "search/shard/batch.h"
-#include "search/shard/document_writer.h"
+#include "search/shard/batch_indexer.h"
 #include "search/shard/write_decider.h"
 
 namespace sandstore::search {
@@ -64,7 +64,7 @@ void Shard::apply(std::string_view bytes, int64_t wall_ms) {
     is_within_batch_ = true;
     if (!batch.definition.empty()) state_.definition = keep_newest(batch.definition);
     if (state_.definition == nullptr) corrupt("the first batch of ", directory_, " has no index definition");
-    DocumentWriter(store_, indexing_memory_, indexing_account_).apply(batch, &state_);
+    BatchIndexer(store_, indexing_memory_, indexing_account_).apply(batch, &state_);
     is_within_batch_ = false;
 
     if (!batch.operations.empty() && unrefreshed_since_ms_ == 0) {

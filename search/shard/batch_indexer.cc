@@ -1,4 +1,4 @@
-#include "search/shard/document_writer.h"
+#include "search/shard/batch_indexer.h"
 
 namespace sandstore::search {
 namespace {
@@ -19,7 +19,7 @@ uint64_t count_terms(const IndexedDocument& document) {
 
 }  // namespace
 
-void DocumentWriter::put(const Mapping& mapping, const StoredDocument& document, bool is_new_id) {
+void BatchIndexer::put(const Mapping& mapping, const StoredDocument& document, bool is_new_id) {
     const uint64_t document_bytes_max = kLoggedMemoryFactor * memory_.bytes_max();
     const auto index = [&](DocumentMemory* limit) {
         mapping.index(Json::parse(document.source), &indexed_, document.routing, limit);
@@ -34,7 +34,7 @@ void DocumentWriter::put(const Mapping& mapping, const StoredDocument& document,
          " bytes of memory that this node has for it. Give the node more memory, or delete the index");
 }
 
-void DocumentWriter::check_memory() {
+void BatchIndexer::check_memory() {
     unchecked_bytes_ = 0;
     indexed_ = {};
     account_.update();
@@ -49,7 +49,7 @@ void DocumentWriter::check_memory() {
     }
 }
 
-void DocumentWriter::apply(const WriteBatch& batch, ShardState* state, bool follows_loss) {
+void BatchIndexer::apply(const WriteBatch& batch, ShardState* state, bool follows_loss) {
     using Kind = WriteBatch::Operation::Kind;
     const Mapping& mapping = *state->definition->mapping();
     StoredDocument stored;

@@ -11,10 +11,10 @@ namespace sandstore::search {
 
 // Besides the store's errors, functions throw 429 if a full disk leaves no memory, and 500 for a document that a node
 // with more memory has accepted and that this one cannot hold. The store then has a part of the batch.
-class DocumentWriter {
+class BatchIndexer {
  public:
     // `account` is that of `store`. All must outlive the writer.
-    DocumentWriter(ShardStore& store, IndexingMemory& memory, IndexingMemory::Account& account)
+    BatchIndexer(ShardStore& store, IndexingMemory& memory, IndexingMemory::Account& account)
         : store_(store), memory_(memory), account_(account) {}
 
     void put(const Mapping& mapping, const StoredDocument& document, bool is_new_id);
