@@ -41,6 +41,9 @@ void ResourceMonitor::receive(Message message, Context& context) {
             for (const pb::Group& group : message->groups_changed().groups())
                 owners_[group.id()] = owner_of_table(group.name());
             return;
+        case pb::Envelope::kNodeResources:
+            has_shard_service_ = true;
+            return context.send(pb::ACTOR_SHARDS, message_of(pb::NodeResources(broadcast_)));
         case pb::Envelope::kDiskReply:
             disk_request_ = 0;
             return on_disk_reply(message->disk_reply(), context);
@@ -231,6 +234,7 @@ void ResourceMonitor::broadcast_if_news(Context& context) {
     if (!update_services(context) && !is_news()) return;
     broadcast_ = current_;
     context.send(pb::ACTOR_GROUP_LOGS, message_of(pb::NodeResources(broadcast_)));
+    if (has_shard_service_) context.send(pb::ACTOR_SHARDS, message_of(pb::NodeResources(broadcast_)));
     for (const auto& [group, replica] : replicas_) {
         context.send({pb::ACTOR_RAFT, group}, message_of(resources_for(replica.owner)));
     }

@@ -67,6 +67,7 @@ class ResourceMonitor final : public Actor {
     pb::NodeResources current_;
     pb::NodeResources broadcast_;  // As the replicators know it.
     uint64_t release_after_us_ = 0;
+    bool has_shard_service_ = false;  // It has subscribed, by sending an empty NodeResources.
 
     struct Service {
         bool is_stopped = false;  // As its replicators know it.

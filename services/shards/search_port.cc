@@ -30,9 +30,12 @@ Lane lane_of_job(pb::ShardJob::Kind kind) {
         case pb::ShardJob::EXPIRE:
         case pb::ShardJob::LIST_FILES:
         case pb::ShardJob::READ_FILE:
+        case pb::ShardJob::READ_REMAINS:
             return Lane::kRequests;
         case pb::ShardJob::MERGE:
         case pb::ShardJob::MAINTAIN:
+        case pb::ShardJob::VERIFY:
+        case pb::ShardJob::SALVAGE:
             return Lane::kBackground;
         default:
             return Lane::kWrites;
@@ -47,7 +50,7 @@ class SearchPort final : public Port {
           unflushed_weight_(std::min((kAmpleCacheBytes - 1) / options.cache_bytes + 1, kUnflushedWeightMax)),
           disk_(options.data_directory, options.faults, options.cipher),
           runner_(std::bind_front(&DiskFiles::execute, &disk_), options.cache_bytes,
-                  {.hash_seed = random_seed_of_system()}),
+                  {.hash_seed = random_seed_of_system()}, options.indexing_bytes),
           scrubber_(runtime.base(), runtime.dispatcher(), disk_, options.scrub_bytes_per_s),
           jobs_(
               host_.metrics().gauge("sandstore_search_jobs", "Jobs that wait for or run on search's worker threads.")),
@@ -96,7 +99,8 @@ class SearchPort final : public Port {
         host_.reply(reply_to(job->request), {pb::PORT_SEARCH}, std::move(*job->reply));
         if (!JobRunner::is_ordered(job->request)) return;
         const pb::ShardJob& done = job->request->shard_job();
-        if (done.kind() == pb::ShardJob::OPEN || done.kind() == pb::ShardJob::END_COPY) scrubber_.add(done.group());
+        const bool has_new_files = done.kind() == pb::ShardJob::END_COPY || done.kind() == pb::ShardJob::SALVAGE;
+        if (done.kind() == pb::ShardJob::OPEN || has_new_files) scrubber_.add(done.group());
         if (done.kind() == pb::ShardJob::CLOSE) scrubber_.remove(done.group());
         const auto queue = ordered_.find(done.group());
         queue->second.pop_front();
@@ -116,6 +120,7 @@ class SearchPort final : public Port {
     Gauge& jobs_;
     Gauge& cache_bytes_;
     const MemoryProbe cache_probe_{MemoryUse::kSearchCache, std::bind_front(&JobRunner::limit_cache, &runner_)};
+    const MemoryProbe indexing_probe_{MemoryUse::kIndexing, [this](uint64_t) { return runner_.indexing_bytes_used(); }};
     size_t job_count_ = 0;
     std::atomic<bool> is_stopping_ = false;
     std::map<uint32_t, std::deque<std::shared_ptr<Job>>> ordered_;  // By group. The first job of each is running.
