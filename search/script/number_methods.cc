@@ -1,0 +1,155 @@
+// The methods of Math and of the boxed numbers. Painless has only the `double` form of each method of Math.
+#include <charconv>
+#include <cmath>
+
+#include "search/analysis/unicode.h"
+#include "search/base/values.h"
+#include "search/script/methods.h"
+
+namespace sandstore::search::painless {
+namespace {
+
+template <double (*Compute)(double)>
+Value real_function(const Invocation& call) {
+    return Value::of_double(Compute(call.real(0)));
+}
+
+template <Type To>
+Value converted(const Invocation& call) {
+    return call.machine.cast(call.self, To, true);
+}
+
+// NaN wins, and -0.0 is below 0.0.
+Value real_extreme(const Invocation& call, bool wants_max) {
+    const double a = call.real(0);
+    const double b = call.real(1);
+    if (std::isnan(a) || std::isnan(b)) return Value::of_double(NAN);
+    return Value::of_double((sortable_of(a) > sortable_of(b)) == wants_max ? a : b);
+}
+
+// Halves are rounded up. Adding 0.5 first would round twice.
+Value round_to_long(const Invocation& call) {
+    const double below = std::floor(call.real(0));
+    return convert_number(Value::of_double(call.real(0) - below >= 0.5 ? below + 1 : below), Type::kLong);
+}
+
+// C defines powers of 1 that Java does not.
+Value power(const Invocation& call) {
+    const bool is_undefined = std::abs(call.real(0)) == 1 && !std::isfinite(call.real(1));
+    return Value::of_double(is_undefined ? NAN : std::pow(call.real(0), call.real(1)));
+}
+
+Value ordering_of_arguments(const Invocation& call) {
+    return Value::of_int(call.machine.compare(call.arguments[0], call.arguments[1]));
+}
+
+[[noreturn]] void fail_number_format(std::string_view text) {
+    throw_java(kNumberFormat, "For input string: \"", text, "\"");
+}
+
+Value parse_whole(const Invocation& call, Type type) {
+    const std::string text = call.machine.text_of(call.arguments[0]);
+    std::string digits;
+    append_ascii_digits(text, &digits);  // Java reads the digits of any script, unless they take two units.
+    const std::optional<int64_t> number = digits.size() == utf16_length(text) ? parse_int64(digits) : std::nullopt;
+    if (!number || convert_number(Value::of_long(*number), type).integer != *number) fail_number_format(text);
+    return Value::of_integer(type, *number);
+}
+
+template <typename Real>
+Real parse_real(const Invocation& call) {
+    call.string(0);
+    const std::string given = call.machine.text_of(call.arguments[0]);
+    std::string_view text = given;
+    while (!text.empty() && static_cast<uint8_t>(text.front()) <= ' ') text.remove_prefix(1);
+    while (!text.empty() && static_cast<uint8_t>(text.back()) <= ' ') text.remove_suffix(1);
+    const Real sign = text.starts_with('-') ? -1 : 1;
+    if (text.starts_with('-') || text.starts_with('+')) text.remove_prefix(1);
+    if (text == "NaN" || text == "Infinity") return text == "NaN" ? NAN : sign * INFINITY;
+    if (text.starts_with("0x") || text.starts_with("0X")) refuse("parsing hexadecimal floating-point numbers");
+    if (text.find_first_of(".0123456789") != 0) fail_number_format(given);
+    if ((text.back() | 0x20) == 'f' || (text.back() | 0x20) == 'd') text.remove_suffix(1);
+    Real number = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    if (end != text.data() + text.size()) fail_number_format(given);
+    if (error != std::errc()) refuse("parsing the number [", given, "], which is out of range");
+    return sign * number;
+}
+
+Value parse_boolean(const Invocation& call) {
+    std::string text = call.machine.text_of(call.arguments[0]);
+    for (char& letter : text) letter = static_cast<char>(letter | 0x20);
+    return Value::of_bool(text == "true");
+}
+
+}  // namespace
+
+std::vector<Method> number_methods() {
+    using enum Type;
+    using Call = const Invocation&;
+    return {
+        {kVoid, "Math.abs", {kDouble}, kDouble, real_function<::fabs>},
+        {kVoid, "Math.ceil", {kDouble}, kDouble, real_function<::ceil>},
+        {kVoid, "Math.floor", {kDouble}, kDouble, real_function<::floor>},
+        {kVoid, "Math.rint", {kDouble}, kDouble, real_function<::rint>},
+        {kVoid, "Math.sqrt", {kDouble}, kDouble, real_function<::sqrt>},
+        {kVoid, "Math.cbrt", {kDouble}, kDouble, real_function<::cbrt>},
+        {kVoid, "Math.exp", {kDouble}, kDouble, real_function<::exp>},
+        {kVoid, "Math.log", {kDouble}, kDouble, real_function<::log>},
+        {kVoid, "Math.log10", {kDouble}, kDouble, real_function<::log10>},
+        {kVoid, "Math.log1p", {kDouble}, kDouble, real_function<::log1p>},
+        {kVoid, "Math.sin", {kDouble}, kDouble, real_function<::sin>},
+        {kVoid, "Math.cos", {kDouble}, kDouble, real_function<::cos>},
+        {kVoid, "Math.tan", {kDouble}, kDouble, real_function<::tan>},
+        {kVoid, "Math.asin", {kDouble}, kDouble, real_function<::asin>},
+        {kVoid, "Math.acos", {kDouble}, kDouble, real_function<::acos>},
+        {kVoid, "Math.atan", {kDouble}, kDouble, real_function<::atan>},
+        {kVoid, "Math.tanh", {kDouble}, kDouble, real_function<::tanh>},
+        {kVoid,
+         "Math.atan2",
+         {kDouble, kDouble},
+         kDouble,
+         [](Call c) { return Value::of_double(std::atan2(c.real(0), c.real(1))); }},
+        {kVoid,
+         "Math.signum",
+         {kDouble},
+         kDouble,
+         [](Call c) { return Value::of_double(std::abs(c.real(0)) > 0 ? std::copysign(1.0, c.real(0)) : c.real(0)); }},
+        {kVoid, "Math.pow", {kDouble, kDouble}, kDouble, power},
+        {kVoid, "Math.max", {kDouble, kDouble}, kDouble, [](Call c) { return real_extreme(c, true); }},
+        {kVoid, "Math.min", {kDouble, kDouble}, kDouble, [](Call c) { return real_extreme(c, false); }},
+        {kVoid, "Math.round", {kDouble}, kLong, round_to_long},
+        {kVoid, "Integer.parseInt", {kString}, kInt, [](Call c) { return parse_whole(c, kInt); }},
+        {kVoid, "Long.parseLong", {kString}, kLong, [](Call c) { return parse_whole(c, kLong); }},
+        {kVoid, "Float.parseFloat", {kString}, kFloat, [](Call c) { return Value::of_float(parse_real<float>(c)); }},
+        {kVoid,
+         "Double.parseDouble",
+         {kString},
+         kDouble,
+         [](Call c) { return Value::of_double(parse_real<double>(c)); }},
+        {kVoid, "Boolean.parseBoolean", {kString}, kBoolean, parse_boolean},
+        {kVoid, "Integer.compare", {kInt, kInt}, kInt, ordering_of_arguments},
+        {kVoid, "Long.compare", {kLong, kLong}, kInt, ordering_of_arguments},
+        {kVoid, "Double.compare", {kDouble, kDouble}, kInt, ordering_of_arguments},
+        {kVoid, "Double.isNaN", {kDouble}, kBoolean, [](Call c) { return Value::of_bool(std::isnan(c.real(0))); }},
+        {kVoid, "Double.isInfinite", {kDouble}, kBoolean, [](Call c) { return Value::of_bool(std::isinf(c.real(0))); }},
+        {kVoid,
+         "Double.isFinite",
+         {kDouble},
+         kBoolean,
+         [](Call c) { return Value::of_bool(std::isfinite(c.real(0))); }},
+        {kNumber, "intValue", {}, kInt, converted<kInt>},
+        {kNumber, "longValue", {}, kLong, converted<kLong>},
+        {kNumber, "floatValue", {}, kFloat, converted<kFloat>},
+        {kNumber, "doubleValue", {}, kDouble, converted<kDouble>},
+        {kNumber,
+         "compareTo",
+         {kDef},
+         kInt,
+         [](Call c) {
+             return Value::of_int(c.machine.compare(c.self, c.machine.cast(c.arguments[0], c.self.type, false)));
+         }},
+    };
+}
+
+}  // namespace sandstore::search::painless

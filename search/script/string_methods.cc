@@ -1,0 +1,233 @@
+// The methods of String and StringBuilder.
+#include <algorithm>
+
+#include "search/analysis/unicode.h"
+#include "search/script/methods.h"
+
+namespace sandstore::search::painless {
+namespace {
+
+// Searches the receiver for the first argument, and charges for each comparison. `from` may be beyond the end.
+size_t find_argument(const Invocation& call, size_t from, bool is_backward = false) {
+    const std::u16string& text = call.text();
+    const std::u16string& needle = call.string(0);
+    if (needle.size() > text.size()) return std::u16string::npos;
+    const size_t last = text.size() - needle.size();
+    for (size_t count = from; count <= last; ++count) {
+        const size_t at = is_backward ? last - count : count;
+        const size_t equal = std::mismatch(needle.begin(), needle.end(), text.data() + at).first - needle.begin();
+        call.machine.work((equal + 1 + count % 8) / 8);
+        if (equal == needle.size()) return at;
+    }
+    return std::u16string::npos;
+}
+
+Value found_at(size_t position) {
+    return Value::of_int(position == std::u16string::npos ? -1 : static_cast<int64_t>(position));
+}
+
+Value substring(const Invocation& call) {
+    const auto size = static_cast<int64_t>(call.text().size());
+    const int64_t begin = call.integer(0);
+    const int64_t end = call.arguments.size() > 1 ? call.integer(1) : size;
+    if (begin < 0 || begin > end || end > size)
+        throw_java(kOutOfBounds, "begin ", begin, ", end ", end, ", length ", size);
+    return call.machine.make_string(call.text().substr(begin, end - begin));
+}
+
+bool is_cased(char16_t unit) {
+    return (character_classes(unit) & (kLowerCaseClass | kUpperCaseClass)) != 0;
+}
+
+// Java applies Unicode's special casing, in which a letter can become several or depend on its neighbours.
+Value to_lower_case(const Invocation& call) {
+    const std::u16string& text = call.text();
+    call.machine.work(text.size());
+    std::u16string prepared;
+    for (size_t at = 0; at < text.size(); ++at) {
+        const bool ends_word =
+            text[at] == u'Σ' && at > 0 && is_cased(text[at - 1]) && (at + 1 == text.size() || !is_cased(text[at + 1]));
+        prepared += ends_word ? u'ς' : text[at];
+        if (text[at] == u'İ') prepared.replace(prepared.size() - 1, 1, u"i\u0307");
+    }
+    std::string lower;
+    append_lower_case(call.machine.text_of(call.machine.make_string(std::move(prepared))), &lower);
+    return call.machine.make_string(lower);
+}
+
+Value to_upper_case(const Invocation& call) {
+    call.machine.work(call.text().size());
+    std::u16string prepared;
+    for (const char16_t unit : call.text()) {
+        if (std::u16string_view(u"\u0149\u01F0\u0390\u03B0\u0587").find(unit) != std::u16string_view::npos ||
+            (unit >= 0x1E96 && unit <= 0x1E9A) || (unit >= 0x1F50 && unit <= 0x1FFC) || (unit >> 5) == (0xFB00 >> 5)) {
+            refuse("toUpperCase() of ligatures and of some letters with several accents");
+        }
+        prepared.append(unit == u'ß' ? 2 : 1, unit == u'ß' ? u'S' : unit);
+    }
+    std::string upper;
+    append_upper_case(call.machine.text_of(call.machine.make_string(std::move(prepared))), &upper);
+    return call.machine.make_string(upper);
+}
+
+Value equals_ignoring_case(const Invocation& call) {
+    if (call.arguments[0].is_null() || call.string(0).size() != call.text().size()) return Value::of_bool(false);
+    call.machine.work(2 * call.text().size());
+    const auto folded = [&](Value value) {
+        std::string upper;
+        std::string lower;
+        append_upper_case(call.machine.text_of(value), &upper);
+        append_lower_case(upper, &lower);
+        return lower;
+    };
+    return Value::of_bool(folded(call.self) == folded(call.arguments[0]));
+}
+
+Value trim(const Invocation& call) {
+    std::u16string_view text = call.text();
+    call.machine.work(text.size() / 8);
+    while (!text.empty() && text.front() <= u' ') text.remove_prefix(1);
+    while (!text.empty() && text.back() <= u' ') text.remove_suffix(1);
+    return call.machine.make_string(std::u16string(text));
+}
+
+Value replace(const Invocation& call) {
+    const std::u16string& text = call.text();
+    const std::u16string& needle = call.string(0);
+    const std::u16string& replacement = call.string(1);
+    std::u16string result;
+    size_t copied = 0;
+    for (size_t at = find_argument(call, 0); at != std::u16string::npos;) {
+        call.machine.allocate(2 * replacement.size() + 16);
+        result.append(text, copied, at - copied).append(replacement);
+        copied = at + needle.size();
+        at = find_argument(call, std::max(copied, at + 1));
+    }
+    return call.machine.make_string(std::move(result.append(text, copied)));
+}
+
+Value split_on_token(const Invocation& call) {
+    const std::u16string& text = call.text();
+    const std::u16string& token = call.string(0);
+    const Value parts = call.machine.make(Type::kStringArray);
+    for (size_t from = 0;;) {
+        const size_t end = token.empty() ? std::u16string::npos : find_argument(call, from);
+        call.machine.add(parts, call.machine.make_string(text.substr(from, end - from)));
+        if (end == std::u16string::npos) return parts;
+        from = end + token.size();
+    }
+}
+
+Value join_strings(const Invocation& call) {
+    const Value result = call.machine.make(Type::kString);
+    call.string(0);
+    bool is_first = true;
+    for (const Value part : call.machine.elements(call.arguments[1])) {
+        if (!std::exchange(is_first, false)) call.machine.append_text(call.arguments[0], &result.object->text);
+        call.machine.append_text(call.machine.cast(part, Type::kString, false), &result.object->text);
+    }
+    return result;
+}
+
+Value text_of_values(Machine* machine, Type type, std::initializer_list<Value> values) {
+    const Value result = machine->make(type);
+    for (const Value value : values) machine->append_text(value, &result.object->text);
+    return result;
+}
+
+Value text_of_argument(const Invocation& call) {
+    return text_of_values(&call.machine, Type::kString, {call.arguments[0]});
+}
+
+Value text_length(const Invocation& call) {
+    return Value::of_int(static_cast<int64_t>(call.text().size()));
+}
+
+Value has_affix(const Invocation& call, bool is_prefix) {
+    const std::u16string& affix = call.string(0);
+    call.machine.work(affix.size() / 8);
+    return Value::of_bool(is_prefix ? call.text().starts_with(affix) : call.text().ends_with(affix));
+}
+
+}  // namespace
+
+std::vector<Method> string_methods() {
+    using enum Type;
+    using Call = const Invocation&;
+    return {
+        {kString, "length", {}, kInt, text_length},
+        {kString, "isEmpty", {}, kBoolean, [](Call c) { return Value::of_bool(c.text().empty()); }},
+        {kString,
+         "charAt",
+         {kInt},
+         kChar,
+         [](Call c) { return Value::of_integer(kChar, c.text()[checked_index(c.integer(0), c.text().size())]); }},
+        {kString, "substring", {kInt}, kString, substring},
+        {kString, "substring", {kInt, kInt}, kString, substring},
+        {kString,
+         "contains",
+         {kString},
+         kBoolean,
+         [](Call c) { return Value::of_bool(find_argument(c, 0) != std::u16string::npos); }},
+        {kString, "indexOf", {kString}, kInt, [](Call c) { return found_at(find_argument(c, 0)); }},
+        {kString,
+         "indexOf",
+         {kString, kInt},
+         kInt,
+         [](Call c) { return found_at(find_argument(c, std::clamp<int64_t>(c.integer(1), 0, c.text().size()))); }},
+        {kString, "lastIndexOf", {kString}, kInt, [](Call c) { return found_at(find_argument(c, 0, true)); }},
+        {kString, "startsWith", {kString}, kBoolean, [](Call c) { return has_affix(c, true); }},
+        {kString, "endsWith", {kString}, kBoolean, [](Call c) { return has_affix(c, false); }},
+        {kString, "toLowerCase", {}, kString, to_lower_case},
+        {kString, "toUpperCase", {}, kString, to_upper_case},
+        {kString, "equalsIgnoreCase", {kString}, kBoolean, equals_ignoring_case},
+        {kString,
+         "compareTo",
+         {kString},
+         kInt,
+         [](Call c) { return Value::of_int(c.machine.compare(c.self, c.arguments[0])); }},
+        {kString, "trim", {}, kString, trim},
+        {kString, "replace", {kString, kString}, kString, replace},
+        {kString, "splitOnToken", {kString}, kStringArray, split_on_token},
+        {kString,
+         "concat",
+         {kString},
+         kString,
+         [](Call c) {
+             c.string(0);
+             return text_of_values(&c.machine, kString, {c.self, c.arguments[0]});
+         }},
+        {kVoid, "String.valueOf", {kDef}, kString, text_of_argument},
+        {kVoid, "Integer.toString", {kInt}, kString, text_of_argument},
+        {kVoid, "Long.toString", {kLong}, kString, text_of_argument},
+        {kVoid, "Double.toString", {kDouble}, kString, text_of_argument},
+        {kVoid, "String.join", {kString, kCollection}, kString, join_strings},
+        {kVoid, "new StringBuilder", {}, kStringBuilder, [](Call c) { return c.machine.make(kStringBuilder); }},
+        {kVoid,
+         "new StringBuilder",
+         {kString},
+         kStringBuilder,
+         [](Call c) {
+             c.string(0);
+             return text_of_values(&c.machine, kStringBuilder, {c.arguments[0]});
+         }},
+        {kStringBuilder, "length", {}, kInt, text_length},
+        {kStringBuilder,
+         "append",
+         {kDef},
+         kStringBuilder,
+         [](Call c) {
+             c.self.object->text += text_of_argument(c).object->text;
+             return c.self;
+         }},
+        {kObject, "toString", {}, kString, [](Call c) { return text_of_values(&c.machine, kString, {c.self}); }},
+        {kObject,
+         "equals",
+         {kDef},
+         kBoolean,
+         [](Call c) { return Value::of_bool(c.machine.equals(c.self, c.arguments[0])); }},
+        {kObject, "hashCode", {}, kInt, [](Call c) { return Value::of_int(c.machine.hash(c.self)); }},
+    };
+}
+
+}  // namespace sandstore::search::painless
