@@ -30,6 +30,7 @@ std::unique_ptr<Aggregator> Aggregator::make(const Spec& spec, bool has_one_owne
 Aggregator::Aggregator(const Spec& spec, Collection* collection)
     : spec_(spec), collection_(collection), budget_(collection->budget) {
     if (spec.has_field()) source_ = make_source(spec);
+    if (spec.script && spec.script->uses_score()) collection->needs_scores = true;
 }
 
 std::unique_ptr<ValueSource> Aggregator::make_source(const Spec& spec) {
@@ -45,6 +46,7 @@ void Aggregator::collect(const DocumentBatch& batch) {
         if (source_ != nullptr) source_->open(*segment_at(segment_).reader);
         open_segment(segment_);
     }
+    if (source_ != nullptr) source_->set_scores(batch.scores);
     collect_batch(batch);
 }
 

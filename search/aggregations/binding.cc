@@ -1,5 +1,6 @@
 #include "search/aggregations/binding.h"
 
+#include "search/aggregations/scripted_values.h"
 #include "search/base/error.h"
 #include "search/mapping/mapping.h"
 #include "search/query/query.h"
@@ -122,6 +123,7 @@ Binding::Binding(const Spec& spec, const QueryContext& context) {
         origin = Origin::kField;
     }
     bind_type(spec, type, this);
+    if (spec.script) bind_script(spec, this);
     if (spec.field == "_index") {
         missing = {ValueKind::kString, 0, context.index_name};
     } else if (!spec.missing.is_null() && (field != nullptr || origin != Origin::kField)) {
@@ -130,6 +132,8 @@ Binding::Binding(const Spec& spec, const QueryContext& context) {
         kind = missing.kind;
         origin = std::max(origin, Origin::kMissingOnly);
     }
+    if (spec.script) field = nullptr;  // Its column says nothing about the script's values.
+    if (spec.script && spec.field.empty()) origin = Origin::kField;
     if (spec.is_histogram()) bind_histogram(spec, context.now_ms, this);
     for (const RangeSpec& range : spec.ranges) {
         ranges.push_back({bind_range_end(spec, *this, range.from, -INFINITY, context.now_ms),

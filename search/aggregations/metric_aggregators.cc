@@ -88,14 +88,19 @@ class CardinalityAggregator final : public MetricAggregator<DistinctCounter> {
 
  private:
     void open_segment(size_t /*segment*/) override {
-        if (!source_->is_string()) return;
         by_ordinal_.clear();
+        fit_ordinals();
+    }
+
+    void fit_ordinals() {
+        if (!source_->is_string()) return;
         grow_charged(&by_ordinal_, has_one_owner_ ? source_->ordinal_count() / 64 + 1 : source_->ordinal_count(),
                      budget_);
     }
 
     void collect_batch(const DocumentBatch& batch) override {
         const ValueBatch read_values = read(batch);
+        fit_ordinals();  // A script's strings get their ordinals as they are read.
         if (source_->is_string() && has_one_owner_) {
             for (const int64_t ordinal : read_values.values) by_ordinal_[ordinal >> 6] |= uint64_t{1} << (ordinal & 63);
             return;

@@ -3,6 +3,7 @@
 #include <span>
 
 #include "search/aggregations/result.h"
+#include "search/aggregations/script_pipelines.h"
 #include "search/aggregations/tables.h"
 #include "search/base/error.h"
 
@@ -171,9 +172,15 @@ Result run_sibling_pipeline(const Spec& pipeline, const Spec& parent, const std:
     return result;
 }
 
+std::optional<double> read_path(const Spec& pipeline, const Spec& parent, const Bucket& bucket, const Path& path,
+                                const Reduction& reduction) {
+    return PathReader(pipeline, reduction).read(parent, bucket, path.steps);
+}
+
 void run_parent_pipeline(size_t position, Result* parent, const Reduction& reduction) {
     const Spec& pipeline = parent->spec->children[position];
     if (pipeline.type == Type::kBucketSort) return run_bucket_sort(pipeline, parent, reduction);
+    if (pipeline.is_script_pipeline()) return run_script_pipeline(position, parent, reduction);
     const PathReader reader(pipeline, reduction);
     double sum = 0;
     std::optional<double> previous;

@@ -58,7 +58,10 @@ double value_of(const Result& result, std::string_view name);
 // `siblings` are the results of `parent`'s children before `pipeline`.
 Result run_sibling_pipeline(const Spec& pipeline, const Spec& parent, const std::vector<Result>& siblings,
                             const Reduction& reduction);
-// Runs the child at `position`, which is a derivative, a cumulative_sum or a bucket_sort.
+// The value at `path` in a bucket of `parent`. A gap is 0 or NaN. Empty if a pipeline on the path has no value there.
+std::optional<double> read_path(const Spec& pipeline, const Spec& parent, const Bucket& bucket, const Path& path,
+                                const Reduction& reduction);
+// Runs the child at `position`, which is a pipeline that works on the buckets of its parent.
 void run_parent_pipeline(size_t position, Result* parent, const Reduction& reduction);
 
 // Returns the response's "aggregations".

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -9,9 +10,13 @@
 
 #include "search/base/json.h"
 #include "search/mapping/geo.h"
+#include "search/script/moving_functions.h"
 #include "search/time/rounding.h"
 
 namespace sandstore::search {
+
+class Script;
+
 namespace aggs {
 
 // The order matters: see the predicates of AggregationSpec.
@@ -48,6 +53,10 @@ enum class Type : uint8_t {
     kDerivative,
     kCumulativeSum,
     kBucketSort,
+    kBucketScript,
+    kBucketSelector,
+    kMovingFn,
+    kMovingAvg,
     kMinBucket,
     kMaxBucket,
     kSumBucket,
@@ -118,7 +127,9 @@ struct AggregationSpec {
     bool is_percentiles() const { return type == Type::kPercentiles || type == Type::kPercentileRanks; }
     bool is_pipeline() const { return type >= Type::kDerivative; }
     bool is_sibling_pipeline() const { return type >= Type::kMinBucket; }
-    bool has_field() const { return !field.empty(); }
+    bool is_script_pipeline() const { return type >= Type::kBucketScript && type <= Type::kMovingAvg; }
+    bool has_named_paths() const { return type == Type::kBucketScript || type == Type::kBucketSelector; }
+    bool has_field() const { return !field.empty() || (script != nullptr && !is_pipeline()); }  // Or a script's values.
     std::optional<size_t> find_child(std::string_view child_name) const;
 
     Type type = Type::kRoot;
@@ -129,6 +140,7 @@ struct AggregationSpec {
     std::vector<AggregationSpec> children;
 
     std::string field;
+    std::shared_ptr<const Script> script;
     Json missing;
     std::string format;
     std::string value_type;
@@ -179,6 +191,11 @@ struct AggregationSpec {
     bool inserts_zeros = false;  // `gap_policy`
     int64_t unit_ms = 0;
     int64_t from = 0;
+    std::vector<std::pair<std::string, aggs::Path>> named_paths;  // `buckets_path`, by the script's parameter.
+    int64_t window = 5;
+    int64_t shift = 0;
+    int64_t predict = 0;
+    MovingModel moving_model;
 };
 
 namespace aggs {

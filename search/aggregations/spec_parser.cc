@@ -1,9 +1,11 @@
 // The structure of an aggregation request: names, types and sub-aggregations.
 #include <algorithm>
 
+#include "search/aggregations/script_pipelines.h"
 #include "search/aggregations/spec.h"
 #include "search/base/error.h"
 #include "search/query/query.h"
+#include "search/script/script.h"
 
 namespace sandstore::search {
 
@@ -62,6 +64,10 @@ constexpr TypeInfo kTypes[] = {
     {"derivative", "derivative", " buckets_path gap_policy format unit "},
     {"cumulative_sum", "simple_value", " buckets_path format "},
     {"bucket_sort", "", " sort from size gap_policy "},
+    {"bucket_script", "simple_value", " buckets_path script gap_policy format "},
+    {"bucket_selector", "", " buckets_path script gap_policy "},
+    {"moving_fn", "simple_value", " buckets_path script window shift gap_policy format "},
+    {"moving_avg", "simple_value", " buckets_path model settings window predict minimize gap_policy format "},
     {"min_bucket", "bucket_metric_value", kSiblingOptions},
     {"max_bucket", "bucket_metric_value", kSiblingOptions},
     {"sum_bucket", "simple_value", kSiblingOptions},
@@ -71,9 +77,9 @@ constexpr TypeInfo kTypes[] = {
 static_assert(std::size(kTypes) == static_cast<size_t>(Type::kStatsBucket) + 1);
 
 constexpr std::string_view kUnsupportedTypes =
-    " adjacency_matrix auto_date_histogram bucket_script bucket_selector children diversified_sampler "
+    " adjacency_matrix auto_date_histogram children diversified_sampler "
     "extended_stats_bucket geohex_grid ip_range "
-    "matrix_stats median_absolute_deviation moving_avg moving_fn multi_terms parent percentiles_bucket "
+    "matrix_stats median_absolute_deviation multi_terms parent percentiles_bucket "
     "rare_terms sampler scripted_metric serial_diff significant_terms significant_text "
     "variable_width_histogram weighted_avg ";
 
@@ -163,6 +169,8 @@ class RequestParser {
             spec->filters.push_back({"", body});
         } else if (spec->type == Type::kTopHits) {
             spec->top_hits = body;
+        } else if (spec->is_script_pipeline()) {
+            read_script_pipeline(body, spec);
         } else {
             const std::string_view options = info_of(spec->type).options;
             read_options(body, options, is_listed(options, "field") ? kSourceOptions : "", spec);
@@ -177,7 +185,11 @@ class RequestParser {
             if (!is_listed(options, key) && !is_listed(more_options, key)) {
                 fail(400, "x_content_parse_exception", "[", type, "] unknown field [", key, "]");
             }
-            if (key == "script") unsupported("scripts in the [", type, "] aggregation");
+            if (key == "script") {
+                if (options != info_of(spec->type).options) unsupported("a script as one of several sources of keys");
+                spec->script = Script::compile(value, ScriptContext::kAggregation);
+                continue;
+            }
             if (key == "hdr") unsupported("the [hdr] method of [", type, "]");
             if (key == "sources") {
                 parse_sources(value, spec);

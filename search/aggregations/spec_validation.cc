@@ -99,7 +99,7 @@ void link_order_path(const Spec& parent, SortCriterion* criterion) {
 
 void check_pipeline_parent(const Spec& parent, const Spec& pipeline) {
     const std::string title = str_cat(info_of(pipeline.type).name, " aggregation [", pipeline.name, "]");
-    if (pipeline.type == Type::kBucketSort) {
+    if (pipeline.type == Type::kBucketSort || pipeline.has_named_paths()) {
         if (parent.type == Type::kRoot) validation_failed(title, " must be declared inside of another aggregation");
         if (!parent.is_multi_bucket()) validation_failed(title, " must have a multi-bucket aggregation as parent");
     } else if (!pipeline.is_sibling_pipeline()) {
@@ -123,7 +123,8 @@ void sort_pipeline(const Spec& parent, size_t index, int depth, std::vector<int>
     if (depth > kPipelineChainMax) validation_failed("more than ", kPipelineChainMax, " pipelines read each other");
     (*states)[index] = 1;
     std::vector<const Path*> paths;
-    if (pipeline.type != Type::kBucketSort) paths.push_back(&pipeline.buckets_path);
+    if (!pipeline.buckets_path.steps.empty()) paths.push_back(&pipeline.buckets_path);
+    for (const auto& named : pipeline.named_paths) paths.push_back(&named.second);
     for (const SortCriterion& criterion : pipeline.order) paths.push_back(&criterion.path);
     for (const Path* path : paths) {
         if (!pipeline.is_sibling_pipeline() && (path->text == "_count" || path->text == "_key")) continue;
@@ -173,7 +174,7 @@ void complete_options(Spec* spec) {
                           "bucket_sort");
     }
     if (!spec->is_pipeline()) return;
-    if (spec->buckets_path.steps.empty()) {
+    if (spec->buckets_path.steps.empty() && !spec->has_named_paths()) {
         parsing_error("Missing required field [buckets_path] for aggregation [", spec->name, "]");
     }
     ValueFormat::of_numbers(spec->format);

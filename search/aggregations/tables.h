@@ -86,6 +86,7 @@ class StringTable {
  public:
     explicit StringTable(Budget* budget) : budget_(budget), hashes_(budget) {}
 
+    size_t size() const { return starts_.size() - 1; }
     uint32_t find_or_add(std::string_view text);
     std::string_view operator[](size_t number) const {
         return std::string_view(bytes_).substr(starts_[number], starts_[number + 1] - starts_[number]);

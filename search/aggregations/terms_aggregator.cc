@@ -89,6 +89,13 @@ class TermsAggregator final : public BucketAggregator {
         if (source_->is_string()) grow_charged(&by_ordinal_, source_->ordinal_count(), budget_);
     }
 
+    // A script's strings get their ordinals as they are read.
+    ValueBatch read_terms(std::span<const DocId> documents) {
+        const ValueBatch read = source_->read(documents);
+        if (source_->is_string()) grow_charged(&by_ordinal_, source_->ordinal_count(), budget_);
+        return read;
+    }
+
     // Returns false if the filter rejects the value.
     bool to_term(int64_t* value) {
         if (!source_->is_string()) return filter_.accepts_all() || filter_.accepts(*value);
@@ -102,7 +109,7 @@ class TermsAggregator final : public BucketAggregator {
     }
 
     void route(const DocumentBatch& batch) override {
-        const ValueBatch read = source_->read(batch.documents);
+        const ValueBatch read = read_terms(batch.documents);
         if (counts_by_ordinal()) {
             for (const int64_t ordinal : read.values) ++by_ordinal_[ordinal];
             return;
@@ -203,7 +210,7 @@ class TermsAggregator final : public BucketAggregator {
             source_->open(*segments[position].reader);
             open_segment(position);
             for_live_documents(segments[position], [&](std::span<const DocId> documents) {
-                for (int64_t& term : source_->read(documents).values) {
+                for (int64_t& term : read_terms(documents).values) {
                     if (to_term(&term)) seen.find_or_add(0, term);
                 }
             });

@@ -12,9 +12,12 @@ ValueSource::ValueSource(const Spec& spec, const AggregationContext& context)
     : spec_(spec), binding_(spec, *context.query), budget_(context.query->budget) {
     grow_charged(&values_, kBatchDocumentsMax, budget_);
     grow_charged(&rows_, kBatchDocumentsMax, budget_);
+    if (spec.script)
+        scripted_ = std::make_unique<ScriptedValues>(spec, binding_, *context.query, context.reader->level());
 }
 
 void ValueSource::open(const SegmentReader& segment) {
+    if (scripted_) return scripted_->open(segment);
     const std::string_view path = binding_.field != nullptr ? std::string_view(binding_.field->path) : "";
     if (is_string()) {
         strings_ = spec_.field == "_id" ? segment.ids() : segment.strings(path);
@@ -25,7 +28,22 @@ void ValueSource::open(const SegmentReader& segment) {
     }
 }
 
+ValueBatch ValueSource::read_scripted(std::span<const DocId> documents) {
+    size_t size = 0;
+    for (uint32_t row = 0; row < documents.size(); ++row) {
+        for (const int64_t value : scripted_->read(documents[row], scores_ != nullptr ? scores_[row] : 0)) {
+            grow_charged(&values_, size + 1, budget_);
+            grow_charged(&rows_, size + 1, budget_);
+            values_[size] = value;
+            rows_[size++] = row;
+        }
+    }
+    scores_ = nullptr;
+    return {{values_.data(), size}, rows_.data(), true};
+}
+
 ValueBatch ValueSource::read(std::span<const DocId> documents) {
+    if (scripted_) return read_scripted(documents);
     NumericColumn& column = is_string() ? strings_.ordinals() : numbers_;
     // A `missing` with a fraction makes doubles of an integer field's values.
     const bool widens =
@@ -67,6 +85,7 @@ ValueBatch ValueSource::read(std::span<const DocId> documents) {
 }
 
 std::string_view ValueSource::text(int64_t ordinal) {
+    if (scripted_) return scripted_->texts()[ordinal];
     return static_cast<uint64_t>(ordinal) < strings_.size() ? strings_.value(ordinal) : binding_.missing.text;
 }
 

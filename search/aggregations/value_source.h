@@ -7,6 +7,7 @@
 
 #include "search/aggregations/aggregations.h"
 #include "search/aggregations/binding.h"
+#include "search/aggregations/scripted_values.h"
 #include "search/aggregations/shard_ordinals.h"
 #include "search/store/shard_reader.h"
 
@@ -39,10 +40,12 @@ class ValueSource {
     }
 
     void open(const SegmentReader& segment);
-    ValueBatch read(std::span<const DocId> documents);  // At most kBatchDocumentsMax.
+    ValueBatch read(std::span<const DocId> documents);          // At most kBatchDocumentsMax.
+    void set_scores(const float* scores) { scores_ = scores; }  // Of the next documents, for a script. May be null.
 
-    // For strings, in the open segment. The last ordinal stands for `missing`, and is out of order.
-    size_t ordinal_count() const { return strings_.size() + 1; }
+    // For strings, in the open segment. The last ordinal stands for `missing`, and is out of order. Those of a
+    // script are in no order, and read() adds to them.
+    size_t ordinal_count() const { return scripted_ ? scripted_->texts().size() : strings_.size() + 1; }
     std::string_view text(int64_t ordinal);
     // As ShardOrdinals::of(), after `seen` ordinals of the open segment. Null if there is a `missing`.
     std::shared_ptr<const ShardOrdinals> shard_ordinals(const ShardReader& reader, size_t seen) const;
@@ -50,9 +53,13 @@ class ValueSource {
     int64_t position_of(std::string_view text);
 
  private:
+    ValueBatch read_scripted(std::span<const DocId> documents);
+
     const Spec& spec_;
     Binding binding_;
     Budget* budget_;
+    std::unique_ptr<ScriptedValues> scripted_;
+    const float* scores_ = nullptr;
     StringColumn strings_;
     NumericColumn numbers_;
     std::vector<int64_t> values_;

@@ -48,6 +48,10 @@ HitFetcher::HitFetcher(const ShardSearch& search, const HitOptions& options, con
     }
     for (const auto& [pattern, format] : options.docvalue_fields) want_fields(Wanted::From::kColumn, pattern, format);
     for (const auto& [pattern, format] : options.fields) want_fields(Wanted::From::kSource, pattern, format);
+    if (!options.script_fields.empty()) {
+        script_fields_ =
+            std::make_unique<ScriptFieldReader>(options.script_fields, search.query_context(budget), reader);
+    }
     if (!options.highlight.is_null()) {
         query_context_ = search.query_context(budget);
         const auto analyzed_max = static_cast<size_t>(search.definition->settings().highlight_max_analyzed_offset);
@@ -192,6 +196,7 @@ Json HitFetcher::field_values(const DocAddress& address, const Json& source) con
         if (wanted.from != Wanted::From::kColumn) list = Json();
         for (Json& value : values.items()) list.push(std::move(value));
     }
+    if (script_fields_) script_fields_->add_values(address, &fields);
     budget_->release(bytes);  // The caller charges the rendered hit.
     return fields;
 }
@@ -226,7 +231,7 @@ Json HitFetcher::render(const Hit& hit, Json matched) {
         json.add("_seq_no", document.seq_no);
         json.add("_primary_term", kHitPrimaryTerm);
     }
-    json.add("_score", options_.tracks_scores || sort_.uses_scores() ? Json(hit.score) : Json());
+    json.add("_score", options_.tracks_scores || sort_.sorts_by_score() ? Json(hit.score) : Json());
     if (options_.shows_id && !document.routing.empty()) json.add("_routing", std::move(document.routing));
     if (options_.shows_id) add_ignored_fields(*reader_.segments()[address.segment].reader, address.doc, budget_, &json);
     add_content(address, std::move(document.source), &json);

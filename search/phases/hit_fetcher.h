@@ -67,6 +67,7 @@ class HitFetcher {
     bool parses_source_ = false;
     QueryContext query_context_;
     std::unique_ptr<Highlighter> highlighter_;
+    std::unique_ptr<ScriptFieldReader> script_fields_;
     std::vector<NamedQuery> named_;
     QueryPtr explained_;
     std::optional<Weight> explainer_;

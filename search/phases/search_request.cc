@@ -204,7 +204,7 @@ bool HitOptions::parse_member(const std::string& key, const Json& value) {
     } else if (key == "highlight" && value.is_object()) {
         highlight = value;
     } else if (key == "script_fields" && value.is_object()) {
-        if (!value.members().empty()) unsupported("scripts in [script_fields]");
+        script_fields = parse_script_fields(value);
     } else {
         return false;
     }
@@ -212,6 +212,7 @@ bool HitOptions::parse_member(const std::string& key, const Json& value) {
 }
 
 void HitOptions::complete() {
+    if (!script_fields.empty() && !is_source_given) source.enabled = false;
     if (!stored_fields) return;
     const auto has = [this](std::string_view name) { return std::ranges::count(*stored_fields, name) > 0; };
     if (has("_none_")) {

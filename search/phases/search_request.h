@@ -11,6 +11,7 @@
 
 #include "search/aggregations/aggregations.h"
 #include "search/base/json.h"
+#include "search/phases/script_fields.h"
 #include "search/phases/sort.h"
 #include "search/phases/source_filter.h"
 #include "search/suggest/suggest.h"
@@ -39,6 +40,7 @@ struct HitOptions {
     bool shows_id = true;  // False with "stored_fields": "_none_".
     std::vector<FieldFormat> docvalue_fields;
     std::vector<FieldFormat> fields;
+    std::vector<ScriptField> script_fields;
     Json highlight;
     bool shows_version = false;
     bool shows_seq_no = false;

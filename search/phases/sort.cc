@@ -6,6 +6,7 @@
 #include "search/base/error.h"
 #include "search/base/values.h"
 #include "search/phases/computed_sort.h"
+#include "search/phases/script_sort.h"
 
 namespace sandstore::search {
 namespace {
@@ -62,15 +63,15 @@ void parse_sort_option(const std::string& key, const Json& value, SortField* fie
 
 // `options` is null, an order or an object.
 SortField parse_sort_field(const std::string& name, const Json& options) {
-    if (name == "_script") unsupported("sorting by [", name, "]");
     if (options.is_array()) parsing_error("the sort on [", name, "] must be an order or an object");
     SortField field;
     field.name = name;
     const Json& order = options.is_object() ? options.get("order") : options;
     field.is_descending = order.is_null() ? name == "_score" : parse_is_descending(order);
     field.mode = field.is_descending ? SortField::Mode::kMax : SortField::Mode::kMin;
+    if (name == "_script") parse_script_sort(options, &field);
     for (const auto& [key, value] : options.members()) {
-        if (key != "order") parse_sort_option(key, value, &field);
+        if (key != "order" && (!field.script || key == "mode")) parse_sort_option(key, value, &field);
     }
     if (!field.is_by_distance()) return field;
     if (field.distance.origins.empty()) illegal_argument("Geo distance sorting needs at least one point.");

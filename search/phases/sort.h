@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,8 @@
 #include "search/mapping/geo.h"
 
 namespace sandstore::search {
+
+class Script;
 
 // One level of a sort's `nested`.
 struct NestedSort {
@@ -44,6 +47,8 @@ struct SortField {
     std::string format;
     std::vector<NestedSort> nested;  // From the outermost.
     DistanceSort distance;
+    std::shared_ptr<const Script> script;  // Of `_script`, as is the next.
+    bool sorts_strings = false;
 };
 
 // The result is empty for the default order, which is by descending score. Throws 400.

@@ -53,6 +53,10 @@ SortKeys::SortKeys(const SortPlan& plan, const ShardReader& reader, Budget* budg
     for (size_t index = 0; index < size(); ++index) {
         const ComputedSort* computed = plan.keys()[index].computed.get();
         if (computed != nullptr) columns_[index].computed = std::make_unique<ComputedValues>(*computed, reader, budget);
+        if (const SortPlan::Key& key = plan.keys()[index]; key.script) {
+            columns_[index].scripted =
+                std::make_unique<ScriptSortValues>(*key.script, !key.is_floating(), reader, budget);
+        }
     }
 }
 
@@ -69,6 +73,7 @@ void SortKeys::enter(const ShardSegment& segment) {
         if (key.source == KeySource::kIds) column.strings = segment.reader->ids();
         if (column.computed)
             column.computed->enter(segment, key.source == KeySource::kStrings ? &column.strings : nullptr);
+        if (column.scripted) column.scripted->enter(segment);
         column.missing_key = key_of_value(index, key.missing);
     }
 }
@@ -94,6 +99,7 @@ int64_t SortKeys::key_of_value(size_t index, const SortValue& value) {
     if (value.type == SortValue::Type::kFirst) return INT64_MIN;
     if (value.type == SortValue::Type::kLast) return INT64_MAX;
     if (value.type != SortValue::Type::kString) return directed(key, value.number);
+    if (key.script) return directed(key, columns_[index].scripted->key_of_text(value.text));
     StringColumn& strings = columns_[index].strings;
     const uint64_t ordinal = strings.lower_bound(value.text);
     int64_t offset = kPresentString;
@@ -107,6 +113,7 @@ int64_t SortKeys::read(size_t index, DocId doc, float score) {
     const SortPlan::Key& key = plan_.keys()[index];
     if (key.source == KeySource::kScore) return directed(key, sortable_of(score));
     if (key.source == KeySource::kDocument) return directed(key, int64_t{base_} + doc);
+    if (key.script) return directed(key, columns_[index].scripted->key(doc, score));
     const std::span<const int64_t> stored =
         key.computed ? columns_[index].computed->values(doc) : values(index).values(doc);
     if (stored.empty()) return columns_[index].missing_key;
@@ -121,6 +128,9 @@ void SortKeys::read_first(std::span<const DocId> docs, const float* scores, int6
         for (size_t i = 0; i < docs.size(); ++i) out[i] = sortable_of(scores[i]) ^ flip;
     } else if (key.source == KeySource::kDocument) {
         for (size_t i = 0; i < docs.size(); ++i) out[i] = (int64_t{base_} + docs[i]) ^ flip;
+    } else if (key.script) {
+        const bool uses_score = key.script->script->uses_score();
+        for (size_t i = 0; i < docs.size(); ++i) out[i] = read(0, docs[i], uses_score ? scores[i] : 0);
     } else if (key.computed || !values(0).is_dense()) {
         for (size_t i = 0; i < docs.size(); ++i) out[i] = read(0, docs[i], 0);
     } else {
@@ -145,6 +155,7 @@ SortValue SortKeys::value_of(size_t index, int64_t key) {
     if (planned.source < KeySource::kStrings) {
         return {planned.is_floating() ? SortValue::Type::kFloating : SortValue::Type::kInteger, value};
     }
+    if (planned.script) return {SortValue::Type::kString, 0, columns_[index].scripted->text_of_key(value)};
     if (key == columns_[index].missing_key) return planned.missing;
     return {SortValue::Type::kString, 0, std::string(columns_[index].strings.value(value / kKeysPerOrdinal))};
 }
@@ -160,7 +171,7 @@ Hit SortKeys::hit_of(DocId doc, float score) {
 
 bool SortKeys::has_bounds() const {
     const SortPlan::Key& key = plan_.keys()[0];
-    return key.source != KeySource::kScore && key.mode != SortField::Mode::kSum && !key.computed;
+    return key.source != KeySource::kScore && key.mode != SortField::Mode::kSum && !key.computed && !key.script;
 }
 
 uint32_t SortKeys::block_docs() {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "search/phases/computed_sort.h"
+#include "search/phases/script_sort.h"
 #include "search/phases/sort_plan.h"
 #include "search/store/shard_reader.h"
 
@@ -28,7 +29,7 @@ class SortKeys {
     DocId base() const { return base_; }
 
     int64_t read(size_t index, DocId doc, float score);
-    // Writes the first key of each document to `out`. `scores` may be null if that key is not the score.
+    // Writes the first key of each document to `out`. `scores` may be null unless the plan uses scores.
     void read_first(std::span<const DocId> docs, const float* scores, int64_t* out);
 
     int64_t key_of(size_t index, const Hit& hit);  // The hit may be from any segment.
@@ -45,7 +46,8 @@ class SortKeys {
     struct Column {
         NumericColumn numbers;
         StringColumn strings;
-        std::unique_ptr<ComputedValues> computed;  // If set, it replaces the columns' values.
+        std::unique_ptr<ComputedValues> computed;    // If set, it replaces the columns' values.
+        std::unique_ptr<ScriptSortValues> scripted;  // The same.
         int64_t missing_key = 0;
     };
 

@@ -7,7 +7,7 @@
 #include "search/base/error.h"
 #include "search/mapping/mapping.h"
 #include "search/phases/computed_sort.h"
-#include "search/query/query.h"
+#include "search/query/document_script.h"
 
 namespace sandstore::search {
 namespace {
@@ -108,6 +108,10 @@ PlanKey resolve_sort_key(const SortField& sort, const QueryContext& context) {
     } else if (sort.name == "_id" || sort.name == "_index") {
         key.source = sort.name == "_id" ? PlanKey::Source::kIds : PlanKey::Source::kStrings;
         key.type = PlanKey::Type::kString;
+    } else if (sort.script) {
+        key.source = sort.sorts_strings ? PlanKey::Source::kStrings : PlanKey::Source::kNumbers;
+        key.type = sort.sorts_strings ? PlanKey::Type::kString : PlanKey::Type::kDouble;
+        key.script = std::make_shared<IndexScript>(sort.script, context);
     } else if (sort.is_by_distance()) {
         key.type = PlanKey::Type::kDouble;
         key.computed = ComputedSort::of(sort, context);
@@ -159,6 +163,11 @@ SortPlan::SortPlan(const std::vector<SortField>& sort, const QueryContext& conte
 }
 
 bool SortPlan::uses_scores() const {
+    return sorts_by_score() ||
+           std::ranges::any_of(keys_, [](const Key& key) { return key.script && key.script->script->uses_score(); });
+}
+
+bool SortPlan::sorts_by_score() const {
     return directions_.empty() ||
            std::ranges::any_of(keys_, [](const Key& key) { return key.source == Key::Source::kScore; });
 }

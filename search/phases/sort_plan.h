@@ -14,6 +14,7 @@ namespace sandstore::search {
 
 struct ComputedSort;
 struct Field;
+struct IndexScript;
 struct QueryContext;
 
 class SortPlan {
@@ -34,6 +35,7 @@ class SortPlan {
         SortValue missing;
         std::optional<DateFormat> format;
         std::shared_ptr<const ComputedSort> computed;  // Null if the values are those of the document's column.
+        std::shared_ptr<const IndexScript> script;     // If set, it gives the values.
     };
 
     SortPlan() = default;
@@ -44,6 +46,7 @@ class SortPlan {
     // For compare_hits(). If it is empty the order is the default one, and hits have no values.
     const std::string& directions() const { return directions_; }
     bool uses_scores() const;
+    bool sorts_by_score() const;  // Unlike uses_scores(), false if only a script reads them.
 
     // The position that `search_after` names: after every document with these values. Throws 400.
     Hit position_after(const Json& values, int64_t now_ms) const;

@@ -31,6 +31,7 @@ Explained explain_leaf(const Plan& plan, DocId doc, Workspace* workspace) {
     WindowHits& hits = workspace->hits(0);
     hits.size = 0;
     if (matcher != nullptr) matcher->select({&doc, 1}, &hits);
+    own.throw_deferred(hits);
     const bool is_phrase = query.kind == Query::Kind::kPhrase;
     if (hits.size == 0) {
         if (query.kind == Query::Kind::kNone) return explained_miss(query.terms.empty() ? "" : query.terms[0]);

@@ -83,7 +83,7 @@ class FunctionScoreMatcher final : public Matcher {
             MatcherPtr matcher;
             if (filter != 0) matcher = make_matcher(plan.children[filter], false, depth + 1, workspace);
             if (filter == 0 || matcher != nullptr) {
-                steps_.push_back({&function, FunctionReader(function, workspace->segment), std::move(matcher)});
+                steps_.push_back({&function, FunctionReader(function, plan.level, workspace), std::move(matcher)});
             }
         }
     }
@@ -120,7 +120,7 @@ class FunctionScoreMatcher final : public Matcher {
         for (const DocId doc : selected->span()) {
             while (hits.docs[at] != doc) ++at;
             if (!totals_[at].wants_more(query_.score_mode)) continue;
-            totals_[at].add(query_.score_mode, step->reader.value(doc), *step->function);
+            totals_[at].add(query_.score_mode, step->reader.value(doc, hits.scores[at]), *step->function);
         }
     }
 
@@ -154,12 +154,12 @@ float FunctionScore::final_score(float query_score, double factor) const {
     return static_cast<float>(score >= 0 ? std::min(score, kFunctionScoreMax) : kFunctionScoreMax);
 }
 
-// No document's functions combine to more than this. All functions but field_value_factor stay within their weight.
+// No document's functions combine to more than this. Only field_value_factor and scripts can exceed their weight.
 double FunctionScore::factor_bound() const {
     const bool accumulates = score_mode == Combination::kMultiply || score_mode == Combination::kSum;
     double bound = 1;
     for (const Entry& entry : entries) {
-        if (entry.function.kind == ScoreFunction::Kind::kFieldValue) return FLT_MAX;
+        if (entry.function.kind == ScoreFunction::Kind::kFieldValue || entry.function.script.script) return FLT_MAX;
         bound = combine_scores(accumulates ? score_mode : Combination::kMax, bound,
                                std::max(entry.function.weight.value_or(1), 1.0F));
     }
@@ -180,9 +180,9 @@ Explained FunctionScore::explain_functions(const Plan& plan, DocId doc, Explaine
     for (const auto& [function, filter] : entries) {
         if (!total.wants_more(score_mode)) break;
         if (filter != 0 && !explain_plan(plan.children[filter], doc, workspace).is_match) continue;
-        FunctionReader reader(function, workspace->segment);
-        total.add(score_mode, reader.value(doc), function);
-        Json& part = parts.push(reader.explain(doc));
+        FunctionReader reader(function, plan.level, workspace);
+        total.add(score_mode, reader.value(doc, query.score), function);
+        Json& part = parts.push(reader.explain(doc, query.score));
         if (filter == 0) continue;
         const Json matched = explanation(1.0F, "match filter: " + describe_query(*plan.query->clauses[filter].query));
         part = explanation(part.get("value"), std::string(kTitles[0]), Json::array({matched, part}));
@@ -223,7 +223,8 @@ Explained FunctionScore::explain(const Plan& plan, DocId doc, Workspace* workspa
 }
 
 std::string FunctionScore::describe(const Query& query) const {
-    constexpr std::string_view kKinds[] = {"gauss", "exp", "linear", "field_value_factor", "random_score", "weight"};
+    constexpr std::string_view kKinds[] = {"gauss",        "exp",    "linear",      "field_value_factor",
+                                           "random_score", "weight", "script_score"};
     std::string text = str_cat("function score (", describe_query(*query.clauses[0].query), ", functions: [");
     for (const auto& [function, filter] : entries) {
         str_append(&text, "{", kKinds[static_cast<size_t>(function.kind)], "(", function.field, ")");

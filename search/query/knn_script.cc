@@ -100,9 +100,8 @@ QueryPtr parse_script_score(QueryParser* parser, const Json& body) {
         if (parameters.find(name) == nullptr) illegal_argument("Required [", name, "]");
     }
     const Json& script = body.get("script");
-    if (script.get("lang").text() != "knn" || script.get("source").text() != "knn_score") {
-        unsupported("scripts in [script_score], except [knn_score] in the language [knn]");
-    }
+    if (script.get("lang").text() != "knn") return parse_painless_score(parser, parameters);
+    if (script.get("source").text() != "knn_score") unsupported("scripts in the language [knn], except [knn_score]");
     for (const Json::Member& member : script.members()) {
         if (has_word("lang source params", member.key)) continue;
         fail(400, "x_content_parse_exception", "[script] unknown field [", member.key, "]");

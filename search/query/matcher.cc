@@ -42,7 +42,10 @@ MatcherPtr match_bool(const Plan& plan, bool is_scored, uint32_t depth, Workspac
     for (size_t i = 0; i < query.clauses.size(); ++i) {
         const Occur occur = query.clauses[i].occur;
         if (occur != Occur::kMustNot && (occur != Occur::kShould || (!needs_optional && !is_scored))) continue;
+        const bool was_negated =
+            std::exchange(workspace->is_negated, workspace->is_negated != (occur == Occur::kMustNot));
         MatcherPtr matcher = make_matcher(plan.children[i], is_scored, depth + 2, workspace);
+        workspace->is_negated = was_negated;
         if (matcher != nullptr) (occur == Occur::kShould ? optional : clauses.excluded).push_back(std::move(matcher));
     }
     MatcherPtr any =
@@ -110,6 +113,21 @@ MatcherPtr make_matcher(const Plan& plan, bool wants_scores, uint32_t depth, Wor
     MatcherPtr matcher = match_without_scores(plan, depth, workspace);
     if (!is_scored) return matcher;
     return with_constant_score(std::move(matcher), similarity != nullptr ? similarity->score(1, 1) : plan.boost);
+}
+
+void Workspace::defer_failure(DocId doc, const Error& error) {
+    constexpr uint64_t kFailureWork = 256;
+    if (error.status != 400) throw Error(error);
+    budget->work(kFailureWork);
+    failures.emplace(doc, error);
+}
+
+void Workspace::throw_deferred(const WindowHits& hits) {
+    if (failures.empty()) return;
+    for (const DocId doc : hits.span()) {
+        if (const auto found = failures.find(doc); found != failures.end()) throw Error(found->second);
+    }
+    failures.clear();
 }
 
 void WindowHits::drop_below(float min_score) {

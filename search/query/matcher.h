@@ -3,10 +3,12 @@
 #pragma once
 
 #include <array>
+#include <map>
 #include <memory>
 #include <span>
 #include <vector>
 
+#include "search/base/error.h"
 #include "search/query/plan.h"
 
 namespace sandstore::search::queries {
@@ -77,6 +79,12 @@ class Workspace {
     Candidates& spare_candidates(uint32_t depth) { return get(&scratch(depth).spare_candidates); }
     Accumulator& accumulator(uint32_t depth) { return get(&scratch(depth).accumulator); }
 
+    // A script has failed on `doc`, which may yet turn out not to be a hit. Throws at once unless the status is 400.
+    void defer_failure(DocId doc, const Error& error);
+    void throw_deferred(const WindowHits& hits);  // If one of them has a failure. Forgets the failures of others.
+
+    std::map<DocId, Error> failures;
+    bool is_negated = false;  // The matcher that is being made is below an odd number of must_not clauses.
     const SegmentReader& segment;
     const size_t index;  // Of the segment in the ShardReader.
     Budget* const budget;

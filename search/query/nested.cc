@@ -43,7 +43,11 @@ struct CombinedScore {
 class NestedMatcher final : public Matcher {
  public:
     NestedMatcher(NestedRanges ranges, NestedScoring mode, Workspace* parents)
-        : ranges_(std::move(ranges)), mode_(mode), workspace_(*ranges_.objects(), parents->index, parents->budget) {
+        : ranges_(std::move(ranges)),
+          mode_(mode),
+          parents_(parents),
+          workspace_(*ranges_.objects(), parents->index, parents->budget) {
+        workspace_.is_negated = parents->is_negated;
         is_slow_to_select = true;
     }
 
@@ -123,6 +127,12 @@ class NestedMatcher final : public Matcher {
 
     void join(const WindowHits& hits, WindowHits* out) {
         workspace_.budget->work(hits.size);
+        for (const auto& [object, error] : std::exchange(workspace_.failures, {})) {
+            // Below must_not, a failure has made the object miss.
+            if (std::ranges::binary_search(hits.span(), object) != workspace_.is_negated) {
+                parents_->defer_failure(ranges_.parent_of(object), error);
+            }
+        }
         for (uint32_t i = 0; i < hits.size; ++i) {
             if (score_.count == 0 || hits.docs[i] >= parent_end_) {
                 end_parent(out);
@@ -140,6 +150,7 @@ class NestedMatcher final : public Matcher {
 
     NestedRanges ranges_;
     NestedScoring mode_;
+    Workspace* parents_;
     Workspace workspace_;
     MatcherPtr objects_;
     float max_score_ = 0;

@@ -12,8 +12,8 @@ namespace {
 constexpr std::string_view kUnsupportedQueries =
     "common distance_feature field_masking_span geo_shape "
     "has_child has_parent hybrid intervals more_like_this neural neural_sparse parent_id percolate "
-    "rank_feature script span_containing span_field_masking span_first span_multi span_near span_not "
-    "span_or span_term span_within template terms_set xy_shape";
+    "rank_feature span_containing span_field_masking span_first span_multi span_near span_not "
+    "span_or span_term span_within template xy_shape";
 
 void add_clauses(QueryParser* parser, const Parameters& parameters, std::string_view name, Occur occur,
                  std::vector<Clause>* clauses) {
@@ -146,10 +146,12 @@ constexpr QueryType kQueryTypes[] = {
     {"query_string", parse_query_string},
     {"range", parse_range},
     {"regexp", parse_regexp},
+    {"script", parse_script},
     {"script_score", parse_script_score},
     {"simple_query_string", parse_simple_query_string},
     {"term", parse_term},
     {"terms", parse_terms},
+    {"terms_set", parse_terms_set},
     {"wildcard", parse_wildcard},
     {"wrapper", parse_wrapper},
 };

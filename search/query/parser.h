@@ -59,6 +59,11 @@ QueryPtr parse_geo_polygon(QueryParser* parser, const Json& body);
 QueryPtr parse_knn(QueryParser* parser, const Json& body);
 QueryPtr parse_script_score(QueryParser* parser, const Json& body);
 
+// script_queries.cc
+QueryPtr parse_script(QueryParser* parser, const Json& body);
+QueryPtr parse_terms_set(QueryParser* parser, const Json& body);
+QueryPtr parse_painless_score(QueryParser* parser, const Parameters& parameters);  // Those of a script_score query.
+
 struct FlagName {
     std::string_view name;  // In lower case.
     uint32_t bits;

@@ -28,7 +28,9 @@ namespace sandstore::search {
 
 class Mapping;
 class ShardReader;
-struct Query;  // Immutable, and safe to share between threads. Refers to nothing in the Json or the QueryContext.
+// Immutable, and safe to share between threads. Refers to nothing in the Json or the QueryContext, except that the
+// mapping must outlive a query with a script.
+struct Query;
 using QueryPtr = std::shared_ptr<const Query>;
 
 struct QueryContext {

@@ -39,9 +39,14 @@ double apply_modifier(ScoreFunction::Modifier modifier, double value) {
 
 }  // namespace
 
-FunctionReader::FunctionReader(const ScoreFunction& function, const SegmentReader& segment) : function_(function) {
+FunctionReader::FunctionReader(const ScoreFunction& function, uint32_t level, Workspace* workspace)
+    : function_(function), workspace_(workspace) {
     using Column = ScoreFunction::Column;
-    if (function.column == Column::kIds) {
+    const SegmentReader& segment = workspace->segment;
+    if (function.kind == ScoreFunction::Kind::kScript) {
+        script_ = std::make_unique<DocumentScript>(function.script, level, workspace->budget);
+        script_->enter(segment);
+    } else if (function.column == Column::kIds) {
         strings_ = segment.ids();
     } else if (function.column == Column::kStrings) {
         strings_ = segment.strings(function.field);
@@ -102,8 +107,22 @@ double FunctionReader::distance(DocId doc) {
     return function_.mode == Mode::kMin ? distances_.front() : distances_.back();
 }
 
-double FunctionReader::unweighted(DocId doc) {
+double FunctionReader::script_value(DocId doc, float score) {
+    const double result = script_->at(doc).evaluate(score).real;
+    if (result >= 0) return result;
+    illegal_argument("script score function must not produce negative scores, but got: [", java_text(result), "]");
+}
+
+double FunctionReader::unweighted(DocId doc, float score) {
     using Kind = ScoreFunction::Kind;
+    if (function_.kind == Kind::kScript) {
+        try {
+            return script_value(doc, score);
+        } catch (const Error& error) {
+            workspace_->defer_failure(doc, error);
+            return NAN;
+        }
+    }
     if (function_.kind == Kind::kOne) return 1;
     if (function_.kind == Kind::kFieldValue) return field_value(doc, false);
     if (function_.kind == Kind::kRandom) return random_value(doc);
@@ -114,8 +133,8 @@ double FunctionReader::unweighted(DocId doc) {
     return std::max(0.0, (function_.rate - away) / function_.rate);
 }
 
-double FunctionReader::value(DocId doc) {
-    return unweighted(doc) * function_.weight.value_or(1);
+double FunctionReader::value(DocId doc, float score) {
+    return unweighted(doc, score) * function_.weight.value_or(1);
 }
 
 std::string FunctionReader::describe_distance(DocId doc) {
@@ -139,10 +158,11 @@ std::string FunctionReader::describe_distance(DocId doc) {
     return text + (values.empty() ? "0.0]" : "]");
 }
 
-Json FunctionReader::explain(DocId doc) {
+Json FunctionReader::explain(DocId doc, float score) {
     using Kind = ScoreFunction::Kind;
-    const auto plain =
-        static_cast<float>(function_.kind == Kind::kFieldValue ? field_value(doc, true) : unweighted(doc));
+    const auto plain = static_cast<float>(function_.kind == Kind::kFieldValue ? field_value(doc, true)
+                                          : function_.kind == Kind::kScript   ? script_value(doc, score)
+                                                                              : unweighted(doc, score));
     const std::string& field = function_.field;
     const std::string name = function_.name.empty() ? "" : str_cat("(_name: ", function_.name, ")");
     Json tree;
@@ -153,6 +173,9 @@ Json FunctionReader::explain(DocId doc) {
             plain, str_cat("field value function", name, ": ", kModifierNames[static_cast<size_t>(function_.modifier)],
                            "(doc['", field, "'].value", function_.missing ? "?:" + java_text(*function_.missing) : "",
                            " * factor=", java_text(function_.factor), ")"));
+    } else if (function_.kind == Kind::kScript) {
+        tree = explanation(plain, str_cat("script score function", name, ", computed with script:\"",
+                                          function_.script.script->source(), '"'));
     } else if (function_.kind == Kind::kRandom) {
         tree = explanation(plain,
                            str_cat("random score function", name, " (seed: ", function_.seed, ", field: ", field, ")"));

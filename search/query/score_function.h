@@ -9,7 +9,8 @@
 
 #include "search/mapping/geo.h"
 #include "search/query/builder.h"
-#include "search/store/segment_reader.h"
+#include "search/query/document_script.h"
+#include "search/query/matcher.h"
 
 namespace sandstore::search::queries {
 
@@ -17,7 +18,7 @@ namespace sandstore::search::queries {
 inline constexpr float kSuspectScoreMin = 1e30F;
 
 struct ScoreFunction {
-    enum class Kind : uint8_t { kGauss, kExp, kLinear, kFieldValue, kRandom, kOne };
+    enum class Kind : uint8_t { kGauss, kExp, kLinear, kFieldValue, kRandom, kOne, kScript };
     enum class Modifier : uint8_t { kNone, kLog, kLog1p, kLog2p, kLn, kLn1p, kLn2p, kSquare, kSqrt, kReciprocal };
     enum class Mode : uint8_t { kMin, kMax, kAvg, kSum, kMedian };  // Combines the distances of a document's values.
     enum class Column : uint8_t { kNone, kIntegers, kFloating, kPoints, kStrings, kIds, kSeqNos };
@@ -46,20 +47,23 @@ struct ScoreFunction {
     // Of random_score.
     int64_t seed = 0;
     uint64_t salt = 0;
+
+    IndexScript script;  // Of script_score.
 };
 
 // Computes one function in one segment. For one thread; the arguments must outlive it.
 class FunctionReader {
  public:
-    FunctionReader(const ScoreFunction& function, const SegmentReader& segment);
+    FunctionReader(const ScoreFunction& function, uint32_t level, Workspace* workspace);
 
     // These include the weight. If the document lacks a required value or the result is negative, value() returns NaN
-    // and explain() throws 400.
-    double value(DocId doc);
-    Json explain(DocId doc);
+    // and explain() throws 400. value() defers a script's failure to the Workspace. `score` is that of the query.
+    double value(DocId doc, float score);
+    Json explain(DocId doc, float score);
 
  private:
-    double unweighted(DocId doc);
+    double unweighted(DocId doc, float score);
+    double script_value(DocId doc, float score);
     double field_value(DocId doc, bool throws);
     double random_value(DocId doc);
     double distance(DocId doc);
@@ -67,6 +71,8 @@ class FunctionReader {
     double number_of(int64_t stored) const;
 
     const ScoreFunction& function_;
+    Workspace* workspace_;
+    std::unique_ptr<DocumentScript> script_;
     NumericColumn numbers_;
     StringColumn strings_;
     std::vector<double> distances_;

@@ -162,11 +162,15 @@ size_t parse_choice(std::string_view what, const Json& value, std::span<const st
 }
 
 ScoreFunction ScoreFunction::parse(std::string_view name, const Json& body, const QueryBuilder& builder) {
-    if (name == "script_score") unsupported("scripts in [function_score]");
     ScoreFunction function;
     function.name = body.get("_name").text();
     if (name == "field_value_factor") {
         parse_field_value_factor(body, builder, &function);
+    } else if (name == "script_score") {
+        check_function_keys(name, body, "script");
+        function.kind = Kind::kScript;
+        function.script = {Script::compile(body.get("script"), ScriptContext::kScore, builder.budget()),
+                           builder.context()};
     } else if (name == "random_score") {
         parse_random_score(body, builder, &function);
     } else {

@@ -49,6 +49,7 @@ class WindowScorer final : public Scorer {
         if (root_ == nullptr || !segment_.is_live(document)) return false;
         if (document != tested_) root_->select({&document, 1}, hits_);
         tested_ = document;
+        workspace_.throw_deferred(*hits_);
         return hits_->size == 1;
     }
 
@@ -82,6 +83,7 @@ class WindowScorer final : public Scorer {
         from_ = to;
         taken_ = 0;
         if (segment_.live != nullptr) drop_deleted(*segment_.live);
+        workspace_.throw_deferred(*hits_);
         return true;
     }
 

@@ -18,6 +18,7 @@ inline constexpr size_t kWriteRequestBytes = size_t{768} << 10;  // Larger reque
 inline constexpr size_t kDocumentBytesMax = size_t{12} << 20;
 inline constexpr size_t kShardReplyBytes = size_t{3} << 20;  // A reply ends with the document that passes this size.
 inline constexpr int64_t kPrimaryTerm = 1;
+inline constexpr int64_t kNoSeqNo = -2;  // In the result of a scripted upsert that has created nothing.
 
 // Wraps every request. A shard that knows only an older version of the index's definition replies with the status
 // kNeedsDefinition; the caller then repeats the request with `definition` filled in.
@@ -67,7 +68,7 @@ struct WriteItem {
     bool is_restored = false;     // From a backup: the mapping indexes what it can, and refuses nothing.
     bool wants_source = false;    // Of an update: return the resulting source.
     // The document as the client sent it. For an update, the whole body, of which the shard reads "doc", "upsert",
-    // "doc_as_upsert" and "detect_noop" and ignores other keys. The shard parses and checks it.
+    // "doc_as_upsert", "detect_noop", "script" and "scripted_upsert" and ignores other keys. The shard checks it.
     std::string body;
 };
 

@@ -7,11 +7,13 @@
 #include "search/base/utf8.h"
 #include "search/base/values.h"
 #include "search/mapping/mapping.h"
+#include "search/script/update_script.h"
 
 namespace sandstore::search {
 namespace {
 
 constexpr std::string_view kVersionConflict = "version_conflict_engine_exception";
+constexpr int64_t kScriptStepsPerByte = 8;
 
 Json parse_source(std::string_view text) {
     try {
@@ -105,6 +107,7 @@ std::optional<WriteResult> WriteDecider::decide_item(WriteItem* item, Json* new_
     Json source;
     if (item->action == WriteItem::Action::kUpdate) {
         if (!prepare_update(item, current, &source)) {
+            if (!current.is_live) return WriteResult{WriteResult::Outcome::kNoop, -1, kNoSeqNo, std::nullopt, ""};
             return WriteResult{WriteResult::Outcome::kNoop, current.version, current.seq_no, std::nullopt,
                                item->wants_source ? source_of(item->id) : ""};
         }
@@ -128,14 +131,18 @@ bool WriteDecider::prepare_update(WriteItem* item, const Current& current, Json*
     Json body = Json::parse(item->body);
     Json* doc = body.find("doc");
     Json* upsert = body.find("upsert");
-    if (doc == nullptr)
+    const Json* script = body.find("script");
+    if (doc == nullptr && script == nullptr)
         fail(400, "action_request_validation_exception", "Validation Failed: 1: script or doc is missing;");
-    doc->as_object("doc");
+    if (doc != nullptr) doc->as_object("doc");
     if (const Json* is_upsert = body.find("doc_as_upsert"); is_upsert && is_upsert->as_bool("doc_as_upsert"))
         upsert = doc;
     if (!current.is_live) {
         if (upsert == nullptr) fail_item(*item, 404, "document_missing_exception", "document missing");
         *source = std::move(*upsert);
+        const Json* is_scripted = body.find("scripted_upsert");
+        const bool runs_script = script != nullptr && is_scripted != nullptr && is_scripted->as_bool("scripted_upsert");
+        if (runs_script && !run_script(*script, item, current, source)) return false;
     } else {
         check_version(*item, current);
         if (!definition_->mapping()->source_options().is_enabled) {
@@ -144,10 +151,41 @@ bool WriteDecider::prepare_update(WriteItem* item, const Current& current, Json*
         *source = Json::parse(source_of(item->id));
         const Json* detect_noop = body.find("detect_noop");
         const bool skips_noop = detect_noop == nullptr || detect_noop->as_bool("detect_noop");
-        if (!merge_update(*doc, source) && skips_noop) return false;
+        if (script != nullptr ? !run_script(*script, item, current, source) : !merge_update(*doc, source) && skips_noop)
+            return false;
     }
     item->body = source->dump();
     return true;
+}
+
+// Only the script's result enters the log. It may turn the item into a deletion. Returns false to leave the document.
+bool WriteDecider::run_script(const Json& request, WriteItem* item, const Current& current, Json* source) {
+    const std::string_view usual_op = current.is_live ? "index" : "create";
+    Json context = Json::object({{"op", usual_op}, {"_now", batch_.wall_ms}});
+    context.add("_source", std::move(*source));
+    if (current.is_live) {
+        context.add("_index", definition_->name);
+        context.add("_id", item->id);
+        context.add("_version", current.version);
+        context.add("_routing", item->routing.empty() ? Json() : Json(item->routing));
+    }
+    ScriptPointer script;
+    std::optional<ScriptRunner> runner;
+    std::optional<Error> failure;
+    try {
+        script = Script::compile(request, ScriptContext::kUpdate);
+        context = run_update_script(&runner.emplace(*script, nullptr), context, true);
+    } catch (const Error& cause) {
+        failure.emplace(400, "illegal_argument_exception", "failed to execute script").caused_by(cause);
+    }
+    // Slow scripts end the batch early, so that the writes of other requests get their turn.
+    if (runner) bytes_ += runner->steps() / kScriptStepsPerByte;
+    if (failure) throw Error(*failure);
+    *source = std::move(context["_source"]);
+    const Json& op = context.get("op");
+    const bool deletes = op.text() == "delete" && current.is_live;
+    if (deletes) item->action = WriteItem::Action::kDelete;
+    return deletes || op.text() == usual_op;
 }
 
 WriteDecider::Current WriteDecider::current_of(const std::string& id) const {

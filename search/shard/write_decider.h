@@ -41,6 +41,7 @@ class WriteDecider {
 
     std::optional<WriteResult> decide_item(WriteItem* item, Json* new_fields);
     bool prepare_update(WriteItem* item, const Current& current, Json* source);
+    bool run_script(const Json& request, WriteItem* item, const Current& current, Json* source);
     Current current_of(const std::string& id) const;
     std::string source_of(const std::string& id) const;
     void check_version(const WriteItem& item, const Current& current) const;
