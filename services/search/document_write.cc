@@ -1,5 +1,6 @@
 #include "services/search/document_write.h"
 
+#include "search/script/script.h"
 #include "services/search/document_common.h"
 
 namespace sandstore::search {
@@ -119,9 +120,9 @@ void DocumentWrite::read_update_body() {
             check_update_member(member, value.is_bool() || value.is_string());
             const bool is_set = value.as_bool(key);
             if (key == "doc_as_upsert") is_doc_the_upsert = is_set;
-            if (key == "scripted_upsert" && is_set) unsupported("scripted updates; send a partial document as [doc]");
         } else if (key == "script") {
-            unsupported("scripted updates; send a partial document as [doc]");
+            check_update_member(member, value.is_object() || value.is_string());
+            has_stored_script = ScriptRequest::parse(value).id != nullptr;
         } else if (key == "_source" || key == "if_seq_no" || key == "if_primary_term") {
             set_option(key, value);
         } else {
@@ -133,7 +134,10 @@ void DocumentWrite::read_update_body() {
         fail_validation("upsert requests don't support `if_seq_no` and `if_primary_term`");
     if (item.if_seq_no && is_doc_the_upsert)
         fail_validation("compare and write operations can not be used with upsert");
-    if (body.find("doc") == nullptr) fail_validation("script or doc is missing");
+    const bool has_doc = body.find("doc") != nullptr;
+    if (has_doc == (body.find("script") != nullptr))
+        fail_validation(has_doc ? "can't provide both script and doc" : "script or doc is missing");
+    if (!has_doc && is_doc_the_upsert) fail_validation("doc must be specified if doc_as_upsert is enabled");
     item.wants_source = source != nullptr;
 }
 

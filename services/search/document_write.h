@@ -18,7 +18,7 @@ struct DocumentWrite {
     bool set_option(std::string_view name, const Json& value);
     void set_source(std::optional<SourceFilter> filter);
     void validate() const;  // Throws 400 for options that do not go together.
-    // Of an update: takes the options that are in its body, and throws 400 for scripts and unknown keys.
+    // Of an update: takes the options that are in its body, and throws 400 for unknown keys.
     void read_update_body();
 
     WriteItem item;
@@ -26,6 +26,7 @@ struct DocumentWrite {
     bool retries_on_conflict = false;  // It has no effect: the shard updates atomically, so nothing conflicts.
     bool requires_alias = false;
     bool is_body_read = false;
+    bool has_stored_script = false;
     std::shared_ptr<const SourceFilter> source;  // Of an update: what its response shows. Null: no source.
     std::shared_ptr<const Error> error;          // It has failed before it was sent.
 };

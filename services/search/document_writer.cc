@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "search/base/values.h"
+#include "search/index/stored_scripts.h"
 #include "services/objects/router.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/document_common.h"
@@ -16,6 +17,7 @@ constexpr uint64_t kActiveShardsPauseUs = 100'000;
 constexpr size_t kWriteResultBytes = 256;  // Of one rendered result.
 constexpr size_t kTargetsPerTurn = 64;
 constexpr size_t kSentPerTurnBytes = 2 << 20;
+constexpr size_t kInsertedScriptsBytesMax = size_t{32} << 20;  // Of one request: every update gets its own copy.
 constexpr size_t kIdRandomBytes = 7, kIdNumberBytes = 3;
 
 // An id is 15 bytes: the time, which keeps the ids of a segment close together, the request's random bytes, and the
@@ -125,7 +127,9 @@ Task<> DocumentWriter::run() {
             }
         }
     };
-    co_await call_.compute(work_bytes(), assign_all);
+    const bool may_grow = update_bytes_ > 0 && has_stored_scripts(*metadata_);
+    co_await call_.compute(work_bytes() + (may_grow ? Call::kInlineBytesMax : 0), assign_all);
+    call_.hold(std::exchange(script_bytes_, 0));
     std::vector<Task<>> sending;
     size_t turn_bytes = 0;
     for (auto& [key, batch] : batches_) {
@@ -166,6 +170,7 @@ void DocumentWriter::assign(Entry* entry, std::string_view id_prefix, uint32_t i
         fail_for_missing_alias(target.name);
     if (!target.resolved.index) index_not_found(target.name);
     if (item.action == WriteItem::Action::kUpdate && !write.is_body_read) write.read_update_body();
+    if (write.has_stored_script) insert_stored_script(&item.body);
     if (item.is_id_generated) item.id = generated_id(id_prefix, id_number);
     const uint32_t shard = route_document(target.resolved, item.id, &item.routing);
     const IndexPointer& index = target.resolved.index;
@@ -177,6 +182,21 @@ void DocumentWriter::assign(Entry* entry, std::string_view id_prefix, uint32_t i
     entry->position = batch.items.size();
     std::string body = std::exchange(item.body, {});
     batch.items.emplace_back(item).body = std::move(body);
+}
+
+void DocumentWriter::insert_stored_script(std::string* update) {
+    if (script_bytes_ > kInsertedScriptsBytesMax) {
+        fail(429, "rejected_execution_exception", "the stored scripts of the request's updates have more than ",
+             kInsertedScriptsBytesMax, " bytes together; send the remaining updates in another request");
+    }
+    Json body = Json::parse(*update);
+    try {
+        resolve_stored_script(*metadata_, &body["script"]);
+    } catch (const Error& cause) {
+        throw Error(Error(400, "illegal_argument_exception", "failed to execute script").caused_by(cause));
+    }
+    script_bytes_ += body.get("script").get("source").text().size();
+    *update = body.dump();
 }
 
 Task<> DocumentWriter::send(ShardBatch* batch) {
@@ -273,11 +293,16 @@ void DocumentWriter::append_result(size_t number, std::string* out) const {
     str_append(out, R"(,"_version":)", result.version, R"(,"result":")", kOutcomes[static_cast<size_t>(result.outcome)],
                is_refresh_forced_ && !is_noop && !batch.outcome.error ? R"(","forced_refresh":true)" : "\"",
                R"(,"_shards":{"total":)", total, R"(,"successful":)",
-               std::min(total, std::max(batch.outcome.replicas, 1U)), R"(,"failed":0},"_seq_no":)", result.seq_no,
-               R"(,"_primary_term":)", kPrimaryTerm);
+               std::min(total, std::max(batch.outcome.replicas, 1U)), R"(,"failed":0})");
+    if (result.seq_no == kNoSeqNo) {
+        if (item.wants_source) *out += R"(,"get":{"found":false})";
+        return;
+    }
+    str_append(out, R"(,"_seq_no":)", result.seq_no, R"(,"_primary_term":)", kPrimaryTerm);
     if (!item.wants_source) return;
     str_append(out, R"(,"get":{"_seq_no":)", result.seq_no, R"(,"_primary_term":)", kPrimaryTerm, R"(,"found":true)");
-    const Json source = source_for_response(*batch.index, *entry.write.source, result.source);
+    const bool is_deleted = result.outcome == WriteResult::Outcome::kDeleted;
+    const Json source = is_deleted ? Json() : source_for_response(*batch.index, *entry.write.source, result.source);
     if (!source.is_null()) source.append_to(&out->append(R"(,"_source":)"));
     *out += '}';
 }

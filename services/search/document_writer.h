@@ -67,6 +67,7 @@ class DocumentWriter {
 
     Task<> resolve(Target* target);
     void assign(Entry* entry, std::string_view id_prefix, uint32_t id_number);
+    void insert_stored_script(std::string* update);
     Task<> send(ShardBatch* batch);
     Task<> await_active_shards(const ShardBatch& batch);
     Task<> guard(const IndexDefinition* index, bool is_retry);
@@ -83,6 +84,7 @@ class DocumentWriter {
     std::deque<Entry> entries_;
     std::map<std::pair<std::string_view, uint32_t>, ShardBatch> batches_;  // By the index's UUID and the shard.
     size_t update_bytes_ = 0;
+    size_t script_bytes_ = 0;  // Of the stored scripts that updates have received.
     size_t reply_bytes_ = 0;
 };
 

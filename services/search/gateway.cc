@@ -41,6 +41,7 @@ Gateway::Gateway(s3::ObjectStore& store, std::shared_ptr<WorkerPool> pool, Gatew
       shared_{store.router(), store, catalog_, shards_, *pool_, options_.keeper.get(), options_.buffered_bytes_max} {
     routes_.add(document_routes());
     routes_.add(search_routes());
+    routes_.add(script_routes());
     routes_.add(cat_count_routes());
     routes_.add(admin_routes());
 }

@@ -5,6 +5,7 @@
 #include "search/base/json_size.h"
 #include "search/base/values.h"
 #include "search/index/attached_source.h"
+#include "search/index/stored_scripts.h"
 #include "search/mapping/mapping.h"
 #include "services/objects/router.h"
 #include "services/search/core/permitted_indices.h"
@@ -202,8 +203,12 @@ Task<CheckedSearch> check_search(Call& call, const Metadata& metadata, Json body
     int64_t bytes_left = Call::kInlineBytesMax;
     charge_json_bytes(body, &bytes_left);
     std::optional<CheckedSearch> search;
-    const std::function<void()> check = [&] { search.emplace(std::move(body), options); };
-    co_await run_search_work(call, bytes_left < 0, check);
+    const bool is_heavy = bytes_left < 0 || has_scripts(body);
+    const std::function<void()> check = [&] {
+        if (is_heavy) resolve_stored_scripts(metadata, &body);
+        search.emplace(std::move(body), options);
+    };
+    co_await run_search_work(call, is_heavy, check);
     if (search->lookups.empty()) co_return std::move(*search);
     std::vector<Json> sources = co_await look_up_sources(call, metadata, search->lookups);
     const std::function<void()> substitute = [&] {

@@ -5,7 +5,7 @@
 //                           ID          a document: signed varint version, string routing, then the source
 //   of the cluster's entry: "template"  Template::encode(); component templates come first
 //                           "settings"  the persistent and then the transient cluster settings
-//                           "record"    a lifecycle policy or a repository: string key, then its JSON
+//                           "record"    a lifecycle policy, a repository or a script: string key, then its JSON
 #pragma once
 
 #include <string>

@@ -16,7 +16,8 @@ struct MissingApi {
 
 constexpr MissingApi kMissingApis[] = {
     {"_ingest", "ingest pipelines"},
-    {"_scripts _script_context _script_language _render", "scripts and search templates"},
+    {"_render", "search templates"},
+    {"_scripts _script_context _script_language", "this API"},
     {"_data_stream", "data streams"},
     {"_shrink _split _clone", "shrinking, splitting and cloning indices"},
     {"_termvectors _mtermvectors", "term vectors"},

@@ -4,6 +4,7 @@
 
 #include "search/index/attached_source.h"
 #include "search/index/records.h"
+#include "search/index/stored_scripts.h"
 #include "search/index/templates.h"
 #include "search/phases/search_request.h"
 #include "services/search/admin/cluster_view.h"
@@ -51,6 +52,7 @@ std::string saved_global_state(const Metadata& metadata) {
         for (const auto& entry : metadata.templates(saved.kind))
             templates.add(entry.first, Json::raw(entry.second->text));
     }
+    state.add("stored_scripts", all_stored_scripts(metadata));
     return state.dump();
 }
 

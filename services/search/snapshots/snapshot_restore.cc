@@ -9,6 +9,7 @@
 #include "search/index/attached_source.h"
 #include "search/index/index_changes.h"
 #include "search/index/records.h"
+#include "search/index/stored_scripts.h"
 #include "search/index/templates.h"
 #include "services/search/admin/support.h"
 #include "services/search/core/backup_rows.h"
@@ -126,6 +127,7 @@ void restore_global_state(const std::string& text, Metadata* draft) {
         for (const auto& [name, body] : state.get(saved.key).members())
             put_template(draft, Template::parse(saved.kind, name, body), false);
     }
+    for (const auto& [id, script] : state.get("stored_scripts").members()) put_stored_script(draft, id, script);
     FlatSettings persistent = draft->settings.persistent;
     apply_settings(flatten_settings(state.get("settings")), &persistent);
     draft->settings = ClusterSettings::from(std::move(persistent), draft->settings.transient);

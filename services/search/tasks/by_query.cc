@@ -4,12 +4,14 @@
 
 #include "runtime/crc32c.h"
 #include "search/index/attached_source.h"
+#include "search/index/stored_scripts.h"
 #include "services/objects/router.h"
 #include "services/search/admin/cat_table.h"
 #include "services/search/admin/support.h"
 #include "services/search/document_common.h"
 #include "services/search/document_writer.h"
 #include "services/search/tasks/by_query_request.h"
+#include "services/search/tasks/by_query_script.h"
 #include "services/search/tasks/routes.h"
 #include "services/search/tasks/scroll_reader.h"
 #include "services/search/tasks/task_manager.h"
@@ -30,6 +32,7 @@ struct ByQueryPlan {
     ByQueryRequest request;
     std::optional<CheckedSearch> search;
     std::vector<ChosenShard> shards;
+    ScriptPointer script;
     Json slice_id;  // Null unless the client slices the search itself.
 };
 
@@ -66,6 +69,7 @@ class ByQueryJob {
         : task_(task),
           call_(task.call()),
           request_(plan->request),
+          script_(plan->script),
           reader_(task, std::move(*plan->search), plan->shards) {
         for (const ChosenShard& shard : plan->shards) sources_[shard.index->name] = shard.index->uuid;
         if (request_.kind == ByQueryKind::kReindex) call_.audit(request_.destination);
@@ -132,12 +136,41 @@ class ByQueryJob {
             for (std::span<ScrolledHit> rest(hits); !rest.empty() && !is_finished();) {
                 const size_t count = std::min<uint64_t>(rest.size(), request_.max_docs - written_);
                 count_batch(rest.first(count));
-                co_await write_with_retries(rest.first(count));
+                std::span<ScrolledHit> changed = rest.first(count);
+                if (script_) changed = co_await run_script(changed);
+                co_await write_with_retries(changed);
                 rest = rest.subspan(count);
             }
             const size_t count = std::exchange(hits, {}).size();
             if (!reader_.is_done()) co_await throttle(since_us, count, pause_max_us);
         }
+    }
+
+    // Returns the hits that are to be written, which it moves to the front.
+    Task<std::span<ScrolledHit>> run_script(std::span<ScrolledHit> hits) {
+        size_t done = 0;
+        size_t kept = 0;
+        size_t held = 0;
+        while (done < hits.size() && !task_.is_cancelled) {
+            size_t end = done;
+            const std::function<void()> run = [&] {
+                end += run_by_query_script(*script_, request_, hits.subspan(done));
+            };
+            co_await run_search_work(call_, true, run);
+            for (; done < end; ++done) {
+                if (hits[done].is_noop) {
+                    count_document(hits[done], "noops");
+                    continue;
+                }
+                call_.hold(hits[done].document.source.size());
+                held += hits[done].document.source.size();
+                if (kept != done) hits[kept] = std::move(hits[done]);
+                ++kept;
+            }
+        }
+        call_.release(held);  // Writing counts them again.
+        add_count(&task_.status["noops"], static_cast<int64_t>(done - kept));
+        co_return hits.first(task_.is_cancelled ? 0 : kept);
     }
 
     Task<> throttle(uint64_t since_us, size_t documents, uint64_t pause_max_us) {
@@ -157,17 +190,22 @@ class ByQueryJob {
 
     DocumentWrite write_for(const ScrolledHit& hit) const {
         const StoredDocument& document = hit.document;
-        if (request_.kind != ByQueryKind::kDelete && document.source.empty())
+        if (request_.kind != ByQueryKind::kDelete && !hit.is_deleted && document.source.empty())
             illegal_argument("[", hit.index, "][", document.id, "] didn't store _source");
         DocumentWrite write = request_.prototype;
         write.item.id = document.id;
-        write.item.routing = request_.routing.value_or(document.routing);
+        write.item.routing = hit.routing.value_or(request_.routing.value_or(document.routing));
         write.item.body = document.source;
-        if (write.has_version) write.item.version = document.version;
+        write.has_version = write.has_version && !hit.is_unversioned && !hit.is_deleted;
+        write.item.version = write.has_version ? document.version : 0;
+        if (!write.has_version) write.item.versioning = WriteItem::Versioning::kInternal;
+        if (hit.is_deleted) write.item.action = WriteItem::Action::kDelete;
+        write.item.is_id_generated = document.id.empty() && !hit.is_deleted;
         if (request_.kind != ByQueryKind::kReindex) {
             write.item.if_seq_no = document.seq_no;
             write.item.if_primary_term = kPrimaryTerm;
         }
+        if (script_) write.validate();
         return write;
     }
 
@@ -195,8 +233,10 @@ class ByQueryJob {
             for (const ScrolledHit& hit : hits) bytes += hit.document.source.size() + sizeof(DocumentWrite);
             const std::function<void()> add = [&] {
                 const bool copies = request_.kind == ByQueryKind::kReindex;
-                for (const ScrolledHit& hit : hits)
-                    writer.add(copies ? request_.destination : hit.index, write_for(hit));
+                for (const ScrolledHit& hit : hits) {
+                    const std::string& usual = copies ? request_.destination : hit.index;
+                    writer.add(hit.destination.empty() ? usual : hit.destination, write_for(hit));
+                }
             };
             call_.hold(bytes);
             co_await call_.compute(bytes, add);
@@ -209,15 +249,16 @@ class ByQueryJob {
     std::span<ScrolledHit> count_results(const DocumentWriter& writer, std::span<ScrolledHit> hits, bool may_retry) {
         size_t rejected = 0;
         int64_t created = 0;
-        int64_t changed = 0;
+        int64_t updated = 0;
+        int64_t deleted = 0;
         int64_t conflicts = 0;
-        const char* const change = request_.kind == ByQueryKind::kDelete ? "deleted" : "updated";
         std::optional<Error> denial;
         for (size_t at = 0; at < hits.size(); ++at) {
             const Error* error = writer.error(at);
             if (error == nullptr) {
-                ++(writer.status(at) == 201 ? created : changed);
-                count_document(hits[at], writer.status(at) == 201 ? "created" : change);
+                const bool is_deleted = request_.kind == ByQueryKind::kDelete || hits[at].is_deleted;
+                ++(writer.status(at) == 201 ? created : is_deleted ? deleted : updated);
+                count_document(hits[at], writer.status(at) == 201 ? "created" : is_deleted ? "deleted" : "updated");
                 if (!written_indices_.contains(writer.index_name(at))) written_indices_.insert(writer.index_name(at));
             } else if (error->status == 429 && is_transient(*error) && may_retry) {
                 std::swap(hits[rejected++], hits[at]);
@@ -234,9 +275,10 @@ class ByQueryJob {
                 worst_status_ = std::max(worst_status_, error->status);
             }
         }
-        written_ += created + changed;
+        written_ += created + updated + deleted;
         add_count(&task_.status["created"], created);
-        add_count(&task_.status[change], changed);
+        add_count(&task_.status["updated"], updated);
+        add_count(&task_.status["deleted"], deleted);
         add_count(&task_.status["version_conflicts"], conflicts);
         if (denial) throw Error(*denial);
         return hits.first(rejected);
@@ -278,6 +320,7 @@ class ByQueryJob {
     RunningTask& task_;
     Call& call_;
     const ByQueryRequest& request_;
+    const ScriptPointer script_;  // May be null.
     ScrollReader reader_;
     std::map<std::string, std::string> sources_;  // Their UUIDs by name.
     std::set<std::string> written_indices_;
@@ -380,6 +423,11 @@ Task<> handle_by_query(Call& call, ByQueryKind kind) {
     options.scroll_ms = plan->request.scroll_ms;
     plan->slice_id = plan->request.search.get("slice").get("id");
     const MetadataPointer metadata = co_await call.shared.catalog.read();
+    const std::function<void()> compile = [&] {
+        resolve_stored_script(*metadata, &plan->request.script);
+        plan->script = Script::compile(std::exchange(plan->request.script, {}), ScriptContext::kUpdate);
+    };
+    if (!plan->request.script.is_null()) co_await run_search_work(call, true, compile);
     plan->search = co_await check_search(call, *metadata, std::move(plan->request.search), options);
     plan->shards = co_await choose_shards(call, *metadata, plan->request.source, parameters);
     std::vector<std::string> indices = check_by_query_targets(call, *metadata, plan.get());

@@ -44,7 +44,8 @@ bool read_shared_member(const std::string& key, const Json& value, ByQueryReques
     } else if (key == "conflicts") {
         set_conflicts(value.as_string(key), request);
     } else if (key == "script") {
-        unsupported("scripts; read the documents with a scroll, and write them with _bulk");
+        if (request->kind == ByQueryRequest::Kind::kDelete) parsing_error("request does not support [script]");
+        request->script = value;
     } else {
         return false;
     }

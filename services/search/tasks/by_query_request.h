@@ -20,6 +20,7 @@ struct ByQueryRequest {
     std::string source;              // An index expression.
     Json search = Json::object();    // The body of the scroll.
     Call::Values search_parameters;  // They choose its shards.
+    Json script;                     // Null: none.
     int64_t batch_size = 1000;
     int64_t scroll_ms = 300'000;
     int64_t max_docs = INT64_MAX;

@@ -15,6 +15,13 @@ namespace sandstore::search {
 struct ScrolledHit {
     std::string index;
     StoredDocument document;  // Its source is empty if the hit has none.
+
+    // What a script has decided.
+    std::string destination = {};  // Empty: that of the request.
+    std::optional<std::string> routing = {};
+    bool is_unversioned = false;
+    bool is_deleted = false;
+    bool is_noop = false;
 };
 
 class ScrollReader {
