@@ -66,7 +66,8 @@ class Access(AccessTest):
         ada.ok("GET", "/current/_doc/1")
         for request in ["GET /payroll/_doc/1", "GET /logs-trap/_doc/1", "GET /absent/_doc/1", "GET /logs-trap/_search",
                         "PUT /logs-trap/_doc/1", "PUT /logs-private/_doc/1", "POST /payroll/_update/1",
-                        "DELETE /logs-1", "GET /_cluster/health", "PUT /_template/t"]:
+                        "DELETE /logs-1", "GET /_cluster/health", "PUT /_template/t", "PUT /_scripts/s",
+                        "GET /_scripts/s", "DELETE /_scripts/s", "POST /_scripts/painless/_execute"]:
             with self.subTest(request=request):
                 ada.refused(403, DENIED, *request.split(), "{" if request[0] == "P" else None)
         self.assertEqual([hit["_index"] for hit in ada.ok("GET", "/_search")["hits"]["hits"]], ["logs-1"])
@@ -75,6 +76,9 @@ class Access(AccessTest):
         self.assertEqual([item["delete"]["status"] for item in items], [403, 200])
         docs = ada.ok("POST", "/_mget", {"docs": [{"_index": index, "_id": "1"} for index in ("payroll", "logs-1")]})
         self.assertEqual([doc.get("error", {}).get("type") for doc in docs["docs"]], [DENIED, None])
+        ada.ok("PUT", "/logs-3/_doc/1?refresh=true", {})
+        ada.refused(403, DENIED, "POST", "/_reindex",
+                    {"source": {"index": "logs-3"}, "dest": {"index": "logs-4"}, "script": "ctx._index = 'payroll'"})
         self.assertEqual(self.admin.ok("GET", "/payroll/_source/1"), {"salary": 1})
         self.await_audit(user="ada", operation="search:Bulk", resource="arn:aws:search:::logs-1", result="OK")
         self.await_audit(user="ada", operation="search:Bulk", resource="arn:aws:search:::payroll", result="EACCES")

@@ -291,7 +291,7 @@ class Requests(SearchTest):
 
     def test_unsupported_searches_are_refused_by_name(self):
         for name, body in [
-                ("scripts", {"query": {"script_score": {"query": {"match_all": {}}, "script": {"source": "1"}}}}),
+                ("expression", {"query": {"script": {"script": {"lang": "expression", "source": "1"}}}}),
                 ("geo_shape", {"query": {"geo_shape": {"place": {}}}}), ("hybrid", {"query": {"hybrid": {}}}),
                 ("phrase", {"suggest": {"a": {"text": "a", "phrase": {"field": "level"}}}})]:
             with self.subTest(body=body):

@@ -221,6 +221,8 @@ class Libraries(ClientTest):
                 self.assertEqual(contents(store.as_retriever().invoke("40.3")), ["40", "41", "39", "42"])
                 for expected, search in [(["41"], {"boolean_filter": odd}), (["41", "39"], {"efficient_filter": odd}),
                                          (["41", "39"], {"search_type": "script_scoring", "pre_filter": odd}),
+                                         (["41", "39"], {"search_type": "painless_scripting", "pre_filter": odd,
+                                                         "space_type": "l2Squared"}),
                                          ([], {"score_threshold": 2.5})]:
                     self.assertEqual(contents(store.similarity_search("40.3", k=2, **search)), expected, search)
                 self.assertEqual(contents(store.max_marginal_relevance_search("40.3", k=2, fetch_k=4, lambda_mult=0)),

@@ -12,7 +12,9 @@ import unittest
 import urllib.parse
 
 from random_definitions import STRING_INDEX, DefinitionGenerator
+from random_scripts import ScriptGenerator
 from random_searches import MAPPINGS, TEXTS, Generator
+from script_cases import allow_compilations
 from search_kit import Search, SearchTest, ndjson
 
 PEER = urllib.parse.urlsplit(os.environ.get("OPENSEARCH_PEER_URL", ""))
@@ -79,6 +81,10 @@ def best_scores(body):
 
 def matching_ids(body):
     return sorted(hit["_id"] for hit in body["hits"]["hits"])
+
+
+def exact_fields(body):
+    return json.dumps([hit["fields"] for hit in body["hits"]["hits"]])
 
 
 def index_definition(body):
@@ -162,6 +168,28 @@ class Differential(SearchTest):
             body = {"size": 0, "aggs": {"outer": self.generator.aggregation()},
                     **self.generator.some(query=[self.generator.term_query()])}
             self.compare(f"/{self.generator.pick([ONE, MANY])}/_search?typed_keys", body)
+
+    def script_generator(self):
+        allow_compilations(self.peer)
+        return ScriptGenerator(self.generator.random)
+
+    def test_script_programs(self):
+        generator = self.script_generator()
+        for _ in range(ROUNDS):
+            body = {"query": {"ids": {"values": ["1"]}}, "script_fields": {"x": {"script": generator.program()}}}
+            self.compare(f"/{ONE}/_search", body, exact_fields)
+
+    def test_script_searches(self):
+        generator = self.script_generator()
+        for _ in range(ROUNDS // 3):
+            body = {"query": generator.script_query(), "_source": False, "size": DOCUMENTS}
+            self.compare(f"/{ONE}/_search", body, hits_by_id)
+            body = {"query": generator.term_query(), "sort": generator.script_sort(), "_source": False}
+            page = self.compare(f"/{MANY}/_search", body)
+            if page and page["hits"]["hits"]:
+                self.compare(f"/{MANY}/_search", {**body, "search_after": page["hits"]["hits"][-1]["sort"]})
+            for aggregation in (generator.script_aggregation(), generator.script_pipeline()):
+                self.compare(f"/{MANY}/_search?typed_keys", {"size": 0, "aggs": {"outer": aggregation}})
 
     def test_highlights(self):
         for _ in range(ROUNDS // 4):

@@ -75,7 +75,7 @@ class Documents(SearchTest):
                 (400, ILLEGAL, "[refrsh] -> did you mean [refresh]?", "PUT /rules/_doc/1?refrsh", {}),
                 (400, ILLEGAL, "Unknown value for refresh", "PUT /rules/_doc/1?refresh=x", {}),
                 (400, ILLEGAL, "ingest pipelines", "PUT /rules/_doc/1?pipeline=p", {}),
-                (400, ILLEGAL, "scripted updates", "POST /rules/_update/1", {"script": "x"}),
+                (400, INVALID, "both script and doc", "POST /rules/_update/1", {"script": "x", "doc": {}}),
                 (400, ILLEGAL, "does not support data streams", "GET /_data_stream", None),
                 (400, ILLEGAL, "does not support", "POST /rules/_clone/copy", {}),
                 (400, ILLEGAL, "does not support", "GET /_nodes/hot_threads", None),

@@ -82,12 +82,12 @@ class Tasks(AccessTest):
 
     def check_refusals(self):
         for status, reason, request, body in [
-                (400, "not support scripts", "POST /_reindex", copy("logs", "b", script={"source": "x"})),
-                (400, "not support scripts", "POST /logs/_update_by_query", {"script": "x"}),
+                (400, "compile error", "POST /_reindex", copy("logs", "b", script={"source": "x"})),
+                (400, "compile error", "POST /logs/_update_by_query", {"script": "x"}),
                 (400, "ingest pipelines", "POST /logs/_update_by_query?pipeline=p", None),
                 (400, "ingest pipelines", "POST /_reindex", {**copy("logs", "b"), "dest": {"pipeline": "p"}}),
                 (400, "ingest pipelines", "PUT /_ingest/pipeline/p", {}),
-                (400, "scripts", "PUT /_scripts/s", {}),
+                (400, "[mustache]", "PUT /_scripts/s", {"script": {"lang": "mustache", "source": "x"}}),
                 (400, "remote cluster", "POST /_reindex", {"source": {"remote": {}}}),
                 (400, "its reading from", "POST /_reindex", copy("logs-1", "logs")),
                 (400, "query is missing", "POST /logs/_delete_by_query", {}),
@@ -150,7 +150,13 @@ class Tasks(AccessTest):
 
     def check_snapshots(self):
         self.ada.ok("PUT", "/_snapshot/own", repository(base_path="ada"))
+        self.admin.ok("PUT", "/_scripts/kept", {"script": {"lang": "painless", "source": "1"}})
         self.admin.ok("PUT", "/_snapshot/all/secret" + WAIT, {"indices": "secret"})
+        self.admin.ok("DELETE", "/_scripts/kept")
+        self.admin.ok("POST", "/_snapshot/all/secret/_restore" + WAIT,
+                      {**renamed("secret", "copy"), "include_global_state": True})
+        self.admin.ok("DELETE", "/copy")
+        self.assertEqual(self.admin.ok("GET", "/_scripts/kept")["script"]["source"], "1")
         self.assertEqual(self.ada.ok("PUT", "/_snapshot/own/s" + WAIT)["snapshot"]["indices"], ["logs-1"])
         for client, request, body in [
                 (self.bob, "PUT /_snapshot/own/t", None), (self.bob, "GET /_snapshot", None),

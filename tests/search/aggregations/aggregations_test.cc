@@ -403,7 +403,7 @@ TEST(Aggregations, costly_and_unsupported_requests_are_refused) {
         {nested(1, R"("histogram":{"field":"n","interval":1e-310})"), "too_many_buckets_exception"},
         {nested(1, R"("date_histogram":{"field":"at","interval":"1ms","extended_bounds":{"min":-9e18}})"),
          "too_many_buckets"},
-        {nested(1, R"("terms":{"script":"1"})"), "does not support scripts"},
+        {nested(1, R"("composite":{"sources":[{"s":{"terms":{"script":"1"}}}]})"), "does not support a script"},
         {nested(1, R"("sampler":{})"), "does not support the [sampler]"},
         {nested(1, R"("percentiles":{"field":"n","hdr":{}})"), "does not support the [hdr]"},
     };

@@ -121,7 +121,7 @@ TEST(QueryLimitTest, costly_and_unsupported_queries_are_refused) {
         {on_text("regexp", "(a{999}){999}"), "too complex"},
         {on_text("wildcard", repeated_text("*a", 3000)), "too long"},
         {typed("query_string", "/a~bc/"), "Sandstore does not support the operators [~] and [&]"},
-        {R"({"function_score": {"script_score": {"script": "1"}}})", "Sandstore does not support scripts"},
+        {R"({"function_score": {"script_score": {"script": "1 +"}}})", "compile error"},
         {R"({"terms": {"t": {"index": "a", "id": "1", "path": "p"}}})", "Sandstore does not support a terms lookup"},
     };
     for (const auto& [query, reason] : cases) {

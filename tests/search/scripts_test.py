@@ -1,0 +1,127 @@
+"""Painless scripts: the recorded answers of OpenSearch, refusals, limits, and scripts on a replicated index."""
+import concurrent.futures
+import json
+import unittest
+
+from script_cases import answer, read_cases
+from search_kit import SearchTest, ndjson
+
+EXECUTE = "/_scripts/painless/_execute"
+# It soon reaches the limit on steps, because startsWith() is charged for the length of its argument.
+SLOW = "String s = 'ab'; for (int i = 0; i < 15; i++) { s += s } while (!'a'.startsWith(s));"
+
+
+class Scripts(SearchTest):
+    def failure(self, source):
+        response = self.search.request("POST", EXECUTE, {"script": {"source": source, "params": {"list": [1]}}})
+        self.assertEqual((response.status, response.body.get("error", {}).get("type")), (400, "script_exception"),
+                         source)
+        return response.body["error"]
+
+    def test_answers_are_those_of_opensearch(self):
+        for case in read_cases():
+            with self.subTest(case=json.dumps({**case, "expected": None})):
+                self.assertEqual(json.dumps(answer(self.search, case), sort_keys=True),
+                                 json.dumps(case["expected"], sort_keys=True))
+
+    def test_what_is_not_supported_is_refused_at_its_position(self):
+        """`^` marks the position. A script cannot catch the refusal."""
+        for marked in ["'é😀' ^=~ /a/", "def r = ^/a/; 1", "params.list^.stream()", "1 + ^Math.random()",
+                       "^System.currentTimeMillis()", "^Integer i = 1; i", "params.list.forEach(Math^::abs)",
+                       "params ^=== null", "^new TreeMap()", "'a'^.getClass()", "^new int[1][1]",
+                       "try { params.list^.trim() } catch (Exception e) { 1 }",
+                       "try { params.list^.add(1) } catch (Exception e) { 1 }"]:
+            with self.subTest(source=marked):
+                error = self.failure(marked.replace("^", ""))
+                self.assertIn("does not support", error["caused_by"]["reason"])
+                self.assertEqual(error["position"]["offset"], len(marked.partition("^")[0].encode("utf-16-le")) // 2)
+
+    def test_limits_end_a_script(self):
+        for reason, source in [
+                ("steps", f"try {{ {SLOW} }} catch (Exception e) {{ 1 }}"),
+                ("allocates", "String s = 'ab'; while (s != null) { s += s }"), ("allocates", "new long[2147483647]"),
+                ("levels deep", "def a = []; a.add([a]); a.hashCode()"), ("levels deep", "def a = [:]; a.b = [a]; a"),
+                ("levels deep", "int f(int n) { try { f(n + 1) } catch (Exception e) { f(n) } } f(0)"),
+                ("nested so deeply", "(" * 5000), ("nested so deeply", "if (true) " * 5000),
+                ("nested so deeply", "~" * 5000), ("chained", "1" + " + 1" * 5000)]:
+            with self.subTest(source=source[:80]):
+                self.assertIn(reason, self.failure(source)["caused_by"]["reason"])
+        self.assertIn("65535", self.search.refused(400, "illegal_argument_exception", "POST", EXECUTE,
+                                                   {"script": " " * 70000}))
+
+    def test_stored_scripts_cannot_multiply_a_request(self):
+        self.search.ok("PUT", "/_scripts/long", {"script": {"lang": "painless", "source": "true" + " " * 60000}})
+        query = {"bool": {"filter": [{"script": {"script": {"id": "long"}}}] * 5}}
+        self.assertIn("bytes together",
+                      self.search.refused(400, "illegal_argument_exception", "POST", "/_search", {"query": query}))
+        self.search.load("many", {1: {}})
+        updates = [{"update": {"_id": "absent"}}, {"script": {"id": "long"}}] * 600
+        items = self.search.ok("POST", "/many/_bulk", ndjson(*updates))["items"]
+        self.assertEqual([items[0]["update"]["status"], items[-1]["update"]["status"]], [404, 429])
+
+    def test_a_failing_script_fails_only_its_own_update(self):
+        self.search.load("bulk", {1: {"n": 0}})
+        scripts = ["ctx._source.n++", f"ctx._source.n = 50; {SLOW}", "ctx._source.added = ctx._source.n++",
+                   "ctx.op = 'delete'", "ctx._source.n++"]
+        lines = [line for script in scripts for line in ({"update": {"_id": "1", "_source": True}}, {"script": script})]
+        items = [item["update"] for item in self.search.ok("POST", "/bulk/_bulk", ndjson(*lines))["items"]]
+        self.assertEqual([item["status"] for item in items], [200, 400, 200, 200, 404])
+        self.assertEqual(items[2]["get"]["_source"], {"n": 2, "added": 1})
+
+    def test_a_script_cannot_read_what_the_mapping_hides(self):
+        self.search.ok("PUT", "/hidden", {"mappings": {"_source": {"excludes": ["secret"]}, "dynamic": False}})
+        self.search.load("hidden", {1: {"secret": 1}})
+        self.search.refused(400, "script_exception", "POST", "/hidden/_search",
+                            {"script_fields": {"x": {"script": "params._source.secret"}}})
+
+    def test_vector_functions(self):
+        self.search.ok("PUT", "/vectors", {"mappings": {"properties": {"v": {"type": "knn_vector", "dimension": 2}}}})
+        self.search.load("vectors", {1: {"v": [3, 4]}})
+
+        def search(function, query):
+            script = {"source": f"{function}(params.query, doc['v'])", "params": {"query": query}}
+            return {"query": {"script_score": {"query": {"match_all": {}}, "script": script}}}
+        for function, score in [("l2Squared", 13), ("l1Norm", 5), ("lInfNorm", 3), ("innerProduct", 8),
+                                ("cosineSimilarity", 0.8)]:
+            found = self.search.ok("POST", "/vectors/_search", search(function, [0, 2.0]))
+            self.assertEqual(found["hits"]["max_score"], score, function)
+            self.search.refused(400, "script_exception", "POST", "/vectors/_search", search(function, [1]))
+
+    def test_a_scroll_sorted_by_a_script_returns_each_document_once(self):
+        for first in (0, 10):
+            self.search.load("paged", {n: {"n": n} for n in range(first, first + 10)})
+        sort = {"_script": {"type": "string", "script": "'' + doc.n.value % 7"}}
+        page, seen = self.search.ok("POST", "/paged/_search?scroll=1m", {"size": 3, "sort": sort}), []
+        while page["hits"]["hits"]:
+            seen += [hit["_source"]["n"] for hit in page["hits"]["hits"]]
+            page = self.search.ok("POST", "/_search/scroll", {"scroll": "1m", "scroll_id": page["_scroll_id"]})
+        self.assertEqual(seen, sorted(range(20), key=lambda n: n % 7))
+
+
+class ReplicatedScripts(SearchTest):
+    SIZE = 3
+
+    def test_each_update_counts_once_on_every_replica_and_stored_scripts_survive_a_restart(self):
+        self.search.ok("PUT", "/counters", {"settings": {"number_of_replicas": 2}})
+        self.search.await_green("counters")
+        source = "ctx._source.n += params.by; ctx._source.at = ctx._now"
+        self.search.ok("PUT", "/_scripts/count", {"script": {"lang": "painless", "source": source}})
+        update = {"script": {"id": "count", "params": {"by": 1}}, "upsert": {"n": 0}, "scripted_upsert": True}
+
+        def count(client):
+            for _ in range(10):
+                client.ok("POST", "/counters/_update/1", update)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            list(pool.map(count, [self.client(node) for node in self.nodes.nodes]))
+        for node in self.nodes.nodes:
+            node.kill()
+        self.nodes.start()
+        clients = [self.client(node).await_ready() for node in self.nodes.nodes]
+        clients[0].await_green("counters")
+        clients[0].ok("POST", "/counters/_update/1", update)
+        sources = [client.ok("GET", "/counters/_source/1?preference=_local") for client in clients]
+        self.assertEqual(sources, [{"n": 31, "at": sources[0]["at"]}] * 3)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
