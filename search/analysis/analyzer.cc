@@ -29,7 +29,8 @@ void check_term_bytes(const AnalysisComponent& producer, TokenList* list) {
 std::string_view token_type_name(TokenType type) {
     static constexpr std::string_view kNames[] = {"word",          "<ALPHANUM>", "<NUM>",      "<SOUTHEAST_ASIAN>",
                                                   "<IDEOGRAPHIC>", "<HIRAGANA>", "<KATAKANA>", "<HANGUL>",
-                                                  "<EMOJI>",       "SYNONYM",    "shingle"};
+                                                  "<EMOJI>",       "SYNONYM",    "shingle",    "<URL>",
+                                                  "<EMAIL>",       "<SINGLE>",   "<DOUBLE>"};
     return kNames[static_cast<size_t>(type)];
 }
 
@@ -147,6 +148,11 @@ bool Analyzer::has_bounded_output() const {
         if (!filter->is_bounded) return false;
     }
     return chain_.char_filters.empty() && chain_.tokenizer->is_bounded;
+}
+
+bool Analyzer::needs_level_12() const {
+    return chain_.tokenizer->needs_level_12 ||
+           std::ranges::any_of(chain_.filters, [](const auto& filter) { return filter->needs_level_12; });
 }
 
 ComponentSettings::ComponentSettings(std::string_view name, const Json& settings, const AnalysisLimits& limits)

@@ -43,6 +43,8 @@ class Analyzer {
     // True if the terms are short pieces of the text, so that no text needs a trial run to check limits.
     bool has_bounded_output() const;
 
+    bool needs_level_12() const;  // Nodes below that feature level lack one of its parts.
+
     const Chain& chain() const { return chain_; }
 
  private:
@@ -80,6 +82,7 @@ class AnalyzerSet {
 
     const Json& definitions() const { return definitions_; }  // `analysis`, with nested keys.
     const AnalysisLimits& limits() const { return limits_; }
+    bool needs_level_12() const { return needs_level_12_; }  // For any of the definitions, even an unused one.
 
  private:
     using ByName = std::map<std::string, std::shared_ptr<const Analyzer>, std::less<>>;
@@ -88,7 +91,12 @@ class AnalyzerSet {
     AnalysisLimits limits_;
     ByName analyzers_;
     ByName normalizers_;
+    bool needs_level_12_ = false;
 };
+
+// One warning for each built-in analyzer that `request` names and whose terms are not those of OpenSearch. `request` is
+// any body with settings or mappings, or that of `_analyze`.
+std::vector<std::string> substitute_warnings(const Json& request);
 
 // Runs an `_analyze` request and returns the response. `analyzers` is null if the request names no index.
 // `field_analyzer` is that of the request's "field", if it is mapped. Use Mapping::analyze() for an index.

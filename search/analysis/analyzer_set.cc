@@ -1,6 +1,7 @@
 // Builds analyzers and normalizers from their names and settings.
 #include "search/analysis/analyzer.h"
 #include "search/analysis/components.h"
+#include "search/analysis/unicode.h"
 #include "search/base/error.h"
 #include "search/base/json_size.h"
 #include "search/base/values.h"
@@ -14,17 +15,16 @@ constexpr size_t kAnalyzersMax = 1000;
 constexpr size_t kComponentsBytesMax = size_t{256} << 20;
 constexpr size_t kComponentBytesPerByte = 16;
 constexpr size_t kComponentPatternBytes = size_t{1} << 20;
+constexpr size_t kStopWordsBytes = size_t{64} << 10;  // Of a predefined list.
 constexpr std::string_view kBuiltInAnalyzers[] = {"standard", "simple",  "whitespace", "keyword",
                                                   "stop",     "english", "snowball",   "pattern"};
 
 // Names that OpenSearch knows, so that the refusal does not call them unknown.
 constexpr std::string_view kUnsupportedAnalysis =
-    " arabic armenian basque bengali brazilian bulgarian catalan chinese cjk classic czech danish dutch estonian "
-    "fingerprint finnish french galician german greek hindi hungarian indonesian irish italian latvian lithuanian "
-    "norwegian persian portuguese romanian russian sorani spanish swedish thai turkish uax_url_email cjk_bigram "
-    "cjk_width common_grams condition delimited_payload dictionary_decompounder flatten_graph german_normalization "
-    "hunspell hyphenation_decompounder kstem min_hash multiplexer pattern_capture predicate_token_filter "
-    "scandinavian_folding scandinavian_normalization ";
+    " bengali_normalization chinese classic common_grams condition delimited_payload dictionary_decompounder "
+    "fingerprint flatten_graph hindi_normalization hunspell hyphenation_decompounder indic_normalization min_hash "
+    "multiplexer pattern_capture predicate_token_filter scandinavian_folding scandinavian_normalization "
+    "serbian_normalization sorani_normalization thai ";
 
 // Copies `from` into `to`, with each dotted key as nested objects.
 void nest_settings(const Json& from, Json* to) {
@@ -155,16 +155,17 @@ std::shared_ptr<const Analyzer> make_built_in_analyzer(std::string_view type, co
         chain.tokenizer = make_tokenizer("standard", settings);
         if (language == "English") chain.filters.push_back(make_stemmer("possessive_english"));
         add_lowercase();
-        const bool has_own_stop_words = language == "French" || language == "Dutch" || language.starts_with("German");
-        chain.filters.push_back(make_stop_filter(settings, language == "English" ? "_english_"
-                                                           : has_own_stop_words  ? str_cat("_", language, "_")
-                                                                                 : ""));
+        std::string stop_words;
+        if (language == "English" || language == "French" || language == "Dutch" || language == "German") {
+            append_lower_case(str_cat("_", language, "_"), &stop_words);
+        }
+        chain.filters.push_back(make_stop_filter(settings, stop_words));
         if (settings.has("stem_exclusion")) {
             chain.filters.push_back(make_keyword_marker(settings.list("stem_exclusion"), false));
         }
         chain.filters.push_back(type == "english" ? make_stemmer("porter") : make_snowball_stemmer(language));
     } else {
-        return nullptr;
+        return make_language_analyzer(type, settings);
     }
     return std::make_shared<Analyzer>(std::move(chain));
 }
@@ -204,6 +205,7 @@ void refuse_if_unsupported_analysis(std::string_view kind, std::string_view name
 void BuiltComponents::charge(const Json& settings) {
     const JsonSize size = json_size(settings);
     bytes += size.memory_bytes() + size.text_bytes * kComponentBytesPerByte;
+    if (settings.find("stopwords") || find_language_analyzer(settings.get("type").text())) bytes += kStopWordsBytes;
     if (settings.find("pattern") || settings.find("keywords_pattern")) bytes += kComponentPatternBytes;
     if (bytes <= kComponentsBytesMax) return;
     illegal_argument("the analyzers would take more than ", kComponentsBytesMax,
@@ -270,12 +272,14 @@ std::shared_ptr<const AnalyzerSet> AnalyzerSet::make(const Json& analysis, const
             illegal_argument("Unknown normalizer type [", type, "] for [", entry.key, "]");
         }
     }
+    for (const auto& entry : built.by_name) set->needs_level_12_ |= entry.second->needs_level_12;
+    for (const auto& entry : set->analyzers_) set->needs_level_12_ |= entry.second->needs_level_12();
     return set;
 }
 
 const Analyzer* AnalyzerSet::find(std::string_view name) const {
     const auto found = analyzers_.find(name);
-    return found == analyzers_.end() ? nullptr : found->second.get();
+    return found == analyzers_.end() ? find_language_analyzer(name) : found->second.get();
 }
 
 const Analyzer* AnalyzerSet::find_normalizer(std::string_view name) const {

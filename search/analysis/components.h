@@ -51,6 +51,7 @@ class AnalysisComponent {
     std::string name;
     bool is_per_character = false;  // It may be part of a normalizer.
     bool is_bounded = false;        // See Analyzer::has_bounded_output().
+    bool needs_level_12 = false;    // Nodes below that feature level lack it.
 };
 
 class CharFilter : public AnalysisComponent {
@@ -120,6 +121,9 @@ std::shared_ptr<TokenFilter> make_token_filter(std::string_view type, const Comp
 // Parts that have a file of their own, or that built-in analyzers share.
 std::shared_ptr<CharFilter> make_html_strip_filter(const ComponentSettings& settings);
 std::shared_ptr<Tokenizer> make_standard_tokenizer(size_t length_max);
+std::shared_ptr<Tokenizer> make_url_email_tokenizer(size_t length_max);
+std::shared_ptr<TokenFilter> make_cjk_width_filter();
+std::shared_ptr<TokenFilter> make_cjk_bigram_filter(const ComponentSettings& settings);
 std::shared_ptr<TokenFilter> make_stop_filter(const ComponentSettings& settings, std::string_view default_words);
 std::shared_ptr<TokenFilter> make_keyword_marker(const std::vector<std::string>& words, bool ignores_case);
 std::shared_ptr<TokenFilter> make_stemmer(std::string_view language);           // As the `stemmer` filter names it.
@@ -141,6 +145,16 @@ struct GramSizes {
     size_t max = 2;
 };
 
+// The standard tokenizer's step: adds the word at `start`, if there is one, and returns the end of its segment.
+size_t add_word_segment(std::string_view text, size_t start, size_t length_max, TokenList* out);
+
+// These return null for an unknown name. What they make needs feature level 12.
+std::shared_ptr<TokenFilter> make_language_filter(std::string_view type, const ComponentSettings& settings);
+std::shared_ptr<TokenFilter> make_light_stemmer(std::string_view name);
+std::shared_ptr<const Analyzer> make_language_analyzer(std::string_view language, const ComponentSettings& settings);
+const Analyzer* find_language_analyzer(std::string_view language);  // Without settings. It is built on first use.
+
+void krovetz_stem(std::string* word);
 void porter_stem(std::string* word);
 // Decodes \n, \u0020 and the like. Throws 400.
 std::string unescape_rule(std::string_view text, AnalysisVersion version = AnalysisVersion::kLatest);

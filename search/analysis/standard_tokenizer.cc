@@ -54,6 +54,17 @@ std::optional<TokenType> type_of_segment(std::string_view segment, uint32_t clas
     return std::nullopt;
 }
 
+// Scripts that need a dictionary to find their words stay in one piece.
+WordSegment scan_word(std::string_view text) {
+    WordSegment segment = next_word_segment(text, 0);
+    while (segment.classes == word_bit(WordClass::kSA) && segment.end < text.size()) {
+        const WordSegment next = next_word_segment(text, segment.end);
+        if (next.classes != segment.classes) break;
+        segment.end = next.end;
+    }
+    return segment;
+}
+
 class StandardTokenizer : public Tokenizer {
  public:
     explicit StandardTokenizer(size_t length_max) : length_max_(length_max) {}
@@ -81,38 +92,27 @@ class StandardTokenizer : public Tokenizer {
                 }
                 slow_until = end;
             }
-            at = add_segment(text, at, out);
+            at = add_word_segment(text, at, length_max_, out);
         }
     }
 
  private:
-    // Returns the end of the segment. A longer word is split as if the text ended after `length_max_` UTF-16 units.
-    size_t add_segment(std::string_view text, size_t start, TokenList* out) const {
-        const std::string_view window = text.substr(start, 4 * length_max_);
-        WordSegment segment = scan(window);
-        const std::string_view allowed = utf16_prefix(window.substr(0, segment.end), length_max_);
-        if (allowed.size() < segment.end && !allowed.empty()) segment = scan(allowed);
-        if (const auto type = type_of_segment(window.substr(0, segment.end), segment.classes)) {
-            add_text_token(out, start, start + segment.end, *type);
-        }
-        return start + segment.end;
-    }
-
-    // Scripts that need a dictionary to find their words stay in one piece.
-    static WordSegment scan(std::string_view text) {
-        WordSegment segment = next_word_segment(text, 0);
-        while (segment.classes == word_bit(WordClass::kSA) && segment.end < text.size()) {
-            const WordSegment next = next_word_segment(text, segment.end);
-            if (next.classes != segment.classes) break;
-            segment.end = next.end;
-        }
-        return segment;
-    }
-
     size_t length_max_;
 };
 
 }  // namespace
+
+// A longer word is split as if the text ended after `length_max` UTF-16 units.
+size_t add_word_segment(std::string_view text, size_t start, size_t length_max, TokenList* out) {
+    const std::string_view window = text.substr(start, 4 * length_max);
+    WordSegment segment = scan_word(window);
+    const std::string_view allowed = utf16_prefix(window.substr(0, segment.end), length_max);
+    if (allowed.size() < segment.end && !allowed.empty()) segment = scan_word(allowed);
+    if (const auto type = type_of_segment(window.substr(0, segment.end), segment.classes)) {
+        add_text_token(out, start, start + segment.end, *type);
+    }
+    return start + segment.end;
+}
 
 std::shared_ptr<Tokenizer> make_standard_tokenizer(size_t length_max) {
     return std::make_shared<StandardTokenizer>(length_max);

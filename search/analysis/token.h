@@ -20,6 +20,10 @@ enum class TokenType : uint8_t {
     kEmoji,
     kSynonym,
     kShingle,
+    kUrl,
+    kEmail,
+    kSingle,
+    kDouble,
 };
 
 std::string_view token_type_name(TokenType type);  // As `_analyze` shows it: "word", "<ALPHANUM>" and so on.

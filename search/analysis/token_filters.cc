@@ -5,6 +5,7 @@
 #include "search/analysis/components.h"
 #include "search/analysis/java_regex.h"
 #include "search/analysis/unicode.h"
+#include "search/analysis/word_lists.h"
 #include "search/base/error.h"
 #include "search/base/values.h"
 
@@ -293,21 +294,29 @@ FilterPtr make_rewriting_filter(TermRewrite rewrite, bool skips_keywords) {
 
 FilterPtr make_stop_filter(const ComponentSettings& settings, std::string_view default_words) {
     std::vector<std::string> words;
+    bool has_language_list = false;
     for (const std::string& word : settings.has("stopwords") ? settings.list("stopwords") : split_list(default_words)) {
         if (word == "_english_") {
             for (std::string& english : split_list(kEnglishStopWords)) words.push_back(std::move(english));
         } else if (word.size() <= 2 || !word.starts_with('_') || !word.ends_with('_')) {
             words.push_back(word);
         } else if (word != "_none_") {
-            unsupported("the predefined stop words [", word, "]; list the words instead");
+            const std::string_view listed = stop_words_of(std::string_view(word).substr(1, word.size() - 2));
+            // In OpenSearch only the analyzer has the list for CJK.
+            if (listed.empty() || (word == "_cjk_" && settings.has("stopwords")))
+                unsupported("the predefined stop words [", word, "]; list the words instead");
+            for (std::string& next : split_list(listed)) words.push_back(std::move(next));
+            has_language_list = true;
         }
     }
     if (words.empty()) return bounded_filter([](TokenList*) {});
     const WordList stop_words(words, settings.flag("ignore_case") || settings.flag("stopwords_case"));
     const bool keeps_last = !settings.flag("remove_trailing", true);
-    return keeping_filter([stop_words, keeps_last](const TokenList& list, const Token& token) {
+    FilterPtr filter = keeping_filter([stop_words, keeps_last](const TokenList& list, const Token& token) {
         return !stop_words.contains(list.term(token)) || (keeps_last && &token == &list.tokens.back());
     });
+    filter->needs_level_12 = has_language_list;
+    return filter;
 }
 
 FilterPtr make_keyword_marker(const std::vector<std::string>& words, bool ignores_case) {
@@ -317,10 +326,8 @@ FilterPtr make_keyword_marker(const std::vector<std::string>& words, bool ignore
 }
 
 FilterPtr make_token_filter(std::string_view type, const ComponentSettings& settings, const Analyzer::Chain& before) {
-    if (type == "lowercase") {
-        if (settings.has("language")) unsupported("the [language] setting of the [lowercase] filter");
-        return per_character(bounded_filter(lower_case_tokens));
-    }
+    if (FilterPtr filter = make_language_filter(type, settings)) return filter;
+    if (type == "lowercase") return per_character(bounded_filter(lower_case_tokens));
     if (type == "uppercase") return converting_filter(append_upper_case);
     if (type == "decimal_digit") return converting_filter(append_ascii_digits);
     if (type == "asciifolding") return make_ascii_folding(settings.flag("preserve_original"));

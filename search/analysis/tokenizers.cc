@@ -214,6 +214,7 @@ std::shared_ptr<Tokenizer> make_word_tokenizer(std::string_view type, const Comp
         illegal_argument("maxTokenLen must be greater than 0 and less than ", kTokenLengthMax, " passed: ", length);
     }
     const auto length_max = static_cast<size_t>(length);
+    if (type == "uax_url_email") return make_url_email_tokenizer(length_max);
     TokenCharacters characters;
     if (type == "char_group") {
         characters = char_group_of(settings);
@@ -230,7 +231,8 @@ std::shared_ptr<Tokenizer> make_word_tokenizer(std::string_view type, const Comp
 }  // namespace
 
 std::shared_ptr<Tokenizer> make_tokenizer(std::string_view type, const ComponentSettings& settings) {
-    for (const std::string_view word_type : {"standard", "whitespace", "letter", "lowercase", "char_group"}) {
+    for (const std::string_view word_type :
+         {"standard", "whitespace", "letter", "lowercase", "char_group", "uax_url_email"}) {
         if (type == word_type) return make_word_tokenizer(type, settings);
     }
     if (type == "keyword") return std::make_shared<KeywordTokenizer>();

@@ -94,6 +94,7 @@ Task<> create_index(Call& call) {
     call.authorize(Permission::kManageIndex, name);
     const ActiveShardsWait wait(call, "1");
     Json body = co_await call.json_body();
+    co_await warn_of_substitutes(call, body);
     const auto check_aliases = [&] {
         check_alias_filters(body.get("aliases"));
         return true;
@@ -214,6 +215,7 @@ Task<> get_settings(Call& call) {
 
 Task<> put_settings(Call& call) {
     const Json body = co_await call.required_json_body();
+    co_await warn_of_substitutes(call, body);
     const auto flatten = [&] {
         const bool is_wrapped = body.members().size() == 1 && body.get("settings").is_object();
         return flatten_settings(is_wrapped ? body.get("settings") : body, "index.");

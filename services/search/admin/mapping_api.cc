@@ -185,6 +185,7 @@ Task<> get_mapping(Call& call) {
 Task<> put_mapping(Call& call) {
     Json body = co_await call.required_json_body();
     body.as_object("mapping");
+    co_await warn_of_substitutes(call, body);
     if (body.find("_doc") != nullptr) illegal_argument("Types cannot be provided in put mapping requests");
     ResolveOptions options = expanding_to("open,closed");
     options.allow_no_indices = false;
@@ -246,6 +247,7 @@ Task<> field_caps(Call& call) {
 
 Task<> analyze(Call& call) {
     const Json request = co_await call.required_json_body();
+    co_await warn_of_substitutes(call, request);
     IndexPointer index;
     if (!call.path_value("index").empty()) {
         const MetadataPointer metadata = co_await call.shared.catalog.read();

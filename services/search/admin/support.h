@@ -40,6 +40,9 @@ Task<> change_indices(Call& call, Indices indices, IndexEdit edit);
 void check_alias_filter(const Alias& alias);
 void check_alias_filters(const Json& aliases);
 
+// Adds a Warning header for each analyzer in `request` whose terms differ from OpenSearch's.
+Task<> warn_of_substitutes(Call& call, const Json& request);
+
 // Builds the response on a worker thread. `build` may use the caller's variables, but not the Call.
 Task<> respond_built(Call& call, std::function<Json()> build, int status = 200);
 Task<> acknowledge(Call& call);

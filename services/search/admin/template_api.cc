@@ -85,6 +85,7 @@ Task<> save_template(Call& call) {
     call.audit(name);
     Json body = co_await call.required_json_body();
     body.as_object("template");
+    co_await warn_of_substitutes(call, body);
     if (const std::optional<int64_t> order = call.int_parameter("order"); order && body.find("order") == nullptr) {
         body.add("order", *order);
     }

@@ -105,8 +105,8 @@ TEST(Analysis, explain_shows_each_stage) {
 
 TEST(Analysis, missing_features_and_excessive_output_are_refused) {
     const std::pair<std::string, std::string_view> cases[] = {
-        {R"("analyzer": "french")", "does not support the [french] analyzer"},
-        {R"("tokenizer": "standard", "filter": [{"type": "stop", "stopwords": "_german_"}])", "does not support"},
+        {R"("analyzer": "thai")", "does not support the [thai] analyzer"},
+        {R"("tokenizer": "standard", "filter": [{"type": "stop", "stopwords": "_klingon_"}])", "does not support"},
         {R"("tokenizer": "standard", "filter": [{"type": "synonym", "synonyms_path": "x"}])", "does not support"},
         {R"j("tokenizer": {"type": "pattern", "pattern": "(a)\\1"})j", "does not support backreferences"},
         {R"j("tokenizer": {"type": "pattern", "pattern": "(?>a)"})j", "does not support atomic groups"},
