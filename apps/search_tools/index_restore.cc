@@ -123,7 +123,9 @@ class ClusterIndexRestore final : public IndexRestore {
             illegal_argument("search needs feature level ", kSearchLevel,
                              ": upgrade all nodes, then run `sandstore cluster raise-features`");
         }
-        catalog_.emplace(router, connection_->catalog_options());
+        Catalog::Options options = connection_->catalog_options();
+        options.feature_level = connection_->feature_level();
+        catalog_.emplace(router, std::move(options));
         shards_.emplace(router, [this](IndexPointer index, const std::string& mapping) {
             return catalog_->update_mapping(std::move(index), Json::parse(mapping));
         });

@@ -30,6 +30,7 @@ ValueBatch ValueSource::read(std::span<const DocId> documents) {
     // A `missing` with a fraction makes doubles of an integer field's values.
     const bool widens =
         binding_.kind == ValueKind::kDouble && binding_.field != nullptr && !binding_.field->is_floating();
+    const bool has_nanos = binding_.field != nullptr && binding_.field->has_nanos;  // Aggregations see milliseconds.
     size_t size = 0;
     if (column.is_dense() && !widens) {
         column.read_dense(documents, values_.data());
@@ -45,6 +46,7 @@ ValueBatch ValueSource::read(std::span<const DocId> documents) {
         }
     } else if (!column.empty() || binding_.missing.kind != ValueKind::kNull) {
         are_rows_consecutive_ = false;
+        constexpr int64_t kMillisMax = INT64_MAX / kNanosPerMilli;
         const int64_t missing = is_string() ? static_cast<int64_t>(strings_.size()) : binding_.missing.number;
         for (uint32_t row = 0; row < documents.size(); ++row) {
             const std::span<const int64_t> values = column.values(documents[row]);
@@ -57,11 +59,12 @@ ValueBatch ValueSource::read(std::span<const DocId> documents) {
                 rows_[size++] = row;
             }
             if (values.empty() && binding_.missing.kind != ValueKind::kNull) {
-                values_[size] = missing;
+                values_[size] = has_nanos ? std::clamp(missing, -kMillisMax, kMillisMax) * kNanosPerMilli : missing;
                 rows_[size++] = row;
             }
         }
     }
+    for (size_t at = 0; has_nanos && at < size; ++at) values_[at] /= kNanosPerMilli;
     budget_->work(std::max(size, documents.size()));
     return {{values_.data(), size}, rows_.data(), !column.is_single_valued()};
 }

@@ -7,6 +7,8 @@
 #include "search/base/json_size.h"
 #include "search/base/values.h"
 #include "search/index/index_expression.h"
+#include "search/index/index_sort.h"
+#include "search/index/later_features.h"
 #include "search/index/templates.h"
 
 namespace sandstore::search {
@@ -155,6 +157,8 @@ IndexDefinition plan_index(const Metadata& metadata, const std::string& name, st
     Json& replicas = composed["settings"]["index.number_of_replicas"];
     if (replicas.is_null()) replicas = metadata.settings.default_replicas;
     IndexDefinition index = IndexDefinition::create(name, std::move(uuid), composed, now_ms, analysis);
+    check_index_sort(index.settings().values, *index.mapping());
+    refuse_later_features(index);
     for (Alias& alias : std::exchange(index.aliases, {})) {
         alias.name = resolve_date_math(alias.name, now_ms);
         check_alias_name(alias.name);

@@ -8,6 +8,7 @@
 #include "search/base/bytes.h"
 #include "search/base/error.h"
 #include "search/index/attached_source.h"
+#include "search/index/index_sort.h"
 #include "search/index/routing_hash.h"
 #include "search/mapping/mapping.h"
 
@@ -231,7 +232,9 @@ bool IndexDefinition::set_mapping(std::shared_ptr<const Mapping> parsed) {
 
 bool IndexDefinition::merge_mapping(const Json& update) {
     refuse_change_if_attached(*this, "mapping");
-    return set_mapping(mapping()->merged(update));
+    std::shared_ptr<const Mapping> merged = mapping()->merged(update);
+    check_index_sort(settings_.values, *merged);
+    return set_mapping(std::move(merged));
 }
 
 bool IndexDefinition::add_new_fields(const Json& new_fields) {

@@ -74,8 +74,12 @@ constexpr OtherSetting kOtherSettings[] = {
     {"routing.allocation.total_shards_per_node", Mutability::kDynamic, "-1", true},
     {"routing.rebalance.enable", Mutability::kDynamic, "all", true},
     {"routing_partition_size", Mutability::kFinal, "1", true},
-    {"search.default_pipeline", Mutability::kDynamic, "_none", true},
+    {"search.default_pipeline", Mutability::kDynamic, "_none"},
     {"similarity.default.type", Mutability::kWhenClosed, "BM25", true},
+    {"sort.field", Mutability::kFinal, ""},
+    {"sort.missing", Mutability::kFinal, ""},
+    {"sort.mode", Mutability::kFinal, ""},
+    {"sort.order", Mutability::kFinal, ""},
 };
 
 // These tune OpenSearch's internals, or limit features that Sandstore refuses anyway. No result depends on them.
@@ -110,8 +114,8 @@ constexpr std::string_view kHintSettings[] = {"allocation.max_retries",
                                               "use_compound_file",
                                               "warmer.enabled",
                                               "write.wait_for_active_shards"};
-constexpr std::string_view kUnsupportedSettings[] = {
-    "knn.*", "opendistro.*", "plugins.*", "remote_store.*", "routing.allocation.*", "similarity.*", "sort.*"};
+constexpr std::string_view kUnsupportedSettings[] = {"knn.*",          "opendistro.*",         "plugins.*",
+                                                     "remote_store.*", "routing.allocation.*", "similarity.*"};
 // Node attributes by which hot-warm setups of OpenSearch and Elasticsearch commonly name a node's tier.
 constexpr std::string_view kTierAttributes[] = {"_tier_preference", "_tier", "box_type",    "data",
                                                 "storage_tier",     "temp",  "temperature", "tier"};
@@ -236,6 +240,7 @@ Mutability check_setting_name(std::string_view name, const Json& value) {
     if (const auto* other = std::ranges::find(kOtherSettings, key, &OtherSetting::name);
         other != std::end(kOtherSettings)) {
         if (other->is_fixed && !value.is_null() && value.text() != other->default_value) {
+            if (key.ends_with("_pipeline")) unsupported("ingest pipelines, which the setting [", name, "] names");
             unsupported("the setting [", name, "] with a value other than [", other->default_value, "]");
         }
         return other->mutability;

@@ -2,6 +2,7 @@
 //
 //   policy/ID        {"policy", "version", "seq_no", "caller"}: a lifecycle policy, and its author
 //   repository/NAME  {"type", "settings"}: a snapshot repository
+//   search_pipeline/ID  the definition, as it was given
 //   index/UUID       {"rolled_over_ms", "managed"}, both optional. It is removed with its index.
 #pragma once
 
@@ -15,6 +16,7 @@ namespace sandstore::search {
 
 inline constexpr std::string_view kPolicyRecords = "policy/";
 inline constexpr std::string_view kRepositoryRecords = "repository/";
+inline constexpr std::string_view kSearchPipelineRecords = "search_pipeline/";
 inline constexpr std::string_view kIndexRecords = "index/";
 
 // An index has this setting while it is being restored: "BACKUP_ID SOURCE_INDEX", or "snapshot TASK_ID".

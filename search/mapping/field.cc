@@ -39,6 +39,7 @@ void Field::require_searchable() const {
              path, "]");
     }
     if (type == FieldType::kCompletion) unsupported("queries on the completion field [", path, "]");
+    if (type == FieldType::kRange) illegal_argument("Cannot search on field [", path, "] since it is not indexed.");
     if (type == FieldType::kBinary) illegal_argument("Binary fields do not support searching");
     illegal_argument(
         "Cannot search on field [", path, "] since it is ",

@@ -4,6 +4,7 @@
 //   text                     terms; also strings (its terms) with `fielddata`
 //   keyword                  terms and strings
 //   numbers, date, boolean   numbers
+//   range types              terms (range_field.h)
 //   ip                       strings of 16 bytes, which sort as the addresses do
 //   geo_point                numbers, from encode_point() (geo.h)
 //   knn_vector               a vector
@@ -56,6 +57,7 @@ enum class FieldType : uint8_t {
     kGeoPoint,
     kCompletion,
     kKnnVector,
+    kRange,
     kAlias,
     kObject,
     kNested,
@@ -77,12 +79,15 @@ struct AddressRange {
     std::string max;
 };
 
+enum class RangeRelation : uint8_t { kIntersects, kContains, kWithin };  // Of a document's range to that of a query.
+
 // The bounds of a range query. A null value is an open end.
 struct RangeBounds {
     Json from;
     Json to;
     bool includes_from = true;
     bool includes_to = true;
+    RangeRelation relation = RangeRelation::kIntersects;  // Only for the range types.
 };
 
 // How a request's dates are read and written. Other types ignore it.
@@ -102,7 +107,9 @@ struct Field {
     bool is_object() const { return type == FieldType::kObject || type == FieldType::kNested; }
 
     bool has_points() const { return type == FieldType::kGeoPoint && (is_indexed || has_doc_values); }
-    bool is_searchable() const { return type <= FieldType::kIp && (is_indexed || has_doc_values); }
+    bool is_searchable() const {
+        return type == FieldType::kRange ? is_indexed : type <= FieldType::kIp && (is_indexed || has_doc_values);
+    }
     bool is_aggregatable() const { return type <= FieldType::kIp && has_doc_values; }
     bool has_terms() const { return is_string() && is_searchable(); }
     bool has_numbers() const { return !is_string() && type <= FieldType::kBoolean && is_searchable(); }
@@ -162,6 +169,8 @@ struct Field {
 
     std::shared_ptr<const DateFormat> date_format;   // For date, never null.
     std::shared_ptr<const DateFormat> print_format;  // For output. Usually the same.
+    bool has_nanos = false;                          // A date_nanos, which is a kDate whose column holds nanoseconds.
+    std::shared_ptr<const Field> range_element;      // For the range types: a field of the type of their bounds.
     double scaling_factor = 1;
     uint32_t ignore_above = INT32_MAX;  // In UTF-16 units.
     bool ignores_malformed = false;

@@ -12,6 +12,9 @@ namespace {
 
 constexpr std::string_view kNumberParameters =
     "index doc_values store ignore_malformed coerce null_value meta fields copy_to boost";
+constexpr std::string_view kDateParameters =
+    "index doc_values store format print_format locale null_value ignore_malformed boost meta fields copy_to";
+constexpr std::string_view kRangeParameters = "index doc_values store coerce boost meta fields copy_to";
 
 constexpr NamedFieldType kFieldTypes[] = {
     {"text", FieldType::kText,
@@ -31,8 +34,7 @@ constexpr NamedFieldType kFieldTypes[] = {
     {"half_float", FieldType::kHalfFloat, kNumberParameters},
     {"scaled_float", FieldType::kScaledFloat,
      "index doc_values store ignore_malformed meta scaling_factor coerce null_value fields copy_to boost"},
-    {"date", FieldType::kDate,
-     "index doc_values store format print_format locale null_value ignore_malformed boost meta fields copy_to"},
+    {"date", FieldType::kDate, kDateParameters},
     {"boolean", FieldType::kBoolean, "meta boost doc_values index null_value store fields copy_to"},
     {"ip", FieldType::kIp, "index doc_values store ignore_malformed null_value meta fields copy_to"},
     {"binary", FieldType::kBinary, "meta store doc_values=false fields copy_to"},
@@ -50,12 +52,18 @@ constexpr NamedFieldType kFieldTypes[] = {
      "position_increment_gap"},
     {"wildcard", FieldType::kKeyword, "null_value ignore_above normalizer doc_values=false meta fields copy_to"},
     {"constant_keyword", FieldType::kKeyword, "value meta"},
+    {"date_nanos", FieldType::kDate, kDateParameters},
+    {"integer_range", FieldType::kRange, kRangeParameters},
+    {"long_range", FieldType::kRange, kRangeParameters},
+    {"float_range", FieldType::kRange, kRangeParameters},
+    {"double_range", FieldType::kRange, kRangeParameters},
+    {"ip_range", FieldType::kRange, kRangeParameters},
+    {"date_range", FieldType::kRange, "index doc_values store coerce format locale boost meta fields copy_to"},
 };
 
 constexpr std::string_view kUnsupportedTypes =
-    " date_nanos date_range derived double_range flat_object float_range geo_shape integer_range ip_range "
-    "join long_range percolator rank_feature rank_features search_as_you_type token_count unsigned_long "
-    "xy_point xy_shape ";
+    " derived flat_object geo_shape join percolator rank_feature rank_features search_as_you_type token_count "
+    "unsigned_long xy_point xy_shape ";
 
 // OpenSearch ignores these on a type that does not have them.
 constexpr std::string_view kToleratedParameters = " store meta boost index doc_values index_options similarity ";

@@ -5,6 +5,7 @@
 #include "search/mapping/definition.h"
 #include "search/mapping/document_walker.h"
 #include "search/mapping/field_values.h"
+#include "search/mapping/range_field.h"
 #include "search/mapping/tree.h"
 
 namespace sandstore::search {
@@ -37,6 +38,7 @@ Json fetched_value(const Field& field, const Json& value, const DateOptions& dat
         return Json::object({{"coordinates", Json::array({point.longitude, point.latitude})}, {"type", "Point"}});
     }
     if (field.type == FieldType::kKnnVector || field.type == FieldType::kCompletion) return value;
+    if (field.type == FieldType::kRange) return fetched_range(field, value, dates);
     if (!value.is_scalar()) return {};
     if (field.is_string() || field.type == FieldType::kBinary) {
         if (utf16_length(value.text()) > field.ignore_above) return {};
@@ -164,8 +166,8 @@ void Mapping::index(const Json& source, IndexedDocument* out, std::string_view r
 }
 
 Json Mapping::fetch(const Field& field, const Json& source, const DateOptions& dates) const {
-    if (field.type == FieldType::kDate) {
-        field.number_to_json(0, dates);  // Throws for a bad format, which the loop below would take for a bad value.
+    if (const Field& element = field.range_element ? *field.range_element : field; element.type == FieldType::kDate) {
+        element.number_to_json(0, dates);  // Throws for a bad format, which the loop would take for a bad value.
     } else if (!dates.format.empty() && field.type != FieldType::kGeoPoint) {
         illegal_argument("Field [", field.path, "] of type [", field.type_name, "] doesn't support formats.");
     }

@@ -96,7 +96,8 @@ TimeZone zone_of_options(const DateOptions& dates) {
 
 int64_t query_date(const Field& field, const Json& value, const DateOptions& dates, bool rounds_up) {
     const DateFormat format = dates.format.empty() ? *field.date_format : DateFormat(dates.format);
-    return format.parse_math(value.as_string(field.path), dates.now_ms, zone_of_options(dates), rounds_up);
+    const auto parse = field.has_nanos ? &DateFormat::parse_math_nanos : &DateFormat::parse_math;
+    return (format.*parse)(value.as_string(field.path), dates.now_ms, zone_of_options(dates), rounds_up);
 }
 
 // The lowest or highest column value that one bound admits. It may lie just outside the range of int64_t.
@@ -134,7 +135,7 @@ std::optional<int64_t> document_number(const Field& field, const Json& value) {
     const std::string& text = value.text();
     if (field.type == FieldType::kDate) {
         if (text.empty()) illegal_argument("cannot parse empty date");
-        return field.date_format->parse(text);
+        return field.has_nanos ? field.date_format->parse_nanos(text) : field.date_format->parse(text);
     }
     if (field.type == FieldType::kBoolean) {
         if (text == "true" || text == "false" || text.empty()) return text == "true";
@@ -186,7 +187,9 @@ int64_t Field::number_of(const Json& value, const DateOptions& dates) const {
 
 Json Field::number_to_json(int64_t number, const DateOptions& dates) const {
     if (type == FieldType::kDate) {
-        return (dates.format.empty() ? *print_format : DateFormat(dates.format)).format(number, zone_of_options(dates));
+        const DateFormat format = dates.format.empty() ? *print_format : DateFormat(dates.format);
+        const TimeZone zone = zone_of_options(dates);
+        return has_nanos ? format.format_nanos(number, zone) : format.format(number, zone);
     }
     if (type == FieldType::kBoolean) return number != 0;
     return is_floating() ? Json(double_of_sortable(number)) : Json(number);

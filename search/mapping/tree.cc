@@ -75,13 +75,21 @@ void read_leaf_parameters(const Json& definition, const MappingTree& tree, Field
     node->coerces = flag("coerce", tree.settings.coerce);
     if (const Json* factor = definition.find("scaling_factor"))
         node->scaling_factor = factor->as_double("scaling_factor");
-    if (node->type == FieldType::kDate) {
+    node->has_nanos = node->type_name == "date_nanos";
+    if (node->type == FieldType::kDate || node->type_name == "date_range") {
         static const auto default_format = std::make_shared<const DateFormat>();
         const auto format = [&](std::string_view key, const std::shared_ptr<const DateFormat>& fallback) {
             return definition.find(key) ? std::make_shared<const DateFormat>(definition.get(key).text()) : fallback;
         };
         node->date_format = format("format", default_format);
         node->print_format = format("print_format", node->date_format);
+    }
+    if (node->type == FieldType::kRange) {
+        node->ignores_malformed = false;
+        auto element = std::make_shared<Field>(static_cast<const Field&>(*node));
+        element->type_name = node->type_name.substr(0, node->type_name.find('_'));
+        element->type = find_field_type(element->type_name)->type;
+        node->range_element = std::move(element);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "search/mapping/definition.h"
 #include "search/mapping/document_walker.h"
 #include "search/mapping/field_values.h"
+#include "search/mapping/range_field.h"
 
 namespace sandstore::search {
 namespace {
@@ -104,7 +105,8 @@ void ValueIndexer::add_one(const FieldNode& field, const Json& value, std::strin
         return;
     }
     if (field.type == FieldType::kCompletion) return add_completion(field, value);
-    if (!value.is_scalar() && field.type != FieldType::kGeoPoint && field.type != FieldType::kKnnVector) {
+    if (!value.is_scalar() && field.type != FieldType::kGeoPoint && field.type != FieldType::kKnnVector &&
+        field.type != FieldType::kRange) {
         refuse_value(field, value, id, Error(400, "illegal_state_exception", "Can't get text on a START_OBJECT"));
     }
     if (field.is_constant) {
@@ -116,7 +118,7 @@ void ValueIndexer::add_one(const FieldNode& field, const Json& value, std::strin
     }
     if (field.type == FieldType::kText) return add_text(field, value.text());
     if (field.type == FieldType::kKeyword) return add_keyword(field, value.text());
-    charge(1, field.type == FieldType::kIp ? 2 * sizeof(std::string) : 0);
+    charge(1, field.type == FieldType::kIp || field.type == FieldType::kRange ? 2 * sizeof(std::string) : 0);
     try {
         add_converted(field, value);
     } catch (const Error& cause) {
@@ -148,6 +150,10 @@ void ValueIndexer::add_converted(const FieldNode& field, const Json& value) {
     } else if (field.type == FieldType::kGeoPoint) {
         const GeoPoint point = parse_geo_point(field, value);
         if (writes(field) && field.has_points()) output(field).numbers.push_back(encode_point(point));
+    } else if (field.type == FieldType::kRange) {
+        const ValueRange range = document_range(field, value);
+        if (writes(field) && field.is_indexed) add_term(field, range.min + range.max);
+        if (writes(field) && (field.is_indexed || field.has_doc_values || field.is_stored)) mark_present(field);
     } else if (field.type == FieldType::kBinary) {
         if (writes(field) && (field.is_indexed || field.has_doc_values || field.is_stored)) mark_present(field);
     } else if (field.type == FieldType::kIp) {

@@ -161,7 +161,8 @@ Json HitFetcher::column_values(const Wanted& wanted, const DocAddress& address) 
                 const GeoPoint point = decode_point(number);
                 values.push(str_cat(java_text(point.latitude), ", ", java_text(point.longitude)));
             } else if (wanted.date_format) {
-                values.push(wanted.date_format->format(number));
+                const DateFormat& format = *wanted.date_format;
+                values.push(wanted.field->has_nanos ? format.format_nanos(number) : format.format(number));
             } else if (wanted.number_format) {
                 values.push(wanted.number_format->format(wanted.field->to_double(number)));
             } else {

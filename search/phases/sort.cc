@@ -51,9 +51,10 @@ void parse_sort_option(const std::string& key, const Json& value, SortField* fie
         field->format = value.as_string(key);
     } else if (key == "numeric_type") {
         const std::string& type = field->numeric_type = value.as_string(key);
-        if (type == "date_nanos" || type == "unsigned_long") unsupported("the [numeric_type] [", type, "]");
-        if (type != "long" && type != "double" && type != "date") {
-            illegal_argument("invalid value for [numeric_type], must be one of [long, double, date], got ", type);
+        if (type == "unsigned_long") unsupported("the [numeric_type] [", type, "]");
+        if (type != "long" && type != "double" && type != "date" && type != "date_nanos") {
+            illegal_argument("invalid value for [numeric_type], must be one of [long, double, date, date_nanos], got ",
+                             type);
         }
     } else {
         fail(400, "x_content_parse_exception", "[field_sort] unknown field [", key, "]");

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "search/mapping/field.h"
+#include "search/time/calendar.h"
 
 namespace sandstore::search {
 namespace {
@@ -81,6 +82,10 @@ NumericColumn& SortKeys::values(size_t index) {
 int64_t SortKeys::key_of_stored(size_t index, int64_t stored) const {
     const SortPlan::Key& key = plan_.keys()[index];
     if (key.source >= KeySource::kStrings) return directed(key, stored * kKeysPerOrdinal + kPresentString);
+    if (key.changes_unit && !stores_floating(key)) {
+        constexpr int64_t kMillisMax = INT64_MAX / kNanosPerMilli;
+        stored = key.has_nanos ? std::clamp(stored, -kMillisMax, kMillisMax) * kNanosPerMilli : stored / kNanosPerMilli;
+    }
     if (key.type == SortPlan::Key::Type::kFloat) {
         return directed(key, sortable_of(static_cast<float>(double_of_sortable(stored))));
     }
@@ -125,7 +130,7 @@ void SortKeys::read_first(std::span<const DocId> docs, const float* scores, int6
         for (size_t i = 0; i < docs.size(); ++i) out[i] = read(0, docs[i], 0);
     } else {
         values(0).read_dense(docs, out);
-        if (key.source < KeySource::kStrings && key.is_floating() == stores_floating(key)) {
+        if (key.source < KeySource::kStrings && key.is_floating() == stores_floating(key) && !key.changes_unit) {
             for (size_t i = 0; i < docs.size(); ++i) out[i] ^= flip;
         } else {
             for (size_t i = 0; i < docs.size(); ++i) out[i] = key_of_stored(0, out[i]);

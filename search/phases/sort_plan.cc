@@ -45,7 +45,9 @@ SortValue sort_value_of(const PlanKey& key, const Json& value, int64_t now_ms) {
     const std::string& text = value.text();
     const bool is_date = key.field != nullptr && key.field->type == FieldType::kDate;
     if (is_date && value.is_string() && (key.format || !parse_int64(text))) {
-        const int64_t time_ms = (key.format ? *key.format : *key.field->date_format).parse_math(text, now_ms);
+        const DateFormat& format = key.format ? *key.format : *key.field->date_format;
+        if (key.has_nanos) return {SortValue::Type::kInteger, format.parse_math_nanos(text, now_ms)};
+        const int64_t time_ms = format.parse_math(text, now_ms);
         return key.is_floating() ? SortValue{SortValue::Type::kFloating, sortable_of(static_cast<double>(time_ms))}
                                  : SortValue{SortValue::Type::kInteger, time_ms};
     }
@@ -86,6 +88,10 @@ void resolve_mapped_key(const SortField& sort, const QueryContext& context, Plan
         key->format.emplace(sort.format);
     }
     if (key->type == PlanKey::Type::kString) key->source = PlanKey::Source::kStrings;
+    const bool stores_nanos = key->field != nullptr && key->field->has_nanos;
+    key->has_nanos =
+        sort.numeric_type.empty() || sort.numeric_type == "long" ? stores_nanos : sort.numeric_type == "date_nanos";
+    key->changes_unit = key->has_nanos != stores_nanos;
     if (sort.numeric_type.empty()) return;
     if (key->type == PlanKey::Type::kString) {
         refuse_sort(context, str_cat("[numeric_type] option cannot be set on a non-numeric field, got ", type));
@@ -134,7 +140,7 @@ Json sort_value_to_json(const PlanKey& key, const SortValue& value) {
     switch (value.type) {
         case SortValue::Type::kInteger:
             if (!key.format || value.number == INT64_MIN || value.number == INT64_MAX) return value.number;
-            return key.format->format(value.number);
+            return key.has_nanos ? key.format->format_nanos(value.number) : key.format->format(value.number);
         case SortValue::Type::kFloating:
             if (key.type == PlanKey::Type::kFloat) return static_cast<float>(double_of_sortable(value.number));
             return double_of_sortable(value.number);

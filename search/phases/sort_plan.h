@@ -30,6 +30,8 @@ class SortPlan {
         Source source = Source::kNumbers;
         Type type = Type::kInt64;
         bool is_descending = false;
+        bool has_nanos = false;     // The sort values are times in nanoseconds.
+        bool changes_unit = false;  // The column has milliseconds where they have nanoseconds, or the reverse.
         SortField::Mode mode = SortField::Mode::kMin;
         SortValue missing;
         std::optional<DateFormat> format;

@@ -107,6 +107,7 @@ class QueryBuilder {
     QueryPtr term_set(const Field& field, TermSetPtr set, Rewrite rewrite = {});
     QueryPtr numbers(const Field& field, std::vector<NumberRange> ranges);
     QueryPtr addresses(const Field& field, std::vector<AddressRange> ranges);
+    QueryPtr related_ranges(const Field& field, const RangeBounds& bounds, DateOptions dates);  // range_terms.cc
     QueryPtr on_index_name(const TermPredicate& names);
     QueryPtr on_pattern(const Field& field, const std::string& pattern, const PatternOptions& options);
     void require_strings(const Field& field, std::string_view query_name) const;

@@ -160,6 +160,7 @@ QueryPtr QueryBuilder::term(const Field& field, const Json& value, const DateOpt
     if (field.path == kIndexField) return on_index_name(*wildcard_terms(value.text(), false, budget()));
     field.require_searchable();
     if (field.is_string()) return analyzed_terms(field, {field.term_of(value)});
+    if (field.type == FieldType::kRange) return boosted(related_ranges(field, {value, value}, dates), field.boost);
     if (field.type == FieldType::kIp) return addresses(field, {field.addresses_equal_to(value)});
     DateOptions options = dates;
     options.now_ms = context_.now_ms;
@@ -221,6 +222,12 @@ QueryPtr QueryBuilder::terms(const Field& field, const std::vector<Json>& values
         }
         return on_index_name(*term_list(std::move(texts)));
     }
+    if (field.type == FieldType::kRange) {
+        std::vector<Clause> clauses;
+        clauses.reserve(values.size());
+        for (const Json& value : values) clauses.push_back({term(field, value)});
+        return compound(Query::Kind::kConstant, {{boolean(std::move(clauses)), Occur::kFilter}});
+    }
     if (field.type == FieldType::kIp) {
         std::vector<AddressRange> ranges;
         ranges.reserve(values.size());
@@ -246,6 +253,7 @@ QueryPtr QueryBuilder::range(const Field& field, const RangeBounds& bounds, Date
         return term_set(field, term_range(bound_of(field, bounds.from), bounds.includes_from,
                                           bound_of(field, bounds.to), bounds.includes_to));
     }
+    if (field.type == FieldType::kRange) return related_ranges(field, bounds, std::move(dates));
     if (field.type == FieldType::kIp) return addresses(field, {field.addresses_in(bounds)});
     dates.now_ms = context_.now_ms;
     return boosted(numbers(field, {field.numbers_in(bounds, dates)}), field.is_number() ? field.boost : 1);

@@ -25,6 +25,9 @@ const Field* find_function_field(const QueryBuilder& builder, const std::string&
         function->column = FunctionColumn::kPoints;
     } else {
         field->require_aggregatable();
+        if (field->has_nanos && function->kind != ScoreFunction::Kind::kRandom) {
+            unsupported("score functions on the date_nanos field [", field->path, "]");
+        }
         function->column = field->is_floating() ? FunctionColumn::kFloating : FunctionColumn::kIntegers;
         if (!field->has_numbers()) function->column = FunctionColumn::kStrings;
     }

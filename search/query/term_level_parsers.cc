@@ -106,8 +106,10 @@ QueryPtr parse_range(QueryParser* parser, const Json& body) {
         if (name == "include_lower") bounds.includes_from = parameters.flag(name, true);
         if (name == "include_upper") bounds.includes_to = parameters.flag(name, true);
     }
-    // The relation matters only to range fields.
-    if (!has_word("intersects contains within", parameters.lowercase("relation", "intersects"))) {
+    const std::string relation = parameters.lowercase("relation", "intersects");
+    if (relation == "contains") bounds.relation = RangeRelation::kContains;
+    if (relation == "within") bounds.relation = RangeRelation::kWithin;
+    if (!has_word("intersects contains within", relation)) {
         illegal_argument("[range] query does not support relation [", parameters.text("relation"), "]");
     }
     DateOptions dates;

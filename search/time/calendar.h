@@ -6,6 +6,7 @@
 
 namespace sandstore::search {
 
+inline constexpr int64_t kNanosPerMilli = 1'000'000;
 inline constexpr int64_t kMillisPerSecond = 1000;
 inline constexpr int64_t kMillisPerMinute = 60 * kMillisPerSecond;
 inline constexpr int64_t kMillisPerHour = 60 * kMillisPerMinute;

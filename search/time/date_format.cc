@@ -125,8 +125,9 @@ const std::string& DateFormat::pattern() const {
 }
 
 std::optional<int64_t> DateFormat::try_parse(std::string_view text, const TimeZone& zone, bool round_up) const {
+    int64_t nanos = 0;
     for (const DatePattern& alternative : compiled_->alternatives) {
-        if (const auto time_ms = alternative.parse(text, zone, round_up)) return time_ms;
+        if (const auto time_ms = alternative.parse(text, zone, round_up, &nanos)) return time_ms;
     }
     return std::nullopt;
 }
@@ -152,7 +153,36 @@ int64_t DateFormat::parse_math(std::string_view text, int64_t now_ms, const Time
 }
 
 std::string DateFormat::format(int64_t time_ms, const TimeZone& zone) const {
-    return compiled_->alternatives.front().format(time_ms, zone);
+    return compiled_->alternatives.front().format(time_ms, 0, zone);
+}
+
+// Adds what `text` has beyond milliseconds. It may be empty.
+int64_t DateFormat::with_nanos(int64_t time_ms, std::string_view text, const TimeZone& zone, bool round_up) const {
+    int64_t nanos = 0;
+    for (const DatePattern& alternative : compiled_->alternatives) {
+        if (text.empty() || alternative.parse(text, zone, round_up, &nanos)) break;
+    }
+    if (time_ms >= 0 && time_ms <= (INT64_MAX - nanos) / kNanosPerMilli) return time_ms * kNanosPerMilli + nanos;
+    illegal_argument("date[",
+                     DateFormat(time_ms % kMillisPerSecond == 0 ? "date_time_no_millis" : kDefault).format(time_ms),
+                     "] is ", time_ms < 0 ? "before the epoch in 1970" : "after 2262-04-11T23:47:16.854775807",
+                     " and cannot be stored in nanosecond resolution");
+}
+
+int64_t DateFormat::parse_nanos(std::string_view text) const {
+    return with_nanos(parse(text), text, {}, false);
+}
+
+int64_t DateFormat::parse_math_nanos(std::string_view text, int64_t now_ms, const TimeZone& zone, bool round_up) const {
+    const int64_t time_ms = parse_math(text, now_ms, zone, round_up);
+    const std::string_view anchor = text.substr(0, text.find("||"));
+    const bool keeps_nanos = !text.starts_with("now") && text.find('/', anchor.size()) == std::string_view::npos;
+    return with_nanos(time_ms, keeps_nanos ? anchor : "", zone, round_up && anchor.size() == text.size());
+}
+
+std::string DateFormat::format_nanos(int64_t time_ns, const TimeZone& zone) const {
+    return compiled_->alternatives.front().format(divide_down(time_ns, kNanosPerMilli),
+                                                  time_ns < 0 ? 0 : time_ns % kNanosPerMilli, zone);
 }
 
 }  // namespace sandstore::search

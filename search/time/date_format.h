@@ -1,4 +1,5 @@
-// Parses and prints dates as OpenSearch does. Times are milliseconds since the epoch; finer fractions are cut off.
+// Parses and prints dates as OpenSearch does.
+// Times are milliseconds since the epoch, with finer fractions cut off, unless a name says "nanos".
 #pragma once
 
 #include <cstdint>
@@ -37,8 +38,16 @@ class DateFormat {
     // Prints with the first alternative.
     std::string format(int64_t time_ms, const TimeZone& zone = {}) const;
 
+    // The same in nanoseconds, for date_nanos. A time outside the years 1970 to 2262 throws illegal_argument_exception.
+    int64_t parse_nanos(std::string_view text) const;
+    int64_t parse_math_nanos(std::string_view text, int64_t now_ms, const TimeZone& zone = {},
+                             bool round_up = false) const;
+    std::string format_nanos(int64_t time_ns, const TimeZone& zone = {}) const;
+
  private:
     struct Compiled;
+
+    int64_t with_nanos(int64_t time_ms, std::string_view text, const TimeZone& zone, bool round_up) const;
 
     std::shared_ptr<const Compiled> compiled_;
 };

@@ -32,7 +32,7 @@ int64_t fraction_of_digits(std::string_view digits, size_t places) {
     return value;
 }
 
-std::optional<int64_t> parse_epoch(std::string_view text, int64_t unit_ms, bool round_up) {
+std::optional<int64_t> parse_epoch(std::string_view text, int64_t unit_ms, bool round_up, int64_t* nanos) {
     const bool is_negative = text.starts_with('-');
     text.remove_prefix(is_negative ? 1 : 0);
     const size_t digits = leading_digits(text);
@@ -43,6 +43,7 @@ std::optional<int64_t> parse_epoch(std::string_view text, int64_t unit_ms, bool 
         time_ms > INT64_MAX - (unit_ms - 1)) {
         return std::nullopt;
     }
+    *nanos = round_up ? kNanosPerMilli - 1 : 0;
     if (digits == text.size()) return (is_negative ? -time_ms : time_ms) + (round_up ? unit_ms - 1 : 0);
 
     const std::string_view fraction = text.substr(digits + 1);
@@ -50,11 +51,12 @@ std::optional<int64_t> parse_epoch(std::string_view text, int64_t unit_ms, bool 
     if (text[digits] != '.' || fraction.size() > places || value_of_digits(fraction) < 0) return std::nullopt;
     const int64_t nanoseconds = fraction_of_digits(fraction, places);
     time_ms += nanoseconds / 1'000'000;
+    *nanos = nanoseconds % kNanosPerMilli;
     return is_negative ? -time_ms - (nanoseconds % 1'000'000 != 0 ? 1 : 0) : time_ms;
 }
 
 // The fast path, for 2024-01-02T03:04:05Z with an optional fraction. Other texts take the general path.
-std::optional<int64_t> parse_iso_utc(std::string_view text, bool round_up) {
+std::optional<int64_t> parse_iso_utc(std::string_view text, bool round_up, int64_t* nanos) {
     if (text.size() < 20 || text.size() > 30 || text.back() != 'Z' || text[4] != '-' || text[7] != '-' ||
         text[10] != 'T' || text[13] != ':' || text[16] != ':') {
         return std::nullopt;
@@ -68,13 +70,15 @@ std::optional<int64_t> parse_iso_utc(std::string_view text, bool round_up) {
         date.day > days_in_month(date.year, date.month) || hour > 23 || minute > 59 || second > 59) {
         return std::nullopt;
     }
-    int64_t millisecond = round_up ? 999 : 0;
+    int64_t nanosecond = round_up ? 999'999'999 : 0;
     if (text.size() > 20) {
         const std::string_view fraction = text.substr(20, text.size() - 21);
         if (text[19] != '.' || fraction.empty() || value_of_digits(fraction) < 0) return std::nullopt;
-        millisecond = fraction_of_digits(fraction, 3);
+        nanosecond = fraction_of_digits(fraction, 9);
     }
-    return days_of_date(date) * kMillisPerDay + ((hour * 60 + minute) * 60 + second) * kMillisPerSecond + millisecond;
+    *nanos = nanosecond % kNanosPerMilli;
+    return days_of_date(date) * kMillisPerDay + ((hour * 60 + minute) * 60 + second) * kMillisPerSecond +
+           nanosecond / kNanosPerMilli;
 }
 
 // What has been read so far. An optional section that fails restores a copy.
@@ -246,10 +250,11 @@ int64_t resolve_time_of_day_ms(const ParsedDate& date, bool round_up) {
 
 }  // namespace
 
-std::optional<int64_t> DatePattern::parse(std::string_view text, const TimeZone& zone, bool round_up) const {
-    if (epoch_unit_ms != 0) return parse_epoch(text, epoch_unit_ms, round_up);
+std::optional<int64_t> DatePattern::parse(std::string_view text, const TimeZone& zone, bool round_up,
+                                          int64_t* nanos) const {
+    if (epoch_unit_ms != 0) return parse_epoch(text, epoch_unit_ms, round_up, nanos);
     if (is_iso) {
-        if (const auto time_ms = parse_iso_utc(text, round_up)) return time_ms;
+        if (const auto time_ms = parse_iso_utc(text, round_up, nanos)) return time_ms;
     }
     ParsedDate date;
     date.rest = text;
@@ -259,6 +264,7 @@ std::optional<int64_t> DatePattern::parse(std::string_view text, const TimeZone&
     }
     const std::optional<int64_t> days = resolve_days(date);
     if (!days) return std::nullopt;
+    *nanos = date.get(DateElement::kNanosecond, round_up ? 999'999'999 : 0) % kNanosPerMilli;
     return date.zone.value_or(zone).to_utc(*days * kMillisPerDay + resolve_time_of_day_ms(date, round_up));
 }
 

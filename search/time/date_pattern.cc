@@ -71,6 +71,9 @@ constexpr NamedDateFormat kNamedDateFormats[] = {
     {"year_month_day", "uuuu[-MM[-dd]]"},
 };
 
+constexpr std::string_view kFormatsWithNanos =
+    " strict_date_optional_time_nanos strict_date_time ordinal_date_time strict_ordinal_date_time ";
+
 struct DateLetter {
     char letter;
     DateElement::Field field;
@@ -253,10 +256,11 @@ int64_t date_field_value(DateElement::Field field, const CivilDate& date, int64_
     }
 }
 
-std::string format_epoch(int64_t time_ms, int64_t unit_ms) {
-    if (time_ms % unit_ms == 0) return str_cat(time_ms / unit_ms);
+std::string format_epoch(int64_t time_ms, int64_t nanos, int64_t unit_ms) {
+    if (time_ms % unit_ms == 0 && nanos == 0) return str_cat(time_ms / unit_ms);
     std::string text = str_cat(time_ms < 0 ? "-" : "", std::abs(time_ms / unit_ms), '.');
-    append_padded(&text, std::abs(time_ms % unit_ms), 3);
+    if (unit_ms > 1) append_padded(&text, std::abs(time_ms % unit_ms), 3);
+    append_padded(&text, nanos, 6);
     while (text.back() == '0') text.pop_back();
     return text;
 }
@@ -274,6 +278,8 @@ DatePattern::DatePattern(std::string_view text) {
         if (!is_strict && name != named.name) continue;
         elements = compile_date_pattern(named.pattern);
         is_iso = named.pattern == kIsoDatePattern;
+        prints_nanos =
+            kFormatsWithNanos.find(str_cat(" ", is_strict ? "strict_" : "", named.name, " ")) != std::string_view::npos;
         adapt_named_format(&elements, named.has_strict_form && !is_strict && !name.starts_with("basic"), is_iso);
         return;
     }
@@ -300,9 +306,9 @@ std::string_view date_field_name(const DateElement& element, int64_t value) {
     return element.kind == DateElement::Kind::kShortName ? name.substr(0, 3) : name;
 }
 
-std::string DatePattern::format(int64_t time_ms, const TimeZone& zone) const {
+std::string DatePattern::format(int64_t time_ms, int64_t nanos, const TimeZone& zone) const {
     using Kind = DateElement::Kind;
-    if (epoch_unit_ms != 0) return format_epoch(time_ms, epoch_unit_ms);
+    if (epoch_unit_ms != 0) return format_epoch(time_ms, nanos, epoch_unit_ms);
     const int64_t offset_ms = zone.offset_ms(clamp_to_calendar(time_ms));
     // Days are split off first, because adding the offset to an extreme time would overflow.
     const int64_t rest_ms = time_ms % kMillisPerDay + offset_ms;
@@ -312,7 +318,8 @@ std::string DatePattern::format(int64_t time_ms, const TimeZone& zone) const {
     std::string out;
     out.reserve(elements.size() + 12);
     for (const DateElement& element : elements) {
-        const int64_t value = date_field_value(element.field, date, days, day_ms);
+        const int64_t value = date_field_value(element.field, date, days, day_ms) +
+                              (element.field == DateElement::kNanosecond ? nanos : 0);
         switch (element.kind) {
             case Kind::kLiteral:
             case Kind::kDecimalMark:
@@ -328,7 +335,9 @@ std::string DatePattern::format(int64_t time_ms, const TimeZone& zone) const {
                 break;
             case Kind::kFraction:
                 append_padded(&out, value, 9);
-                out.resize(out.size() - 9 + element.width);
+                for (int digits = 9; digits > element.width && (!prints_nanos || out.back() == '0'); --digits) {
+                    out.pop_back();
+                }
                 break;
             case Kind::kShortName:
             case Kind::kLongName:

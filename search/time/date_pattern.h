@@ -61,11 +61,13 @@ struct DatePattern {
     // `text` is a named format or a Java pattern. Throws illegal_argument_exception.
     explicit DatePattern(std::string_view text);
 
-    std::optional<int64_t> parse(std::string_view text, const TimeZone& zone, bool round_up) const;
-    std::string format(int64_t time_ms, const TimeZone& zone) const;
+    // `nanos` are the nanoseconds within the millisecond. They are set only for a time from 1970 on.
+    std::optional<int64_t> parse(std::string_view text, const TimeZone& zone, bool round_up, int64_t* nanos) const;
+    std::string format(int64_t time_ms, int64_t nanos, const TimeZone& zone) const;
 
     int64_t epoch_unit_ms = 0;  // Not zero for epoch_millis and epoch_second, which have no elements.
     bool is_iso = false;        // Accepts 2024-01-02T03:04:05.678Z, with or without the fraction.
+    bool prints_nanos = false;  // A fraction has as many digits beyond its width as it needs.
     std::vector<DateElement> elements;
 };
 

@@ -31,7 +31,7 @@ from compat_kit import (
 from harness import BINARY_DIR, SANDSTORE, SOURCE_DIR, data_parent, main, run, wait_until
 from load import Load, Streams
 from make_fixtures import CODED
-from services_data import check_services
+from services_data import LATER_SEARCH_REQUESTS, check_services, clients_of
 
 
 @functools.cache
@@ -153,7 +153,16 @@ class StoredData(CompatTest):
                 cli = Cli(SANDSTORE, start(cluster))
                 self.assert_cluster_data(cli)
                 check_services(self, cli)
-                self.raise_features(cluster)
+                with clients_of(cli) as clients:
+                    clients.search.ok("POST", "/closed/_close")
+                    for request in LATER_SEARCH_REQUESTS:
+                        reason = clients.search.refused(400, "illegal_argument_exception", "PUT", *request)
+                        self.assertIn("needs feature level 12", reason)
+                    self.raise_features(cluster)
+                    wait_until("the node knows the new level",
+                               lambda: clients.search.request("PUT", *LATER_SEARCH_REQUESTS[0]).status == 200)
+                    for request in LATER_SEARCH_REQUESTS[1:]:
+                        clients.search.ok("PUT", *request)
                 self.assert_all_writable(cli)
                 cli("fsck")
                 cluster.await_equal_state()

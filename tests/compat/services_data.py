@@ -57,6 +57,17 @@ FLUSHED = {str(number): book(number) for number in range(300) if number != 7} | 
 BOOKS = {key: source for key, source in FLUSHED.items() if key != "9"} | {"10": book(10, "second"), "300": book(300)}
 
 
+# Paths and bodies of changes that nodes of 584177c6 could not apply.
+LATER_SEARCH_REQUESTS = [
+    ("/books/_mapping", {"properties": {"printed": {"type": "date_nanos"}}}),
+    ("/books/_mapping", {"properties": {"pages_read": {"type": "integer_range"}}}),
+    ("/books/_mapping", {"properties": {"summary": {"type": "text", "analyzer": "german"}}}),
+    ("/closed/_settings", {"analysis.filter.unused": {"type": "stop", "stopwords": "_french_"}}),
+    ("/_template/later", {"index_patterns": ["later*"],
+                          "settings": {"analysis.analyzer.a.tokenizer": "uax_url_email"}}),
+    ("/sorted", {"settings": {"sort.field": "n"}, "mappings": {"properties": {"n": {"type": "long"}}}})]
+
+
 def write_search_first(clients):
     cli, search = clients.cli, clients.search.await_ready()
     search.ok("PUT", "/_cluster/settings", {"persistent": {"search.max_buckets": 77}})

@@ -5,6 +5,7 @@
 #include "runtime/message_of.h"
 #include "search/index/index_changes.h"
 #include "search/index/index_expression.h"
+#include "search/index/later_features.h"
 #include "services/search/catalog/index_lifecycle.h"
 
 namespace sandstore::search {
@@ -45,6 +46,8 @@ struct Catalog::Parts {
     Task<CatalogPointer> try_to_create(std::string name, std::string uuid, std::shared_ptr<const Json> body,
                                        size_t data_nodes);
     Task<AnalysisVersion> analysis_version();
+    // As CatalogWriter::commit(), but refuses what the cluster's feature level does not allow.
+    Task<CatalogPointer> commit_checked(CatalogWriter::Edit edit, std::string only_index = "");
 
     s3::Router& router;
     const Options options;
@@ -87,6 +90,7 @@ Task<AnalysisVersion> Catalog::analysis_version() {
 
 // A node that has just started may not know the cluster's level yet, and would give the index too early a version.
 Task<AnalysisVersion> Catalog::Parts::analysis_version() {
+    if (options.feature_level != 0) co_return analysis_version_at(options.feature_level);
     co_await mirror.read(false);
     for (int reads = 1;; ++reads) {
         const Message reply = co_await router.ask_node("", pb::ACTOR_RAFT, 0, message_of(pb::RaftStatusRequest()));
@@ -94,6 +98,29 @@ Task<AnalysisVersion> Catalog::Parts::analysis_version() {
         if (level >= kSearchLevel || reads == kLevelReadsMax) co_return analysis_version_at(level);
         co_await router.world().sleep(kLevelReadPauseUs);
     }
+}
+
+// The level is read only for a change that depends on it.
+Task<CatalogPointer> Catalog::Parts::commit_checked(CatalogWriter::Edit edit, std::string only_index) {
+    const CatalogWriter::Edit checked = [edit](CatalogState* draft) {
+        const Metadata before = draft->metadata;
+        const auto pending = draft->creating;
+        edit(draft);
+        refuse_later_features(before, draft->metadata);
+        for (const auto& [name, index] : draft->creating) {
+            if (!pending.contains(name)) refuse_later_features(*index);
+        }
+    };
+    std::optional<Error> refusal;
+    try {
+        co_return co_await writer.commit(checked, only_index);
+    } catch (const Error& error) {
+        if (error.details.find(kFeatureLevelDetail) == nullptr) throw;
+        refusal = error;
+    }
+    const AnalysisVersion supported = co_await analysis_version();
+    if (supported == AnalysisVersion::kOriginal) throw Error(*refusal);
+    co_return co_await writer.commit(edit, only_index);
 }
 
 // --- Creating
@@ -143,7 +170,7 @@ Task<IndexPointer> Catalog::add_index(IndexPointer index) {
         check_can_add(draft->metadata, *index);
         draft->creating.emplace(index->name, index);
     };
-    CatalogPointer state = co_await parts_->writer.commit(record);
+    CatalogPointer state = co_await parts_->commit_checked(record);
     if (const auto pending = state->creating.find(index->name); pending != state->creating.end()) {
         state = co_await parts_->lifecycle.finish_creation(pending->second);
     }
@@ -185,7 +212,7 @@ Task<IndexPointer> Catalog::update_mapping(IndexPointer index, Json update) {
         changed.check_access(IndexDefinition::Access::kWriteMetadata);
         draft->metadata.put_next_version(std::move(changed));
     };
-    const CatalogPointer state = co_await parts_->writer.commit(add_fields, index->name);
+    const CatalogPointer state = co_await parts_->commit_checked(add_fields, index->name);
     co_return same_index(state->metadata);
 }
 
@@ -195,7 +222,7 @@ Task<MetadataPointer> Catalog::change(Edit edit) {
         edit(&draft->metadata);
         IndexLifecycle::add_tasks(before, draft);
     };
-    const CatalogPointer state = co_await parts_->writer.commit(edit_with_tasks);
+    const CatalogPointer state = co_await parts_->commit_checked(edit_with_tasks);
     co_await parts_->lifecycle.run_new_tasks(state);
     co_return metadata_of(state);
 }

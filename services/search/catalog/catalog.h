@@ -28,6 +28,7 @@ class Catalog {
         uint64_t read_patience_us = 2'000'000;     // How long read() waits for a majority that is unreachable.
         bool waits_for_elections = true;           // With a reachable majority it waits for s3::kElectionWaitUs.
         uint64_t repair_interval_us = 30'000'000;  // How often a node looks for work that another left unfinished.
+        uint32_t feature_level = 0;                // Of the cluster, for a client that is not a node. 0: ask this node.
     };
     // Changes a copy of the latest metadata, or throws. It runs on a worker thread, possibly several times and after
     // the task is destroyed, so it must capture by value. It may change, rename and remove indices, but not add any.
@@ -58,6 +59,7 @@ class Catalog {
     // a limit, and 404 if the index was deleted, even if another one now has its name.
     Task<IndexPointer> update_mapping(IndexPointer index, Json update);
     // Applies `edit` atomically, then removes or re-places the shards of the indices that it deleted or changed.
+    // Like every change, it throws 400 for a definition that needs a higher feature level (later_features.h).
     Task<MetadataPointer> change(Edit edit);
 
     // The members that may hold shard data, whether they are up or not. 0 if this node does not know them yet.

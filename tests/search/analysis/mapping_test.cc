@@ -197,5 +197,14 @@ TEST(Mapping, later_templates_replace_fields_and_merge_objects) {
         "properties": {"f": {"type": "long"}, "o": {"properties": {"x": {"type": "ip"}, "y": {"type": "ip"}}}}})"));
 }
 
+TEST(Mapping, empty_and_malformed_ranges_refuse_the_document) {
+    const auto mapping = Mapping::make(Json::parse(R"({"properties": {"r": {"type": "integer_range"}}})"));
+    for (const char* range : {R"({"gt": 1, "lt": 2})", R"({"gte": 2, "lte": 1})", R"({"from": 1})", R"({"gte": "x"})",
+                              R"({"gt": 2147483647})", R"({"gte": [1]})"}) {
+        Json new_fields;
+        EXPECT_THROW(mapping->check(Json::object({{"r", Json::parse(range)}}), &new_fields), Error) << range;
+    }
+}
+
 }  // namespace
 }  // namespace sandstore::search
