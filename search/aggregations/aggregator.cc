@@ -20,6 +20,8 @@ bool has_terms_without_documents(const Spec& parent) {
 
 std::unique_ptr<Aggregator> Aggregator::make(const Spec& spec, bool has_one_owner, Collection* collection) {
     if (spec.type == Type::kTerms) return make_terms_aggregator(spec, has_one_owner, collection);
+    if (spec.type == Type::kMultiTerms) return make_multi_terms_aggregator(spec, has_one_owner, collection);
+    if (spec.type == Type::kAutoDateHistogram) return make_auto_date_aggregator(spec, has_one_owner, collection);
     if (spec.is_nested()) return make_nested_aggregator(spec, has_one_owner, collection);
     if (spec.is_geo()) return make_geo_aggregator(spec, has_one_owner, collection);
     if (spec.type == Type::kComposite) return make_composite_aggregator(spec, has_one_owner, collection);

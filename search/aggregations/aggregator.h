@@ -8,6 +8,8 @@
 //   filter, missing, global   count, children
 //   range, filters            for each bucket in the order of the request: count, children
 //   terms                     error bound, other count, number of buckets, and for each: key, count, children
+//   multi_terms               as terms, with one key for each source
+//   auto_date_histogram       the position in auto_intervals(), and then as a histogram
 //   histograms, composite     number of buckets, and for each: one key for each source, count, children
 //   metrics                   Stats, or the encoding of a Digest, a DistinctCounter or the top hits
 #pragma once
@@ -146,6 +148,8 @@ void for_live_documents(const ShardSegment& segment, const std::function<void(st
 void round_to_buckets(const Spec& spec, const ValueSource& source, BatchRounding* rounding, std::span<int64_t> values);
 
 std::unique_ptr<Aggregator> make_terms_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);
+std::unique_ptr<Aggregator> make_multi_terms_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);
+std::unique_ptr<Aggregator> make_auto_date_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);
 std::unique_ptr<Aggregator> make_composite_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);
 std::unique_ptr<Aggregator> make_bucket_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);
 std::unique_ptr<Aggregator> make_nested_aggregator(const Spec& spec, bool has_one_owner, Collection* collection);

@@ -16,6 +16,7 @@ FieldType type_of_unmapped(const Spec& spec) {
     const std::string& hint = spec.value_type;
     if (spec.is_geo()) return FieldType::kGeoPoint;
     if (spec.type == Type::kDateHistogram || spec.type == Type::kDateRange || hint == "date") return FieldType::kDate;
+    if (spec.type == Type::kAutoDateHistogram) return FieldType::kDate;
     if (hint == "boolean") return FieldType::kBoolean;
     if (hint == "long" || hint == "integer" || hint == "short" || hint == "byte") return FieldType::kLong;
     if (!accepts_strings(spec)) return FieldType::kDouble;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <numeric>
 
+#include "search/aggregations/auto_date_histogram.h"
 #include "search/aggregations/digest.h"
 #include "search/aggregations/distinct_counter.h"
 #include "search/aggregations/geo.h"
@@ -85,8 +86,10 @@ class BucketReducer {
     }
 
     Result run(const Parts& parts) {
-        if (spec_.type == Type::kTerms) {
+        if (spec_.is_terms()) {
             merge_terms(parts);
+        } else if (spec_.type == Type::kAutoDateHistogram) {
+            merge_auto_histogram(parts);
         } else if (spec_.is_grid()) {
             merge_terms(parts);
             for (MergedBucket& merged : buckets_) {
@@ -278,6 +281,54 @@ class BucketReducer {
             buckets_.push_back(std::move(merged));
         }
         if (bounds.max) fill_before(std::min(*bounds.max, INT64_MAX - 1) + 1);
+    }
+
+    // Rounds the keys, and returns how many buckets they span, or `limit` + 1 if those are more.
+    int64_t round_keys(const DateRounding& rounding, int64_t limit) {
+        for (MergedBucket& merged : buckets_) merged.bucket.key.number = rounding.round(merged.bucket.key.number);
+        unmerged_ = buckets_.size();
+        combine();
+        if (buckets_.empty()) return 0;
+        int64_t count = 0;
+        const int64_t last = buckets_.back().bucket.key.number;
+        for (int64_t key = buckets_[0].bucket.key.number; key <= last && count <= limit; key = rounding.next(key))
+            ++count;
+        reduction_->options.budget->work(count + buckets_.size());
+        return count;
+    }
+
+    void merge_auto_histogram(const Parts& parts) {
+        const std::span<const AutoInterval> intervals = auto_intervals(spec_);
+        size_t level = 0;
+        for (const std::string_view part : parts) {
+            ByteReader in(part);
+            level = std::max<size_t>(level, std::min<uint64_t>(in.varint(), intervals.size() - 1));
+            merge_shard(&in, 0);
+        }
+        int64_t count = 0;
+        for (;; ++level) {
+            count = round_keys(intervals[level].rounding(spec_), intervals[level].buckets_max(spec_));
+            if (count <= intervals[level].buckets_max(spec_) || level + 1 == intervals.size()) break;
+        }
+        const AutoInterval& interval = intervals[level];
+        const auto fits =
+            std::ranges::find_if(interval.multiples, [&](int64_t joined) { return count <= joined * *spec_.size; });
+        const int64_t multiple = fits != interval.multiples.end() ? *fits : 1;
+        result_.json = str_cat('"', multiple, interval.letter, '"');
+        const DateRounding rounding = interval.rounding(spec_);
+        const std::vector<MergedBucket> filled = std::exchange(buckets_, {});
+        int64_t key = filled.empty() ? 0 : filled[0].bucket.key.number;
+        int64_t place = 0;
+        for (const MergedBucket& merged : filled) {
+            for (; key <= merged.bucket.key.number; key = rounding.next(key)) {
+                if (place++ % multiple != 0) continue;
+                check_room(buckets_.size() + 1);
+                add_bucket().bucket.key = {ValueKind::kLong, key, {}};
+            }
+            MergedBucket& joined = buckets_.back();
+            joined.bucket.count += merged.bucket.count;
+            joined.children.insert(joined.children.end(), merged.children.begin(), merged.children.end());
+        }
     }
 
     void merge_composite(const Parts& parts) {

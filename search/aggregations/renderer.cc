@@ -119,11 +119,11 @@ class Renderer {
 
     void buckets(const Result& result) {
         const Spec& spec = *result.spec;
-        if (spec.type == Type::kTerms) {
+        if (spec.is_terms()) {
             integer("doc_count_error_upper_bound", result.error);
             integer("sum_other_doc_count", result.other_count);
         }
-        if (!result.json.empty()) raw("after_key", result.json);
+        if (spec.type == Type::kComposite && !result.json.empty()) raw("after_key", result.json);
         raw("buckets", spec.keyed ? "{" : "[");
         for (const Bucket& bucket : result.buckets) {
             if (spec.keyed) {
@@ -140,6 +140,23 @@ class Renderer {
             charge();
         }
         out_ += spec.keyed ? '}' : ']';
+        if (spec.type == Type::kAutoDateHistogram) raw("interval", result.json);
+    }
+
+    void multi_terms_key(const Spec& spec, const Bucket& bucket) {
+        raw("key", "[");
+        for (size_t at = 0; at < spec.sources.size(); ++at) {
+            const ValueFormat& format = reduction_.format_of(spec.sources[at]);
+            const Key& key = bucket.keys[at];
+            separate();
+            if (key.kind != ValueKind::kString && (format.is_raw() || format.kind() == ValueFormat::Kind::kBoolean)) {
+                out_ += format.format(key);
+            } else {
+                append_json_string(&out_, format.format(key));
+            }
+        }
+        out_ += ']';
+        text("key_as_string", key_as_string(spec, bucket, reduction_));
     }
 
     void bucket_key(const Spec& spec, const Bucket& bucket) {
@@ -154,7 +171,9 @@ class Renderer {
             if (!std::isinf(range.to)) formatted("to", range.to, true, format);
         } else if (spec.is_grid()) {
             text("key", bucket.key.text);
-        } else if (spec.is_histogram()) {
+        } else if (spec.type == Type::kMultiTerms) {
+            multi_terms_key(spec, bucket);
+        } else if (spec.is_histogram() || spec.type == Type::kAutoDateHistogram) {
             if (!format.is_raw()) text("key_as_string", format.format(bucket.key));
             number("key", bucket.key);
         } else if (spec.type == Type::kTerms) {
@@ -256,6 +275,12 @@ std::string key_as_string(const Spec& spec, const Bucket& bucket, const Reductio
     if (spec.is_grid()) return bucket.key.text;
     if (spec.sources.empty()) return reduction.format_of(spec).format(bucket.key);
     std::string text;
+    if (spec.type == Type::kMultiTerms) {
+        for (size_t at = 0; at < spec.sources.size(); ++at) {
+            str_append(&text, at == 0 ? "" : "|", reduction.format_of(spec.sources[at]).format(bucket.keys[at]));
+        }
+        return text;
+    }
     for (size_t at = 0; at < spec.sources.size(); ++at) {
         const Key& key = bucket.keys[at];
         str_append(&text, at == 0 ? "{" : ", ", spec.sources[at].name, '=',

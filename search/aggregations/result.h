@@ -26,12 +26,13 @@ struct Result {
     // One for each percentile, or a cardinality, or a parent pipeline's value followed by its normalized value.
     std::vector<double> values;
     // JSON: the hits of top_hits, the keys of min_bucket and max_bucket, the after_key of composite, or a geo metric.
+    // For auto_date_histogram, its interval.
     std::string json;
 };
 
 struct Bucket {
     Key key;                // For ranges and filters, `text` is the name and `number` the position in the request.
-    std::vector<Key> keys;  // Instead, for composite.
+    std::vector<Key> keys;  // Instead, for composite and multi_terms.
     int64_t count = 0;
     int64_t error = 0;
     std::vector<Result> children;  // One for each of the aggregation's children.

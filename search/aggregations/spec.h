@@ -23,8 +23,10 @@ enum class Type : uint8_t {
     kReverseNested,
     kGlobal,
     kTerms,
+    kMultiTerms,
     kHistogram,
     kDateHistogram,
+    kAutoDateHistogram,
     kRange,
     kDateRange,
     kGeoDistance,
@@ -108,6 +110,7 @@ struct AggregationSpec {
 
     bool is_single_bucket() const { return type <= Type::kGlobal; }
     bool is_multi_bucket() const { return type >= Type::kTerms && type <= Type::kComposite; }
+    bool is_terms() const { return type == Type::kTerms || type == Type::kMultiTerms; }
     bool is_histogram() const { return type == Type::kHistogram || type == Type::kDateHistogram; }
     bool is_range() const { return type >= Type::kRange && type <= Type::kGeoDistance; }
     bool is_nested() const { return type == Type::kNested || type == Type::kReverseNested; }
@@ -135,7 +138,7 @@ struct AggregationSpec {
     TimeZone time_zone;
     bool keyed = false;
 
-    std::optional<int64_t> size;
+    std::optional<int64_t> size;  // Also `buckets`.
     int64_t shard_size = -1;
     int64_t min_doc_count = 0;
     int64_t shard_min_doc_count = 0;
@@ -149,7 +152,7 @@ struct AggregationSpec {
 
     double interval = 0;
     double offset = 0;
-    std::optional<CalendarUnit> calendar_interval;
+    std::optional<CalendarUnit> calendar_interval;  // Also `minimum_interval`.
     std::optional<int64_t> fixed_interval_ms;
     int64_t offset_ms = 0;
     DateRounding rounding;  // From the three above and the time zone.
@@ -161,7 +164,7 @@ struct AggregationSpec {
     std::optional<bool> other_bucket;
     std::optional<std::string> other_bucket_key;
 
-    std::vector<AggregationSpec> sources;
+    std::vector<AggregationSpec> sources;  // Also the `terms` of multi_terms.
     Json after;
     bool is_descending = false;  // A source's `order`.
     bool missing_bucket = false;

@@ -3,6 +3,7 @@
 #include <cmath>
 #include <span>
 
+#include "search/aggregations/auto_date_histogram.h"
 #include "search/aggregations/geo.h"
 #include "search/aggregations/spec.h"
 #include "search/base/error.h"
@@ -223,7 +224,7 @@ bool read_bucket_option(const std::string& key, const Json& value, Spec* spec) {
     if ((key == "ranges" || key == "filters") && value.items().size() + value.members().size() > kListedBucketsMax) {
         illegal_argument("[", key, "] may have at most ", kListedBucketsMax, " entries");
     }
-    if (key == "size") {
+    if (key == "size" || key == "buckets") {
         spec->size = read_at_least(key, value.as_int32(key), 1, *spec);
     } else if (key == "shard_size") {
         spec->shard_size = read_at_least(key, value.as_int32(key), 1, *spec);
@@ -243,6 +244,8 @@ bool read_bucket_option(const std::string& key, const Json& value, Spec* spec) {
         read_term_filter(key, value, spec);
     } else if (key == "keyed") {
         spec->keyed = value.as_bool(key);
+    } else if (key == "minimum_interval") {
+        spec->calendar_interval = parse_minimum_interval(value.as_string(key));
     } else if (key.ends_with("interval") && is_date) {
         read_date_interval(key, value, spec);
     } else if (key == "interval") {

@@ -35,10 +35,13 @@ constexpr TypeInfo kTypes[] = {
     {"terms", "",
      " field size shard_size min_doc_count shard_min_doc_count show_term_doc_count_error order include exclude "
      "collect_mode execution_hint "},
+    {"multi_terms", "multi_terms",
+     " terms size shard_size min_doc_count shard_min_doc_count show_term_doc_count_error order collect_mode "},
     {"histogram", "histogram", " field interval offset keyed min_doc_count extended_bounds hard_bounds order "},
     {"date_histogram", "date_histogram",
      " field interval calendar_interval fixed_interval time_zone offset keyed min_doc_count extended_bounds "
      "hard_bounds order "},
+    {"auto_date_histogram", "auto_date_histogram", " field buckets minimum_interval time_zone "},
     {"range", "range", " field ranges keyed "},
     {"date_range", "date_range", " field ranges keyed time_zone "},
     {"geo_distance", "geo_distance", " field ranges keyed origin unit distance_type "},
@@ -71,9 +74,9 @@ constexpr TypeInfo kTypes[] = {
 static_assert(std::size(kTypes) == static_cast<size_t>(Type::kStatsBucket) + 1);
 
 constexpr std::string_view kUnsupportedTypes =
-    " adjacency_matrix auto_date_histogram bucket_script bucket_selector children diversified_sampler "
+    " adjacency_matrix bucket_script bucket_selector children diversified_sampler "
     "extended_stats_bucket geohex_grid ip_range "
-    "matrix_stats median_absolute_deviation moving_avg moving_fn multi_terms parent percentiles_bucket "
+    "matrix_stats median_absolute_deviation moving_avg moving_fn parent percentiles_bucket "
     "rare_terms sampler scripted_metric serial_diff significant_terms significant_text "
     "variable_width_histogram weighted_avg ";
 
@@ -157,7 +160,7 @@ class RequestParser {
     }
 
     void parse_body(const Json& body, Spec* spec) {
-        spec->min_doc_count = spec->type == Type::kTerms ? 1 : 0;
+        spec->min_doc_count = spec->is_terms() ? 1 : 0;
         spec->keyed = spec->is_percentiles();
         if (spec->type == Type::kFilter) {
             spec->filters.push_back({"", body});
@@ -181,6 +184,10 @@ class RequestParser {
             if (key == "hdr") unsupported("the [hdr] method of [", type, "]");
             if (key == "sources") {
                 parse_sources(value, spec);
+                continue;
+            }
+            if (key == "terms") {
+                parse_term_sources(value, spec);
                 continue;
             }
             try {
@@ -214,6 +221,20 @@ class RequestParser {
             source.name = named[0].key;
             source.id = next_id();
             parse_source(named[0].value.members()[0], &source);
+        }
+    }
+
+    void parse_term_sources(const Json& terms, Spec* spec) {
+        if (terms.items().size() > kCompositeSourcesMax) {
+            illegal_argument("a multi_terms aggregation may have at most ", kCompositeSourcesMax, " terms");
+        }
+        for (const Json& item : terms.as_array("terms")) {
+            Spec& source = spec->sources.emplace_back();
+            source.type = Type::kTerms;
+            source.name = spec->name;
+            source.id = next_id();
+            read_options(item, " field time_zone exclude ", kSourceOptions, &source);
+            complete_options(&source);
         }
     }
 

@@ -22,7 +22,7 @@ void complete_order(Spec* spec) {
         spec->order.erase(by_key + 1, spec->order.end());
         return;
     }
-    if (spec->order.empty() && spec->type == Type::kTerms) {
+    if (spec->order.empty() && spec->is_terms()) {
         SortCriterion& by_count = spec->order.emplace_back();
         by_count.by = SortCriterion::By::kCount;
         by_count.is_descending = true;
@@ -35,6 +35,12 @@ void complete_terms(Spec* spec) {
     if (spec->shard_size < 0 && spec->order.size() > 1) spec->shard_size = size + size / 2 + 10;
     spec->shard_size = std::max(spec->shard_size, size);
     spec->shard_min_doc_count = std::min(spec->shard_min_doc_count, spec->min_doc_count);
+    if (spec->type == Type::kMultiTerms && spec->sources.size() < 2) {
+        fail(400, "x_content_parse_exception", "multi term aggregation must has at least 2 terms. Found [",
+             spec->sources.size(), "]");
+    }
+    if (spec->type == Type::kMultiTerms && spec->min_doc_count == 0)
+        unsupported("a [min_doc_count] of 0 in [multi_terms]");
     if (spec->num_partitions > 0 && (spec->exclude.pattern || spec->exclude.values)) {
         illegal_argument("Cannot specify any excludes when using a partition-based include");
     }
@@ -103,7 +109,7 @@ void check_pipeline_parent(const Spec& parent, const Spec& pipeline) {
         if (parent.type == Type::kRoot) validation_failed(title, " must be declared inside of another aggregation");
         if (!parent.is_multi_bucket()) validation_failed(title, " must have a multi-bucket aggregation as parent");
     } else if (!pipeline.is_sibling_pipeline()) {
-        if (!parent.is_histogram()) {
+        if (!parent.is_histogram() && parent.type != Type::kAutoDateHistogram) {
             validation_failed(title, " must have a histogram, date_histogram or auto_date_histogram as parent",
                               parent.type == Type::kRoot ? " but doesn't have a parent" : "");
         }
@@ -146,8 +152,9 @@ void complete_options(Spec* spec) {
     if (info_of(spec->type).options.starts_with(" field ") && !spec->has_field()) {
         illegal_argument("Required one of fields [field, script], but none were specified. ");
     }
-    if (spec->type == Type::kTerms || spec->is_histogram()) complete_order(spec);
-    if (spec->type == Type::kTerms) complete_terms(spec);
+    if (spec->is_terms() || spec->is_histogram()) complete_order(spec);
+    if (spec->is_terms()) complete_terms(spec);
+    if (spec->type == Type::kAutoDateHistogram) spec->size = spec->size.value_or(10);
     if (spec->type == Type::kDateHistogram) complete_date_histogram(spec);
     if (spec->is_geo()) complete_geo_options(spec);
     if (spec->type == Type::kNested && spec->nested_path.empty()) {
