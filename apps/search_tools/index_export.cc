@@ -21,7 +21,8 @@ constexpr TemplateKind kTemplateKindsInOrder[] = {TemplateKind::kComponent, Temp
 
 // The records of single indices stay behind: a restored index gets a new UUID, and no policy.
 bool is_backed_up(const Metadata::Records::value_type& record) {
-    return record.first.starts_with(kPolicyRecords) || record.first.starts_with(kRepositoryRecords);
+    return record.first.starts_with(kPolicyRecords) || record.first.starts_with(kRepositoryRecords) ||
+           record.first.starts_with(kSearchPipelineRecords);
 }
 
 class ClusterIndexExport final : public IndexExport {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "search/phases/collapse.h"
+#include "search/phases/hybrid.h"
 
 namespace sandstore::search {
 namespace {
@@ -25,6 +26,7 @@ CheckedSearch::CheckedSearch(Json body, const SearchOptions& options) : text(bod
     request.validate(options.scroll_ms > 0);
     request.query = Json();
     request.post_filter = Json();
+    if (request.hybrid) request.hybrid->queries.clear();
     const int64_t count_limit = request.track_total_hits.value_or(SearchRequest::kCountAll);
     if (options.has_plain_total && count_limit != SearchRequest::kCountAll &&
         count_limit != SearchRequest::kCountNone) {
@@ -86,7 +88,7 @@ std::string Coordinator::request(size_t number) const {
             failure_ || options_.scroll_ms == 0 ? PhaseRequest::Kind::kRelease : PhaseRequest::Kind::kAdvance;
         return message.encode();
     }
-    message.is_only_shard = shards_.size() == 1;
+    message.is_only_shard = shards_.size() == 1 && !is_hybrid();
     message.keep_alive_ms = options_.scroll_ms;
     if (!search_) {
         message.kind = PhaseRequest::Kind::kScroll;
@@ -223,11 +225,17 @@ std::vector<size_t> Coordinator::after_query() {
                                      {{shard.target.address, Error(504, "timeout_exception", "Time exceeded")}});
         }
     }
-    page_ = merge_hits(replies(), search_ && shards_.size() > 1 ? search_->request.hits.from : 0, size);
+    if (is_hybrid()) {
+        float max_score = kNoScore;
+        page_ = merge_hybrid_hits(search_->request, replies(), &max_score);
+        for (Shard& shard : shards_) shard.reply.max_score = max_score;
+    } else {
+        page_ = merge_hits(replies(), search_ && shards_.size() > 1 ? search_->request.hits.from : 0, size);
+    }
     for (const MergedHit& hit : page_) {
         Shard& shard = shards_[hit.shard];
-        if (shard.end == 0) shard.first = hit.rank;
-        shard.end = hit.rank + 1;
+        shard.first = shard.end == 0 ? hit.rank : std::min(shard.first, hit.rank);
+        shard.end = std::max(shard.end, hit.rank + 1);
     }
     phase_ = Phase::kFetch;
     return shards_where([](const Shard& shard) { return shard.has_hits; });

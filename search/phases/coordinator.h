@@ -104,6 +104,7 @@ class Coordinator {
     std::vector<size_t> restart();
     std::vector<size_t> close();
     std::vector<size_t> shards_where(bool (*is_wanted)(const Shard&)) const;
+    bool is_hybrid() const { return search_ && search_->request.hybrid; }
     std::string_view keep_reply(Shard* shard);
     std::vector<const QueryReply*> replies() const;
     std::vector<ShardFailure> failures() const;

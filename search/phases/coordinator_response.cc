@@ -1,5 +1,6 @@
 // Renders the response of a search from the shards' results.
 #include "search/phases/coordinator.h"
+#include "search/phases/hybrid.h"
 #include "search/phases/top_hits_aggregation.h"
 
 namespace sandstore::search {
@@ -71,6 +72,7 @@ void Coordinator::render_hits() {
             text.remove_prefix(1);
         }
         tail_ += text;
+        if (is_hybrid()) set_rendered_score(hit.position.score, start, &tail_);
         const std::string_view of_group = inner_hits_.empty() ? std::string_view() : inner_hits_[&hit - page_.data()];
         finish_inner_hits(start, of_group, options_.has_plain_total, &tail_);
     }

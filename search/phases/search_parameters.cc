@@ -91,8 +91,12 @@ void apply_search_parameters(const UrlParameters& parameters, Json* body) {
             for (std::string& name : split_list(value)) list.push(std::move(name));
         } else if (key == "sort" && !value.empty()) {
             append_sort_parameter(value, &(*body)[key]);
-        } else if (key == "search_pipeline" && value != "_none") {
-            unsupported("the parameter [", key, "]");
+        } else if (key == "search_pipeline") {
+            if (body->get(key).is_object()) {
+                illegal_argument(
+                    "Both named and inline search pipeline were specified. Please only specify one or the other.");
+            }
+            (*body)[key] = value;
         }
     }
     if (Json query = query_of_parameters(parameters); !query.is_null()) (*body)["query"] = std::move(query);

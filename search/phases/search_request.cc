@@ -6,6 +6,7 @@
 #include "search/base/values.h"
 #include "search/highlight/highlighter.h"
 #include "search/phases/collapse.h"
+#include "search/phases/hybrid.h"
 #include "search/query/query.h"
 
 namespace sandstore::search {
@@ -119,11 +120,12 @@ Json parse_search_after(Json values) {
 
 // Returns false for a key that is not one of a feature that Sandstore lacks. Empty values ask for nothing.
 bool refuse_missing_feature(std::string_view key, const Json& value) {
-    constexpr std::string_view kMissing[] = {"derived",         "ext", "profile",         "rescore",
-                                             "search_pipeline", "knn", "verbose_pipeline"};
+    constexpr std::string_view kMissing[] = {"derived", "ext", "profile", "rescore", "knn", "verbose_pipeline"};
     if (std::ranges::find(kMissing, key) == std::end(kMissing)) return false;
     const bool is_set =
         value.is_scalar() ? value.text() != "false" : !value.members().empty() || !value.items().empty();
+    if (is_set && key == "knn")
+        unsupported("approximate k-NN with [knn] in a search; use the [knn] query, which is exact");
     if (is_set) unsupported("[", key, "] in a search");
     return true;
 }
@@ -158,6 +160,8 @@ void parse_search_member(const std::string& key, Json& value, SearchRequest* req
         request->slice = parse_slice(value);
     } else if (key == "collapse" && value.is_object()) {
         request->collapse = parse_collapse(value);
+    } else if (key == "search_pipeline" && value.is_object()) {
+        request->fusion = ScoreFusion::of_pipeline(value);
     } else if (key == "suggest" && value.is_object()) {
         request->suggesters = parse_suggesters(value);
     } else if (key == "pit" && value.is_object()) {
@@ -262,6 +266,7 @@ SearchRequest SearchRequest::parse(Json body) {
     SearchRequest request;
     for (auto& [key, value] : body.members()) parse_search_member(key, value, &request);
     request.hits.complete();
+    extract_hybrid_query(&request);
     if (body.find("suggest") != nullptr && request.query.is_null() && !request.aggregations) {
         request.query["match_none"] = Json::object();  // The search asks only for suggestions.
     }
@@ -271,6 +276,7 @@ SearchRequest SearchRequest::parse(Json body) {
 
 void SearchRequest::validate(bool is_scroll) const {
     if (!query.is_null()) check_query_syntax(query);
+    if (hybrid) validate_hybrid_search(*this, is_scroll);
     if (!post_filter.is_null()) check_query_syntax(post_filter);
     if (!hits.highlight.is_null()) Highlighter::validate(hits.highlight);
     if (aggregations) {

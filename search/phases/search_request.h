@@ -11,6 +11,7 @@
 
 #include "search/aggregations/aggregations.h"
 #include "search/base/json.h"
+#include "search/phases/score_fusion.h"
 #include "search/phases/sort.h"
 #include "search/phases/source_filter.h"
 #include "search/suggest/suggest.h"
@@ -78,6 +79,12 @@ struct SearchRequest {
         std::vector<InnerHits> inner_hits;
     };
 
+    struct Hybrid {
+        std::vector<Json> queries;
+        size_t width = 0;              // Their number.
+        std::optional<int64_t> depth;  // `pagination_depth`
+    };
+
     // `body` is an object or null. Does not look into queries or `highlight`.
     static SearchRequest parse(Json body);
     // Checks what parse() does not, as far as that is possible without a mapping.
@@ -94,6 +101,8 @@ struct SearchRequest {
     Json search_after;
     std::optional<Slice> slice;
     std::optional<Collapse> collapse;
+    std::optional<Hybrid> hybrid;       // Then `query` matches what any of its parts does.
+    std::optional<ScoreFusion> fusion;  // From `search_pipeline`, which must be a definition and not a name.
     std::vector<Suggester> suggesters;
     std::vector<std::pair<std::string, float>> index_boosts;  // By index expression; the first match counts.
     std::optional<std::string> pit_id;

@@ -60,6 +60,13 @@ ShardSearch::ShardSearch(const PhaseRequest& message, IndexPointer index, Budget
         alias_filter = Json::parse(message.alias_filter);
         query = filtered_query(query, parse_query(alias_filter, context));
     }
+    if (request.hybrid) {
+        const QueryPtr filter = alias_filter.is_null() ? nullptr : parse_query(alias_filter, context);
+        for (const Json& json : std::exchange(request.hybrid->queries, {})) {
+            const QueryPtr part = parse_query(json, context);
+            hybrid_parts.push_back(filter ? filtered_query(part, filter) : part);
+        }
+    }
     if (!request.post_filter.is_null()) post_filter = parse_query(request.post_filter, context);
     check_inner_hits(*user_query, definition->settings());
     if (post_filter) check_inner_hits(*post_filter, definition->settings());

@@ -24,9 +24,10 @@ struct ShardSearch {
     uint64_t shard = 0;
     bool is_scroll = false;
     Json alias_filter;
-    QueryPtr user_query;   // As the request has it.
-    QueryPtr query;        // With the index's boost and the alias filter.
-    QueryPtr post_filter;  // Null: none.
+    QueryPtr user_query;                 // As the request has it.
+    QueryPtr query;                      // With the index's boost and the alias filter.
+    QueryPtr post_filter;                // Null: none.
+    std::vector<QueryPtr> hybrid_parts;  // Each with the alias filter.
     std::optional<Statistics> global_statistics;
     SortPlan sort;
     std::optional<Hit> search_after;

@@ -5,6 +5,7 @@
 #include "search/base/error.h"
 #include "search/phases/collapse.h"
 #include "search/phases/hit_fetcher.h"
+#include "search/phases/hybrid.h"
 #include "search/phases/query_phase.h"
 #include "search/phases/search_contexts.h"
 #include "search/phases/top_documents.h"
@@ -177,7 +178,8 @@ std::string PhaseHandler::query() {
     QueryOptions options;
     options.is_only_shard = request_.is_only_shard;
     options.buckets_max = request_.buckets_max;
-    QueryResult result = run_query_phase(*context.search, *context.reader, options, shard_);
+    const auto run_phase = context.search->request.hybrid ? run_hybrid_phase : run_query_phase;
+    QueryResult result = run_phase(*context.search, *context.reader, options, shard_);
     if (request_.scope != PhaseRequest::Scope::kScroll) return reply_with_hits(std::move(context), std::move(result));
     context.total = result.total;
     context.max_score = result.max_score;
@@ -215,6 +217,9 @@ std::string PhaseHandler::reply_with_hits(SearchContext context, QueryResult res
         }
     }
     const std::string encoded_hits = encode_hits(hits);
+    if (search.request.hybrid) {
+        for (Hit& hit : hits) hit.values.clear();  // They are scores, which a fetch must not show as `sort`.
+    }
     const std::string groups = search.request.collapse ? encode_groups(search, *context.reader, hits) : "";
     const std::string suggestions = suggest(context);
     QueryReply reply;

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::string_view kUnsupportedQueries =
     "common distance_feature field_masking_span geo_shape "
-    "has_child has_parent hybrid intervals more_like_this neural neural_sparse parent_id percolate "
+    "has_child has_parent intervals neural neural_sparse parent_id percolate "
     "rank_feature script span_containing span_field_masking span_first span_multi span_near span_not "
     "span_or span_term span_within template terms_set xy_shape";
 
@@ -140,6 +140,7 @@ constexpr QueryType kQueryTypes[] = {
     {"match_none", parse_match_none},
     {"match_phrase", parse_match_phrase},
     {"match_phrase_prefix", parse_match_phrase_prefix},
+    {"more_like_this", parse_more_like_this},
     {"multi_match", parse_multi_match},
     {"nested", parse_nested},
     {"prefix", parse_prefix},
@@ -171,6 +172,8 @@ QueryPtr QueryParser::parse(const Json& json) {
         }
         return query;
     }
+    if (name == "hybrid")
+        illegal_argument("hybrid query must be a top level query and cannot be wrapped into other queries");
     if (has_word(kUnsupportedQueries, name)) unsupported("the [", name, "] query");
     parsing_error("unknown query [", name, "]");
 }

@@ -42,6 +42,8 @@ uint32_t parse_regexp_flags(const Parameters& parameters);  // `flags` or `flags
 
 QueryPtr parse_function_score(QueryParser* parser, const Json& body);  // function_score.cc
 
+QueryPtr parse_more_like_this(QueryParser* parser, const Json& body);  // more_like_this.cc
+
 // full_text_parsers.cc
 QueryPtr parse_match(QueryParser* parser, const Json& body);
 QueryPtr parse_match_phrase(QueryParser* parser, const Json& body);

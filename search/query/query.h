@@ -61,9 +61,11 @@ bool is_match_all(const Query& query);  // True only if the query is certain to 
 std::string describe_query(const Query& query);
 
 // A `terms` query that takes its values from a document. The coordinating node gets the documents and substitutes
-// the values before it sends the query to shards; parse_query() refuses a lookup.
+// the values before it sends the query to shards; parse_query() refuses a lookup. An item of more_like_this with an
+// `_id` is a lookup too, which gets the whole source under kLikedSourceKey.
+inline constexpr std::string_view kLikedSourceKey = "_liked_source";
 struct TermsLookup {
-    std::string index;
+    std::string index;  // Empty: the one that is searched.
     std::string id;
     std::string path;
     std::string routing;  // Empty: by id.

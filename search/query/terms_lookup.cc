@@ -11,6 +11,10 @@ bool is_terms_lookup(const Json& json) {
     return json.get("index").is_scalar() && json.get("id").is_scalar() && json.get("path").is_scalar();
 }
 
+bool is_liked_document(const Json& json) {
+    return json.get("_id").is_scalar() && json.find(kLikedSourceKey) == nullptr && !is_terms_lookup(json);
+}
+
 // `Value` is Json or const Json.
 template <typename Value>
 void gather_lookups(Value& json, std::vector<Value*>* lookups) {
@@ -22,7 +26,18 @@ void gather_lookups(Value& json, std::vector<Value*>* lookups) {
                 if (is_terms_lookup(field.value)) lookups->push_back(&field.value);
             }
         }
-        gather_lookups(member.value, lookups);
+        // An aggregation may have this name too.
+        if (member.key != "more_like_this" || member.value.find("like") == nullptr) {
+            gather_lookups(member.value, lookups);
+            continue;
+        }
+        for (auto& parameter : member.value.members()) {
+            if (parameter.key != "like" && parameter.key != "unlike") continue;
+            if (is_liked_document(parameter.value)) lookups->push_back(&parameter.value);
+            for (Value& item : parameter.value.items()) {
+                if (is_liked_document(item)) lookups->push_back(&item);
+            }
+        }
     }
 }
 
@@ -46,7 +61,9 @@ std::vector<TermsLookup> find_terms_lookups(const Json& json) {
     std::vector<TermsLookup> lookups;
     lookups.reserve(found.size());
     for (const Json* lookup : found) {
-        lookups.push_back({lookup->get("index").text(), lookup->get("id").text(), lookup->get("path").text(),
+        const bool is_liked = queries::is_liked_document(*lookup);
+        lookups.push_back({lookup->get(is_liked ? "_index" : "index").text(),
+                           lookup->get(is_liked ? "_id" : "id").text(), lookup->get("path").text(),
                            lookup->get("routing").text()});
     }
     return lookups;
@@ -58,6 +75,10 @@ void substitute_terms_lookups(Json* json, const std::vector<Json>& sources) {
     SANDSTORE_CHECK(found.size() == sources.size(), "lookups=", found.size(), " sources=", sources.size());
     // Backwards, because replacing a lookup would destroy any that a malformed request has nested in it.
     for (size_t i = found.size(); i-- > 0;) {
+        if (queries::is_liked_document(*found[i])) {
+            found[i]->add(std::string(kLikedSourceKey), sources[i]);
+            continue;
+        }
         Json values = Json::array();
         queries::gather_values(sources[i], found[i]->get("path").text(), &values);
         *found[i] = std::move(values);

@@ -3,6 +3,7 @@
 #include "services/search/catalog/catalog.h"
 #include "services/search/core/permitted_indices.h"
 #include "services/search/routes.h"
+#include "services/search/search_pipelines.h"
 #include "services/search/search_runner.h"
 
 namespace sandstore::search {
@@ -84,7 +85,8 @@ Task<> handle_explain(Call& call) {
     body["size"] = 0;
     const SearchOptions options = search_options(call, parameters);
     const MetadataPointer metadata = co_await call.shared.catalog.read();
-    const CheckedSearch search = co_await check_search(call, *metadata, std::move(body), options);
+    const CheckedSearch search =
+        co_await check_search(call, *metadata, call.path_value("index"), std::move(body), options);
     const std::vector<ChosenShard> shards = co_await shard_of_document(call, *metadata, options.now_ms);
     PhaseRequest message = single_round_request(PhaseRequest::Kind::kExplain, search, options);
     message.text = call.path_value("id");
@@ -130,7 +132,7 @@ Task<> handle_validate(Call& call) {
         Json request = co_await call.json_body();
         Json body = search_body_of_query(parameters, std::move(request));
         body["size"] = 0;
-        search = co_await check_search(call, *metadata, std::move(body), options);
+        search = co_await check_search(call, *metadata, call.path_value("index"), std::move(body), options);
     } catch (const Error& error) {
         if (error.status != 400) throw;
         response.add("valid", false);
@@ -195,6 +197,12 @@ constexpr Route kSearchRoutes[] = {
     {"GET", "/_search/point_in_time/_all", "ListPits", "", Permission::kRead, Body::kNone, handle_list_points_in_time},
     {"DELETE", "/_search/point_in_time /_search/point_in_time/_all", "DeletePit", "", Permission::kRead, Body::kJson,
      handle_delete_points_in_time},
+    {"PUT", "/_search/pipeline/{id}", "PutSearchPipeline", "timeout master_timeout cluster_manager_timeout",
+     Permission::kManageCluster, Body::kJson, handle_put_search_pipeline},
+    {"GET", "/_search/pipeline /_search/pipeline/{id}", "GetSearchPipelines", "master_timeout cluster_manager_timeout",
+     Permission::kMonitor, Body::kNone, handle_get_search_pipelines},
+    {"DELETE", "/_search/pipeline/{id}", "DeleteSearchPipelines", "timeout master_timeout cluster_manager_timeout",
+     Permission::kManageCluster, Body::kNone, handle_delete_search_pipelines},
 };
 
 #undef SEARCH_QUERY_PARAMETERS

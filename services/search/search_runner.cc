@@ -8,6 +8,7 @@
 #include "search/mapping/mapping.h"
 #include "services/objects/router.h"
 #include "services/search/core/permitted_indices.h"
+#include "services/search/search_pipelines.h"
 #include "services/shards/worker_pool.h"
 
 namespace sandstore::search {
@@ -198,13 +199,23 @@ SearchOptions search_options(Call& call, const SearchParameters& parameters) {
     return options;
 }
 
-Task<CheckedSearch> check_search(Call& call, const Metadata& metadata, Json body, const SearchOptions& options) {
+Task<CheckedSearch> check_search(Call& call, const Metadata& metadata, std::string_view expression, Json body,
+                                 const SearchOptions& options) {
+    resolve_search_pipeline(call, metadata, expression, &body);
     int64_t bytes_left = Call::kInlineBytesMax;
     charge_json_bytes(body, &bytes_left);
     std::optional<CheckedSearch> search;
     const std::function<void()> check = [&] { search.emplace(std::move(body), options); };
     co_await run_search_work(call, bytes_left < 0, check);
     if (search->lookups.empty()) co_return std::move(*search);
+    for (TermsLookup& lookup : search->lookups) {
+        if (!lookup.index.empty()) continue;
+        if (expression.empty() || expression.find_first_of("*,") != std::string_view::npos) {
+            illegal_argument("the document [", lookup.id,
+                             "] needs the name of its index, unless one index is searched");
+        }
+        lookup.index = expression;
+    }
     std::vector<Json> sources = co_await look_up_sources(call, metadata, search->lookups);
     const std::function<void()> substitute = [&] {
         Json complete = Json::parse(search->text);
@@ -269,7 +280,7 @@ Task<std::string> run_rounds(Call& call, Coordinator* coordinator, const std::ve
 
 Task<std::string> run_search(Call& call, const Metadata& metadata, std::string_view expression,
                              const SearchParameters& parameters, Json body, SearchOptions options) {
-    CheckedSearch search = co_await check_search(call, metadata, std::move(body), options);
+    CheckedSearch search = co_await check_search(call, metadata, expression, std::move(body), options);
     std::vector<ChosenShard> shards;
     if (search.point_in_time) {
         refuse_with_point_in_time(expression, parameters);

@@ -15,8 +15,10 @@ inline constexpr size_t kShardCallsInFlight = 32;  // Of one request, unless it 
 
 // The options that the parameters set, with a new token, the user and the time.
 SearchOptions search_options(Call& call, const SearchParameters& parameters);
-// Checks `body` and replaces its terms lookups, on the WorkerPool if it is large.
-Task<CheckedSearch> check_search(Call& call, const Metadata& metadata, Json body, const SearchOptions& options);
+// Checks `body` and replaces its lookups and the name of its pipeline, on the WorkerPool if it is large. `expression`
+// names the indices that are searched.
+Task<CheckedSearch> check_search(Call& call, const Metadata& metadata, std::string_view expression, Json body,
+                                 const SearchOptions& options);
 
 // Returns the response to a search of the indices that `expression` names, or of the point in time in `body`.
 Task<std::string> run_search(Call& call, const Metadata& metadata, std::string_view expression,

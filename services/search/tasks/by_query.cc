@@ -380,7 +380,8 @@ Task<> handle_by_query(Call& call, ByQueryKind kind) {
     options.scroll_ms = plan->request.scroll_ms;
     plan->slice_id = plan->request.search.get("slice").get("id");
     const MetadataPointer metadata = co_await call.shared.catalog.read();
-    plan->search = co_await check_search(call, *metadata, std::move(plan->request.search), options);
+    plan->search =
+        co_await check_search(call, *metadata, plan->request.source, std::move(plan->request.search), options);
     plan->shards = co_await choose_shards(call, *metadata, plan->request.source, parameters);
     std::vector<std::string> indices = check_by_query_targets(call, *metadata, plan.get());
     TaskSpec spec = by_query_task(call, plan);
