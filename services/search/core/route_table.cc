@@ -17,6 +17,7 @@ struct MissingApi {
 constexpr MissingApi kMissingApis[] = {
     {"_ingest", "ingest pipelines"},
     {"_scripts _script_context _script_language _render", "scripts and search templates"},
+    {"_knn _knn_search", "approximate k-NN with its models, warm-up and statistics; the [knn] query is exact"},
     {"_data_stream", "data streams"},
     {"_shrink _split _clone", "shrinking, splitting and cloning indices"},
     {"_termvectors _mtermvectors", "term vectors"},
@@ -89,7 +90,8 @@ RouteTable::Match RouteTable::match(std::string_view method, const std::vector<s
             !best.empty() && !is_placeholder(best[0]->segments[i]) &&
             !(lists_word("_nodes _index_template", segments[i]) && is_placeholder(best[0]->segments.back()) &&
               lists_word(kMissingLastSegments, segments.back()));
-        if (!is_served) refuse_missing_api(method, segments, segments[i]);
+        const bool is_knn = segments.size() > 1 && segments[1] == "_knn";  // Below _plugins.
+        if (!is_served) refuse_missing_api(method, segments, segments[is_knn ? 1 : i]);
         break;
     }
     Match match;
