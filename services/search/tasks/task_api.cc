@@ -211,7 +211,9 @@ constexpr admin::CatColumn kTaskColumns[] = {
     {"running_time", "time", "running time", TaskCell::kMillis},
     {"node_id", "ni", "unique node id", TaskCell::kText, false},
     {"ip", "i", "ip address"},
+    {"port", "po", "port for other nodes", TaskCell::kText, false},
     {"node", "n", "node name"},
+    {"version", "v", "version of the OpenSearch API", TaskCell::kText, false},
     {"x_opaque_id", "x", "X-Opaque-ID header", TaskCell::kText, false},
     {"description", "desc", "task description"},  // Last, because only `detailed` adds it.
 };
@@ -227,9 +229,11 @@ Task<> cat_tasks(Call& call) {
         const Json& node = task.get("node");
         const Json& start = task.get("start_time_in_millis");
         const Json& running = task.get("running_time_in_nanos");
+        const Json place = task_node_json(view, node.text());
+        const std::string& address = place.get("transport_address").text();
         table.add_row({task.get("id"), task.get("action"), task_id_of(record), "-", task.get("type"), start,
                        admin::cat_time_of_day(start.as_int64("start")), running, running.as_int64("time") / 1'000'000,
-                       node, task_node_json(view, node.text()).get("host"), node,
+                       node, place.get("host"), address.substr(address.rfind(':') + 1), node, admin::kOpenSearchVersion,
                        task.get("headers").get("X-Opaque-Id"), task.get("description")});
     }
     co_await table.respond();
