@@ -72,12 +72,46 @@ constexpr CatColumn kIndexColumns[] = {
     {"creation.date.string", "cds", "creation time", kText, false},
     {"store.size", "ss,storeSize", "disk space of all replicas", kBytes},
     {"pri.store.size", "", "disk space of one replica of each shard", kBytes},
-    {"segments.count", "sc,segmentsCount", "segments of all replicas", kNumber, false},
-    {"pri.segments.count", "", "segments of one replica of each shard", kNumber, false},
-    {"indexing.index_total", "iito,indexingIndexTotal", "documents indexed", kNumber, false},
-    {"search.query_total", "sqto,searchQueryTotal", "search requests served", kNumber, false},
     {"memory.total", "tm,memoryTotal", "memory in use", kBytes, false},
+    {"pri.memory.total", "", "memory of one replica of each shard", kBytes, false},
 };
+
+// The tables of indices, shards and nodes end with these. That of indices also has each for one replica of each shard.
+struct CountColumn {
+    std::string_view primary_name;
+    std::string_view aliases;
+    std::string_view description;
+    uint64_t ShardStats::*count;
+};
+constexpr CountColumn kCountColumns[] = {
+    {"pri.flush.total", "ft,flushTotal", "flushes", &ShardStats::flush_total},
+    {"pri.get.total", "gto,getTotal", "documents read by id", &ShardStats::get_total},
+    {"pri.indexing.delete_total", "idto,indexingDeleteTotal", "documents deleted", &ShardStats::delete_total},
+    {"pri.indexing.index_total", "iito,indexingIndexTotal", "documents indexed", &ShardStats::index_total},
+    {"pri.merges.total", "mt,mergesTotal", "merges", &ShardStats::merge_total},
+    {"pri.refresh.total", "rto,refreshTotal", "refreshes", &ShardStats::refresh_total},
+    {"pri.search.query_total", "sqto,searchQueryTotal", "search requests served", &ShardStats::search_total},
+    {"pri.segments.count", "sc,segmentsCount", "segments", &ShardStats::segments},
+};
+
+std::vector<CatColumn> with_count_columns(std::span<const CatColumn> own, bool has_primaries) {
+    std::vector<CatColumn> columns(own.begin(), own.end());
+    for (const CountColumn& column : kCountColumns) {
+        const std::string_view name = column.primary_name.substr(std::string_view("pri.").size());
+        columns.push_back({name, column.aliases, column.description, kNumber, false});
+        if (has_primaries) columns.push_back({column.primary_name, "", column.description, kNumber, false});
+    }
+    return columns;
+}
+
+// Null statistics are unknown.
+std::vector<Json> with_counts(std::vector<Json> cells, std::initializer_list<const ShardStats*> statistics) {
+    for (const CountColumn& column : kCountColumns) {
+        for (const ShardStats* stats : statistics)
+            cells.push_back(stats != nullptr ? Json(stats->*column.count) : Json());
+    }
+    return cells;
+}
 
 constexpr CatColumn kNodeColumns[] = {
     {"id", "nodeId", "node id", kText, false},
@@ -96,12 +130,17 @@ constexpr CatColumn kNodeColumns[] = {
     {"uptime", "u", "time since the node started", kMillis, false},
     {"node.role", "r,role,nodeRole", "m: cluster manager eligible, d: data, -: coordinating only"},
     {"node.roles", "rs,all roles", "roles"},
-    {"cluster_manager", "m,master", "*: the leader of the root group"},
+    {"cluster_manager", "cm,m,master", "*: the leader of the root group"},
     {"name", "n", "node name"},
 };
 
 constexpr CatColumn kPluginColumns[] = {
-    {"name", "n", "node name"}, {"component", "c", "plugin name"}, {"version", "v", "plugin version"}};
+    {"id", "", "node id", kText, false},
+    {"name", "n", "node name"},
+    {"component", "c", "plugin name"},
+    {"version", "v", "plugin version"},
+    {"description", "d", "plugin details", kText, false},
+};
 
 constexpr CatColumn kShardColumns[] = {
     {"index", "i,idx", "index name"},
@@ -113,7 +152,7 @@ constexpr CatColumn kShardColumns[] = {
     {"ip", "", "IP address or host name of the node"},
     {"id", "", "node id", kText, false},
     {"node", "n", "node name"},
-    {"segments.count", "sc,segmentsCount", "segments", kNumber, false},
+    {"docs.deleted", "dd,docsDeleted", "deleted documents that still take space", kNumber, false},
     {"seq_no.max", "sqm,maxSeqNo", "highest sequence number", kNumber, false},
 };
 
@@ -215,7 +254,8 @@ Task<> cat_health(Call& call) {
 }
 
 Task<> cat_indices(Call& call) {
-    CatTable table(call, kIndexColumns);
+    const std::vector<CatColumn> columns = with_count_columns(kIndexColumns, true);
+    CatTable table(call, columns);
     std::optional<Health> wanted;
     if (const std::string* health = call.parameter("health")) wanted = parse_health(*health);
     const Selection selection = co_await select_indices(call, Permission::kViewIndex, expanding_to("open,closed"));
@@ -229,19 +269,26 @@ Task<> cat_indices(Call& call) {
         const IndexStats& stats = gathered.indices[i];
         const auto figure = [&](uint64_t value) { return known_or_null(stats.has_answers, value); };
         const int64_t created_ms = index.settings().creation_date_ms;
-        table.add_row({health_name(entry.counts.health), index.is_open() ? "open" : "close", index.name, index.uuid,
-                       entry.shards.size(), entry.replicas, figure(stats.primaries.documents),
-                       figure(stats.primaries.deleted_documents), created_ms, date_format.format(created_ms),
-                       figure(stats.total.disk_bytes), figure(stats.primaries.disk_bytes), figure(stats.total.segments),
-                       figure(stats.primaries.segments), figure(stats.total.index_total),
-                       figure(stats.total.search_total), figure(stats.total.memory_bytes)});
+        table.add_row(
+            with_counts({health_name(entry.counts.health), index.is_open() ? "open" : "close", index.name, index.uuid,
+                         entry.shards.size(), entry.replicas, figure(stats.primaries.documents),
+                         figure(stats.primaries.deleted_documents), created_ms, date_format.format(created_ms),
+                         figure(stats.total.disk_bytes), figure(stats.primaries.disk_bytes),
+                         figure(stats.total.memory_bytes), figure(stats.primaries.memory_bytes)},
+                        {stats.has_answers ? &stats.total : nullptr, stats.has_answers ? &stats.primaries : nullptr}));
     }
     co_await table.respond();
 }
 
 Task<> cat_nodes(Call& call) {
-    CatTable table(call, kNodeColumns);
+    const std::vector<CatColumn> columns = with_count_columns(kNodeColumns, false);
+    CatTable table(call, columns);
     const ClusterView view = co_await load_cluster_view(call);
+    GatheredStats stats;
+    if (table.uses_columns_from(std::size(kNodeColumns))) {  // Only the counts need every shard and the catalog.
+        const Indices indices = co_await all_indices(call);
+        stats = co_await gather_stats(call, indices);
+    }
     for (const pb::NodeStatus* node : view.select_nodes()) {
         std::string roles;
         for (const std::string& role : node_roles(*node)) str_append(&roles, roles.empty() ? "" : ",", role);
@@ -249,13 +296,14 @@ Task<> cat_nodes(Call& call) {
             str_cat(holds_shards(*node) ? "d" : "", node->node_profile().no_master() ? "" : "m");
         const pb::ChunkStats& disk = node->chunks();
         const pb::MemoryStatus& memory = node->memory();
-        table.add_row({node->id(), node_host(*node), node->address().substr(node->address().rfind(':') + 1),
-                       text_or_dash(node_http_address(*node)), kOpenSearchVersion, node->commit(),
-                       disk.disk_total_bytes(), disk_used_bytes(*node), disk.disk_free_bytes(),
-                       percentage(disk_used_bytes(*node), disk.disk_total_bytes()), memory.used_bytes(),
-                       percentage(memory.used_bytes(), memory.limit_bytes()), memory.limit_bytes(),
-                       node->uptime_us() / 1000, text_or_dash(letters), text_or_dash(roles),
-                       node->id() == view.status.leader_id() ? "*" : "-", node->id()});
+        table.add_row(with_counts(
+            {node->id(), node_host(*node), node->address().substr(node->address().rfind(':') + 1),
+             text_or_dash(node_http_address(*node)), kOpenSearchVersion, node->commit(), disk.disk_total_bytes(),
+             disk_used_bytes(*node), disk.disk_free_bytes(),
+             percentage(disk_used_bytes(*node), disk.disk_total_bytes()), memory.used_bytes(),
+             percentage(memory.used_bytes(), memory.limit_bytes()), memory.limit_bytes(), node->uptime_us() / 1000,
+             text_or_dash(letters), text_or_dash(roles), node->id() == view.status.leader_id() ? "*" : "-", node->id()},
+            {&stats.by_node[node->id()]}));
     }
     co_await table.respond();
 }
@@ -266,7 +314,8 @@ Task<> cat_plugins(Call& call) {
 }
 
 Task<> cat_shards(Call& call) {
-    CatTable table(call, kShardColumns);
+    const std::vector<CatColumn> columns = with_count_columns(kShardColumns, false);
+    CatTable table(call, columns);
     const Selection selection = co_await select_indices(call, Permission::kViewIndex, expanding_to("all"));
     const ClusterView view = co_await load_cluster_view(call, selection.indices);
     GatheredStats gathered = co_await gather_stats(call, selection.indices);
@@ -280,13 +329,14 @@ Task<> cat_shards(Call& call) {
                 const ShardStats stats = is_known ? by_node[copy.node] : ShardStats();
                 const std::string where =
                     copy.relocating_node.empty() ? copy.node : copy.node + " -> " + copy.relocating_node;
-                table.add_row({view.indices[i].index->name, shard.number, &copy == shard.copies.data() ? "p" : "r",
-                               copy.state_name(), known_or_null(is_known, stats.documents),
-                               known_or_null(is_known, stats.disk_bytes),
-                               node != nullptr ? Json(node_host(*node)) : Json(),
-                               known_or_null(node != nullptr, copy.node), known_or_null(node != nullptr, where),
-                               known_or_null(is_known, stats.segments),
-                               known_or_null(is_known, static_cast<int64_t>(stats.next_seq_no) - 1)});
+                table.add_row(with_counts(
+                    {view.indices[i].index->name, shard.number, &copy == shard.copies.data() ? "p" : "r",
+                     copy.state_name(), known_or_null(is_known, stats.documents),
+                     known_or_null(is_known, stats.disk_bytes), node != nullptr ? Json(node_host(*node)) : Json(),
+                     known_or_null(node != nullptr, copy.node), known_or_null(node != nullptr, where),
+                     known_or_null(is_known, stats.deleted_documents),
+                     known_or_null(is_known, static_cast<int64_t>(stats.next_seq_no) - 1)},
+                    {is_known ? &stats : nullptr}));
             }
         }
     }

@@ -150,9 +150,14 @@ void CatTable::choose_columns() {
     }
 }
 
-void CatTable::add_row(std::initializer_list<Json> cells) {
+bool CatTable::uses_columns_from(size_t first) const {
+    const auto is_later = [first](const auto& used) { return used.column >= first; };
+    return std::ranges::any_of(shown_, is_later) || std::ranges::any_of(sort_keys_, is_later);
+}
+
+void CatTable::add_row(std::vector<Json> cells) {
     SANDSTORE_CHECK(cells.size() == columns_.size(), "cells=", cells.size(), " columns=", columns_.size());
-    rows_.emplace_back(cells);
+    rows_.push_back(std::move(cells));
 }
 
 void CatTable::sort_rows() {

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <initializer_list>
 #include <span>
 #include <string>
 #include <string_view>
@@ -27,8 +26,9 @@ class CatTable {
     // Reads the request's parameters, and throws 400 for invalid ones. `columns` must outlive this.
     CatTable(Call& call, std::span<const CatColumn> columns);
 
+    bool uses_columns_from(size_t first) const;  // Whether the request shows, or sorts by, that column or a later one.
     // One value for each column: a string, a number or null.
-    void add_row(std::initializer_list<Json> cells);
+    void add_row(std::vector<Json> cells);
     Task<> respond();
 
  private:
