@@ -195,6 +195,66 @@ class Requests(SearchTest):
         self.assertEqual(settings["defaults"]["index.version.analysis"], "2")
         self.assertNotIn("index.version.analysis", settings["settings"])
 
+    def test_applications_create_their_indices(self):
+        analysis = {"analyzer.content": {"tokenizer": "uax_url_email", "filter": ["lowercase", "cjk_width", "kstem"]}}
+        fields = {"closed": {"type": "date_nanos"}, "run": {"type": "keyword"},
+                  "text": {"type": "text", "analyzer": "content",
+                           "fields": {"el": {"type": "text", "analyzer": "greek"}}}}
+        sort = {"sort.field": ["closed", "run"], "sort.order": ["desc", "desc"], "sort.missing": ["_first", "_first"]}
+        response = self.search.request("PUT", "/runs", {"settings": {"analysis": analysis, **sort},
+                                                        "mappings": {"properties": fields}})
+        self.assertEqual(response.status, 200, response.raw)
+        self.assertRegex(response.headers["Warning"], r'^299 Sandstore "the built-in \[greek\] analyzer .* differ')
+        exact = self.search.request("POST", "/_analyze", {"analyzer": "german", "text": "a"})
+        self.assertEqual((exact.status, exact.headers["Warning"]), (200, None))
+        self.search.load("runs", {number: {"closed": f"2024-01-02T03:04:05.00000000{number}Z", "text": text}
+                                  for number, text in enumerate(["Cities", "city a@example.com", "example"])})
+        self.assertEqual(ids(self.find("runs", {"match": {"text": "city"}}, sort=[{"closed": "desc"}])), ["1", "0"])
+        self.assertEqual(ids(self.find("runs", {"match": {"text": "example"}})), ["2"])
+        for wrong, reason in [({"sort.field": "absent"}, "unknown index sort field"),
+                              ({"sort.field": "text"}, "docvalues"),
+                              ({"sort.field": "run", "sort.order": ["asc", "asc"]}, "size mismatch"),
+                              ({"default_pipeline": "p"}, "does not support ingest pipelines")]:
+            body = {"settings": {"analysis": analysis, **wrong}, "mappings": {"properties": fields}}
+            self.assertIn(reason, self.search.refused(400, "illegal_argument_exception", "PUT", "/unsorted", body))
+        self.search.refused(400, "illegal_argument_exception", "PUT", "/runs/_mapping",
+                            {"properties": {"parts": {"type": "nested"}}})
+        for table in ("indices", "shards"):
+            self.assertEqual(self.search.ok("GET", f"/_cat/{table}/runs?h=iito,idto").split()[:2], ["3", "0"])
+        self.assertGreaterEqual(int(self.search.ok("GET", "/_cat/nodes?h=indexing.index_total")), 3)
+
+    def test_hybrid_queries_use_stored_pipelines(self):
+        pipeline = {"description": "mix", "phase_results_processors": [{"normalization-processor": {
+            "combination": {"technique": "arithmetic_mean", "parameters": {"weights": [0.3, 0.7]}}}}]}
+        self.search.ok("PUT", "/_search/pipeline/mix", pipeline)
+        self.assertEqual(self.search.ok("GET", "/_search/pipeline"), {"mix": pipeline})
+        self.search.ok("PUT", "/mixed", {
+            "settings": {"number_of_shards": 2, "search.default_pipeline": "mix"},
+            "mappings": {"properties": {"text": {"type": "text"}, "v": {"type": "knn_vector", "dimension": 1}}}})
+        self.search.load("mixed", {"text": {"text": "tea", "v": [9]}, "near": {"text": "cake", "v": [0]}})
+        body = {"query": {"hybrid": {"queries": [{"match": {"text": "tea"}}, {"knn": {"v": {"vector": [0], "k": 2}}}]}}}
+        for parameters in ("", "?search_pipeline=mix"):
+            hits = self.search.ok("POST", f"/mixed/_search{parameters}", body)["hits"]["hits"]
+            self.assertEqual([(hit["_id"], round(hit["_score"], 4)) for hit in hits], [("near", 0.7), ("text", 0.3007)])
+        self.assertEqual(self.search.ok("POST", "/mixed/_count", body)["count"], 2)
+        self.search.ok("DELETE", "/_search/pipeline/mix")
+        self.assertEqual(self.search.request("GET", "/_search/pipeline/mix").status, 404)
+        for reason, *request in [
+                ("is not defined", "POST", "/mixed/_search", body),
+                ("top level", "POST", "/mixed/_search", {"query": {"bool": {"must": body["query"]}}}),
+                ("[rerank]", "PUT", "/_search/pipeline/other", {"response_processors": [{"rerank": {}}]}),
+                ("ingest pipelines", "PUT", "/_ingest/pipeline/other", {}),
+                ("approximate k-NN", "GET", "/_plugins/_knn/warmup/mixed")]:
+            self.assertIn(reason, self.search.refused(400, "illegal_argument_exception", *request))
+
+    def test_more_like_this_looks_up_documents(self):
+        def like(item):
+            return {"more_like_this": {"fields": ["message"], "like": [item], "min_term_freq": 1, "min_doc_freq": 1}}
+        self.assertEqual(ids(self.find("events", like({"_id": "0"}))), ["1"])
+        self.assertEqual(ids(self.find("even*", like({"_index": "events", "_id": 2}))), ["3"])
+        self.assertEqual(ids(self.find("events", like({"_id": "absent"}))), [])
+        self.search.refused(400, "illegal_argument_exception", "POST", "/even*/_search", {"query": like({"_id": "0"})})
+
     def test_what_opensearch_tolerates_is_accepted(self):
         vector = {"type": "knn_vector", "dimension": 3}
         self.search.ok("PUT", "/tolerant", {"mappings": {"_data_stream_timestamp": {"enabled": True}, "properties": {
@@ -292,7 +352,7 @@ class Requests(SearchTest):
     def test_unsupported_searches_are_refused_by_name(self):
         for name, body in [
                 ("scripts", {"query": {"script_score": {"query": {"match_all": {}}, "script": {"source": "1"}}}}),
-                ("geo_shape", {"query": {"geo_shape": {"place": {}}}}), ("hybrid", {"query": {"hybrid": {}}}),
+                ("geo_shape", {"query": {"geo_shape": {"place": {}}}}), ("approximate k-NN", {"knn": {"field": "v"}}),
                 ("phrase", {"suggest": {"a": {"text": "a", "phrase": {"field": "level"}}}})]:
             with self.subTest(body=body):
                 response = self.search.request("POST", "/events/_search", body)

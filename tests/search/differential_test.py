@@ -1,9 +1,10 @@
 """Compares Sandstore's answers with those of the OpenSearch 2.19 at $OPENSEARCH_PEER_URL, which must be on 127.0.0.1.
 
-It creates and deletes the indices and templates "differential-*" there. SANDSTORE_SEED selects the documents and the
-requests, and SANDSTORE_SEARCH_ROUNDS sets the number of each kind. Errors are compared by status and type, not by
-wording."""
+It creates and deletes the indices and templates "differential-*" and "features-*" there.
+SANDSTORE_SEED selects the documents and the requests, and SANDSTORE_SEARCH_ROUNDS sets the number of each kind. Errors
+are compared by status and type, not by wording."""
 import contextlib
+import itertools
 import json
 import math
 import os
@@ -12,6 +13,7 @@ import unittest
 import urllib.parse
 
 from random_definitions import STRING_INDEX, DefinitionGenerator
+from random_features import FEATURE_MAPPINGS, LANGUAGES, FeatureGenerator
 from random_searches import MAPPINGS, TEXTS, Generator
 from search_kit import Search, SearchTest, ndjson
 
@@ -88,30 +90,21 @@ def index_definition(body):
 
 
 @unittest.skipUnless(PEER.port, "OPENSEARCH_PEER_URL is not set")
-class Differential(SearchTest):
+class Comparison(SearchTest):
+    INDICES = "differential-*"
+    GENERATOR = DefinitionGenerator
+
     @classmethod
     def setUpClass(cls):
         assert PEER.hostname in ("127.0.0.1", "localhost"), "the peer must be on this machine"
         super().setUpClass()
         cls.peer = Search(PEER.port)
         cls.addClassCleanup(cls.peer.close)
-        cls.addClassCleanup(cls.peer.request, "DELETE", "/differential-*")
-        cls.peer.request("DELETE", "/differential-*")
-        generator = Generator(random.Random(SEED))
-        documents = [(n, generator.document()) for n in range(DOCUMENTS)]
-        updates = {n: generator.document() for n in range(0, DOCUMENTS, 7)}
-        for side in (cls.search, cls.peer):
-            for index, shards in [(ONE, 1), (MANY, 3)]:
-                side.ok("PUT", f"/{index}", {"mappings": MAPPINGS,
-                                             "settings": {"number_of_shards": shards, "number_of_replicas": 0}})
-                for start in range(0, DOCUMENTS, 130):
-                    side.load(index, dict(documents[start:start + 130]))
-            side.load(MANY, updates)
-            side.ok("POST", f"/{MANY}/_bulk?refresh=true",
-                    ndjson(*({"delete": {"_id": str(n)}} for n in range(0, DOCUMENTS, 11))))
+        cls.addClassCleanup(cls.peer.request, "DELETE", f"/{cls.INDICES}")
+        cls.peer.request("DELETE", f"/{cls.INDICES}")
 
     def setUp(self):
-        self.generator = DefinitionGenerator(random.Random(f"{SEED} {self._testMethodName}"))
+        self.generator = self.GENERATOR(random.Random(f"{SEED} {self._testMethodName}"))
         self.differences = []
         self.addCleanup(self.report)
 
@@ -137,6 +130,79 @@ class Differential(SearchTest):
         if difference := first_difference(*answers):
             self.differences.append(f"{path} {json.dumps(body, ensure_ascii=False)}\n    {difference}")
         return None if difference or isinstance(answers[0], str) else answers[0]
+
+    def on_both(self, method, path, body=None):
+        for side in (self.search, self.peer):
+            side.ok(method, path, body)
+
+
+class Features(Comparison):
+    INDICES = "features-*"
+    GENERATOR = FeatureGenerator
+    COUNT = 120
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        generator = FeatureGenerator(random.Random(SEED))
+        documents = [(n, generator.feature_document(n)) for n in range(cls.COUNT)]
+        for side in (cls.search, cls.peer):
+            for index, shards in [("features-one", 1), ("features-many", 3)]:
+                settings = {"number_of_shards": shards, "number_of_replicas": 0, "sort.field": "n"}
+                side.ok("PUT", f"/{index}", {"mappings": FEATURE_MAPPINGS, "settings": settings})
+                side.load(index, dict(documents[:70]))
+                side.load(index, dict(documents[70:]))
+
+    def test_analysis(self):
+        for make in (self.generator.language_analysis, self.generator.filter_analysis, self.generator.address_analysis):
+            for _ in range(ROUNDS):
+                self.compare("/_analyze", make(), lambda body: ["/".join(map(str, t.values())) for t in body["tokens"]])
+
+    def test_stop_words(self):
+        """All short words, which include many stop words."""
+        for language, (letters, _) in LANGUAGES.items():
+            words = ["".join(word) for size in (1, 2, 3)
+                     for word in itertools.product(sorted(set(letters)), repeat=size)]
+            self.compare("/_analyze", {"analyzer": language, "text": " ".join(words[:2500])},
+                         lambda body: [token["position"] for token in body["tokens"]])
+
+    def test_ranges(self):
+        for _ in range(ROUNDS):
+            self.compare("/features-many/_search", self.generator.range_search())
+
+    def test_date_nanos(self):
+        for _ in range(ROUNDS):
+            body = self.generator.nanos_search()
+            if (page := self.compare("/features-many/_search", body)) and page["hits"]["hits"]:
+                self.compare("/features-many/_search", {**body, "search_after": page["hits"]["hits"][-1]["sort"]})
+
+    def test_aggregations(self):
+        for _ in range(ROUNDS):
+            index = self.generator.pick(["features-one", "features-many"])
+            self.compare(f"/{index}/_search?typed_keys", self.generator.aggregation_search())
+
+    def test_more_like_this(self):
+        for _ in range(ROUNDS):
+            body = {"query": self.generator.more_like_this(self.COUNT), "_source": False, "size": self.COUNT}
+            self.compare("/features-one/_search", body, hits_by_id)
+
+
+class Differential(Comparison):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        generator = Generator(random.Random(SEED))
+        documents = [(n, generator.document()) for n in range(DOCUMENTS)]
+        updates = {n: generator.document() for n in range(0, DOCUMENTS, 7)}
+        for side in (cls.search, cls.peer):
+            for index, shards in [(ONE, 1), (MANY, 3)]:
+                side.ok("PUT", f"/{index}", {"mappings": MAPPINGS,
+                                             "settings": {"number_of_shards": shards, "number_of_replicas": 0}})
+                for start in range(0, DOCUMENTS, 130):
+                    side.load(index, dict(documents[start:start + 130]))
+            side.load(MANY, updates)
+            side.ok("POST", f"/{MANY}/_bulk?refresh=true",
+                    ndjson(*({"delete": {"_id": str(n)}} for n in range(0, DOCUMENTS, 11))))
 
     def test_fixed_documents_and_requests(self):
         for number, document in enumerate(FIXED_DOCUMENTS):
@@ -169,10 +235,6 @@ class Differential(SearchTest):
             query = {kind: {field: self.generator.words(1, 2)}}
             highlight = {"fields": {"*": {}}, **self.generator.some(number_of_fragments=[0, 2], fragment_size=[30])}
             self.compare(f"/{ONE}/_search", {"query": query, "highlight": highlight, "sort": "_id", "_source": False})
-
-    def on_both(self, method, path, body=None):
-        for side in (self.search, self.peer):
-            side.ok(method, path, body)
 
     def test_templates(self):
         index = "differential-templated"

@@ -95,6 +95,10 @@ TEST(SearchPhases, nested_objects_are_searched_as_in_opensearch) {
     expect_recorded_responses("phases/nested_cases.jsonl");
 }
 
+TEST(SearchPhases, ranges_nanoseconds_likeness_and_combined_buckets_equal_those_of_opensearch) {
+    expect_recorded_responses("phases/feature_cases.jsonl");
+}
+
 TEST(SearchPhases, geo_points_are_searched_as_in_opensearch) {
     expect_recorded_responses("phases/geo_cases.jsonl");
 }
