@@ -17,6 +17,7 @@ constexpr MissingApi kMissingApis[] = {
     {"_ingest", "ingest pipelines"},
     {"_render", "search templates"},
     {"_scripts _script_context _script_language", "this API"},
+    {"_knn _knn_search", "approximate k-NN with its models, warm-up and statistics; the [knn] query is exact"},
     {"_data_stream", "data streams"},
     {"_shrink _split _clone", "shrinking, splitting and cloning indices"},
     {"_termvectors _mtermvectors", "term vectors"},
@@ -55,7 +56,8 @@ FoundRoute find_route(const RouteTable<Route>& table, std::string_view method,
             !match.pattern.empty() && !is_placeholder(match.pattern[i]) &&
             !(lists_word("_nodes _index_template", segments[i]) && is_placeholder(match.pattern.back()) &&
               lists_word(kMissingLastSegments, segments.back()));
-        if (!is_served) refuse_missing_api(method, segments, segments[i]);
+        const bool is_knn = segments.size() > 1 && segments[1] == "_knn";  // Below _plugins.
+        if (!is_served) refuse_missing_api(method, segments, segments[is_knn ? 1 : i]);
         break;
     }
     FoundRoute found{match.route, {}, std::move(match.allowed)};

@@ -428,7 +428,8 @@ Task<> handle_by_query(Call& call, ByQueryKind kind) {
         plan->script = Script::compile(std::exchange(plan->request.script, {}), ScriptContext::kUpdate);
     };
     if (!plan->request.script.is_null()) co_await run_search_work(call, true, compile);
-    plan->search = co_await check_search(call, *metadata, std::move(plan->request.search), options);
+    plan->search =
+        co_await check_search(call, *metadata, plan->request.source, std::move(plan->request.search), options);
     plan->shards = co_await choose_shards(call, *metadata, plan->request.source, parameters);
     std::vector<std::string> indices = check_by_query_targets(call, *metadata, plan.get());
     TaskSpec spec = by_query_task(call, plan);
