@@ -36,6 +36,7 @@ include(scripts/cmake/messages.cmake)
 # --- One library per folder, lowest first (scripts/cmake/libraries.cmake explains the arguments) ----------------------
 sandstore_library(runtime USES messages LINK PkgConfig::ISAL PkgConfig::LIBEVENT spdlog::spdlog gflags Threads::Threads
                   ALONE build_facts version logging flags flag_environment flag_rules input_text)
+sandstore_library(runtime/async USES runtime)
 sandstore_library(runtime/disk USES runtime ALONE default_disk_cipher memory_port)
 sandstore_library(runtime/json USES runtime LINK jsoncpp_lib)
 sandstore_library(runtime/trace USES runtime)
@@ -92,16 +93,16 @@ include(scripts/cmake/search-engine.cmake)
 
 sandstore_library(services/policy USES runtime/json)
 sandstore_library(services/status COLD USES net/http LINK jsoncpp_lib ZLIB::ZLIB)
-sandstore_library(services/objects USES actors/objects services/policy)
+sandstore_library(services/cluster USES runtime/async actors/table)
+sandstore_library(services/objects USES actors/objects services/cluster services/policy)
 sandstore_library(services/crypto USES net/tls actors/chunk NEEDS openssl)
 sandstore_library(services/access USES actors/root services/crypto services/policy services/status NEEDS openssl)
 sandstore_library(services/s3/protocol USES net/http_stream services/crypto services/objects LINK PkgConfig::PUGIXML
                   NEEDS openssl)
 sandstore_library(services/s3 USES services/access services/s3/protocol NEEDS openssl)
-sandstore_library(services/etcd USES actors/keyspace net/http_stream services/access services/objects
-                  NEEDS openssl)
+sandstore_library(services/etcd USES actors/keyspace net/http_stream services/access services/cluster NEEDS openssl)
 sandstore_library(services/shards USES actors/shard runtime/disk search/shard NEEDS search)
-sandstore_library(services/search/catalog COLD USES search/index services/objects NEEDS search HOT catalog)
+sandstore_library(services/search/catalog COLD USES search/index services/cluster NEEDS search HOT catalog)
 sandstore_library(services/search/sources COLD USES search/index services/access services/objects NEEDS search)
 sandstore_library(services/search/core USES net/http_stream services/search/catalog services/search/sources
                   services/shards LINK ZLIB::ZLIB NEEDS search)

@@ -23,7 +23,7 @@ sandstore_optimize(sandstore_sim_disk)
 target_link_libraries(sandstore_sim_disk PUBLIC sandstore_runtime_sim sandstore_runtime_disk)
 
 # Quick ones first: each actor through its messages.
-sandstore_test(runtime_test unit/runtime unit LINK sandstore_runtime)
+sandstore_test(runtime_test unit/runtime unit LINK sandstore_runtime_async)
 sandstore_test(net_test unit/net unit LINK sandstore_net_http sandstore_net_curl sandstore_services_crypto)
 # The transport's tests once more, over HTTP/1.1: linked with the other communicator, nothing else differs.
 # Not by its library: that brings all commands, and a linker may take any of them for a template's sake.
@@ -71,7 +71,7 @@ target_link_libraries(sandstore_sim PUBLIC sandstore_sim_disk sandstore_client s
                       sandstore_actors_groups sandstore_actors_stripe sandstore_actors_etcd sandstore_actors_status
                       sandstore_services_status)
 sandstore_test(sim_test sim/runs sim LINK sandstore_sim)
-sandstore_test(replay_test replay sim LINK sandstore_sim)
+sandstore_test(replay_test replay sim LINK sandstore_sim sandstore_services_search_core)
 
 # The actors once more, with injected bugs that a test can switch on (runtime/planted.h). A program that is linked with
 # these objects never takes the same code from the libraries, so they must replace whole units: every unit with a file
@@ -89,6 +89,7 @@ foreach(library ${libraries})
     endforeach()
 endforeach()
 set(planted_units)
+set(planted_search_units)  # Only sim_search_test has these.
 foreach(source ${candidates})
     get_source_file_property(unit ${source} DIRECTORY ${PROJECT_SOURCE_DIR} UNITY_GROUP)
     if(unit)
@@ -98,14 +99,17 @@ foreach(source ${candidates})
     endif()
     list(APPEND sources_of_${unit} ${source})
     file(STRINGS ${source} uses REGEX "planted\\(")
-    if(uses OR source MATCHES "/actors/(state|fs|root)/[^/]*$")
+    if(uses AND source MATCHES "/services/search/")
+        list(APPEND planted_search_units ${unit})
+    elseif(uses OR source MATCHES "/actors/(state|fs|root)/[^/]*$")
         list(APPEND planted_units ${unit})
     endif()
 endforeach()
 list(REMOVE_DUPLICATES planted_units)
+list(REMOVE_DUPLICATES planted_search_units)
 if(SANDSTORE_BUILD STREQUAL "dev")  # Its libraries have the injected bugs already.
     add_library(sandstore_planted INTERFACE)
-    target_link_libraries(sandstore_planted INTERFACE sandstore_sim sandstore_services_policy)
+    target_link_libraries(sandstore_planted INTERFACE sandstore_sim sandstore_services_policy sandstore_runtime_async)
 else()
     add_library(sandstore_planted OBJECT)
     foreach(unit ${planted_units})
@@ -114,7 +118,7 @@ else()
     set_target_properties(sandstore_planted PROPERTIES UNITY_BUILD ${SANDSTORE_UNITY} UNITY_BUILD_MODE GROUP)
     sandstore_optimize(sandstore_planted)
     target_compile_definitions(sandstore_planted PUBLIC SANDSTORE_PLANTED_FAULTS)
-    target_link_libraries(sandstore_planted PUBLIC sandstore_sim sandstore_services_policy)
+    target_link_libraries(sandstore_planted PUBLIC sandstore_sim sandstore_services_policy sandstore_runtime_async)
 endif()
 # Otherwise the linker may take a function of std::string from a replaced unit, and with it the unit's other symbols.
 target_sources(sandstore_planted INTERFACE $<TARGET_OBJECTS:string_instances>)
@@ -128,8 +132,14 @@ sandstore_test(sim_mounts_test sim/mounts sim LINK sandstore_planted)
 # The etcd gateway's client and watches on simulated nodes.
 sandstore_test(sim_keyspace_test sim/keyspace sim LINK sandstore_sim sandstore_services_etcd)
 
-# A search shard with the real engine on simulated nodes.
-sandstore_test(sim_search_test sim/search sim LINK sandstore_planted sandstore_services_search_core)
+# A search shard with the real engine, and search's background jobs, on simulated nodes.
+sandstore_test(sim_search_test sim/search sim LINK sandstore_planted sandstore_services_search_indexer
+               sandstore_services_search_lifecycle)
+if(NOT SANDSTORE_BUILD STREQUAL "dev")
+    foreach(unit ${planted_search_units})
+        target_sources(sim_search_test PRIVATE ${sources_of_${unit}})
+    endforeach()
+endif()
 
 # An operator who destroys nodes in turn and trusts the health checks.
 sandstore_test(sim_operator_test sim/careful sim LINK sandstore_planted)

@@ -10,7 +10,7 @@
 
 namespace sandstore {
 
-namespace s3 {
+namespace cluster {
 class Router;
 }
 
@@ -19,6 +19,6 @@ void read_etcd_api_flags(NodeOptions* options);
 std::string problem_with_etcd_api_flags();  // Empty if there is none.
 // Serves the gateway for as long as the result lives; null without --etcd-api-listen. `router` must outlive the result.
 // Throws std::runtime_error if it cannot listen.
-std::shared_ptr<void> open_etcd_api(const NodeDoors& node, s3::Router& router);
+std::shared_ptr<void> open_etcd_api(const NodeDoors& node, cluster::Router& router);
 
 }  // namespace sandstore

@@ -65,7 +65,8 @@ SearchConnection::SearchConnection(const ClientOptions& options) {
                               .sleep = std::bind_front(sleep_on, runtime_.base()),
                               .random = system_random_bytes,
                               .timeout_us = options.timeout_us,
-                              .is_outside = true});
+                              .is_outside = true,
+                              .mutation_mark = std::string(kSearchMaintenanceMark)});
     catalog_options_.repair_interval_us = kNoRepairIntervalUs;
     mirror_.emplace(*router_, catalog_options_);
     caller_.emplace(router_->world());
@@ -101,7 +102,7 @@ Task<ReplicaAnswer> SearchConnection::ask_replica(uint32_t group, std::string no
     ReplicaAnswer answer;
     answer.node = std::move(node);
     answer.is_node_up = reply->has_shard_reply();
-    const pb::Status& status = answer.is_node_up ? reply->shard_reply().status() : reply->request_failed().status();
+    const pb::Status& status = cluster::status_of(reply);
     if (status.code() == pb::STATUS_EACCES) s3::demand(status);
     if (status.code() != pb::STATUS_OK) {
         answer.text = status.message();

@@ -30,8 +30,7 @@ Task<> MemberList::refresh() {
     std::erase_if(urls_, [&members](const auto& entry) { return !members.contains(entry.first); });
     std::vector<Task<>> queries;
     for (const auto& [node, address] : members) {
-        const bool is_down = node != self && world_.is_connected && !world_.is_connected(node);
-        if (!is_down || !urls_.contains(node)) queries.push_back(ask_member(node, address));
+        if (!world_.is_down(node) || !urls_.contains(node)) queries.push_back(ask_member(node, address));
     }
     for (const Task<>& query : queries) co_await query;
     fresh_until_us_ = world_.dispatcher.now_us() + kMembersFreshUs;

@@ -136,7 +136,7 @@ Task<BucketQuotas::Usage> BucketQuotas::usage_between(std::string table, std::st
         pb::ReadObjects& wanted = *question->mutable_query()->mutable_read_objects();
         wanted.set_key(from);
         wanted.mutable_usage()->set_to(to);
-        const Message reply = co_await router_.ask_table(table, from, std::move(question));
+        const Message reply = co_await ask_bucket(router_, table, from, std::move(question));
         const pb::ObjectsRead& found = reply->query_result().objects();
         merge_usage({found.used(), found.held(), found.has_used()}, &sum);
         from = found.next();
@@ -168,7 +168,7 @@ Task<> BucketQuotas::release_hold(std::string table, pb::ChangeObject release) {
     std::string row = row_of(release.key());
     Message request;
     *request->mutable_mutation()->mutable_change_object() = std::move(release);
-    co_await router_.ask_table(std::move(table), std::move(row), std::move(request));
+    co_await ask_bucket(router_, std::move(table), std::move(row), std::move(request));
 }
 
 Task<pb::ObjectChanged> BucketQuotas::send_within(BucketPointer bucket, pb::ObjectUsage limit, pb::ChangeObject step,

@@ -80,7 +80,7 @@ Task<pb::RowsRead> Buckets::read_rows(std::string from, std::string to, Reading*
     range.set_from(from);
     range.set_to(std::move(to));
     try {
-        Message reply = co_await router_.ask_table(kBucketsTable, from, std::move(question), reading);
+        Message reply = co_await ask_bucket(router_, kBucketsTable, from, std::move(question), reading);
         co_return std::move(*reply->mutable_query_result()->mutable_rows());
     } catch (const Error& error) {
         if (error.code != kNoSuchBucket) throw;
@@ -101,7 +101,7 @@ Task<bool> Buckets::swap_row(std::string key, uint64_t version, std::string valu
         change.mutable_put()->set_key(key);
         change.mutable_put()->set_value(std::move(value));
     }
-    const Message reply = co_await router_.ask_table(kBucketsTable, key, std::move(request));
+    const Message reply = co_await ask_bucket(router_, kBucketsTable, key, std::move(request));
     known_.erase(key);
     co_return !reply->mutation_result().rows().refused();
 }

@@ -64,7 +64,7 @@ Task<pb::ObjectChanged> ObjectStore::send(const Bucket& bucket, const pb::Change
     Message request;
     *request->mutable_mutation()->mutable_change_object() = step;
     std::string row = step.has_seal() ? step.key() : row_of(step.key());
-    const Message reply = co_await router_.ask_table(bucket.table(), std::move(row), std::move(request));
+    const Message reply = co_await ask_bucket(router_, bucket.table(), std::move(row), std::move(request));
     co_return reply->mutation_result().object();
 }
 
@@ -168,7 +168,7 @@ Task<pb::ObjectsRead> ObjectStore::read(std::string table, pb::ReadObjects quest
     std::string row = question.has_list() ? question.key() : row_of(question.key());
     Message request;
     *request->mutable_query()->mutable_read_objects() = std::move(question);
-    Message reply = co_await router_.ask_table(std::move(table), std::move(row), std::move(request), reading);
+    Message reply = co_await ask_bucket(router_, std::move(table), std::move(row), std::move(request), reading);
     co_return std::move(*reply->mutable_query_result()->mutable_objects());
 }
 

@@ -14,7 +14,7 @@
 #include "runtime/task.h"
 #include "search/index/metadata.h"
 
-namespace sandstore::s3 {
+namespace sandstore::cluster {
 class Router;
 }
 
@@ -33,7 +33,7 @@ class Catalog {
     // the task is destroyed, so it must capture by value. It may change, rename and remove indices, but not add any.
     using Edit = std::function<void(Metadata* draft)>;
 
-    Catalog(s3::Router& router, Options options);
+    Catalog(cluster::Router& router, Options options);
     ~Catalog();
 
     // Returns metadata with every change that was acknowledged, through any node, before the call. Concurrent calls

@@ -1,6 +1,7 @@
 // The Router's failures in OpenSearch's terms.
 #pragma once
 
+#include "runtime/task.h"
 #include "search/base/error.h"
 #include "services/objects/errors.h"
 
@@ -12,13 +13,23 @@ inline Error catalog_error(const s3::Error& error) {
     if (error.code == s3::kAccessDenied) return {403, "security_exception", std::string(why)};
     if (error.code == s3::kSlowDown) return {429, "rejected_execution_exception", std::string(why)};
     if (error.code == s3::kInsufficientStorage) return {429, "cluster_block_exception", std::string(why)};
-    if (error.code != s3::kUnavailable && error.code != s3::kNoSuchBucket) return {500, "exception", std::string(why)};
+    if (error.code != s3::kUnavailable && error.code != cluster::kNoSuchTable)
+        return {500, "exception", std::string(why)};
     if (why.starts_with("this operation requires a higher feature level")) {
         return {503, "cluster_block_exception",
                 "search needs feature level 11: upgrade all nodes, then run `sandstore cluster raise-features`"};
     }
     return {503, "cluster_manager_not_discovered_exception",
             str_cat("the search catalog is unavailable; it needs a majority of the master nodes: ", why)};
+}
+
+template <typename Value>
+Task<Value> with_catalog_errors(Task<Value> task) {
+    try {
+        co_return co_await task;
+    } catch (const cluster::Error& error) {
+        throw catalog_error(error);
+    }
 }
 
 }  // namespace sandstore::search

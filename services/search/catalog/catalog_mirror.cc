@@ -129,7 +129,7 @@ Task<pb::QueryResult> CatalogMirror::ask(Message query, s3::Reading* reading) {
         Message reply = co_await router_.ask_table(kSearchCatalogTable, kCatalogHeadKey, std::move(query), reading);
         result = std::move(*reply->mutable_query_result());
     } catch (const s3::Error& error) {
-        if (error.code != s3::kNoSuchBucket) throw;
+        if (error.code != cluster::kNoSuchTable) throw;
     }
     if (reading == nullptr) progress_us_ = router_.now_us();
     co_return result;

@@ -13,41 +13,16 @@ constexpr uint64_t kConflictPauseStepUs = 20;  // Times a random byte.
 
 }  // namespace
 
-// A place in the queue. Destroying it lets the next change run.
-class CatalogWriter::Turn {
- public:
-    explicit Turn(std::list<std::function<void(bool)>>& turns)
-        : turns_(turns), position_(turns.insert(turns.end(), granted.callback())) {
-        if (position_ == turns_.begin()) (*position_)(true);
-    }
-    Turn(const Turn&) = delete;
-    ~Turn() {
-        const bool was_running = position_ == turns_.begin();
-        turns_.erase(position_);
-        if (!was_running || turns_.empty()) return;
-        const std::function<void(bool)> grant = turns_.front();
-        grant(true);
-    }
-
-    const Awaited<bool> granted;
-
- private:
-    std::list<std::function<void(bool)>>& turns_;
-    const std::list<std::function<void(bool)>>::iterator position_;
-};
-
 Task<CatalogPointer> CatalogWriter::commit(Edit edit, std::string only_index) {
-    if (turns_.size() >= kWaitingChangesMax) {
+    if (turns_.users() >= kWaitingChangesMax) {
         fail(429, "rejected_execution_exception", "too many changes of indices and templates are waiting (limit ",
              kWaitingChangesMax, "); try again");
     }
-    const uint64_t until_us = router_.now_us() + kChangeTimeoutUs;
-    const Turn turn(turns_);
-    co_await turn.granted;
+    const Deadline deadline(router_, kChangeTimeoutUs);
+    const Mutex::Lock turn = co_await turns_.lock(deadline);
     const auto shared_edit = std::make_shared<const Edit>(std::move(edit));
     for (int attempt = 0;; ++attempt) {
-        if (router_.now_us() >= until_us) {
-            co_await router_.world().sleep(0);  // Otherwise a queue of expired changes would unwind recursively.
+        if (!turn || deadline.has_passed()) {
             fail(503, "process_cluster_event_timeout_exception",
                  "failed to process cluster event within 30s; the change was not applied");
         }
@@ -85,11 +60,7 @@ Task<bool> CatalogWriter::swap_rows(const CatalogState& base, pb::ChangeRows req
     Message change;
     *change->mutable_mutation()->mutable_change_rows() = std::move(request);
     try {
-        if (base.head.empty()) {
-            Message make;
-            make->mutable_mutation()->mutable_make_table()->set_name(kSearchCatalogTable);
-            co_await router_.ask_root(std::move(make), pb::STATUS_EEXIST);
-        }
+        if (base.head.empty()) co_await router_.create_table(kSearchCatalogTable);
         const Message reply = co_await router_.ask_table(kSearchCatalogTable, kCatalogHeadKey, std::move(change));
         co_return !reply->mutation_result().rows().refused();
     } catch (const s3::Error& error) {

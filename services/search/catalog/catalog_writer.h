@@ -3,7 +3,6 @@
 #pragma once
 
 #include <functional>
-#include <list>
 #include <string>
 
 #include "services/search/catalog/catalog_mirror.h"
@@ -21,13 +20,11 @@ class CatalogWriter {
     Task<CatalogPointer> commit(Edit edit, std::string only_index = "");
 
  private:
-    class Turn;
-
     Task<bool> swap_rows(const CatalogState& base, pb::ChangeRows request, IndexPointer only_index);
 
     s3::Router& router_;
     CatalogMirror& mirror_;
-    std::list<std::function<void(bool)>> turns_;  // The first one is running.
+    Mutex turns_;
 };
 
 }  // namespace sandstore::search

@@ -5,6 +5,17 @@
 #include "actors/table/search_tables.h"
 
 namespace sandstore::search {
+namespace {
+
+Task<> make_shard_table(cluster::Router& router, const IndexDefinition& index, uint32_t shard) {
+    Message request;
+    pb::MakeTable& make = *request->mutable_mutation()->mutable_make_table();
+    make.set_name(shard_table(index.uuid, shard));
+    *make.mutable_shard() = placement_of(index.settings());
+    co_await router.ask_root(std::move(request), pb::STATUS_EEXIST);
+}
+
+}  // namespace
 
 // The cluster never gives a shard more data replicas than it has data nodes, which is all that auto-expansion needs.
 pb::ShardPlacement placement_of(const IndexSettings& settings) {
@@ -18,25 +29,12 @@ bool is_same_placement(const pb::ShardPlacement& a, const pb::ShardPlacement& b)
     return a.data_replicas() == b.data_replicas() && std::ranges::equal(a.tiers(), b.tiers());
 }
 
-Task<> make_shard_tables(s3::Router& router, IndexPointer index, uint32_t first) {
-    std::vector<Task<Message>> requests;
-    for (uint32_t shard = first; shard < std::min(first + kShardTablesAtOnce, index->settings().shards); ++shard) {
-        Message request;
-        pb::MakeTable& make = *request->mutable_mutation()->mutable_make_table();
-        make.set_name(shard_table(index->uuid, shard));
-        *make.mutable_shard() = placement_of(index->settings());
-        requests.push_back(router.ask_root(std::move(request), pb::STATUS_EEXIST));
-    }
-    // All must end before a failure is reported, or a table could appear after the caller has cleaned up.
-    std::optional<s3::Error> failure;
-    for (const Task<Message>& request : requests) {
-        try {
-            co_await request;
-        } catch (const s3::Error& error) {
-            if (!failure) failure.emplace(error);
-        }
-    }
-    if (failure) throw std::move(*failure);
+// All must end before a failure is reported, or a table could appear after the caller has cleaned up.
+Task<> make_shard_tables(cluster::Router& router, IndexPointer index, uint32_t first) {
+    std::vector<Task<>> requests;
+    for (uint32_t shard = first; shard < std::min(first + kShardTablesAtOnce, index->settings().shards); ++shard)
+        requests.push_back(make_shard_table(router, *index, shard));
+    co_await when_all(std::move(requests));
 }
 
 Task<> place_shard_tables(s3::Router& router, IndexPointer index) {

@@ -40,7 +40,7 @@ struct AttachedSource;
 
 // What the calls of one gateway share.
 struct Shared {
-    s3::Router& router;  // Its world() has the dispatcher, the clocks, sleep() and random().
+    cluster::Router& router;  // Its world() has the dispatcher, the clocks, sleep() and random().
     s3::ObjectStore& objects;
     Catalog& catalog;
     ShardClient& shards;

@@ -9,7 +9,7 @@
 #include "net/http_stream/http_door.h"
 #include "services/search/core/gzip.h"
 
-namespace sandstore::s3 {
+namespace sandstore::cluster {
 struct World;
 }
 
@@ -18,7 +18,7 @@ namespace sandstore::search {
 class RequestBody {
  public:
     // Throws 413 if the announced length is over `bytes_max`, and 415 for an unknown Content-Encoding.
-    RequestBody(HttpExchange& exchange, const s3::World& world, uint64_t bytes_max);
+    RequestBody(HttpExchange& exchange, const cluster::World& world, uint64_t bytes_max);
 
     // Returns the next bytes, and nothing at the end. Throws 413, 400 for bad compression, and ConnectionLost.
     Task<std::string> read();
@@ -28,7 +28,7 @@ class RequestBody {
     void check_size(uint64_t bytes) const;
 
     HttpExchange& exchange_;
-    const s3::World& world_;
+    const cluster::World& world_;
     const uint64_t bytes_max_;
     std::optional<Inflater> inflater_;
     uint64_t received_bytes_ = 0;

@@ -8,10 +8,11 @@
 #include "services/objects/router.h"
 #include "services/search/core/node_caller.h"
 #include "services/search/core/shard_delivery.h"
-#include "services/search/core/shard_directory.h"
 
 namespace sandstore::search {
 namespace {
+
+using ReplicaOrder = cluster::GroupClient::Order;
 
 constexpr uint64_t kShardPauseMinUs = 5'000;
 constexpr uint64_t kShardPauseMaxUs = 200'000;
@@ -112,7 +113,6 @@ ShardAnswer answer_of(const std::string& node, const Message& reply) {
 ShardClient::ShardClient(s3::Router& router, MappingUpdater update_mapping)
     : router_(router),
       update_mapping_(std::move(update_mapping)),
-      directory_(std::make_unique<ShardDirectory>(router)),
       nodes_(std::make_unique<NodeCaller>(router.world())) {}
 
 ShardClient::~ShardClient() = default;
@@ -122,7 +122,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
     const IndexDefinition& index = *delivery.index;
     const ShardCallOptions& options = delivery.options;
     const bool is_write = delivery.kind == ShardRequest::Kind::kWrite;
-    const auto order = is_write ? ShardDirectory::Order::kWrite : ShardDirectory::Order::kRead;
+    const auto order = is_write ? ReplicaOrder::kWrite : ReplicaOrder::kRead;
     const std::string table = shard_table(index.uuid, delivery.shard);
     const uint64_t since_us = router_.now_us();
     const uint64_t until_us = since_us + options.retry_us;
@@ -135,11 +135,11 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
     ShardAnswer answer;
     bool is_retry = false;
     try {
-        for (uint64_t pause_us = kShardPauseMinUs;; pause_us = std::min(2 * pause_us, kShardPauseMaxUs)) {
-            ShardDirectory::Location location = co_await directory_->locate(table, order);
+        for (Backoff backoff(Deadline(router_), kShardPauseMinUs, kShardPauseMaxUs);;) {
+            cluster::Location location = co_await router_.locate(table, order);
             if (delivery.reachable != nullptr) *delivery.reachable = location.reachable;
-            if (!options.node.empty() && location.group != 0) location.nodes = {options.node};
-            call.set_group(location.group);
+            if (!options.node.empty() && location.group) location.nodes = {options.node};
+            if (location.group) call.set_group(location.group->record().id());
             failures.begin_round();
             if (location.nodes.empty() && delivery.guard) co_await delivery.guard(true);
             const bool expects_recovery = location.can_recover && router_.now_us() < since_us + recovery_us;
@@ -159,15 +159,14 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                 const uint64_t timeout_us =
                     is_write ? std::clamp(attempt_us, kWriteAttemptMinUs, kWriteAttemptMaxUs) : options.timeout_us;
                 const Message reply = co_await ask_replica(*nodes_, node, call, index, request, timeout_us);
-                const pb::Status& status =
-                    reply->has_shard_reply() ? reply->shard_reply().status() : reply->request_failed().status();
+                const pb::Status& status = cluster::status_of(reply);
                 if (reply->has_shard_reply() && status.code() == pb::STATUS_OK) {
                     answer = answer_of(node, reply);
                     // Another replica's files may be intact.
                     const bool is_damaged = !is_write && answer.error && answer.error->status == 500 &&
                                             (answer.error->type == kCorruptIndex || answer.error->type == kIoFailure);
                     if (is_damaged) continue;
-                    directory_->note_success(table, node, reply->shard_reply().leader_id());
+                    location.group->note_success(node, reply->shard_reply().leader_id());
                     co_return answer;
                 }
                 if (!answer.error) answer.node = node;
@@ -176,7 +175,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                 lacks_leader = lacks_leader || lacks_majority;
                 if (call.kind() == pb::ShardCall::SEARCH && lacks_majority && !expects_recovery)
                     location.nodes.push_back(node);
-                if (!is_shard_refusal(status.code())) directory_->note_failure(table, node);
+                if (!is_shard_refusal(status.code())) location.group->note_failure(node);
                 if (!is_write && router_.now_us() >= since_us + options.timeout_us) break;
             }
             if (answer.error) co_return answer;
@@ -186,9 +185,10 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
             // One particular replica may be gone, or may take long to catch up, while its shard is healthy.
             const bool waits =
                 expects_recovery && failures.refusal() == pb::STATUS_OK && (options.node.empty() || lacks_leader);
-            if ((now_us + pause_us >= until_us && !waits) || (is_refused && !(is_write && failures.may_have_effect())))
+            if ((now_us + backoff.next_us() >= until_us && !waits) ||
+                (is_refused && !(is_write && failures.may_have_effect())))
                 break;
-            co_await router_.world().sleep(pause_us);
+            co_await backoff.pause();
         }
         answer.error = failures.error(index, delivery.shard, is_write);
     } catch (const Error& error) {
@@ -212,12 +212,11 @@ Task<std::vector<ShardAnswer>> ShardClient::call_all(IndexPointer index, uint32_
     } catch (const Error& error) {
         answers.push_back({"", error, ""});
     }
-    const s3::World& world = router_.world();
     std::vector<Task<ShardAnswer>> calls;
     for (const std::string& node : nodes) {
         ShardCallOptions own = options;
         own.node = node;
-        if (node != world.dispatcher.node_id() && world.is_connected && !world.is_connected(node)) own.retry_us = 0;
+        if (router_.world().is_down(node)) own.retry_us = 0;
         calls.push_back(call(index, shard, kind, body, std::move(own)));
     }
     for (const Task<ShardAnswer>& pending : calls) {
@@ -255,18 +254,18 @@ Task<std::vector<std::optional<StoredDocument>>> ShardClient::get(IndexPointer i
 Task<std::vector<std::string>> ShardClient::data_replicas(IndexPointer index, uint32_t shard) {
     const std::string table = shard_table(index->uuid, shard);
     const uint64_t since_us = router_.now_us();
-    for (uint64_t pause_us = kShardPauseMinUs;; pause_us = std::min(2 * pause_us, kShardPauseMaxUs)) {
-        ShardDirectory::Location location = co_await directory_->locate(table, ShardDirectory::Order::kStable);
+    for (Backoff backoff(Deadline(router_), kShardPauseMinUs, kShardPauseMaxUs);;) {
+        cluster::Location location = co_await router_.locate(table, ReplicaOrder::kStable);
         if (!location.nodes.empty()) co_return std::move(location.nodes);
         const uint64_t patience_us = location.can_recover ? s3::kElectionWaitUs : kReplicasKnownUs;
         if (router_.now_us() >= since_us + patience_us) throw ShardFailures().error(*index, shard, false);
-        co_await router_.world().sleep(pause_us);
+        co_await backoff.pause();
     }
 }
 
 Task<uint32_t> ShardClient::reachable_replicas(IndexPointer index, uint32_t shard) {
     const std::string table = shard_table(index->uuid, shard);
-    const ShardDirectory::Location location = co_await directory_->locate(table, ShardDirectory::Order::kStable);
+    const cluster::Location location = co_await router_.locate(table, ReplicaOrder::kStable);
     co_return location.reachable;
 }
 

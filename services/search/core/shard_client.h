@@ -13,7 +13,7 @@
 #include "runtime/task.h"
 #include "search/shard/operations.h"
 
-namespace sandstore::s3 {
+namespace sandstore::cluster {
 class Router;
 }
 
@@ -21,7 +21,6 @@ namespace sandstore::search {
 
 class IndexDefinition;
 class NodeCaller;
-class ShardDirectory;
 using IndexPointer = std::shared_ptr<const IndexDefinition>;
 
 // 503. The reason says whether a write may have been applied.
@@ -31,7 +30,7 @@ struct ShardCallOptions {
     std::string node = {};             // Only this node's replica. Empty: any data replica, the local one first.
     uint64_t timeout_us = 60'000'000;  // For a replica to do the work.
     uint64_t retry_us = 2'000'000;     // How long to keep trying while no replica is available.
-    // How long a read waits instead for a shard that is electing a leader or starting. At most s3::kElectionWaitUs.
+    // How long a read waits instead for a shard that is electing a leader or starting. At most kElectionWaitUs.
     uint64_t recovery_us = UINT64_MAX;
     bool realtime = true;  // Of kGet: as in its GetRequest.
 };
@@ -67,7 +66,7 @@ class ShardClient {
     using MappingUpdater = std::function<Task<IndexPointer>(IndexPointer index, std::string mapping)>;
 
     // `router` must outlive this, and this must outlive its tasks.
-    ShardClient(s3::Router& router, MappingUpdater update_mapping);
+    ShardClient(cluster::Router& router, MappingUpdater update_mapping);
     ~ShardClient();
 
     // Sends any request but a write to one replica. It throws nothing, so many can run side by side.
@@ -95,9 +94,8 @@ class ShardClient {
 
     Task<ShardAnswer> deliver(Delivery delivery);
 
-    s3::Router& router_;
+    cluster::Router& router_;
     const MappingUpdater update_mapping_;
-    const std::unique_ptr<ShardDirectory> directory_;
     const std::unique_ptr<NodeCaller> nodes_;
 };
 

@@ -4,9 +4,9 @@
 #include <algorithm>
 
 #include "runtime/logging.h"
+#include "runtime/planted.h"
 #include "services/search/sources/bucket_reader.h"
 #include "services/search/sources/source_permissions.h"
-#include "services/search/sources/waiting.h"
 
 namespace sandstore::search {
 namespace {
@@ -69,9 +69,8 @@ Task<> SourceJob::demand_lease(bool /*is_retry*/) {
 Task<> SourceJob::keep_running() {
     s3::Router& router = shared_.router;
     SourceRecord& record = lease_.record;
-    const std::function<bool()> is_held = [this] { return lease_.is_held(); };
     while (true) {
-        co_await await_condition(router, kWaitForever, is_held);
+        co_await lease_.wait_until_held();
         const uint64_t start_us = router.now_us();
         try {
             if (is_paused()) {
@@ -148,6 +147,7 @@ Task<> SourceJob::poll() {
         changed_inodes_.clear();
         changes.is_lost = true;
     }
+    if (planted("indexer-skips-scan-after-takeover") && compared_ms_ != 0) co_return;
     if (changes.is_lost) {
         add_scan("", compared_ms_);
     } else if (shared_.router.now_us() >= next_scan_us_ && !scans_.contains("")) {

@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "services/search/indexer/source_job.h"
-#include "services/search/sources/waiting.h"
 
 namespace sandstore::search {
 namespace {
@@ -75,8 +74,12 @@ Task<> SourceJob::read_items(Changes* changes, uint64_t timeout_us) {
     for (DocumentChange& change : *changes) {
         if (change.item) reads.push_back(reader_->read(&*change.item));
     }
-    const std::function<bool()> are_done = [&reads] { return std::ranges::all_of(reads, &Task<>::is_done); };
-    co_await await_condition(shared_.router, timeout_us, are_done);
+    const Deadline deadline(shared_.router, timeout_us);
+    try {
+        co_await ends_before(deadline, when_all(std::move(reads)));
+    } catch (const std::exception&) {
+        // An item that was not read, or not in time, keeps the state kUnreadable.
+    }
 }
 
 // --- Requirements
@@ -84,7 +87,7 @@ Task<> SourceJob::read_items(Changes* changes, uint64_t timeout_us) {
 Task<Requirements> SourceJob::current_requirements() {
     Requirements requirements;
     if (classes_) {
-        co_await classes_->refresh(kWaitForever);
+        co_await classes_->refresh(Deadline::kNever);
         requirements = classes_->classes();
     }
     co_return requirements;
@@ -113,13 +116,13 @@ Task<> SourceJob::record_requirements() {
 // --- Unreadable files
 
 Task<> SourceJob::keep_retrying_unreadable() {
-    for (uint64_t pause_us = kUnreadableRetryMinUs;;) {
-        co_await shared_.router.world().sleep(pause_us);
+    const Backoff fresh(Deadline(shared_.router), kUnreadableRetryMinUs, kUnreadableRetryMaxUs);
+    for (Backoff backoff = fresh;;) {
+        co_await backoff.pause();
         if (lease_.record.unreadable == 0 || !is_prepared_ || is_paused()) {
-            pause_us = kUnreadableRetryMinUs;
+            backoff = fresh;
             continue;
         }
-        pause_us = std::min(2 * pause_us, kUnreadableRetryMaxUs);
         try {
             std::string after;
             do {

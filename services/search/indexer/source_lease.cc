@@ -1,7 +1,6 @@
 #include "services/search/indexer/source_lease.h"
 
 #include "runtime/hex.h"
-#include "services/search/sources/waiting.h"
 
 namespace sandstore::search {
 namespace {
@@ -12,46 +11,28 @@ constexpr size_t kLeaseTokenBytes = 12;
 
 }  // namespace
 
-SourceLease::SourceLease(s3::Router& router, std::string uuid, SourceRecord previous)
-    : record(std::move(previous)), router_(router), uuid_(std::move(uuid)) {
+SourceLease::SourceLease(s3::Router& router, const std::string& uuid, SourceRecord previous)
+    : record(std::move(previous)), lease_(source_record_lease(router, uuid, &record, kLeaseValidUs)) {
     record.node = router.world().dispatcher.node_id();
     record.token = to_hex(router.world().random(kLeaseTokenBytes));
     record.state = "starting";
     record.error.clear();
-    renewer_.emplace(keep_renewing());
-}
-
-bool SourceLease::is_held() const {
-    return !is_lost_ && renewed_us_ != 0 && router_.now_us() < renewed_us_ + kLeaseValidUs;
+    renewer_.emplace(keep_renewing(router));
 }
 
 Task<> SourceLease::save() {
-    const std::function<bool()> is_free = [this] { return !is_saving_; };
-    co_await await_condition(router_, kWaitForever, is_free);
-    const uint64_t sent_us = router_.now_us();
-    std::optional<uint64_t> version;
-    is_saving_ = true;
-    try {
-        if (!is_lost_) version = co_await write_source_record(router_, uuid_, record);
-    } catch (const std::exception&) {
-        is_saving_ = false;
-        throw;
-    }
-    is_saving_ = false;
-    is_lost_ = !version;
-    if (is_lost_) s3::fail(s3::kUnavailable, "another node has taken over the job");
-    record.version = *version;
-    renewed_us_ = sent_us;
+    const bool is_saved = co_await lease_.renew();
+    if (!is_saved) cluster::fail(cluster::kUnavailable, "another node has taken over the job");
 }
 
-Task<> SourceLease::keep_renewing() {
-    while (!is_lost_) {
+Task<> SourceLease::keep_renewing(const AsyncClock& clock) {
+    while (!is_lost()) {
         try {
             co_await save();
         } catch (const std::exception&) {
             // The job notices through is_held().
         }
-        co_await router_.world().sleep(kLeaseRenewalUs);
+        co_await clock.sleep(kLeaseRenewalUs);
     }
 }
 

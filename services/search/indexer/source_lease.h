@@ -13,22 +13,19 @@ class SourceLease {
     static constexpr uint64_t kExpiryUs = 5'000'000;
 
     // Starts to take over from `previous`, the record as it was read.
-    SourceLease(s3::Router& router, std::string uuid, SourceRecord previous);
+    SourceLease(s3::Router& router, const std::string& uuid, SourceRecord previous);
 
-    bool is_lost() const { return is_lost_; }  // Another job has the lease, so this one must end.
-    bool is_held() const;
+    bool is_lost() const { return lease_.is_lost(); }  // Another job has the lease, so this one must end.
+    bool is_held() const { return lease_.is_held(); }
+    Task<> wait_until_held() { return lease_.wait_until_held(); }
     Task<> save();  // Stores `record` now. Throws s3::Error, also if the lease is lost.
 
     SourceRecord record;
 
  private:
-    Task<> keep_renewing();
+    Task<> keep_renewing(const AsyncClock& clock);
 
-    s3::Router& router_;
-    const std::string uuid_;
-    uint64_t renewed_us_ = 0;  // When the last write that succeeded was sent.
-    bool is_saving_ = false;
-    bool is_lost_ = false;
+    cluster::JobLease lease_;
     std::optional<Task<>> renewer_;
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "runtime/planted.h"
 #include "search/index/index_changes.h"
 #include "search/index/records.h"
 #include "services/objects/router.h"
@@ -26,7 +27,8 @@ struct PolicyChange {
     void operator()(Metadata* draft) const {
         const IndexPointer now = draft->find(index->name);
         Json record = draft->record(index_record_key(*index));
-        if (!now || now->uuid != index->uuid || record.get("managed") != before) return;
+        if (!now || now->uuid != index->uuid) return;
+        if (record.get("managed") != before && !planted("policy-step-without-comparison")) return;
         if (deletes) {
             now->check_access(IndexDefinition::Access::kDeleteIndex);
             return draft->remove(now->name);
@@ -217,11 +219,19 @@ Task<int64_t> PolicyRunner::claim_round() {
             co_return 0;
         round += last.get("round").as_int64("round");
     }
-    pb::ChangeRows request;
-    TaskTable::add_condition(&request, kPolicyRoundRow, row.version());
-    TaskTable::add_put(&request, kPolicyRoundRow, Json::object({{"round", round}, {"time_us", now_us}}));
-    const pb::RowsChanged changed = co_await table.change(std::move(request));
-    co_return changed.refused() ? 0 : round;
+    cluster::JobLease::Terms terms;
+    terms.key = kPolicyRoundRow;
+    terms.encode = [=](pb::ChangeRows*) {
+        return TaskTable::encode(Json::object({{"round", round}, {"time_us", now_us}}));
+    };
+    cluster::JobLease lease(table.rows(), std::move(terms), row.version());
+    try {
+        const bool is_claimed = co_await lease.renew();
+        if (!is_claimed) round = 0;
+    } catch (const cluster::Error& error) {
+        if (error.code != cluster::kNoSpace) throw;  // A round may free space, and rounds may overlap.
+    }
+    co_return round;
 }
 
 Task<> PolicyRunner::run_round() {

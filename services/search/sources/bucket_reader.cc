@@ -5,7 +5,6 @@
 #include "runtime/crc32c.h"
 #include "runtime/text.h"
 #include "services/objects/blobs.h"
-#include "services/search/sources/waiting.h"
 
 namespace sandstore::search {
 namespace {
@@ -61,10 +60,9 @@ Task<SourceChanges> BucketReader::poll() {
         std::vector<Task<>> polls;
         while (next < groups.size() && polls.size() < kObjectQueriesAtOnce)
             polls.push_back(poll_range(bucket->table(), std::move(groups[next++]), &versions, &changes));
-        const std::function<bool()> are_done = [&polls] { return std::ranges::all_of(polls, &Task<>::is_done); };
-        const bool is_in_time = co_await await_condition(router, kRangePollTimeoutUs, are_done);
+        const Deadline deadline(router, kRangePollTimeoutUs);
+        const bool is_in_time = co_await ends_before(deadline, when_all(std::move(polls)));
         if (!is_in_time) s3::fail(s3::kUnavailable, str_cat("a key range of bucket ", name_, " does not respond"));
-        for (Task<>& done : polls) done.take();
     }
     if (!versions_ || versions_->size() != versions.size()) changes.is_lost = true;
     versions_ = std::move(versions);

@@ -6,7 +6,6 @@
 #include "actors/fs/acting_user.h"
 #include "actors/fs/attribute_table.h"
 #include "runtime/hex.h"
-#include "services/search/sources/waiting.h"
 
 namespace sandstore::search {
 namespace {
@@ -66,9 +65,10 @@ Requirements FileClasses::classes() const {
 Task<> FileClasses::refresh(uint64_t timeout_us) {
     const uint64_t needed = wanted_ = started_ + 1;
     if (!refresher_ || refresher_->is_done()) refresher_.emplace(keep_refreshing());
-    const std::function<bool()> is_done = [this, needed] { return finished_ >= needed; };
-    const bool is_in_time = co_await await_condition(router_, timeout_us, is_done);
-    if (!is_in_time) fail(503, "timeout_exception", "the permissions of its files are still being read; try again");
+    for (const Deadline deadline(router_, timeout_us); finished_ < needed;) {
+        const bool is_in_time = co_await has_refreshed_.wait(deadline);
+        if (!is_in_time) fail(503, "timeout_exception", "the permissions of its files are still being read; try again");
+    }
     if (failure_) throw Error(*failure_);
 }
 
@@ -83,6 +83,7 @@ Task<> FileClasses::keep_refreshing() {
             failure_.emplace(503, "exception", error.what());
         }
         finished_ = started_;
+        has_refreshed_.notify_all();
     }
 }
 

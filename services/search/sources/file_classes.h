@@ -53,6 +53,7 @@ class FileClasses {
     uint64_t wanted_ = 0;  // These count refreshes.
     uint64_t started_ = 0;
     uint64_t finished_ = 0;
+    ConditionVariable has_refreshed_;
     std::optional<Error> failure_;  // Of the last one that has finished.
     std::optional<Task<>> refresher_;
 };

@@ -46,68 +46,35 @@ SourceRecord decode_source_record(const pb::TableRow& row) {
     return record;
 }
 
-Task<pb::RowsRead> read_source_rows(s3::Router& router, std::string from, std::string to, bool keys_only) {
-    Message request;
-    pb::ReadRows& read = *request->mutable_query()->mutable_read_rows();
-    read.mutable_range()->set_from(from);
-    read.mutable_range()->set_to(std::move(to));
-    read.set_keys_only(keys_only);
-    pb::RowsRead rows;
-    try {
-        Message reply = co_await router.ask_table(kSearchTasksTable, std::move(from), std::move(request));
-        rows = std::move(*reply->mutable_query_result()->mutable_rows());
-    } catch (const s3::Error& error) {
-        if (error.code != s3::kNoSuchBucket) throw;
-    }
-    co_return rows;
-}
-
 }  // namespace
 
-Task<SourceRecord> read_source_record(s3::Router& router, std::string uuid) {
-    const std::string key = str_cat(kSourceRows, uuid);
-    const pb::RowsRead found = co_await read_source_rows(router, key, key + '\0', false);
-    co_return decode_source_record(found.rows().empty() ? pb::TableRow::default_instance() : found.rows(0));
+Task<SourceRecord> read_source_record(cluster::Router& router, std::string uuid) {
+    const cluster::Rows rows(router, kSearchTasksTable);
+    const pb::TableRow row = co_await rows.get(str_cat(kSourceRows, uuid));
+    co_return decode_source_record(row);
 }
 
-Task<std::map<std::string, uint64_t>> read_source_record_versions(s3::Router& router) {
-    const pb::RowsRead found = co_await read_source_rows(router, std::string(kSourceRows), kBehindSourceRows, true);
+Task<std::map<std::string, uint64_t>> read_source_record_versions(cluster::Router& router) {
+    const cluster::Rows rows(router, kSearchTasksTable);
+    const std::vector<pb::TableRow> found = co_await rows.list(std::string(kSourceRows), kBehindSourceRows, true);
     std::map<std::string, uint64_t> versions;
-    for (const pb::TableRow& row : found.rows()) versions.emplace(row.key().substr(kSourceRows.size()), row.version());
+    for (const pb::TableRow& row : found) versions.emplace(row.key().substr(kSourceRows.size()), row.version());
     co_return versions;
 }
 
-Task<std::optional<uint64_t>> write_source_record(s3::Router& router, std::string uuid, SourceRecord record) {
-    const std::string key = str_cat(kSourceRows, uuid);
-    if (record.version == 0) {
-        Message make;
-        make->mutable_mutation()->mutable_make_table()->set_name(kSearchTasksTable);
-        co_await router.ask_root(std::move(make), pb::STATUS_EEXIST);
-    }
-    while (true) {
-        Message request;
-        pb::ChangeRows& change = *request->mutable_mutation()->mutable_change_rows();
-        pb::ChangeRows::Condition& condition = *change.add_conditions();
-        condition.set_key(key);
-        condition.set_version(record.version);
-        pb::TableRow& row = *change.add_changes()->mutable_put();
-        row.set_key(key);
-        row.set_value(encode_source_record(record));
-        const Message reply = co_await router.ask_table(kSearchTasksTable, key, std::move(request));
-        const pb::RowsChanged& result = reply->mutation_result().rows();
-        if (!result.refused()) co_return result.version();
-        if (decode_source_record(result.found()).token != record.token) co_return std::nullopt;
-        record.version = result.found().version();
-    }
+Task<> remove_source_record(cluster::Router& router, std::string uuid) {
+    const cluster::Rows rows(router, kSearchTasksTable);
+    co_await rows.remove(str_cat(kSourceRows, uuid));
 }
 
-Task<> remove_source_record(s3::Router& router, std::string uuid) {
-    const std::string key = str_cat(kSourceRows, uuid);
-    Message request;
-    pb::KeyRange& rows = *request->mutable_mutation()->mutable_change_rows()->add_changes()->mutable_remove();
-    rows.set_from(key);
-    rows.set_to(key + '\0');
-    co_await router.ask_table(kSearchTasksTable, key, std::move(request));
+cluster::JobLease source_record_lease(cluster::Router& router, const std::string& uuid, const SourceRecord* record,
+                                      uint64_t valid_us) {
+    cluster::JobLease::Terms terms{
+        .key = str_cat(kSourceRows, uuid),
+        .valid_us = valid_us,
+        .encode = [record](pb::ChangeRows*) { return encode_source_record(*record); },
+        .adopt = [record](const pb::TableRow& row) { return decode_source_record(row).token == record->token; }};
+    return {{router, kSearchTasksTable}, std::move(terms), record->version};
 }
 
 }  // namespace sandstore::search

@@ -4,12 +4,11 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 
-#include "services/objects/router.h"
+#include "services/cluster/job_lease.h"
 
 namespace sandstore::search {
 
@@ -29,7 +28,7 @@ inline std::string identity_requirement(const std::string& identity) {
 }
 
 struct SourceRecord {
-    uint64_t version = 0;  // Of the row. 0: there is none.
+    uint64_t version = 0;  // Of the row when it was read. 0: there was none.
     std::string node;
     std::string token;  // Random, for each run of a job.
     std::string state = "starting";
@@ -45,9 +44,10 @@ struct SourceRecord {
 Task<SourceRecord> read_source_record(s3::Router& router, std::string uuid);
 Task<std::map<std::string, uint64_t>> read_source_record_versions(s3::Router& router);  // By the index's UUID.
 
-// Compare-and-swap on `record.version`. A row that has the same token is replaced too, because the reply to the
-// previous write may have been lost. Returns the new version, or nothing if another job has written the row.
-Task<std::optional<uint64_t>> write_source_record(s3::Router& router, std::string uuid, SourceRecord record);
-Task<> remove_source_record(s3::Router& router, std::string uuid);
+Task<> remove_source_record(cluster::Router& router, std::string uuid);
+
+// Returns a lease that takes over from `record->version`, and stores `*record` with each renewal.
+cluster::JobLease source_record_lease(cluster::Router& router, const std::string& uuid, const SourceRecord* record,
+                                      uint64_t valid_us);
 
 }  // namespace sandstore::search

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "services/objects/router.h"
+#include "runtime/planted.h"
 
 namespace sandstore::search {
 namespace {
@@ -14,7 +14,7 @@ constexpr uint64_t kTaskPauseSliceUs = 100'000;
 Task<> RunningTask::begin_step() {
     call_->release(SIZE_MAX);
     co_await call_->reauthorize(Permission::kAuthenticated);
-    if (is_lost_ || (row_version_ != 0 && shared_->router.now_us() >= renewed_us_ + kTaskLeaseUs)) {
+    if (lease_->token() != 0 && !lease_->is_held() && !planted("task-outlives-its-lease")) {
         fail(503, "cluster_manager_not_discovered_exception", "task [", id_, "] was stopped, because its node could ",
              "not record its progress for ", kTaskLeaseUs / 1'000'000, " s; part of its work may have been done");
     }
@@ -31,6 +31,14 @@ Task<> RunningTask::pause(uint64_t delay_us) {
         const uint64_t slice_us = std::min(until_us - now_us, kTaskPauseSliceUs);
         co_await router.world().sleep(slice_us);
     }
+}
+
+void RunningTask::obey(const Json& stored) {
+    const auto controls = static_cast<uint64_t>(stored.get("controls").as_int64("controls"));
+    if (std::exchange(controls_, controls) == controls) return;
+    is_cancelled = is_cancelled || stored.get("task").get("cancelled").as_bool("cancelled");
+    if (const Json* rate = stored.get("task").get("status").find("requests_per_second"))
+        status["requests_per_second"] = *rate;
 }
 
 Json RunningTask::take_response() {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "services/cluster/job_lease.h"
 #include "services/search/core/call.h"
 
 namespace sandstore::search {
@@ -53,7 +54,8 @@ class RunningTask {
  private:
     friend class TaskManager;
 
-    Json record() const;  // As TaskManager::find() returns it.
+    Json record() const;            // As TaskManager::find() returns it.
+    void obey(const Json& stored);  // Takes the cancellation and the rate that another node has put into the record.
 
     TaskSpec spec_;
     std::string id_;
@@ -68,11 +70,8 @@ class RunningTask {
     bool is_done_ = false;    // The result is stored, too.
     std::function<void(bool)> on_done_;
 
-    uint64_t lease_id_ = 0;
-    uint64_t renewed_us_ = 0;   // When the last successful renewal was sent.
-    uint64_t row_version_ = 0;  // Of its running/ row. 0: not stored yet.
-    uint64_t controls_ = 0;     // How many cancellations and rate changes it has taken from that row.
-    bool is_lost_ = false;
+    std::optional<cluster::JobLease> lease_;  // On its running/ row.
+    uint64_t controls_ = 0;                   // How many cancellations and rate changes it has taken from that row.
     bool is_publishing_ = false;
 };
 

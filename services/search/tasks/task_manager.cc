@@ -120,9 +120,10 @@ Task<TaskPointer> TaskManager::start(Call& call, TaskSpec spec) {
     if (spec.indices.size() > kTaskIndicesMax) spec.indices.assign(1, "*");
     task->spec_ = std::move(spec);
     call.audit(task->id_);
+    prepare_lease(*task);
     running_.emplace(task->id_, task);
     try {
-        if (task->spec_.is_stored_first) co_await publish(*task);
+        if (task->spec_.is_stored_first) co_await with_catalog_errors(task->lease_->renew());
     } catch (const Error&) {
         running_.erase(task->id_);
         throw;
@@ -155,19 +156,19 @@ Task<> TaskManager::supervise(TaskPointer given) {
     task->call_.reset();
     task->spec_.work = nullptr;
     if (task->is_publishing_) co_await publisher;
-    if (task->lease_id_ != 0) co_await store_result(*task);
+    if (task->lease_->has_begun()) co_await store_result(*task);
     running_.erase(task->id_);
     task->is_done_ = true;
     if (task->on_done_) task->on_done_(true);
 }
 
 Task<> TaskManager::keep_publishing(RunningTask& task) {
-    while (!task.has_ended_ && !task.is_lost_) {
+    while (!task.has_ended_ && !task.lease_->is_lost()) {
         co_await shared_.router.world().sleep(kPublishIntervalUs);
         if (task.has_ended_) break;
         task.is_publishing_ = true;
         try {
-            co_await publish(task);
+            co_await with_catalog_errors(task.lease_->renew());
         } catch (const Error&) {
             // The next round tries again. begin_step() stops the task if the lease runs out first.
         }
@@ -175,31 +176,18 @@ Task<> TaskManager::keep_publishing(RunningTask& task) {
     }
 }
 
-// Stores the task's progress by compare-and-swap. A conflict is how the task learns that it was cancelled or throttled.
-Task<> TaskManager::publish(RunningTask& task) {
-    const uint64_t now_us = shared_.router.now_us();
-    if (task.lease_id_ == 0 || now_us >= task.renewed_us_ + kTaskLeaseUs / 8) {
-        task.lease_id_ = co_await table_.lease(task.lease_id_, kTaskLeaseUs);
-        task.renewed_us_ = now_us;
-    }
+// Each renewal stores the task's progress. A conflict is how the task learns that it was cancelled or throttled.
+void TaskManager::prepare_lease(RunningTask& task) {
+    const auto encode = [&task](pb::ChangeRows* request) {
+        cluster::add_put(request, task_row_key(kResultRows, task.id_), TaskTable::encode(lost_record(task.record())));
+        return TaskTable::encode(task.record());
+    };
+    const auto adopt = [&task](const pb::TableRow& row) {
+        task.obey(TaskTable::value_of(row));
+        return true;
+    };
     const std::string key = task_row_key(kRunningRows, task.id_);
-    for (int attempt = 0; attempt < kTaskRowAttemptsMax; ++attempt) {
-        pb::ChangeRows request;
-        TaskTable::add_condition(&request, key, task.row_version_);
-        TaskTable::add_put(&request, key, task.record(), task.lease_id_);
-        TaskTable::add_put(&request, task_row_key(kResultRows, task.id_), lost_record(task.record()));
-        const pb::RowsChanged changed = co_await table_.change(std::move(request));
-        task.is_lost_ = changed.refused() && changed.found().version() == 0;
-        if (task.is_lost_) break;
-        task.row_version_ = changed.refused() ? changed.found().version() : changed.version();
-        if (!changed.refused()) break;
-        const Json stored = TaskTable::value_of(changed.found());
-        const auto controls = static_cast<uint64_t>(stored.get("controls").as_int64("controls"));
-        if (std::exchange(task.controls_, controls) == controls) continue;
-        task.is_cancelled = task.is_cancelled || stored.get("task").get("cancelled").as_bool("cancelled");
-        if (const Json* rate = stored.get("task").get("status").find("requests_per_second"))
-            task.status["requests_per_second"] = *rate;
-    }
+    task.lease_.emplace(table_.rows(), cluster::JobLease::Terms{key, kTaskLeaseUs, true, encode, adopt}, 0);
 }
 
 Task<> TaskManager::store_result(RunningTask& task) {
@@ -208,8 +196,8 @@ Task<> TaskManager::store_result(RunningTask& task) {
     record[task.error_ ? "error" : "response"] =
         task.error_ ? stored_error(*task.error_) : stored_response(task.response_);
     pb::ChangeRows request;
-    TaskTable::add_removal(&request, task_row_key(kRunningRows, task.id_));
-    TaskTable::add_put(&request, task_row_key(kResultRows, task.id_), record);
+    cluster::add_removal(&request, task_row_key(kRunningRows, task.id_));
+    cluster::add_put(&request, task_row_key(kResultRows, task.id_), TaskTable::encode(record));
     const uint64_t until_us = shared_.router.now_us() + kTaskLeaseUs;
     for (bool is_stored = false; !is_stored && shared_.router.now_us() < until_us;) {
         try {
@@ -227,7 +215,7 @@ Task<> TaskManager::drop_old_results() {
     const std::vector<pb::TableRow> rows = co_await table_.list(kResultRows, true);
     pb::ChangeRows request;
     for (size_t at = 0; at + kKeptResultsMax < rows.size() && at < kResultsDroppedAtOnce; ++at) {
-        TaskTable::add_removal(&request, rows[at].key());
+        cluster::add_removal(&request, rows[at].key());
     }
     if (!request.changes().empty()) co_await table_.change(std::move(request));
 }
@@ -242,7 +230,7 @@ Task<Json> TaskManager::record_of_running(pb::TableRow row) {
         if (const auto local = running_.find(task_id_of(record)); local != running_.end())
             co_return local->second->record();
         pb::ChangeRows request;
-        TaskTable::add_removal(&request, row.key());
+        cluster::add_removal(&request, row.key());
         co_await table_.change(std::move(request));
         co_return Json();
     }
@@ -293,8 +281,8 @@ Task<Json> TaskManager::control(std::string id, Control change) {
         if (change.cancels) record["task"]["cancelled"] = true;
         record["controls"] = record.get("controls").as_int64("controls") + 1;
         pb::ChangeRows request;
-        TaskTable::add_condition(&request, key, row.version());
-        TaskTable::add_put(&request, key, record, row.lease_id());
+        cluster::add_condition(&request, key, row.version());
+        cluster::add_put(&request, key, TaskTable::encode(record), row.lease_id());
         const pb::RowsChanged changed = co_await table_.change(std::move(request));
         if (!changed.refused()) co_return record;
     }

@@ -46,7 +46,7 @@ class TaskManager {
  private:
     Task<> supervise(TaskPointer task);
     Task<> keep_publishing(RunningTask& task);
-    Task<> publish(RunningTask& task);
+    void prepare_lease(RunningTask& task);
     Task<> store_result(RunningTask& task);
     Task<> drop_old_results();
     Task<Json> record_of_running(pb::TableRow row);

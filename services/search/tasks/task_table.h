@@ -2,45 +2,43 @@
 //
 //   running/KEY   a running task. The row is leased, so it ends when the task's node stops renewing it.
 //   result/KEY    the task's result. Until it has one, the failure that applies if its node is lost.
-//   lifecycle     the node that applies lifecycle policies; leased.
+//   lifecycle     the number and time of the last round of lifecycle policies.
 //
 // Values are JSON. The tasks throw Error: 503 without a majority of the masters, and 429 on a full disk.
 #pragma once
 
-#include <cstdint>
-#include <string>
-#include <vector>
-
-#include "messages/envelope.pb.h"
-#include "runtime/task.h"
+#include "actors/objects/object_keys.h"
+#include "actors/table/search_tables.h"
 #include "search/base/json.h"
-
-namespace sandstore::s3 {
-class Router;
-}
+#include "services/cluster/job_lease.h"
+#include "services/search/catalog/catalog_errors.h"
 
 namespace sandstore::search {
 
 class TaskTable {
  public:
-    explicit TaskTable(s3::Router& router) : router_(router) {}
+    explicit TaskTable(cluster::Router& router) : rows_(router, kSearchTasksTable) {}
 
-    Task<pb::TableRow> get(std::string key);  // Its version is 0 if there is none.
-    Task<std::vector<pb::TableRow>> list(std::string prefix, bool keys_only);
-    Task<pb::RowsChanged> change(pb::ChangeRows request);
-    // Renews a lease or, with 0, starts one, and returns its id. Throws 500 if it has expired.
-    Task<uint64_t> lease(uint64_t lease_id, uint64_t lifetime_us);
+    const cluster::Rows& rows() const { return rows_; }
+    Task<pb::TableRow> get(std::string key) { return with_catalog_errors(rows_.get(std::move(key))); }
+    Task<std::vector<pb::TableRow>> list(const std::string& prefix, bool keys_only) {
+        return with_catalog_errors(rows_.list(prefix, behind_prefix(prefix), keys_only));
+    }
+    Task<pb::RowsChanged> change(pb::ChangeRows request) {
+        return with_catalog_errors(rows_.change(std::move(request)));
+    }
 
-    static Json value_of(const pb::TableRow& row);  // Throws corrupt().
-    static void add_put(pb::ChangeRows* request, const std::string& key, const Json& value, uint64_t lease_id = 0);
-    static void add_removal(pb::ChangeRows* request, const std::string& key);
-    static void add_condition(pb::ChangeRows* request, const std::string& key, uint64_t version);
+    static std::string encode(const Json& value) { return str_cat(kMagic, value.dump()); }
+    static Json value_of(const pb::TableRow& row) {
+        if (!row.value().starts_with(kMagic))
+            corrupt("the row [", row.key(), "] of the table of tasks is damaged or has a format of a later release");
+        return Json::parse(std::string_view(row.value()).substr(kMagic.size()));
+    }
 
  private:
-    Task<std::vector<pb::TableRow>> read(std::string from, std::string to, bool keys_only);
-    Task<pb::MutationResult> mutate(pb::Mutation mutation);
+    static constexpr std::string_view kMagic = "SSTK\x01";
 
-    s3::Router& router_;
+    const cluster::Rows rows_;
 };
 
 }  // namespace sandstore::search

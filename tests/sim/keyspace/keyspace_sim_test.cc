@@ -7,6 +7,7 @@
 
 #include "client/client_actor.h"
 #include "runtime/text.h"
+#include "services/cluster/rows.h"
 #include "services/etcd/watch_hub.h"
 #include "tests/sim/sim_cluster.h"
 
@@ -39,8 +40,8 @@ Etcd::KeyValue pair_in(const pb::KeyspaceResult& result) {
 class KeyspaceRun {
  public:
     struct Gateway {
-        explicit Gateway(s3::World world) : router(std::move(world)), client(router), hub(client) {}
-        s3::Router router;
+        explicit Gateway(cluster::World world) : router(std::move(world)), client(router), hub(client) {}
+        cluster::Router router;
         KeyspaceClient client;
         WatchHub hub;
         WatchHub::Watch watch;
@@ -70,6 +71,7 @@ class KeyspaceRun {
 
     SimCluster& cluster() { return cluster_; }
     KeyspaceClient& client(const std::string& id) { return gateways_.at(id).client; }
+    cluster::Router& router(const std::string& id) { return gateways_.at(id).router; }
     std::string leader() { return gateways_.begin()->second.client.leader(); }
     std::string follower() { return cluster_.ids()[cluster_.ids()[0] == leader() ? 1 : 0]; }
 
@@ -111,9 +113,9 @@ class KeyspaceRun {
         for (const std::string& id : cluster_.ids()) {
             if (gateways_.contains(id)) continue;
             cluster_.start(id);
-            gateways_.emplace(
-                id, s3::World{*cluster_.runtime().node(id), addresses_, [] { return std::make_unique<ClientActor>(); },
-                              std::bind_front(&KeyspaceRun::sleep, this), nullptr});
+            gateways_.emplace(id, cluster::World{*cluster_.runtime().node(id), addresses_,
+                                                 [] { return std::make_unique<ClientActor>(); },
+                                                 std::bind_front(&KeyspaceRun::sleep, this), nullptr});
         }
     }
 
@@ -276,6 +278,38 @@ TEST(SimKeyspace, a_write_that_waits_for_a_leader_is_withdrawn_when_its_guard_fa
     run.cluster().network().heal();
     EXPECT_THROW(run.finish(std::move(write)), Error);
     EXPECT_EQ(run.finish(client.read(get_of("a"))).page().count(), 0);
+}
+
+// --- The same client serves every other table
+
+pb::ChangeRows row_of(const std::string& value) {
+    pb::ChangeRows change;
+    cluster::add_put(&change, "key", value);
+    return change;
+}
+
+TEST(SimTables, a_write_follows_the_new_leader_before_its_attempt_times_out) {
+    KeyspaceRun run(5);
+    cluster::Router& first = run.router("node-1");
+    run.finish(cluster::Rows(first, "rows").change(row_of("old")));
+    const std::string leader = run.finish(first.find("rows", "", Deadline(first, kSecond)))->leader();
+    const cluster::Rows rows(run.router(leader == "node-1" ? "node-2" : "node-1"), "rows");
+    const uint64_t version = run.finish(rows.change(row_of("newer"))).version();
+    run.cluster().network().partition({leader});
+    const Deadline attempt(first, 2 * kSecond);
+    EXPECT_GT(run.finish(rows.change(row_of("newest"))).version(), version);
+    EXPECT_FALSE(attempt.has_passed());
+}
+
+TEST(SimTables, a_read_finds_a_table_that_another_node_has_dropped_and_recreated) {
+    KeyspaceRun run(6);
+    const cluster::Rows reader(run.router("node-1"), "rows"), writer(run.router("node-2"), "rows");
+    run.finish(reader.change(row_of("old")));
+    Message drop;
+    drop->mutable_mutation()->mutable_remove_table()->set_name("rows");
+    run.finish(writer.router().ask_root(std::move(drop)));
+    run.finish(writer.change(row_of("new")));
+    EXPECT_EQ(run.finish(reader.get("key")).value(), "new");
 }
 
 }  // namespace

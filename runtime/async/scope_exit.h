@@ -3,7 +3,7 @@
 
 #include <utility>
 
-namespace sandstore::etcd {
+namespace sandstore {
 
 template <typename Function>
 class ScopeExit {
@@ -17,4 +17,4 @@ class ScopeExit {
     Function function_;
 };
 
-}  // namespace sandstore::etcd
+}  // namespace sandstore

@@ -12,7 +12,7 @@
 #include "runtime/dispatcher.h"
 #include "runtime/task.h"
 
-namespace sandstore::s3 {
+namespace sandstore::cluster {
 
 class LocalReads {
  public:
@@ -36,4 +36,4 @@ class LocalReads {
     std::map<uint32_t, Replica> replicas_;
 };
 
-}  // namespace sandstore::s3
+}  // namespace sandstore::cluster

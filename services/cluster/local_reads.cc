@@ -1,9 +1,9 @@
-#include "services/objects/local_reads.h"
+#include "services/cluster/local_reads.h"
 
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 
-namespace sandstore::s3 {
+namespace sandstore::cluster {
 namespace {
 
 constexpr uint64_t kPatienceUs = 250'000;
@@ -52,4 +52,4 @@ void LocalReads::forget_idle() {
     });
 }
 
-}  // namespace sandstore::s3
+}  // namespace sandstore::cluster
