@@ -36,6 +36,7 @@ struct Lender {
 
 WorkerPool::WorkerPool(event_base* base, size_t threads)
     : threads_(std::max<size_t>(threads, 1)), wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+    if (base == nullptr) return;
     SANDSTORE_CHECK(wake_.open(), "cannot create an eventfd: errno ", errno);
     const auto on_wake = [](evutil_socket_t, short, void* pool) { static_cast<WorkerPool*>(pool)->deliver(); };
     wake_event_ = event_new(base, wake_.number(), EV_READ | EV_PERSIST, on_wake, this);
@@ -44,7 +45,7 @@ WorkerPool::WorkerPool(event_base* base, size_t threads)
 
 WorkerPool::~WorkerPool() {
     stop();
-    event_free(wake_event_);
+    if (wake_event_ != nullptr) event_free(wake_event_);
 }
 
 void WorkerPool::stop() {
@@ -82,6 +83,7 @@ void WorkerPool::post(Lane lane, std::function<void()> work, std::function<void(
 }
 
 Task<> WorkerPool::run_for_task(const std::function<void()>& work) {
+    if (wake_event_ == nullptr) co_return work();
     const Lender lender;
     lender.borrowed->work = &work;
     const auto call = [borrowed = lender.borrowed] {

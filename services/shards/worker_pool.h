@@ -33,7 +33,7 @@ class WorkerPool {
     };
 
     // Starts up to `threads` threads for each of the first two lanes and about half as many for the third, as they are
-    // needed. The loop must outlive the pool.
+    // needed. The loop must outlive the pool. Without a loop, as in the simulator, run() uses the calling thread.
     WorkerPool(event_base* base, size_t threads);
     ~WorkerPool();  // Calls stop().
     WorkerPool(const WorkerPool&) = delete;
