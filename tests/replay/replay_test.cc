@@ -11,11 +11,15 @@
 
 #include "actors/cluster/bootstrap.h"
 #include "actors/etcd/etcd_poller.h"
+#include "actors/frontend/file_service.h"
+#include "actors/log/group_logs.h"
 #include "actors/log/log_store.h"
 #include "actors/log/snapshot_store.h"
 #include "actors/raft/noop_replicator.h"
 #include "actors/raft/raft_node.h"
+#include "actors/range/table_state.h"
 #include "actors/root/file_state_machine.h"
+#include "actors/shard/shard_service.h"
 #include "messages/trace.pb.h"
 #include "runtime/text.h"
 #include "runtime/trace/trace_reader.h"
@@ -28,6 +32,7 @@ struct Replayable {
     const char* name;
     pb::ActorKind kind;
     std::function<std::unique_ptr<Actor>()> make;
+    uint32_t group = 0;
 };
 
 const std::vector<Replayable>& replayables() {
@@ -72,7 +77,7 @@ ReplayResult replay(const std::string& path, const Replayable& actor) {
         ADD_FAILURE() << error;
         return {};
     }
-    return replay_actor(*trace, {actor.kind, 0}, actor.make);
+    return replay_actor(*trace, {actor.kind, actor.group}, actor.make);
 }
 
 TEST(Replay, golden_traces_give_the_same_effects) {
@@ -89,6 +94,28 @@ TEST(Replay, golden_traces_give_the_same_effects) {
             EXPECT_GT(result.effects, 0u);
             EXPECT_FALSE(result.damaged);
         }
+    }
+}
+
+TEST(Replay, table_object_and_shard_writes_give_the_same_effects) {
+    std::vector<Replayable> actors = {
+        {"GroupLogs", pb::ACTOR_GROUP_LOGS, [] { return std::make_unique<GroupLogs>(); }},
+        {"ShardService", pb::ACTOR_SHARDS, [] { return std::make_unique<ShardService>(ShardLimits()); }},
+    };
+    for (uint32_t group = 1; group <= 4; ++group) {
+        actors.push_back({"FileService", pb::ACTOR_FILES, [] { return std::make_unique<FileService>(); }, group});
+        actors.push_back({"RaftNode", pb::ACTOR_RAFT, [] { return std::make_unique<RaftNode>(); }, group});
+        actors.push_back({"StateMachine", pb::ACTOR_STATE_MACHINE, make_table_state_machine, group});
+    }
+    for (const Replayable& actor : actors) {
+        SCOPED_TRACE(str_cat(actor.name, " of group ", actor.group));
+        const ReplayResult result = replay(golden("groups"), actor);
+        EXPECT_TRUE(result.same) << result.difference;
+        EXPECT_GT(result.deliveries, 0u);
+        EXPECT_TRUE(result.effects > 0 || actor.kind == pb::ACTOR_FILES);  // A follower's may get no request.
+    }
+    for (const char* written : {"table value", "object value", "shard value"}) {
+        EXPECT_NE(read_all(golden("groups")).find(written), std::string::npos) << written;
     }
 }
 

@@ -11,6 +11,6 @@ struct RecordedRun {
     void (*run)(const std::string& trace_path);  // Records one node of a simulated cluster.
 };
 
-extern const RecordedRun kRecordedRuns[3];
+extern const RecordedRun kRecordedRuns[4];
 
 }  // namespace sandstore
