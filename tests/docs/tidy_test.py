@@ -25,6 +25,20 @@ class FolderCycles(unittest.TestCase):
         self.assertEqual([place[:2] for place in found], [("apps/a/a.cc", 1), ("apps/b/b.h", 2), ("apps/c/c.cc", 1)])
 
 
+class SharedClusterAccess(unittest.TestCase):
+    COPIES = ["s3::Router& router;", "pause_us = std::min(2 * pause_us, kMax);", "mutation.set_oldest_needed(1);",
+              "while (!is_free()) co_await router.world().sleep(kPollUs);", "mutation.mutable_lease_rows();"]
+
+    def test_each_copy_is_found_in_a_front_end(self):
+        files = {"services/search/x.cc": "\n".join(self.COPIES + ["cluster::Router& r;", "co_await r.sleep(0);"])}
+        self.assertEqual([line for _, line, _ in findings(tidy.shared_cluster_access, files)], [1, 2, 3, 4, 5])
+
+    def test_older_files_and_the_client_library_are_left_alone(self):
+        files = {"services/api/x.cc": self.COPIES[0], "scripts/lint-exempt.txt": "services/api/x.cc\n",
+                 "client/x.cc": self.COPIES[2]}
+        self.assertEqual(findings(tidy.shared_cluster_access, files), [])
+
+
 class Links(unittest.TestCase):
     PAGE = "# TLS\n## Turn on `--tls`, again\n## TLS\n```sh\n# a comment\n```\n"
 
