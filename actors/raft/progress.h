@@ -45,7 +45,6 @@ class Progress {
     uint64_t owed_term() const { return owed_term_; }
     uint64_t next() const { return next_; }
     uint64_t in_flight() const { return window_.size(); }
-    uint64_t in_flight_bytes() const { return window_bytes_; }
 
     bool may_send(uint64_t window, uint64_t window_bytes) const {
         if (reading_ || state_ == State::kSnapshot) return false;

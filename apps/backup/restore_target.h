@@ -38,8 +38,6 @@ class RestoreTarget {
     bool begin_comparing();
     bool compare(const pb::BackupEntry& entry);  // False: different, see error().
     bool end_comparing();
-    // The restored inode of the entry that was compared last.
-    uint64_t compared_inode() const { return compared_inode_; }
 
     // Removes an entry that has been compared, because its bytes have turned out to be invalid.
     bool discard(const pb::BackupEntry& entry) { return remove_existing(entry, 0); }

@@ -10,8 +10,7 @@
 
 namespace sandstore::search {
 
-SegmentReader::SegmentReader(std::shared_ptr<const PagedFile> file)
-    : file_(std::move(file)), cache_key_(file_->cache_owner()) {
+SegmentReader::SegmentReader(std::shared_ptr<const PagedFile> file) : file_(std::move(file)) {
     FileCursor cursor(file_.get());
     ByteReader header(cursor.read(0, kStoreHeaderBytes));
     check_store_file_header(header, kSegmentMagic);
@@ -20,7 +19,7 @@ SegmentReader::SegmentReader(std::shared_ptr<const PagedFile> file)
 }
 
 SegmentReader::SegmentReader(std::shared_ptr<const PagedFile> file, uint64_t end, uint32_t level)
-    : file_(std::move(file)), cache_key_(file_->cache().new_owner()) {
+    : file_(std::move(file)) {
     if (end != 0) open(end, level);
 }
 

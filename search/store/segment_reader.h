@@ -46,8 +46,6 @@ class SegmentReader {
     SegmentReader(std::shared_ptr<const PagedFile> file, uint64_t end, uint32_t level);
 
     uint32_t doc_count() const { return info_.doc_count; }  // At least 1. Includes deleted documents.
-    // Unique among the segments that share a BlockCache, for keys of caches. It differs from run to run.
-    uint64_t cache_key() const { return cache_key_; }
     // The segment of its nested objects (nested_objects.h), or null.
     const std::shared_ptr<const SegmentReader>& nested() const { return nested_; }
     uint64_t doc_count_with_nested() const { return doc_count() + (nested_ ? nested_->doc_count_with_nested() : 0); }
@@ -90,7 +88,6 @@ class SegmentReader {
     void open(uint64_t end, uint32_t level);
 
     std::shared_ptr<const PagedFile> file_;
-    uint64_t cache_key_;
     std::shared_ptr<const SegmentReader> nested_;
     SegmentInfo info_;
     uint64_t memory_bytes_ = 0;

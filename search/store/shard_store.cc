@@ -109,11 +109,6 @@ std::optional<StoredDocument> ShardStore::get(std::string_view id) const {
     return found->segment == nullptr ? decode_stored_record(found->record) : found->segment->document(found->doc);
 }
 
-bool ShardStore::needs_refresh() const {
-    const std::lock_guard lock(state_->mutex);
-    return state_->has_invisible_writes;
-}
-
 uint64_t ShardStore::uncommitted_bytes() const {
     const std::lock_guard lock(state_->mutex);
     const State::View& view = *state_->view;

@@ -69,8 +69,7 @@ class ShardStore {
     std::optional<DocumentVersion> lookup(std::string_view id) const;
     std::optional<StoredDocument> get(std::string_view id) const;
 
-    // These four read no file, and wait for no disk operation.
-    bool needs_refresh() const;
+    // These three read no file, and wait for no disk operation.
     // What a commit would free: the write buffer and the segments in memory.
     uint64_t uncommitted_bytes() const;
     // All memory outside the BlockCache, except what only readers older than reader() hold.
