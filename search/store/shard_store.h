@@ -75,8 +75,7 @@ class ShardStore {
     std::optional<DocumentVersion> lookup(std::string_view id) const;
     std::optional<StoredDocument> get(std::string_view id) const;
 
-    // These five read no file, and wait for no disk operation.
-    bool needs_refresh() const;
+    // These four read no file, and wait for no disk operation.
     // What a commit would free: the write buffer and the segments in memory.
     uint64_t uncommitted_bytes() const;
     // The write buffer with the memory that writing it takes, and the segments in memory, also those of reader().
