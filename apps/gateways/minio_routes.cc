@@ -51,7 +51,7 @@ MinioRoutes::MinioRoutes(s3::Gateway& gateway) : gateway_(gateway), is_starting_
 
 // MinIO serves at once, so applications expect their buckets as soon as the port is open.
 Task<> MinioRoutes::start() {
-    s3::Router& router = gateway_.store().router();
+    cluster::Router& router = gateway_.store().router();
     const uint64_t until_us = router.now_us() + kMinioStartUs;
     for (bool is_ready = false; !is_ready && router.now_us() < until_us;) {
         co_await router.world().sleep(kMinioStartPollUs);
@@ -104,7 +104,7 @@ Task<> MinioRoutes::serve_after_start(HttpExchange& exchange) {
 }
 
 Task<bool> MinioRoutes::passes(Check check) {
-    s3::Router& router = gateway_.store().router();
+    cluster::Router& router = gateway_.store().router();
     pb::ClusterStatus status;
     try {
         status = co_await router.status(check != Check::kMaintenance);
@@ -127,7 +127,7 @@ Task<> MinioRoutes::answer_check(HttpExchange& exchange, Check check) {
         const std::unique_ptr<size_t, void (*)(size_t*)> slot(&checks_in_flight_, [](size_t* count) { --*count; });
         has_passed = co_await passes(check);
     }
-    const int failure = check == Check::kMaintenance ? s3::kPreconditionFailed.http : s3::kUnavailable.http;
+    const int failure = check == Check::kMaintenance ? s3::kPreconditionFailed.http : cluster::kUnavailable.http;
     const int code = has_passed ? 200 : failure;
     co_await answer_minio_status(exchange, code);
 }
@@ -140,7 +140,7 @@ Task<> MinioRoutes::refuse_unless_object(HttpExchange& exchange) {
         !domain.empty() && lower_case(value_in(headers, "host")).find(lower_case("." + domain)) != std::string::npos;
     try {
         if (may_be_object && !is_virtual_host) co_await gateway_.store().buckets().find("minio");
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         may_be_object = error.code != s3::kNoSuchBucket;
     }
     if (may_be_object) co_return co_await gateway_.serve(exchange);

@@ -36,7 +36,7 @@ HttpDoor::Options etcd_api_door_options(const DescriptorPlan& descriptors) {
 }
 
 struct EtcdApiService {
-    EtcdApiService(const NodeDoors& node, s3::Router& router, const HttpDoor::Options& options)
+    EtcdApiService(const NodeDoors& node, cluster::Router& router, const HttpDoor::Options& options)
         : gateway(node.runtime.base(), router,
                   {.keeper = node.keeper,
                    .needs_tls = etcd_api_needs_tls(),
@@ -68,7 +68,7 @@ std::string problem_with_etcd_api_flags() {
     return "--etcd-api-advertise needs --etcd-api-listen";
 }
 
-std::shared_ptr<void> open_etcd_api(const NodeDoors& node, s3::Router& router) {
+std::shared_ptr<void> open_etcd_api(const NodeDoors& node, cluster::Router& router) {
     if (FLAGS_etcd_api_listen.empty()) return nullptr;
     auto service = std::make_shared<EtcdApiService>(node, router, etcd_api_door_options(node.descriptors));
     const std::string problem = service->door.listener().listen(FLAGS_etcd_api_listen);

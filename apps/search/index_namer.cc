@@ -23,7 +23,8 @@ Task<> decode_on_worker(WorkerPool* pool, std::function<void()> job) {
 
 }  // namespace
 
-std::shared_ptr<IndexNamer> IndexNamer::attach(HttpServer& http, s3::Router& router, std::shared_ptr<WorkerPool> pool) {
+std::shared_ptr<IndexNamer> IndexNamer::attach(HttpServer& http, cluster::Router& router,
+                                               std::shared_ptr<WorkerPool> pool) {
     auto namer = std::make_shared<IndexNamer>(router, std::move(pool));
     AskStatus& ask = http.ask_status();
     ask = [inner = std::move(ask), weak = std::weak_ptr(namer)](pb::ClusterStatusRequest request, StatusDone done) {
@@ -38,7 +39,8 @@ std::shared_ptr<IndexNamer> IndexNamer::attach(HttpServer& http, s3::Router& rou
     return namer;
 }
 
-IndexNamer::IndexNamer(s3::Router& router, std::shared_ptr<WorkerPool> pool) : router_(router), pool_(std::move(pool)) {
+IndexNamer::IndexNamer(cluster::Router& router, std::shared_ptr<WorkerPool> pool)
+    : router_(router), pool_(std::move(pool)) {
     options_.run_job = std::bind_front(decode_on_worker, pool_.get());
     options_.read_patience_us = kNamesMajorityPatienceUs;
     options_.waits_for_elections = false;

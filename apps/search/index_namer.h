@@ -19,16 +19,17 @@ class WorkerPool;
 class IndexNamer {
  public:
     // Takes part in the requests of `http` for as long as it lives. `http` and `router` must outlive it.
-    static std::shared_ptr<IndexNamer> attach(HttpServer& http, s3::Router& router, std::shared_ptr<WorkerPool> pool);
+    static std::shared_ptr<IndexNamer> attach(HttpServer& http, cluster::Router& router,
+                                              std::shared_ptr<WorkerPool> pool);
 
-    IndexNamer(s3::Router& router, std::shared_ptr<WorkerPool> pool);
+    IndexNamer(cluster::Router& router, std::shared_ptr<WorkerPool> pool);
 
  private:
     void on_status(pb::ClusterStatus status, bool may_wait, StatusDone done);
     Task<> answer(pb::ClusterStatus status, bool may_wait, StatusDone done);
     Task<> refresh();
 
-    s3::Router& router_;
+    cluster::Router& router_;
     const std::shared_ptr<WorkerPool> pool_;
     Catalog::Options options_;
     CatalogMirror mirror_{router_, options_};

@@ -94,7 +94,7 @@ struct SearchApiService {
 };
 
 // The result may be stale. A voter of the root group reads its own replica, so the check is not counted as a request.
-Task<bool> has_search_catalog(s3::Router& router) {
+Task<bool> has_search_catalog(cluster::Router& router) {
     const Message raft = co_await router.ask_node("", pb::ACTOR_RAFT, 0, message_of(pb::RaftStatusRequest()));
     Message query;
     query->mutable_query()->set_stale(true);
@@ -122,7 +122,7 @@ class SearchApiOnDemand {
 
  private:
     Task<> await_catalog() {
-        s3::Router& router = store_.router();
+        cluster::Router& router = store_.router();
         for (bool is_used = false; !is_used && !service_;) {
             const uint64_t pause_us =
                 std::max(kCatalogCheckMinUs, kCatalogCheckPerNodeUs * router.world().nodes.size());

@@ -107,7 +107,7 @@ class IndexCheck {
 
     // Asks all data replicas at once. Those of running nodes that cannot answer yet are asked again.
     std::vector<ReplicaAnswer> verify(pb::Group group) {
-        s3::Router& router = connection_.router();
+        cluster::Router& router = connection_.router();
         const uint64_t until_us = router.now_us() + patience_us_;
         std::vector<ReplicaAnswer> answers;
         while (true) {

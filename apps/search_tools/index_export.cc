@@ -144,7 +144,7 @@ class ClusterIndexExport final : public IndexExport {
 
     // Reads the first page from any data replica.
     ClientStatus pin(const IndexDefinition& index, uint32_t number, const Output& output, Shard* shard) {
-        s3::Router& router = connection_->router();
+        cluster::Router& router = connection_->router();
         const uint64_t until_us = router.now_us() + patience_us_;
         while (true) {
             if (ClientStatus status = output.between(); !status.ok()) return status;

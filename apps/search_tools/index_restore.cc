@@ -118,7 +118,7 @@ class ClusterIndexRestore final : public IndexRestore {
 
     void connect() {
         if (shards_) return;
-        s3::Router& router = connection_.emplace(options_).router();
+        cluster::Router& router = connection_.emplace(options_).router();
         if (connection_->feature_level() < kSearchLevel) {
             illegal_argument("search needs feature level ", kSearchLevel,
                              ": upgrade all nodes, then run `sandstore cluster raise-features`");

@@ -59,14 +59,14 @@ SearchConnection::SearchConnection(const ClientOptions& options) {
     start.set_retry_min_ms(options.retry_min_ms);
     start.set_retry_max_ms(options.retry_max_ms);
     dispatcher.send(Address(pb::ACTOR_CLIENT), message_of(std::move(start)));
-    router_.emplace(s3::World{.dispatcher = dispatcher,
-                              .nodes = addresses_,
-                              .make_client = make_client,
-                              .sleep = std::bind_front(sleep_on, runtime_.base()),
-                              .random = system_random_bytes,
-                              .timeout_us = options.timeout_us,
-                              .is_outside = true,
-                              .mutation_mark = std::string(kSearchMaintenanceMark)});
+    router_.emplace(cluster::World{.dispatcher = dispatcher,
+                                   .nodes = addresses_,
+                                   .make_client = make_client,
+                                   .sleep = std::bind_front(sleep_on, runtime_.base()),
+                                   .random = system_random_bytes,
+                                   .timeout_us = options.timeout_us,
+                                   .is_outside = true,
+                                   .mutation_mark = std::string(kSearchMaintenanceMark)});
     catalog_options_.repair_interval_us = kNoRepairIntervalUs;
     mirror_.emplace(*router_, catalog_options_);
     caller_.emplace(router_->world());
@@ -103,7 +103,7 @@ Task<ReplicaAnswer> SearchConnection::ask_replica(uint32_t group, std::string no
     answer.node = std::move(node);
     answer.is_node_up = reply->has_shard_reply();
     const pb::Status& status = cluster::status_of(reply);
-    if (status.code() == pb::STATUS_EACCES) s3::demand(status);
+    if (status.code() == pb::STATUS_EACCES) cluster::demand(status);
     if (status.code() != pb::STATUS_OK) {
         answer.text = status.message();
         const auto is_named = [&](std::string_view cause) { return answer.text.find(cause) != std::string::npos; };
@@ -153,8 +153,9 @@ ClientStatus catch_search_errors(const std::function<ClientStatus()>& work) {
                                     : error.status < 500          ? pb::STATUS_INVALID_ARGUMENT
                                                                   : pb::STATUS_UNAVAILABLE;
         return ClientStatus(code, error.reason);
-    } catch (const s3::Error& error) {
-        return ClientStatus(error.code == s3::kAccessDenied ? pb::STATUS_EACCES : pb::STATUS_UNAVAILABLE, error.what());
+    } catch (const cluster::Error& error) {
+        return ClientStatus(error.code == cluster::kAccessDenied ? pb::STATUS_EACCES : pb::STATUS_UNAVAILABLE,
+                            error.what());
     }
 }
 

@@ -1,5 +1,5 @@
 // A command's connection to the search catalog and the shards, over the native protocol. It runs the gateway's classes
-// on an event loop of its own, which turns only while a call waits. Functions throw Error or s3::Error.
+// on an event loop of its own, which turns only while a call waits. Functions throw Error or cluster::Error.
 #pragma once
 
 #include <functional>
@@ -14,7 +14,7 @@
 #include "runtime/logging.h"
 #include "runtime/metrics.h"
 #include "search/shard/operations.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/catalog/catalog_mirror.h"
 #include "services/search/core/node_caller.h"
 
@@ -40,7 +40,7 @@ class SearchConnection {
     }
     void pause(uint64_t delay_us) { wait(router_->world().sleep(delay_us)); }
 
-    s3::Router& router() { return *router_; }
+    cluster::Router& router() { return *router_; }
     const Catalog::Options& catalog_options() const { return catalog_options_; }
     uint32_t feature_level() const { return feature_level_; }
 
@@ -62,7 +62,7 @@ class SearchConnection {
     std::map<std::string, std::string> addresses_;  // By node.
     uint32_t feature_level_ = 0;
     Catalog::Options catalog_options_;
-    std::optional<s3::Router> router_;
+    std::optional<cluster::Router> router_;
     std::optional<CatalogMirror> mirror_;
     std::optional<NodeCaller> caller_;
 };

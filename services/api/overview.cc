@@ -192,7 +192,7 @@ Answer get_overview(Call& call) {
     try {
         const std::string lost = co_await call.router.lost_partner();
         is_read_only = !lost.empty();
-    } catch (const s3::Error&) {
+    } catch (const cluster::Error&) {
         is_read_only = false;  // The node cannot even read, which the status shows.
     }
     co_return overview_of(status, is_read_only);

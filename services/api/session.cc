@@ -13,7 +13,7 @@ HttpAnswerText with_code(HttpAnswerText answer, std::string_view code) {
     return answer;
 }
 
-HttpAnswerText session_error(s3::ErrorCode code, std::string_view message) {
+HttpAnswerText session_error(cluster::ErrorCode code, std::string_view message) {
     return with_code(error_answer(code.http, message), code.name);
 }
 
@@ -41,11 +41,11 @@ Task<HttpAnswerText> ClusterApi::serve_session(RequestAccess& access, const Requ
     if (logs_in) {
         // No form of another site can send a header, so none can log this browser in as somebody else.
         if (head.header("x-csrf-token").empty())
-            co_return session_error(s3::kAccessDenied, "a login requires an X-CSRF-Token header (any value)");
+            co_return session_error(cluster::kAccessDenied, "a login requires an X-CSRF-Token header (any value)");
         std::string error;
         const Json::Value key = parse_json(body, &error).value_or(Json::Value());
         if (!key.isObject())
-            co_return session_error(s3::kInvalidArgument, "expected a JSON object with access_key and secret_key");
+            co_return session_error(cluster::kInvalidArgument, "expected a JSON object with access_key and secret_key");
         ShownCredentials shown = ShownCredentials::of(json_string(key, "access_key").value_or(""),
                                                       json_string(key, "secret_key").value_or(""));
         status = co_await access.log_in(std::move(shown));

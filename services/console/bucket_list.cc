@@ -162,7 +162,7 @@ Task<Json::Value> usable_buckets(Call& call, std::string after, size_t limit) {
 Task<> list_buckets(Call& call) {
     const uint64_t limit = call.page_limit();
     if (call.parameter("prefix").size() > kPrefixBytesMax)
-        fail(s3::kInvalidArgument, str_cat("prefix is longer than ", kPrefixBytesMax, " bytes"));
+        fail(cluster::kInvalidArgument, str_cat("prefix is longer than ", kPrefixBytesMax, " bytes"));
     Need need;
     need.door = "s3";
     co_await call.authorize(need);

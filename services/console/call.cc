@@ -74,20 +74,20 @@ void Call::parse_query() {
     for (std::string_view pair : s3::list_in(exchange.head().query(), "&")) {
         const std::string key = s3::form_decode(s3::take_until(&pair, "="));
         if (!query.emplace(key, s3::form_decode(pair)).second)
-            fail(s3::kInvalidArgument, str_cat("the parameter ", displayed(key), " is given twice"));
+            fail(cluster::kInvalidArgument, str_cat("the parameter ", displayed(key), " is given twice"));
     }
 }
 
 std::string Call::required(std::string_view key) const {
     std::string value = parameter(key);
-    if (value.empty()) fail(s3::kInvalidArgument, str_cat("the parameter ", key, " is required"));
+    if (value.empty()) fail(cluster::kInvalidArgument, str_cat("the parameter ", key, " is required"));
     return value;
 }
 
 bool Call::flag(std::string_view key) const {
     if (!query.contains(key)) return false;
     const std::string value = parameter(key);
-    if (!s3::is_among("1 true 0 false", value)) fail(s3::kInvalidArgument, str_cat(key, " must be 1 or 0"));
+    if (!s3::is_among("1 true 0 false", value)) fail(cluster::kInvalidArgument, str_cat(key, " must be 1 or 0"));
     return value == "1" || value == "true";
 }
 
@@ -95,7 +95,7 @@ uint64_t Call::number(std::string_view key, uint64_t otherwise, uint64_t least, 
     if (!query.contains(key)) return otherwise;
     const std::optional<uint64_t> value = s3::whole_number(parameter(key));
     if (value && *value >= least && *value <= most) return *value;
-    fail(s3::kInvalidArgument, str_cat(key, " must be a number from ", least, " to ", most));
+    fail(cluster::kInvalidArgument, str_cat(key, " must be a number from ", least, " to ", most));
 }
 
 Task<std::string> Call::read_body(size_t bytes_max) {
@@ -108,10 +108,10 @@ Task<Json::Value> Call::read_json(std::string_view fields) {
     const std::string body = co_await read_body(kRequestJsonBytesMax);
     std::string error;
     Json::Value json = parse_json(body, &error).value_or(Json::Value());
-    if (!json.isObject()) fail(s3::kInvalidArgument, "expected a JSON object. " + error);
+    if (!json.isObject()) fail(cluster::kInvalidArgument, "expected a JSON object. " + error);
     for (const std::string& field : json.getMemberNames()) {
         if (!s3::is_among(fields, field))
-            fail(s3::kInvalidArgument, str_cat("unknown field ", field, "; expected: ", fields));
+            fail(cluster::kInvalidArgument, str_cat("unknown field ", field, "; expected: ", fields));
     }
     co_return json;
 }
@@ -139,7 +139,7 @@ std::string displayed(std::string_view bytes) {
 
 std::string text_field(const Json::Value& object, const char* field) {
     std::optional<std::string> text = json_string(object, field);
-    if (!text) fail(s3::kInvalidArgument, str_cat(field, " must be a string"));
+    if (!text) fail(cluster::kInvalidArgument, str_cat(field, " must be a string"));
     return std::move(*text);
 }
 

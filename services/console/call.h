@@ -1,4 +1,4 @@
-// One request to the console's API. Failures are thrown as s3::Error. Its destruction settles the rate limits and
+// One request to the console's API. Failures are thrown as cluster::Error. Its destruction settles the rate limits and
 // writes the audit record of a denial.
 #pragma once
 
@@ -10,9 +10,9 @@
 
 namespace sandstore::console {
 
-using s3::fail;
+using cluster::fail;
 
-inline constexpr s3::ErrorCode kUnauthorized{401, "Unauthorized"}, kNotFound{404, "NotFound"};
+inline constexpr cluster::ErrorCode kUnauthorized{401, "Unauthorized"}, kNotFound{404, "NotFound"};
 inline constexpr uint64_t kPageItemsDefault = 200, kPageItemsMax = 1000;
 
 enum class Area : uint8_t { kNone, kBuckets, kFiles, kTables, kSearch };
@@ -31,13 +31,13 @@ class Call {
 
     ConsoleApi& api;
     HttpExchange& exchange;
-    s3::Router& router;
+    cluster::Router& router;
     RequestAccess access;
     Gatekeeper* const keeper = access.keeper;  // Null: authentication is off.
     Guest& guest = access.guest;
     MemoryReservation memory{MemoryUse::kApiRequests};  // For the request's body and the result.
-    std::string path;  // Without the query, and not decoded.
-    std::string name;  // What the path has in place of the route's {}.
+    std::string path;                                   // Without the query, and not decoded.
+    std::string name;                                   // What the path has in place of the route's {}.
     Fields query;
     Json::Value result = Json::objectValue;  // The response, unless the handler has sent one.
     int code = 200;
@@ -73,7 +73,7 @@ class Call {
     Task<Message> ask(Message request, pb::StatusCode tolerated = pb::STATUS_OK,
                       const pb::Group& group = pb::Group::default_instance());
     void audit_change(std::string_view operation, std::string subject, const pb::Status& outcome);
-    void note_failure(const s3::Error& error);
+    void note_failure(const cluster::Error& error);
 
  private:
     void name_caller(const Need& need, Message& request) const;

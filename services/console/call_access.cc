@@ -43,8 +43,9 @@ void Call::check_origin() const {
     if (!is_own_host(header("host"), api.options.hosts))
         fail({421, "MisdirectedRequest"}, "the Host header is not a known name of this node: add it to --http-hosts");
     if (path.starts_with("/api/shared/")) return;
-    if (is_from_other_origin(*this)) fail(s3::kAccessDenied, "requests from pages of other origins are not accepted");
-    if (lacks_csrf_header(exchange.head())) fail(s3::kAccessDenied, kCsrfHeaderRequired);
+    if (is_from_other_origin(*this))
+        fail(cluster::kAccessDenied, "requests from pages of other origins are not accepted");
+    if (lacks_csrf_header(exchange.head())) fail(cluster::kAccessDenied, kCsrfHeaderRequired);
 }
 
 Task<> Call::authenticate() {
@@ -160,7 +161,7 @@ Task<Message> Call::ask(Message request, pb::StatusCode tolerated, const pb::Gro
     };
     try {
         co_await authorize(need);
-    } catch (const s3::Error&) {
+    } catch (const cluster::Error&) {
         describe();
         throw;
     }
@@ -168,7 +169,7 @@ Task<Message> Call::ask(Message request, pb::StatusCode tolerated, const pb::Gro
     name_caller(need, request);
     if (request->has_mutation()) request->mutable_mutation()->set_storage_access(pb::STORAGE_ACCESS_GUARDED);
     Message reply = co_await router.ask_group(group, std::move(request));
-    const pb::Status& status = s3::status_of(reply);
+    const pb::Status& status = cluster::status_of(reply);
     const bool is_denied =
         status.code() == pb::STATUS_EACCES || status.code() == pb::STATUS_EPERM || status.code() == pb::STATUS_EROFS;
     if (is_denied) {
@@ -190,9 +191,9 @@ void Call::audit_change(std::string_view operation, std::string subject, const p
     keeper->finish(std::move(change), outcome);
 }
 
-void Call::note_failure(const s3::Error& error) {
+void Call::note_failure(const cluster::Error& error) {
     if (access.outcome.code() != pb::STATUS_OK) return;
-    if (error.code.http == s3::kAccessDenied.http) access.outcome = make_status(pb::STATUS_EACCES, error.what());
+    if (error.code.http == cluster::kAccessDenied.http) access.outcome = make_status(pb::STATUS_EACCES, error.what());
     if (error.code == kUnauthorized) access.outcome = make_status(pb::STATUS_EPERM, error.what());
 }
 

@@ -62,13 +62,14 @@ const Route& find_route(Call& call) {
 void check_request(const Route& route, Call& call) {
     call.parse_query();
     for (const auto& [key, value] : call.query) {
-        if (!s3::is_among(route.parameters, key)) fail(s3::kInvalidArgument, "unknown parameter " + displayed(key));
+        if (!s3::is_among(route.parameters, key))
+            fail(cluster::kInvalidArgument, "unknown parameter " + displayed(key));
     }
     if (call.only_reads()) return;
     for (const auto& [name, value] : call.exchange.head().headers) {
         if (route.run == upload_file && (name == "if-match" || (name == "if-none-match" && value == "*"))) continue;
         if (name.starts_with("if-") || name == "content-range" || name == "content-encoding")
-            fail(s3::kInvalidArgument,
+            fail(cluster::kInvalidArgument,
                  str_cat("this request does not support the header ", name, "; nothing was changed"));
     }
 }
@@ -89,7 +90,7 @@ Task<> ConsoleApi::dispatch(Call& call) {
         std::string body;
         if (!route.has_body) body = co_await call.read_body(kIgnoredBodyBytesMax);
         if (body.find_first_not_of("{} \r\n") != std::string::npos)
-            fail(s3::kInvalidArgument, "this request takes no body");
+            fail(cluster::kInvalidArgument, "this request takes no body");
     }
     co_await reserve_request_memory(call, route.path);
     co_await route.run(call);
@@ -100,7 +101,7 @@ Task<> ConsoleApi::serve(HttpExchange& exchange) {
     std::string headers;
     try {
         co_await dispatch(call);
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         call.note_failure(error);
         call.code = error.code.http;
         call.result = Json::objectValue;

@@ -13,7 +13,7 @@ Task<> set_file_attributes(Call& call) {
     const Message found = co_await call.ask(std::move(question));
     const pb::Attributes& now = found->query_result().attributes();
     if (now.type() == pb::FILE_TYPE_SYMBOLIC_LINK)
-        fail(s3::kInvalidArgument, str_cat(displayed(path), " is a symbolic link: name its target instead"));
+        fail(cluster::kInvalidArgument, str_cat(displayed(path), " is a symbolic link: name its target instead"));
     const std::string current = str_cat(now.uid(), ":", now.gid(), ":", now.mode());
     if (call.query.contains("expected") && call.parameter("expected") != current)
         fail(s3::kPreconditionFailed, str_cat("the owner, group or mode of ", displayed(path), " has changed"));
@@ -26,7 +26,7 @@ Task<> set_file_attributes(Call& call) {
     if (call.query.contains("gid")) set.set_gid(call.number("gid", 0, 0, kIdMax));
     if (call.query.contains("mode")) set.set_mode(call.number("mode", 0, 0, kModeMax));
     if (!set.has_uid() && !set.has_gid() && !set.has_mode())
-        fail(s3::kInvalidArgument, "one of the parameters uid, gid and mode is required");
+        fail(cluster::kInvalidArgument, "one of the parameters uid, gid and mode is required");
     const Message reply = co_await call.ask(std::move(request));
     call.result = entry_json(std::string_view(path).substr(path.rfind('/') + 1), reply->mutation_result().attributes());
 }

@@ -33,7 +33,7 @@ std::string parent_path(std::string_view path) {
 std::string snapshot_name(const Call& call) {
     std::string name = call.required("name");
     if (name == "." || name.find('/') != std::string::npos)
-        fail(s3::kInvalidArgument, "a snapshot's name cannot be \".\" or contain a slash");
+        fail(cluster::kInvalidArgument, "a snapshot's name cannot be \".\" or contain a slash");
     return name;
 }
 
@@ -105,7 +105,7 @@ Task<> list_page(Call& call, std::string_view hidden) {
     list.set_limit(call.page_limit());
     const pb::StatusCode tolerated = hidden.empty() ? pb::STATUS_OK : pb::STATUS_ENOENT;
     const Message reply = co_await call.ask(std::move(request), tolerated);
-    if (s3::status_of(reply).code() != pb::STATUS_OK) co_await ask_stat(call, path, true);
+    if (cluster::status_of(reply).code() != pb::STATUS_OK) co_await ask_stat(call, path, true);
     fill_page(reply->query_result(), path == "/", hidden == kTrash, &call.result);
 }
 
@@ -118,7 +118,7 @@ std::string original_path(const std::string& source, bool is_trashed) {
     const std::string marker = str_cat("/", kSnapshots, "/");
     const size_t at = source.rfind(marker);
     if (at == std::string::npos)
-        fail(s3::kInvalidArgument, "path must be an entry of a .trash, or be in a .snapshots directory");
+        fail(cluster::kInvalidArgument, "path must be an entry of a .trash, or be in a .snapshots directory");
     const size_t rest = source.find('/', at + marker.size());
     return rest == std::string::npos ? "" : source.substr(0, at) + source.substr(rest);
 }
@@ -127,11 +127,11 @@ std::string original_path(const std::string& source, bool is_trashed) {
 Task<> replace_by_clone(Call& call, const std::string& source, const std::string& to) {
     const std::string temporary = child_path(parent_path(to), ".sandstore-restore-" + to_hex(random_bytes(8)));
     co_await ask_copy_tree(call, source, temporary);
-    std::optional<s3::Error> failure;
+    std::optional<cluster::Error> failure;
     try {
         co_await ask_remove_tree(call, to, kReplacedKeptUs, pb::STATUS_ENOENT);
         co_await ask_rename(call, temporary, to, false);
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         failure = error;
     }
     if (!failure) co_return;
@@ -145,8 +145,9 @@ Task<> replace_by_clone(Call& call, const std::string& source, const std::string
 std::string checked_path(const Call& call, const std::string& path) {
     ParsedPath parsed;
     if (!path.starts_with('/') || !parse_path(path, &parsed).ok()) {
-        fail(s3::kInvalidArgument, str_cat("a path must start with /, contain neither .. nor NUL, and have at most ",
-                                           kPathBytesMax, " bytes, and ", kNameBytesMax, " in each name"));
+        fail(cluster::kInvalidArgument,
+             str_cat("a path must start with /, contain neither .. nor NUL, and have at most ", kPathBytesMax,
+                     " bytes, and ", kNameBytesMax, " in each name"));
     }
     std::string tidy = "/";
     for (const std::string_view part : parsed.parts) {
@@ -247,7 +248,7 @@ Task<> restore_file(Call& call) {
     const std::string to =
         checked_path(call, original.empty() || call.query.contains("to") ? call.required("to") : original);
     if (replaces && (source + "/").starts_with(child_path(to, "")))
-        fail(s3::kInvalidArgument,
+        fail(cluster::kInvalidArgument,
              "cannot replace a directory with an entry of its own trash or snapshots: choose another destination");
     co_await ask_stat(call, source, false);
     if (is_trashed) {

@@ -15,14 +15,14 @@ namespace {
 constexpr uint64_t kRenewEveryUs = kLeaseUs / 4;
 constexpr uint64_t kRecheckEveryUs = 1'000'000;  // File modes, during a download. Identities are checked at each piece.
 
-Task<> end_file_lease(s3::Router& router, uint64_t id) {
+Task<> end_file_lease(cluster::Router& router, uint64_t id) {
     Message request;
     request->mutable_mutation()->mutable_end_lease()->set_lease_id(id);
     co_await router.ask_group(pb::Group::default_instance(), std::move(request));
 }
 
 // A lease that is lost all the same makes the next read or the publication fail.
-Task<> keep_renewing(s3::Router& router, uint64_t id) {
+Task<> keep_renewing(cluster::Router& router, uint64_t id) {
     while (true) {
         co_await router.world().sleep(kRenewEveryUs);
         Message request;
@@ -80,12 +80,12 @@ Task<> try_to_lease(Call& call, const std::string& path, OpenFile* file) {
         file->attributes = reply->mutation_result().attributes();
         file->content = reply->mutation_result().content();
         if (const uint64_t id = reply->mutation_result().lease_id(); id != 0) file->lease.emplace(call, id);
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         if (error.code.http < 500 && error.code.name != "EBUSY") throw;
     }
 }
 
-Task<Payload> read_piece(s3::Router& router, const OpenFile& file, uint64_t offset, uint64_t length) {
+Task<Payload> read_piece(cluster::Router& router, const OpenFile& file, uint64_t offset, uint64_t length) {
     if (length == 0) co_return Payload();
     Message request;
     pb::ClientRead& read = *request->mutable_client_read();
@@ -94,9 +94,9 @@ Task<Payload> read_piece(s3::Router& router, const OpenFile& file, uint64_t offs
     read.set_offset(offset);
     read.set_length(length);
     Message reply = co_await router.ask_group(pb::Group::default_instance(), std::move(request));
-    demand_ok(s3::status_of(reply));
+    demand_ok(cluster::status_of(reply));
     if (reply.payload.size() != length || reply->client_read_reply().content() != file.content)
-        fail(s3::kUnavailable, "the file was truncated or replaced during the download; try again");
+        fail(cluster::kUnavailable, "the file was truncated or replaced during the download; try again");
     co_return std::move(reply.payload);
 }
 
@@ -132,7 +132,7 @@ Task<> write_piece(s3::ObjectStore& store, uint64_t inode, uint64_t offset, std:
     request->mutable_client_write()->set_offset(offset);
     request.payload = Payload(std::move(bytes));
     const Message reply = co_await store.router().ask_group(pb::Group::default_instance(), std::move(request));
-    demand_ok(s3::status_of(reply));
+    demand_ok(cluster::status_of(reply));
 }
 
 // Receives one piece while the previous one is stored.
@@ -177,17 +177,17 @@ Task<> demand_absent(Call& call, const std::string& path) {
     Message request;
     request->mutable_query()->mutable_stat()->mutable_at()->set_path(path);
     const Message reply = co_await call.ask(std::move(request), pb::STATUS_ENOENT);
-    if (s3::status_of(reply).code() == pb::STATUS_OK) fail_as_existing();
+    if (cluster::status_of(reply).code() == pb::STATUS_OK) fail_as_existing();
 }
 
 // Publishing has no condition, so this runs just before it.
 Task<> demand_unchanged(Call& call, const std::string& path) {
     const std::string_view wanted = call.header("if-match");
     if (wanted != "*" && std::ranges::count(wanted, '-') < 2)
-        fail(s3::kInvalidArgument, "If-Match must be * or the ETag of a download; nothing was changed");
+        fail(cluster::kInvalidArgument, "If-Match must be * or the ETag of a download; nothing was changed");
     const Message opened = co_await open_file(call, path, pb::STATUS_ENOENT);
     const pb::QueryResult& file = opened->query_result();
-    if (s3::status_of(opened).code() != pb::STATUS_OK ||
+    if (cluster::status_of(opened).code() != pb::STATUS_OK ||
         (wanted != "*" && wanted.find(file_etag(file.attributes(), file.content())) == std::string_view::npos)) {
         fail(s3::kPreconditionFailed, "the file has changed");
     }
@@ -201,11 +201,11 @@ Task<uint64_t> claim_name(Call& call, const std::string& path) {
     create.set_mode(kFileModeDefault);
     create.set_exclusive(true);
     const Message reply = co_await call.ask(std::move(request), pb::STATUS_EEXIST);
-    if (s3::status_of(reply).code() != pb::STATUS_OK) fail_as_existing();
+    if (cluster::status_of(reply).code() != pb::STATUS_OK) fail_as_existing();
     co_return reply->mutation_result().attributes().inode();
 }
 
-Task<> release_name(s3::Router& router, const std::string& path, uint64_t inode) {
+Task<> release_name(cluster::Router& router, const std::string& path, uint64_t inode) {
     Message request;
     request->mutable_mutation()->mutable_remove_file()->mutable_at()->set_path(path);
     request->mutable_mutation()->mutable_remove_file()->set_inode(inode);
@@ -218,17 +218,18 @@ Task<> publish(Call& call, const std::string& path, uint64_t lease_id, bool is_e
     Message request;
     request->mutable_mutation()->mutable_publish_file()->set_lease_id(lease_id);
     request->mutable_mutation()->mutable_publish_file()->mutable_at()->set_path(path);
-    std::optional<s3::Error> failure;
+    std::optional<cluster::Error> failure;
     try {
         const Message reply = co_await call.ask(std::move(request));
         call.result =
             entry_json(std::string_view(path).substr(path.rfind('/') + 1), reply->mutation_result().attributes());
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         failure = error;
     }
     if (!failure) co_return;
     // After a 503 the file may have its content.
-    if (claimed != 0 && failure->code.http != s3::kUnavailable.http) co_await release_name(call.router, path, claimed);
+    if (claimed != 0 && failure->code.http != cluster::kUnavailable.http)
+        co_await release_name(call.router, path, claimed);
     fail(failure->code, failure->what(), "", failure->headers);
 }
 

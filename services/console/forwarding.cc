@@ -43,7 +43,7 @@ void pass_setting_condition(Call& call) {
 Task<> forward_to_s3(Call& call, const std::string& key, uint64_t shared_at_us) {
     if (!s3::is_bucket_name(call.name)) fail({400, "InvalidBucketName"}, "The specified bucket is not valid.");
     if (call.header("x-amz-content-sha256").starts_with("STREAMING-"))
-        fail(s3::kInvalidArgument, "aws-chunked bodies are accepted only on the S3 port");
+        fail(cluster::kInvalidArgument, "aws-chunked bodies are accepted only on the S3 port");
     const bool is_inline = call.flag("inline");
     bool is_content = !key.empty() && call.only_reads();
     std::string query;
@@ -55,7 +55,7 @@ Task<> forward_to_s3(Call& call, const std::string& key, uint64_t shared_at_us) 
                           "max-parts max-uploads part-number-marker partNumber prefix start-after upload-id-marker "
                           "version-id-marker versionId",
                           name)) {
-            fail(s3::kInvalidArgument, "unknown parameter " + displayed(name));
+            fail(cluster::kInvalidArgument, "unknown parameter " + displayed(name));
         }
         str_append(&query, "&", name, "=", s3::url_encode(value));
         if (s3::is_subresource(name)) is_content = false;

@@ -1,4 +1,4 @@
-// The handlers of the console's routes. Each one sends a response or fills in Call::result, and throws s3::Error.
+// The handlers of the console's routes. Each one sends a response or fills in Call::result, and throws cluster::Error.
 #pragma once
 
 #include "services/console/call.h"

@@ -51,8 +51,8 @@ std::vector<std::string> strings_in(const Json::Value& value, std::string_view f
     std::vector<std::string> strings;
     const auto add = [&](const Json::Value& one) {
         if (!one.isString() || one.asString().size() > kCheckedTextBytesMax || strings.size() == kCheckedValuesMax) {
-            fail(s3::kInvalidArgument, str_cat(field, " must be at most ", kCheckedValuesMax, " strings of at most ",
-                                               kCheckedTextBytesMax, " bytes"));
+            fail(cluster::kInvalidArgument, str_cat(field, " must be at most ", kCheckedValuesMax,
+                                                    " strings of at most ", kCheckedTextBytesMax, " bytes"));
         }
         strings.push_back(one.asString());
     };
@@ -68,12 +68,12 @@ Trial trial_in(const Json::Value& body) {
     trial.resource = body.isMember("resource") ? text_field(body, "resource") : "*";
     if (trial.action.empty() || trial.resource.empty() ||
         std::max(trial.action.size(), trial.resource.size()) > kCheckedTextBytesMax) {
-        fail(s3::kInvalidArgument, str_cat("action and resource must have 1 to ", kCheckedTextBytesMax, " bytes"));
+        fail(cluster::kInvalidArgument, str_cat("action and resource must have 1 to ", kCheckedTextBytesMax, " bytes"));
     }
     trial.action = canonical_action(trial.action).value_or(trial.action);
     const Json::Value& context = body["context"];
     if ((!context.isObject() && !context.isNull()) || context.size() > kCheckedValuesMax)
-        fail(s3::kInvalidArgument, str_cat("context must be an object with at most ", kCheckedValuesMax, " keys"));
+        fail(cluster::kInvalidArgument, str_cat("context must be an object with at most ", kCheckedValuesMax, " keys"));
     for (const std::string& key : context.getMemberNames()) {
         for (std::string& value : strings_in(context[key], key)) trial.given.add(key, std::move(value));
     }
@@ -136,7 +136,7 @@ Task<> read_bucket_and_object(Call& call, Trial* trial) {
     try {
         const s3::BucketPointer found = co_await store.buckets().find(trial->bucket_name);
         trial->bucket = *found;
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         if (error.code != s3::kNoSuchBucket) throw;
     }
     if (!trial->bucket) co_return add_caveat(call, str_cat("the bucket ", trial->bucket_name, " does not exist"));
@@ -267,7 +267,7 @@ Task<> renew_identities(Call& call) {
     const Awaited<bool> renewed;
     call.keeper->cache().renew(Gatekeeper::kPatienceUs, renewed.callback());
     const bool is_known = co_await renewed;
-    if (!is_known) fail(s3::kUnavailable, "this node cannot reach a majority, so it cannot check permissions");
+    if (!is_known) fail(cluster::kUnavailable, "this node cannot reach a majority, so it cannot check permissions");
 }
 
 }  // namespace
@@ -284,7 +284,7 @@ Task<> check_policy(Call& call) {
     const bool is_caller = caller != nullptr && caller->caller.name() == trial.user;
     if (!trial.user.empty() && !is_caller) need.rights.push_back({"iam:GetUser", arn_of("user", trial.user)});
     if (caller == nullptr && !need.rights.empty()) {
-        fail(call.keeper == nullptr ? s3::kInvalidArgument : kUnauthorized,
+        fail(call.keeper == nullptr ? cluster::kInvalidArgument : kUnauthorized,
              "stored users and policies require authentication; only drafts can be tried without it");
     }
     co_await call.authorize(need);

@@ -44,7 +44,7 @@ s3::Authorization::Permission link_permission(std::string resource, const std::s
 Task<> check_shared_object(Call& call, const std::string& bucket, const std::string& key, const std::string& version) {
     call.demand_area(Area::kBuckets);
     if (!s3::is_bucket_name(bucket) || key.empty())
-        fail(s3::kInvalidArgument, "expected either a valid bucket and a key, or a path");
+        fail(cluster::kInvalidArgument, "expected either a valid bucket and a key, or a path");
     s3::check_key(key);
     const uint64_t number = version.empty() ? kCurrentVersion : s3::version_argument(version);
     Need need;
@@ -60,7 +60,7 @@ Task<> check_shared_object(Call& call, const std::string& bucket, const std::str
     const s3::Authorization::Permission permission =
         link_permission(str_cat("arn:aws:s3:::", bucket, "/", key), version, read.object());
     if (!authorization.allows(permission, found.get())) {
-        fail(s3::kAccessDenied,
+        fail(cluster::kAccessDenied,
              str_cat("you are not authorized to perform ", permission.action, " on ", permission.resource));
     }
 }
@@ -71,12 +71,12 @@ Task<> create_share(Call& call) {
     const Json::Value body = co_await call.read_json("bucket key version_id path encoded_path expires_s");
     const Json::Value lifetime_s = body.get("expires_s", kShareDefaultS);
     if (!lifetime_s.isUInt() || lifetime_s.asUInt() == 0 || lifetime_s.asUInt() > s3::kExpiresMaxS)
-        fail(s3::kInvalidArgument, str_cat("expires_s must be a number from 1 to ", s3::kExpiresMaxS));
+        fail(cluster::kInvalidArgument, str_cat("expires_s must be a number from 1 to ", s3::kExpiresMaxS));
     const std::string bucket = text_field(body, "bucket"), version = text_field(body, "version_id");
     std::string name = text_field(body, "key");
     if (body.isMember("path") || body.isMember("encoded_path")) {
         if (body.size() - body.isMember("expires_s") != 1)
-            fail(s3::kInvalidArgument, "expected either a bucket and a key, or one of path and encoded_path");
+            fail(cluster::kInvalidArgument, "expected either a bucket and a key, or one of path and encoded_path");
         call.demand_area(Area::kFiles);
         name = checked_path(call, text_field(body, "path") + s3::url_decode(text_field(body, "encoded_path")));
         co_await open_file(call, name);
@@ -100,17 +100,17 @@ Task<> get_shared(Call& call) {
     const std::string text = from_url_base64(s3::take_until(&signature, ".")).value_or("");
     std::string_view rest = text;
     const auto next = [&rest] { return s3::take_until(&rest, "\n"); };
-    if (next() != kShareFormat) fail(s3::kAccessDenied, kInvalidLink);
+    if (next() != kShareFormat) fail(cluster::kAccessDenied, kInvalidLink);
     call.guest.access_key = next();
     const pb::Status known = co_await call.access.await_identities();
-    if (known.code() != pb::STATUS_OK) fail(s3::kUnavailable, known.message());
+    if (known.code() != pb::STATUS_OK) fail(cluster::kUnavailable, known.message());
     const std::optional<std::string> expected = signature_of_share(call, text);
     const bool has_user = call.keeper == nullptr || call.keeper->recheck(call.guest, Need()).code() == pb::STATUS_OK;
     const bool is_valid = expected && same_secret(*expected, signature) && has_user;
     const uint64_t shared_at_us = s3::whole_number(next()).value_or(1);
     if (!is_valid || call.router.wall_us() >= s3::whole_number(next()).value_or(0)) {
         const pb::Status refusal = make_status(pb::STATUS_EACCES, is_valid ? "this link has expired" : kInvalidLink);
-        fail(s3::kAccessDenied, call.access.refuse(refusal).message());
+        fail(cluster::kAccessDenied, call.access.refuse(refusal).message());
     }
     call.take_slot("links of " + call.guest.access_key);
     // Mail programs and chat services append parameters of their own. None of them may reach S3.

@@ -28,9 +28,9 @@ bool is_internal_table(std::string_view table) {
 
 Need table_need(const Call& call, const char* action) {
     if (is_internal_table(call.name))
-        fail(s3::kAccessDenied, "the tables of buckets and indices are not accessible through this API");
+        fail(cluster::kAccessDenied, "the tables of buckets and indices are not accessible through this API");
     if (call.name == keyspace::kTable && std::string_view(action) != "kv:Read")
-        fail(s3::kAccessDenied, "the table of the etcd gateway can be changed only through the etcd API");
+        fail(cluster::kAccessDenied, "the table of the etcd gateway can be changed only through the etcd API");
     Need need;
     need.rights.push_back({action, "arn:aws:kv:::" + call.name});
     return need;
@@ -39,7 +39,7 @@ Need table_need(const Call& call, const char* action) {
 std::string key_parameter(const Call& call, std::string_view name) {
     std::string key = name == "key" ? call.required(name) : call.parameter(name);
     if (key.size() > kRowKeyBytesMax)
-        fail(s3::kInvalidArgument, str_cat(name, " has ", key.size(), " bytes (limit ", kRowKeyBytesMax, ")"));
+        fail(cluster::kInvalidArgument, str_cat(name, " has ", key.size(), " bytes (limit ", kRowKeyBytesMax, ")"));
     return key;
 }
 
@@ -72,7 +72,7 @@ Task<Groups> groups_with(Call& call, const pb::KeyRange& range) {
         if (group.gone_at_us() == 0 && (part.to().empty() || part.from() < part.to()))
             found.push_back(std::move(group));
     }
-    if (found.empty()) fail(s3::kUnavailable, "no range of the table holds these keys yet; try again");
+    if (found.empty()) fail(cluster::kUnavailable, "no range of the table holds these keys yet; try again");
     co_return found;
 }
 
@@ -90,7 +90,7 @@ Task<Message> ask_first_range(Call& call, pb::KeyRange* range, Message request) 
         if (request->has_query()) *request->mutable_query()->mutable_read_rows()->mutable_range() = groups[0].range();
         const pb::StatusCode tolerated = retries < kMovedRetriesMax ? pb::STATUS_ESTALE : pb::STATUS_OK;
         Message reply = co_await call.ask(request.clone(), tolerated, groups[0]);
-        if (s3::status_of(reply).code() == pb::STATUS_OK) {
+        if (cluster::status_of(reply).code() == pb::STATUS_OK) {
             *range = groups[0].range();
             co_return reply;
         }
@@ -132,7 +132,7 @@ class WatchCursor {
         if (s3::take_until(&text, ".") != layout_) return false;
         for (uint64_t& version : versions) {
             const std::optional<uint64_t> number = s3::whole_number(s3::take_until(&text, "."));
-            if (!number) fail(s3::kInvalidArgument, "invalid cursor");
+            if (!number) fail(cluster::kInvalidArgument, "invalid cursor");
             version = *number;
         }
         return true;
@@ -150,22 +150,22 @@ class WatchCursor {
     std::string layout_;
 };
 
-Task<Message> ask_version(s3::Router& router, const pb::Group& group) {
+Task<Message> ask_version(cluster::Router& router, const pb::Group& group) {
     Message request = read_request(1, true);
     *request->mutable_query()->mutable_read_rows()->mutable_range() = group.range();
     return router.ask_group(group, std::move(request));
 }
 
 // Returns nothing while rows are moving to another range.
-Task<std::vector<uint64_t>> newest_versions(s3::Router& router, const Groups& groups) {
+Task<std::vector<uint64_t>> newest_versions(cluster::Router& router, const Groups& groups) {
     std::vector<Task<Message>> asked;
     asked.reserve(groups.size());
     for (const pb::Group& group : groups) asked.push_back(ask_version(router, group));
     std::vector<uint64_t> versions;
     for (const Task<Message>& task : asked) {
         const Message reply = co_await task;
-        if (s3::status_of(reply).code() == pb::STATUS_ESTALE) co_return std::vector<uint64_t>();
-        demand_ok(s3::status_of(reply));
+        if (cluster::status_of(reply).code() == pb::STATUS_ESTALE) co_return std::vector<uint64_t>();
+        demand_ok(cluster::status_of(reply));
         versions.push_back(reply->query_result().rows().version());
     }
     co_return versions;
@@ -200,7 +200,7 @@ Task<bool> poll_ranges(Call& call, const Groups& groups, const std::vector<uint6
         const uint64_t timeout_us = is_idle ? wait_us : 0;
         const Message reply = co_await call.router.ask_group(groups[i], std::move(request), timeout_us);
         // The next poll finds out why a range did not answer.
-        if (s3::status_of(reply).code() != pb::STATUS_OK) continue;
+        if (cluster::status_of(reply).code() != pb::STATUS_OK) continue;
         if (!add_changes(reply->query_result().row_changes(), &cursor->versions[i], &bytes, &call.result["changes"]))
             co_return false;
     }
@@ -259,7 +259,7 @@ Task<> scan_rows(Call& call) {
     const pb::KeyRange all = range_of_prefix(call);
     const std::optional<std::string> from = from_url_base64(call.parameter("cursor"));
     if (!from || (!from->empty() && !from->starts_with(all.from())))
-        fail(s3::kInvalidArgument, "invalid cursor for this prefix");
+        fail(cluster::kInvalidArgument, "invalid cursor for this prefix");
     const uint64_t limit = call.page_limit();
     co_await call.authorize(table_need(call, "kv:Read"));
     Json::Value& rows = call.result["rows"] = Json::arrayValue;
@@ -336,11 +336,12 @@ Task<> watch_rows(Call& call) {
     for (int moves = 0;;) {
         const Groups groups = co_await groups_with(call, range);
         if (groups.size() > kWatchedRangesMax)
-            fail(s3::kInvalidArgument, str_cat("the prefix covers ", groups.size(), " ranges (limit ",
-                                               kWatchedRangesMax, "): use a longer one"));
+            fail(cluster::kInvalidArgument, str_cat("the prefix covers ", groups.size(), " ranges (limit ",
+                                                    kWatchedRangesMax, "): use a longer one"));
         const std::vector<uint64_t> newest = co_await newest_versions(call.router, groups);
         if (newest.empty()) {
-            if (++moves > kMovedRetriesMax) fail(s3::kUnavailable, "the rows are moving to another range; try again");
+            if (++moves > kMovedRetriesMax)
+                fail(cluster::kUnavailable, "the rows are moving to another range; try again");
         } else {
             WatchCursor cursor(groups);
             const bool is_first = position.empty();

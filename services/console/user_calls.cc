@@ -112,7 +112,7 @@ Task<> get_me(Call& call) {
     try {
         const Json::Value buckets = co_await usable_buckets(call, "", 1);
         if (!buckets.empty()) call.result["areas"]["buckets"] = "yes";
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         call.result["notes"]["buckets"] = displayed(error.what());
     }
 }

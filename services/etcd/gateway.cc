@@ -98,7 +98,7 @@ Task<> dispatch(Call& call) {
 
 }  // namespace
 
-Shared::Shared(event_base* loop, s3::Router& router, GatewayOptions settings)
+Shared::Shared(event_base* loop, cluster::Router& router, GatewayOptions settings)
     : base(loop),
       options(std::move(settings)),
       dispatcher(router.world().dispatcher),

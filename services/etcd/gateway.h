@@ -29,7 +29,7 @@ struct GatewayOptions {
 
 // What the calls of one gateway share.
 struct Shared {
-    Shared(event_base* loop, s3::Router& router, GatewayOptions settings);
+    Shared(event_base* loop, cluster::Router& router, GatewayOptions settings);
 
     event_base* const base;
     const GatewayOptions options;
@@ -44,7 +44,8 @@ struct Shared {
 // The HttpDoor that calls it must be destroyed first, and the router last.
 class Gateway {
  public:
-    Gateway(event_base* base, s3::Router& router, GatewayOptions options) : shared_(base, router, std::move(options)) {}
+    Gateway(event_base* base, cluster::Router& router, GatewayOptions options)
+        : shared_(base, router, std::move(options)) {}
 
     Task<> serve(HttpExchange& exchange);
 

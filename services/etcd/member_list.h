@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 
 namespace sandstore::etcd {
 
@@ -17,7 +17,7 @@ class MemberList {
  public:
     using Urls = std::map<std::string, std::string>;  // By node id.
 
-    explicit MemberList(const s3::World& world) : world_(world) {}
+    explicit MemberList(const cluster::World& world) : world_(world) {}
 
     // Asks the members at most once a second, however many callers there are. It needs no majority.
     Task<Urls> urls();
@@ -26,7 +26,7 @@ class MemberList {
     Task<> refresh();
     Task<> ask_member(std::string node, std::string address);
 
-    const s3::World& world_;
+    const cluster::World& world_;
     Urls urls_;
     uint64_t fresh_until_us_ = 0;
     std::vector<std::function<void(bool)>> waiting_;

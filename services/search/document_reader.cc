@@ -5,7 +5,7 @@
 
 #include "search/base/json_size.h"
 #include "search/mapping/mapping.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/document_common.h"
 
@@ -109,7 +109,7 @@ Json stored_fields_of(const Mapping& mapping, const std::vector<std::string>& na
 }  // namespace
 
 Task<size_t> read_documents(Call& call, std::vector<DocumentRead>* reads) {
-    const s3::Router& router = call.shared.router;
+    const cluster::Router& router = call.shared.router;
     const bool refreshes = call.bool_parameter("refresh", false);
     const bool realtime = call.bool_parameter("realtime", true);
     check_get_preference(call.text_parameter("preference"));

@@ -4,7 +4,7 @@
 
 #include "search/base/values.h"
 #include "search/index/stored_scripts.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/document_common.h"
 
@@ -22,7 +22,7 @@ constexpr size_t kIdRandomBytes = 7, kIdNumberBytes = 3;
 
 // An id is 15 bytes: the time, which keeps the ids of a segment close together, the request's random bytes, and the
 // write's number in the request.
-std::string generated_id_prefix(const s3::Router& router) {
+std::string generated_id_prefix(const cluster::Router& router) {
     const uint64_t ticks = router.wall_us() / 4000;
     std::string prefix;
     for (int shift = 32; shift >= 0; shift -= 8) prefix += static_cast<char>(ticks >> shift);
@@ -109,7 +109,7 @@ void DocumentWriter::clear() {
 }
 
 Task<> DocumentWriter::run() {
-    const s3::Router& router = call_.shared.router;
+    const cluster::Router& router = call_.shared.router;
     if (!metadata_) metadata_ = co_await call_.shared.catalog.read();
     size_t resolved = 0;
     for (auto& [given, target] : targets_) {
@@ -219,7 +219,7 @@ Task<> DocumentWriter::send(ShardBatch* batch) {
 }
 
 Task<> DocumentWriter::await_active_shards(const ShardBatch& batch) {
-    const s3::Router& router = call_.shared.router;
+    const cluster::Router& router = call_.shared.router;
     std::string wanted = active_shards_;
     const FlatSettings& settings = batch.index->settings().values;
     const auto setting = settings.find("index.write.wait_for_active_shards");

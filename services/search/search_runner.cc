@@ -7,7 +7,7 @@
 #include "search/index/attached_source.h"
 #include "search/index/stored_scripts.h"
 #include "search/mapping/mapping.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/core/permitted_indices.h"
 #include "services/search/search_pipelines.h"
 #include "services/shards/worker_pool.h"

@@ -5,7 +5,7 @@
 
 #include "runtime/crc32c.h"
 #include "search/base/values.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/core/permitted_indices.h"
 
 namespace sandstore::search {

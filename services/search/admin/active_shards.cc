@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "search/base/values.h"
-#include "services/objects/errors.h"
+#include "services/cluster/error.h"
 #include "services/search/admin/cluster_view.h"
 
 namespace sandstore::search::admin {
@@ -29,7 +29,7 @@ Task<bool> await_active_shards(Call& call, Indices indices, ActiveShardsWait wai
         try {
             const ClusterView view = co_await load_cluster_view(call, indices);
             if (std::ranges::all_of(view.indices, is_ready)) co_return true;
-        } catch (const s3::Error&) {
+        } catch (const cluster::Error&) {
             // The next attempt may succeed.
         }
         const MetadataPointer metadata = co_await call.shared.catalog.read();

@@ -4,7 +4,7 @@
 
 #include "search/base/values.h"
 #include "search/index/index_changes.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/admin/handlers.h"
 #include "services/search/admin/support.h"
 #include "services/search/core/permitted_indices.h"

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "search/index/templates.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/admin/cat_table.h"
 #include "services/search/admin/cluster_view.h"
 #include "services/search/admin/handlers.h"

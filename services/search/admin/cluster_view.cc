@@ -6,7 +6,7 @@
 #include "actors/table/search_tables.h"
 #include "search/base/values.h"
 #include "search/index/records.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 
 namespace sandstore::search::admin {
 namespace {
@@ -107,7 +107,7 @@ bool has_full_replica(const pb::Group& group, const ReplicasByNode& nodes) {
     });
 }
 
-Task<std::map<std::string, pb::Group>> list_shard_groups(s3::Router& router, const Indices& indices, bool stale) {
+Task<std::map<std::string, pb::Group>> list_shard_groups(cluster::Router& router, const Indices& indices, bool stale) {
     std::vector<std::string> tables;
     for (const IndexPointer& index : indices) {
         for (uint32_t shard = 0; shard < index->settings().shards && tables.size() <= kTablesListedSinglyMax; ++shard) {

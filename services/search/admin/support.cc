@@ -4,7 +4,7 @@
 
 #include "search/base/values.h"
 #include "search/query/query.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/core/permitted_indices.h"
 #include "services/shards/worker_pool.h"
 

@@ -21,7 +21,7 @@ MetadataPointer metadata_of(const CatalogPointer& state) {
     return {state, &state->metadata};
 }
 
-std::string make_index_uuid(const s3::World& world) {
+std::string make_index_uuid(const cluster::World& world) {
     std::string uuid = world.random(kUuidLetters);
     for (char& letter : uuid) letter = kBase64UrlAlphabet[static_cast<uint8_t>(letter) % kBase64UrlAlphabet.size()];
     return uuid;
@@ -34,7 +34,7 @@ bool has_name(const Metadata& metadata, const std::string& name) {
 }  // namespace
 
 struct Catalog::Parts {
-    Parts(s3::Router& cluster, Options given)
+    Parts(cluster::Router& cluster, Options given)
         : router(cluster),
           options(std::move(given)),
           mirror(router, options),
@@ -49,14 +49,15 @@ struct Catalog::Parts {
     // As CatalogWriter::commit(), but refuses what the cluster's feature level does not allow.
     Task<CatalogPointer> commit_checked(CatalogWriter::Edit edit, std::string only_index = "");
 
-    s3::Router& router;
+    cluster::Router& router;
     const Options options;
     CatalogMirror mirror;
     CatalogWriter writer;
     IndexLifecycle lifecycle;
 };
 
-Catalog::Catalog(s3::Router& router, Options options) : parts_(std::make_unique<Parts>(router, std::move(options))) {}
+Catalog::Catalog(cluster::Router& router, Options options)
+    : parts_(std::make_unique<Parts>(router, std::move(options))) {}
 
 Catalog::~Catalog() = default;
 

@@ -26,7 +26,7 @@ class Catalog {
         // Runs `job` on a worker thread and rethrows what it throws. The job owns all that it uses. Empty: inline.
         std::function<Task<>(std::function<void()> job)> run_job;
         uint64_t read_patience_us = 2'000'000;     // How long read() waits for a majority that is unreachable.
-        bool waits_for_elections = true;           // With a reachable majority it waits for s3::kElectionWaitUs.
+        bool waits_for_elections = true;           // With a reachable majority it waits for cluster::kElectionWaitUs.
         uint64_t repair_interval_us = 30'000'000;  // How often a node looks for work that another left unfinished.
         uint32_t feature_level = 0;                // Of the cluster, for a client that is not a node. 0: ask this node.
     };

@@ -3,17 +3,17 @@
 
 #include "runtime/task.h"
 #include "search/base/error.h"
-#include "services/objects/errors.h"
+#include "services/cluster/error.h"
 
 namespace sandstore::search {
 
 // 429 for overload and a full disk, 503 without a majority or below search's feature level, and otherwise 500.
-inline Error catalog_error(const s3::Error& error) {
+inline Error catalog_error(const cluster::Error& error) {
     const std::string_view why = error.what();
-    if (error.code == s3::kAccessDenied) return {403, "security_exception", std::string(why)};
-    if (error.code == s3::kSlowDown) return {429, "rejected_execution_exception", std::string(why)};
-    if (error.code == s3::kInsufficientStorage) return {429, "cluster_block_exception", std::string(why)};
-    if (error.code != s3::kUnavailable && error.code != cluster::kNoSuchTable)
+    if (error.code == cluster::kAccessDenied) return {403, "security_exception", std::string(why)};
+    if (error.code == cluster::kOverloaded) return {429, "rejected_execution_exception", std::string(why)};
+    if (error.code == cluster::kNoSpace) return {429, "cluster_block_exception", std::string(why)};
+    if (error.code != cluster::kUnavailable && error.code != cluster::kNoSuchTable)
         return {500, "exception", std::string(why)};
     if (why.starts_with("this operation requires a higher feature level")) {
         return {503, "cluster_block_exception",

@@ -63,7 +63,7 @@ Task<> CatalogMirror::keep_refreshing() {
         std::optional<Error> failure;
         try {
             co_await refresh();
-        } catch (const s3::Error& error) {
+        } catch (const cluster::Error& error) {
             failure = catalog_error(error);
         } catch (const Error& error) {
             failure = error;
@@ -84,14 +84,14 @@ Task<> CatalogMirror::watch_progress() {
         // The last copy may lack acknowledged changes, so a mere election is no reason to use it.
         const bool expects_leader =
             options_.waits_for_elections && router_.reaches_majority_of_table(kSearchCatalogTable);
-        if (expects_leader && router_.now_us() < progress_us_ + s3::kElectionWaitUs) continue;
+        if (expects_leader && router_.now_us() < progress_us_ + cluster::kElectionWaitUs) continue;
         std::vector<Reader> impatient;
         for (std::vector<Reader>* readers : {&current_readers_, &next_readers_}) {
             for (Reader& reader : std::exchange(*readers, {})) {
                 (reader.may_be_stale ? impatient : *readers).push_back(std::move(reader));
             }
         }
-        const Error failure = catalog_error(s3::Error(s3::kUnavailable, "timeout"));
+        const Error failure = catalog_error(cluster::Error(cluster::kUnavailable, "timeout"));
         for (const Reader& reader : impatient) reader.resume(failure);
     }
     is_watching_ = false;
@@ -100,12 +100,12 @@ Task<> CatalogMirror::watch_progress() {
 // For a node that started after the majority was lost.
 Task<CatalogPointer> CatalogMirror::read_any_replica(Error failure) {
     if (stale_state_) co_return stale_state_;
-    s3::Reading reading;
+    cluster::Reading reading;
     reading.level = pb::CONSISTENCY_ONE;
     const auto copy = std::make_shared<Copy>();
     try {
         *copy = co_await read_all(&reading);
-    } catch (const s3::Error&) {
+    } catch (const cluster::Error&) {
         throw Error(failure);
     }
     if (copy->rows.empty()) throw Error(failure);  // A replica that has just started may have applied nothing yet.
@@ -123,12 +123,12 @@ Task<CatalogPointer> CatalogMirror::read_any_replica(Error failure) {
 // --- One round
 
 // A missing table gives an empty result.
-Task<pb::QueryResult> CatalogMirror::ask(Message query, s3::Reading* reading) {
+Task<pb::QueryResult> CatalogMirror::ask(Message query, cluster::Reading* reading) {
     pb::QueryResult result;
     try {
         Message reply = co_await router_.ask_table(kSearchCatalogTable, kCatalogHeadKey, std::move(query), reading);
         result = std::move(*reply->mutable_query_result());
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         if (error.code != cluster::kNoSuchTable) throw;
     }
     if (reading == nullptr) progress_us_ = router_.now_us();
@@ -183,7 +183,7 @@ Task<bool> CatalogMirror::follow_history(Copy& copy, uint64_t until_version, std
 }
 
 // The pages may be of different versions. Replaying the history since the first one makes them consistent.
-Task<CatalogMirror::Copy> CatalogMirror::read_all(s3::Reading* reading) {
+Task<CatalogMirror::Copy> CatalogMirror::read_all(cluster::Reading* reading) {
     for (int attempt = 0; attempt < kFullReadsMax; ++attempt) {
         Copy copy;
         uint64_t last_version = 0;
@@ -208,7 +208,7 @@ Task<CatalogMirror::Copy> CatalogMirror::read_all(s3::Reading* reading) {
         if (copy.head_version == 0) copy.head_version = head_version;
         if (is_consistent) co_return copy;
     }
-    s3::fail(s3::kSlowDown, "the search catalog changes faster than this node can read it; try again");
+    cluster::fail(cluster::kOverloaded, "the search catalog changes faster than this node can read it; try again");
 }
 
 void CatalogMirror::replace_copy(Copy fresh) {

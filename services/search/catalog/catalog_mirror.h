@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "search/base/error.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/catalog/catalog_rows.h"
 
@@ -22,7 +22,7 @@ namespace sandstore::search {
 class CatalogMirror {
  public:
     // Both arguments must outlive this.
-    CatalogMirror(s3::Router& router, const Catalog::Options& options) : router_(router), options_(options) {}
+    CatalogMirror(cluster::Router& router, const Catalog::Options& options) : router_(router), options_(options) {}
 
     // With `may_be_stale`, returns the last known state if the table does not answer in time. Throws Error.
     Task<CatalogPointer> read(bool may_be_stale);
@@ -47,13 +47,13 @@ class CatalogMirror {
     Task<> watch_progress();
     Task<> refresh();
     Task<bool> follow_history(Copy& copy, uint64_t until_version, std::set<std::string>& changed);
-    Task<Copy> read_all(s3::Reading* reading);
-    Task<pb::QueryResult> ask(Message query, s3::Reading* reading = nullptr);
+    Task<Copy> read_all(cluster::Reading* reading);
+    Task<pb::QueryResult> ask(Message query, cluster::Reading* reading = nullptr);
     void replace_copy(Copy fresh);
     Task<> decode_changes();
     Task<CatalogPointer> read_any_replica(Error failure);
 
-    s3::Router& router_;
+    cluster::Router& router_;
     const Catalog::Options& options_;
     Copy copy_;
     std::set<std::string> undecoded_;  // The keys in which `copy_` is ahead of `state_`.

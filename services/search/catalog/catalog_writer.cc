@@ -63,7 +63,7 @@ Task<bool> CatalogWriter::swap_rows(const CatalogState& base, pb::ChangeRows req
         if (base.head.empty()) co_await router_.create_table(kSearchCatalogTable);
         const Message reply = co_await router_.ask_table(kSearchCatalogTable, kCatalogHeadKey, std::move(change));
         co_return !reply->mutation_result().rows().refused();
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         throw catalog_error(error);
     }
 }

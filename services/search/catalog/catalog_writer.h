@@ -13,7 +13,7 @@ class CatalogWriter {
  public:
     using Edit = std::function<void(CatalogState* draft)>;  // As Catalog::Edit.
 
-    CatalogWriter(s3::Router& router, CatalogMirror& mirror) : router_(router), mirror_(mirror) {}
+    CatalogWriter(cluster::Router& router, CatalogMirror& mirror) : router_(router), mirror_(mirror) {}
 
     // Returns a state that includes the change, and possibly later ones. Creates the table if it is missing. If `edit`
     // reads and changes only one index, name it in `only_index`: changes of others then do not force a retry.
@@ -22,7 +22,7 @@ class CatalogWriter {
  private:
     Task<bool> swap_rows(const CatalogState& base, pb::ChangeRows request, IndexPointer only_index);
 
-    s3::Router& router_;
+    cluster::Router& router_;
     CatalogMirror& mirror_;
     Mutex turns_;
 };

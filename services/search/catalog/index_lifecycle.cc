@@ -24,11 +24,11 @@ bool is_being_created(const CatalogState& state, const IndexDefinition& index) {
 }
 
 // The root group reports all of these causes as ENOSPC, so only its words tell them apart.
-Error shard_creation_error(const IndexDefinition& index, const s3::Error& error) {
+Error shard_creation_error(const IndexDefinition& index, const cluster::Error& error) {
     const std::string_view why = error.what();
     const auto says = [why](std::string_view words) { return why.find(words) != std::string_view::npos; };
     const std::string reason = str_cat("cannot create the shards of index [", index.name, "]: ", why);
-    if (error.code != s3::kInsufficientStorage || says("has no data node")) {
+    if (error.code != cluster::kNoSpace || says("has no data node")) {
         return {503, "unavailable_shards_exception", reason};
     }
     const bool is_at_limit = says("too many Raft groups") || (says("--max-shards") && !says("out of memory"));
@@ -50,7 +50,7 @@ std::map<std::string_view, IndexPointer> indices_by_uuid(const Metadata& metadat
 
 }  // namespace
 
-IndexLifecycle::IndexLifecycle(s3::Router& router, CatalogMirror& mirror, CatalogWriter& writer,
+IndexLifecycle::IndexLifecycle(cluster::Router& router, CatalogMirror& mirror, CatalogWriter& writer,
                                uint64_t repair_interval_us)
     : router_(router), mirror_(mirror), writer_(writer) {
     repairer_.emplace(keep_repairing(repair_interval_us));
@@ -63,8 +63,8 @@ Task<CatalogPointer> IndexLifecycle::finish_creation(IndexPointer index) {
         if (!is_being_created(*state, *index)) co_return state;
         try {
             co_await make_shard_tables(router_, index, first);
-        } catch (const s3::Error& error) {
-            if (error.code == s3::kUnavailable || error.code == s3::kSlowDown) throw catalog_error(error);
+        } catch (const cluster::Error& error) {
+            if (error.code == cluster::kUnavailable || error.code == cluster::kOverloaded) throw catalog_error(error);
             refusal->emplace(shard_creation_error(*index, error));
         }
     }
@@ -130,7 +130,7 @@ Task<> IndexLifecycle::run_new_tasks(CatalogPointer state) {
     steps.push_back(remove_shard_tables(router_, std::move(removed)));
     try {
         for (const Task<>& step : steps) co_await step;
-    } catch (const s3::Error&) {
+    } catch (const cluster::Error&) {
         // The change itself is stored, and so are its tasks.
     }
 }

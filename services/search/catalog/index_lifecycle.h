@@ -17,7 +17,7 @@ namespace sandstore::search {
 class IndexLifecycle {
  public:
     // Starts the periodic repair. The arguments must outlive this.
-    IndexLifecycle(s3::Router& router, CatalogMirror& mirror, CatalogWriter& writer, uint64_t repair_interval_us);
+    IndexLifecycle(cluster::Router& router, CatalogMirror& mirror, CatalogWriter& writer, uint64_t repair_interval_us);
 
     // Creates the tables of an index that is being created, and makes it visible. If the cluster refuses a table, or
     // the index no longer fits with the others, it abandons the index and throws.
@@ -39,7 +39,7 @@ class IndexLifecycle {
     Task<> check_tasks();
     bool note_task(const std::string& uuid, const ShardTask& task);  // Returns whether it is new.
 
-    s3::Router& router_;
+    cluster::Router& router_;
     CatalogMirror& mirror_;
     CatalogWriter& writer_;
     std::map<std::string, SeenTask> seen_;  // By the index's UUID.

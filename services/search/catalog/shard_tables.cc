@@ -37,7 +37,7 @@ Task<> make_shard_tables(cluster::Router& router, IndexPointer index, uint32_t f
     co_await when_all(std::move(requests));
 }
 
-Task<> place_shard_tables(s3::Router& router, IndexPointer index) {
+Task<> place_shard_tables(cluster::Router& router, IndexPointer index) {
     Message request;
     pb::PlaceShards& place = *request->mutable_mutation()->mutable_place_shards();
     place.set_index_uuid(index->uuid);
@@ -45,7 +45,7 @@ Task<> place_shard_tables(s3::Router& router, IndexPointer index) {
     co_await router.ask_root(std::move(request), pb::STATUS_ENOENT);
 }
 
-Task<> remove_shard_tables(s3::Router& router, std::vector<std::string> tables) {
+Task<> remove_shard_tables(cluster::Router& router, std::vector<std::string> tables) {
     while (!tables.empty()) {
         std::vector<Task<Message>> requests;
         for (; !tables.empty() && requests.size() < kShardTablesAtOnce; tables.pop_back()) {

@@ -1,5 +1,5 @@
 // Creates, places and removes the shard tables of an index, in the root group. Every step may be repeated. The tasks
-// throw the Router's s3::Error.
+// throw the Router's cluster::Error.
 #pragma once
 
 #include <cstdint>
@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "search/index/index_definition.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 
 namespace sandstore::search {
 
@@ -17,8 +17,8 @@ pb::ShardPlacement placement_of(const IndexSettings& settings);
 bool is_same_placement(const pb::ShardPlacement& a, const pb::ShardPlacement& b);
 
 // Creates the tables of up to kShardTablesAtOnce shards from `first` on, unless they exist.
-Task<> make_shard_tables(s3::Router& router, IndexPointer index, uint32_t first);
-Task<> place_shard_tables(s3::Router& router, IndexPointer index);
-Task<> remove_shard_tables(s3::Router& router, std::vector<std::string> tables);
+Task<> make_shard_tables(cluster::Router& router, IndexPointer index, uint32_t first);
+Task<> place_shard_tables(cluster::Router& router, IndexPointer index);
+Task<> remove_shard_tables(cluster::Router& router, std::vector<std::string> tables);
 
 }  // namespace sandstore::search

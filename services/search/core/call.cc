@@ -5,7 +5,7 @@
 
 #include "runtime/text/edit_distance.h"
 #include "search/base/values.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/core/call_access.h"
 #include "services/search/core/filter_path.h"

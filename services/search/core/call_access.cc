@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/policy/decision.h"
 #include "services/search/sources/source_permissions.h"
 

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "search/base/json_size.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/policy/request_context.h"
 #include "services/search/core/call.h"
 #include "services/search/core/request_body.h"

@@ -1,7 +1,7 @@
 // Call: the permissions on the sources of attached indices.
 #include "search/index/attached_source.h"
 #include "search/index/index_expression.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/core/call_access.h"
 
 namespace sandstore::search {

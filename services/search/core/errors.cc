@@ -1,7 +1,7 @@
 #include "services/search/core/errors.h"
 
 #include <stdexcept>
-#include "services/objects/errors.h"
+#include "services/cluster/error.h"
 
 namespace sandstore::search {
 
@@ -24,10 +24,10 @@ Error current_error() {
         throw;
     } catch (const Error& error) {
         return error;
-    } catch (const s3::Error& error) {
-        if (error.code == s3::kSlowDown) return {429, "rejected_execution_exception", error.what()};
-        if (error.code == s3::kInsufficientStorage) return {429, "cluster_block_exception", error.what()};
-        if (error.code == s3::kUnavailable) return {503, "cluster_manager_not_discovered_exception", error.what()};
+    } catch (const cluster::Error& error) {
+        if (error.code == cluster::kOverloaded) return {429, "rejected_execution_exception", error.what()};
+        if (error.code == cluster::kNoSpace) return {429, "cluster_block_exception", error.what()};
+        if (error.code == cluster::kUnavailable) return {503, "cluster_manager_not_discovered_exception", error.what()};
         return {500, "exception", error.what()};
     } catch (const std::logic_error& bug) {
         return {500, "illegal_state_exception", bug.what()};

@@ -11,7 +11,7 @@ namespace sandstore::search {
 Json error_response(const Error& error);
 
 // Call only inside a catch block. Returns the current exception in OpenSearch's terms: an Error as it is, and the
-// Router's s3::Error as 429, 503 or 500. Rethrows any other exception.
+// Router's cluster::Error as 429, 503 or 500. Rethrows any other exception.
 Error current_error();
 
 }  // namespace sandstore::search

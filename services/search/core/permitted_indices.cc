@@ -1,6 +1,6 @@
 #include "services/search/core/permitted_indices.h"
 
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 
 namespace sandstore::search {
 

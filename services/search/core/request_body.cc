@@ -1,7 +1,7 @@
 #include "services/search/core/request_body.h"
 
 #include "search/base/error.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/policy/request_context.h"
 
 namespace sandstore::search {
@@ -12,7 +12,7 @@ constexpr size_t kInflatedPerTurnBytes = 512 << 10;  // Then the loop does other
 
 }  // namespace
 
-RequestBody::RequestBody(HttpExchange& exchange, const s3::World& world, uint64_t bytes_max)
+RequestBody::RequestBody(HttpExchange& exchange, const cluster::World& world, uint64_t bytes_max)
     : exchange_(exchange), world_(world), bytes_max_(bytes_max) {
     check_size(exchange.head().content_length.value_or(0));
     const std::string encoding = lower_case(value_in(exchange.head().headers, "content-encoding"));

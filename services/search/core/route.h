@@ -46,7 +46,7 @@ struct Route {
     std::string_view parameters;  // Other URL parameters are refused with 400.
     Permission permission;
     Body body;
-    Task<> (*run)(Call&);  // Responds once, or throws Error or s3::Error, which the Gateway sends.
+    Task<> (*run)(Call&);  // Responds once, or throws Error or cluster::Error, which the Gateway sends.
 };
 
 }  // namespace sandstore::search

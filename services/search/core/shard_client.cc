@@ -5,7 +5,7 @@
 
 #include "actors/table/search_tables.h"
 #include "search/index/index_definition.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/core/node_caller.h"
 #include "services/search/core/shard_delivery.h"
 
@@ -110,7 +110,7 @@ ShardAnswer answer_of(const std::string& node, const Message& reply) {
 
 }  // namespace
 
-ShardClient::ShardClient(s3::Router& router, MappingUpdater update_mapping)
+ShardClient::ShardClient(cluster::Router& router, MappingUpdater update_mapping)
     : router_(router),
       update_mapping_(std::move(update_mapping)),
       nodes_(std::make_unique<NodeCaller>(router.world())) {}
@@ -127,7 +127,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
     const uint64_t since_us = router_.now_us();
     const uint64_t until_us = since_us + options.retry_us;
     const uint64_t recovery_us =
-        is_write ? 0 : std::min({options.recovery_us, options.timeout_us, s3::kElectionWaitUs});
+        is_write ? 0 : std::min({options.recovery_us, options.timeout_us, cluster::kElectionWaitUs});
     const ShardRequest request{delivery.kind, index.version, {}, delivery.body};
     pb::ShardCall call;
     const pb::ShardCall::Kind kind = shard_call_kind(delivery.kind, options.realtime);
@@ -257,7 +257,7 @@ Task<std::vector<std::string>> ShardClient::data_replicas(IndexPointer index, ui
     for (Backoff backoff(Deadline(router_), kShardPauseMinUs, kShardPauseMaxUs);;) {
         cluster::Location location = co_await router_.locate(table, ReplicaOrder::kStable);
         if (!location.nodes.empty()) co_return std::move(location.nodes);
-        const uint64_t patience_us = location.can_recover ? s3::kElectionWaitUs : kReplicasKnownUs;
+        const uint64_t patience_us = location.can_recover ? cluster::kElectionWaitUs : kReplicasKnownUs;
         if (router_.now_us() >= since_us + patience_us) throw ShardFailures().error(*index, shard, false);
         co_await backoff.pause();
     }

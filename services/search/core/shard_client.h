@@ -62,7 +62,7 @@ struct ShardWriteOutcome {
 
 class ShardClient {
  public:
-    // Merges `mapping` into the index's definition and returns the newest definition. Throws Error or s3::Error.
+    // Merges `mapping` into the index's definition and returns the newest definition. Throws Error or cluster::Error.
     using MappingUpdater = std::function<Task<IndexPointer>(IndexPointer index, std::string mapping)>;
 
     // `router` must outlive this, and this must outlive its tasks.

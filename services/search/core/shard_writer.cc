@@ -3,7 +3,7 @@
 #include <iterator>
 
 #include "search/index/index_definition.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/core/errors.h"
 #include "services/search/core/shard_client.h"
 #include "services/search/core/shard_delivery.h"

@@ -4,7 +4,7 @@
 
 #include "runtime/hex.h"
 #include "search/phases/coordinator.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/indexer/source_document.h"
 #include "services/shards/worker_pool.h"
 

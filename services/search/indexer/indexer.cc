@@ -27,7 +27,7 @@ Indexer::~Indexer() = default;
 
 // Requests and the catalog's own periodic read keep last_known() up to date.
 Task<> Indexer::keep_supervising() {
-    s3::Router& router = shared_.router;
+    cluster::Router& router = shared_.router;
     bool is_due = true;
     for (uint64_t next_us = 0;;) {
         co_await router.world().sleep(kSupervisorTickUs);
@@ -64,7 +64,7 @@ bool Indexer::learn_indices(const MetadataPointer& metadata) {
 }
 
 Task<> Indexer::supervise() {
-    s3::Router& router = shared_.router;
+    cluster::Router& router = shared_.router;
     // In this order, a record without an index is that of a deleted one.
     const std::map<std::string, uint64_t> versions = co_await read_source_record_versions(router);
     const MetadataPointer metadata = co_await shared_.catalog.read_latest();

@@ -72,7 +72,7 @@ Task<> SourceJob::demand_lease(bool /*is_retry*/) {
 }
 
 Task<> SourceJob::keep_running() {
-    s3::Router& router = shared_.router;
+    cluster::Router& router = shared_.router;
     SourceRecord& record = lease_.record;
     while (true) {
         co_await lease_.wait_until_held();
@@ -103,7 +103,7 @@ Task<> SourceJob::keep_running() {
 }
 
 Task<> SourceJob::run_round() {
-    s3::Router& router = shared_.router;
+    cluster::Router& router = shared_.router;
     // This precedes the poll: what a requirement that it lacks once protected is gone when the round has caught up.
     needed_ = co_await current_requirements();
     co_await poll();

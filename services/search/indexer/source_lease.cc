@@ -11,7 +11,7 @@ constexpr size_t kLeaseTokenBytes = 12;
 
 }  // namespace
 
-SourceLease::SourceLease(s3::Router& router, const std::string& uuid, SourceRecord previous)
+SourceLease::SourceLease(cluster::Router& router, const std::string& uuid, SourceRecord previous)
     : record(std::move(previous)), lease_(source_record_lease(router, uuid, &record, kLeaseValidUs)) {
     record.node = router.world().dispatcher.node_id();
     record.token = to_hex(router.world().random(kLeaseTokenBytes));

@@ -13,12 +13,12 @@ class SourceLease {
     static constexpr uint64_t kExpiryUs = 5'000'000;
 
     // Starts to take over from `previous`, the record as it was read.
-    SourceLease(s3::Router& router, const std::string& uuid, SourceRecord previous);
+    SourceLease(cluster::Router& router, const std::string& uuid, SourceRecord previous);
 
     bool is_lost() const { return lease_.is_lost(); }  // Another job has the lease, so this one must end.
     bool is_held() const { return lease_.is_held(); }
     Task<> wait_until_held() { return lease_.wait_until_held(); }
-    Task<> save();  // Stores `record` now. Throws s3::Error, also if the lease is lost.
+    Task<> save();  // Stores `record` now. Throws cluster::Error, also if the lease is lost.
 
     SourceRecord record;
 

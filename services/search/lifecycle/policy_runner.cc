@@ -7,7 +7,7 @@
 #include "runtime/planted.h"
 #include "search/index/index_changes.h"
 #include "search/index/records.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/admin/support.h"
 #include "services/search/lifecycle/conditions.h"
 #include "services/search/lifecycle/policy.h"

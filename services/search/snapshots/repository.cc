@@ -118,7 +118,7 @@ Task<s3::BucketPointer> Repository::authorized_bucket(const char* action, std::s
         s3::BucketPointer bucket = co_await call_.shared.objects.buckets().find(bucket_);
         authorize_object(call_, *bucket, action, prefix_ + key);
         co_return bucket;
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         if (error.code != s3::kNoSuchBucket) throw;
     }
     fail(500, kRepositoryFailure, "[", name_, "] the bucket [", bucket_, "] does not exist in this cluster");
@@ -175,7 +175,7 @@ Task<std::string> Repository::put(std::string key, std::string content, std::opt
     co_await writer.write(content);
     try {
         co_await writer.commit(step);
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         if (error.code != s3::kPreconditionFailed && error.code != s3::kNoSuchKey) throw;
         co_return std::string();
     }

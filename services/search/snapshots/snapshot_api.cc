@@ -3,7 +3,7 @@
 
 #include "search/base/values.h"
 #include "search/index/records.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/admin/cat_table.h"
 #include "services/search/admin/cluster_view.h"
 #include "services/search/snapshots/snapshot.h"

@@ -41,7 +41,7 @@ bool rows_of_prefix(const pb::Group& group, const std::string& prefix, pb::KeyRa
 Task<s3::BucketPointer> find_source_bucket(s3::ObjectStore& store, std::string name) {
     try {
         co_return co_await store.buckets().find(std::move(name));
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         if (error.code != s3::kNoSuchBucket) throw;
     }
     co_return nullptr;
@@ -50,7 +50,7 @@ Task<s3::BucketPointer> find_source_bucket(s3::ObjectStore& store, std::string n
 // --- Changes
 
 Task<SourceChanges> BucketReader::poll() {
-    s3::Router& router = store_.router();
+    cluster::Router& router = store_.router();
     s3::BucketPointer bucket = co_await find_source_bucket(store_, name_);
     std::vector<pb::Group> groups;
     if (bucket) groups = co_await router.groups(bucket->table());
@@ -62,7 +62,8 @@ Task<SourceChanges> BucketReader::poll() {
             polls.push_back(poll_range(bucket->table(), std::move(groups[next++]), &versions, &changes));
         const Deadline deadline(router, kRangePollTimeoutUs);
         const bool is_in_time = co_await ends_before(deadline, when_all(std::move(polls)));
-        if (!is_in_time) s3::fail(s3::kUnavailable, str_cat("a key range of bucket ", name_, " does not respond"));
+        if (!is_in_time)
+            cluster::fail(cluster::kUnavailable, str_cat("a key range of bucket ", name_, " does not respond"));
     }
     if (!versions_ || versions_->size() != versions.size()) changes.is_lost = true;
     versions_ = std::move(versions);

@@ -70,7 +70,7 @@ struct DirectoryReader::Level {
 // Asks the client's actor directly, because the Router would throw for all statuses but one. poll() has started it.
 Task<pb::QueryResult> DirectoryReader::ask(Message query) {
     Message reply = co_await router_.ask_node("", pb::ACTOR_CLIENT, 0, std::move(query));
-    if (!is_gone(s3::status_of(reply))) s3::demand(s3::status_of(reply));
+    if (!is_gone(cluster::status_of(reply))) cluster::demand(cluster::status_of(reply));
     co_return std::move(*reply->mutable_query_result());
 }
 
@@ -269,10 +269,10 @@ Task<> DirectoryReader::read(SourceItem* item) {
     set_place(request->mutable_client_read()->mutable_at(), item->entry.parent, name_in_key(item->entry.key));
     request->mutable_client_read()->set_length(kIndexedBytesMax);
     const Message reply = co_await router_.ask_node("", pb::ACTOR_CLIENT, 0, std::move(request));
-    if (!is_gone(s3::status_of(reply))) s3::demand(s3::status_of(reply));
+    if (!is_gone(cluster::status_of(reply))) cluster::demand(cluster::status_of(reply));
     // The permissions that were recorded for the entry must be those of the bytes.
     const pb::Attributes& now = reply->client_read_reply().attributes();
-    const bool is_same = s3::status_of(reply).code() == pb::STATUS_OK && now.inode() == file.inode() &&
+    const bool is_same = cluster::status_of(reply).code() == pb::STATUS_OK && now.inode() == file.inode() &&
                          now.mode() == file.mode() && now.uid() == file.uid() && now.gid() == file.gid();
     item->content = reply.payload.to_string();
     item->state = is_same ? SourceItem::State::kRead : SourceItem::State::kReplaced;

@@ -3,7 +3,7 @@
 
 #include <optional>
 
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/sources/source_reader.h"
 
 namespace sandstore::search {
@@ -13,7 +13,7 @@ class DirectoryReader final : public SourceReader {
     static constexpr size_t kKeyBytesMax = 16'000;  // Longer paths are left out: in hexadecimal, a key is one term.
 
     // `path` is absolute and has no symbolic links.
-    DirectoryReader(s3::Router& router, std::string path) : router_(router), path_(std::move(path)) {}
+    DirectoryReader(cluster::Router& router, std::string path) : router_(router), path_(std::move(path)) {}
 
     Task<SourceChanges> poll() override;
     std::string identity() const override;
@@ -34,7 +34,7 @@ class DirectoryReader final : public SourceReader {
     Task<> add_changed_names(const pb::Changes& feed, SourceChanges* changes);
     bool is_left_out(std::string_view key) const;
 
-    s3::Router& router_;
+    cluster::Router& router_;
     const std::string path_;
     uint64_t root_ = 0;   // Its inode. 0: it does not exist.
     uint64_t index_ = 0;  // Of the root group's log, at the last poll.

@@ -79,7 +79,7 @@ Task<> FileClasses::keep_refreshing() {
             co_await drop_unused();
             co_await follow_changes();
             failure_.reset();
-        } catch (const s3::Error& error) {
+        } catch (const cluster::Error& error) {
             failure_.emplace(503, "exception", error.what());
         }
         finished_ = started_;
@@ -93,7 +93,8 @@ Task<> FileClasses::follow_changes() {
         SourceChanges changes = co_await reader_.poll();
         if (changes.is_lost || needs_walk_) {
             needs_walk_ = true;
-            if (walks == kWalksPerRefreshMax) s3::fail(s3::kUnavailable, "its files change too fast to be checked");
+            if (walks == kWalksPerRefreshMax)
+                cluster::fail(cluster::kUnavailable, "its files change too fast to be checked");
             co_await walk_all();
             continue;
         }

@@ -23,7 +23,7 @@ class FileClasses {
     // Of all classes together. Beyond it the tree has one more class, which only root may read.
     static constexpr size_t kBytesMax = 32 << 10;
 
-    FileClasses(s3::Router& router, std::string path) : router_(router), reader_(router, std::move(path)) {}
+    FileClasses(cluster::Router& router, std::string path) : router_(router), reader_(router, std::move(path)) {}
 
     // Makes classes() and identity() include every change before the call. Concurrent calls share the work, which
     // continues after a timeout. Throws Error, with status 503 for a timeout.
@@ -43,7 +43,7 @@ class FileClasses {
     Task<> add(std::vector<SourceEntry> entries, Examples* examples);
     Task<std::string> class_of(const pb::Attributes& attributes);
 
-    s3::Router& router_;
+    cluster::Router& router_;
     DirectoryReader reader_;
     Examples examples_;
     bool needs_walk_ = true;

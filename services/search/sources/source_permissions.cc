@@ -71,14 +71,14 @@ Task<pb::Status> SourcePermissions::check(const Guest& guest, AttachedSource sou
     } catch (const Error& error) {
         const pb::StatusCode denial = error.status == 401 ? pb::STATUS_EPERM : pb::STATUS_EACCES;
         co_return make_status(error.type == "security_exception" ? denial : pb::STATUS_UNAVAILABLE, error.reason);
-    } catch (const s3::Error& error) {
+    } catch (const cluster::Error& error) {
         co_return make_status(pb::STATUS_UNAVAILABLE, error.what());
     }
     co_return pb::Status();
 }
 
 Task<> SourcePermissions::check_all(const Guest& guest, AttachedSource source, std::string uuid) {
-    s3::Router& router = store_.router();
+    cluster::Router& router = store_.router();
     const pb::Caller caller = account_of(guest).caller;
     if (!source.is_bucket()) {
         Need need;
@@ -118,9 +118,9 @@ Task<std::string> SourcePermissions::check_directory(pb::Caller caller, std::str
     bool is_listed = false;
     try {
         const Message reply = co_await store_.router().ask_root(std::move(request), pb::STATUS_EACCES);
-        is_listed = s3::status_of(reply).code() == pb::STATUS_OK;
-    } catch (const s3::Error& error) {
-        if (error.code != s3::kInternalError) throw;  // Such as ENOENT and ENOTDIR.
+        is_listed = cluster::status_of(reply).code() == pb::STATUS_OK;
+    } catch (const cluster::Error& error) {
+        if (error.code != cluster::kInternalError) throw;  // Such as ENOENT and ENOTDIR.
     }
     if (!is_listed) deny_source("the user cannot list the directory");
     const std::shared_ptr<FileClasses> tree = classes_of(directory);

@@ -1,7 +1,7 @@
 // Reads a directory tree or a bucket prefix as one ordered set of keys, and follows its changes.
 //
 // An object's key is its name. A file's key is its path below the directory with kKeySeparator for each slash, so that
-// a depth-first walk visits the keys in byte order. Tasks throw s3::Error or Error.
+// a depth-first walk visits the keys in byte order. Tasks throw cluster::Error or Error.
 // The reader must outlive them.
 #pragma once
 

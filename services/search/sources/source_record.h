@@ -1,5 +1,5 @@
 // The state of an attached index's job: the row source/UUID of the table search:tasks, as JSON. It is also the job's
-// lease. The table can be lost without harm. Tasks throw s3::Error.
+// lease. The table can be lost without harm. Tasks throw cluster::Error.
 #pragma once
 
 #include <cstdint>
@@ -41,8 +41,8 @@ struct SourceRecord {
 };
 
 // A row that is missing, or of an unknown format, gives the defaults.
-Task<SourceRecord> read_source_record(s3::Router& router, std::string uuid);
-Task<std::map<std::string, uint64_t>> read_source_record_versions(s3::Router& router);  // By the index's UUID.
+Task<SourceRecord> read_source_record(cluster::Router& router, std::string uuid);
+Task<std::map<std::string, uint64_t>> read_source_record_versions(cluster::Router& router);  // By the index's UUID.
 
 Task<> remove_source_record(cluster::Router& router, std::string uuid);
 

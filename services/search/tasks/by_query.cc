@@ -5,7 +5,7 @@
 #include "runtime/crc32c.h"
 #include "search/index/attached_source.h"
 #include "search/index/stored_scripts.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/admin/cat_table.h"
 #include "services/search/admin/support.h"
 #include "services/search/document_common.h"
@@ -174,7 +174,7 @@ class ByQueryJob {
     }
 
     Task<> throttle(uint64_t since_us, size_t documents, uint64_t pause_max_us) {
-        const s3::Router& router = call_.shared.router;
+        const cluster::Router& router = call_.shared.router;
         while (!is_finished()) {
             const uint64_t now_us = router.now_us();
             const uint64_t until_us = since_us + std::min(throttle_delay_us(documents), pause_max_us);

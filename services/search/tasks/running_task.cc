@@ -25,7 +25,7 @@ void RunningTask::demand_not_cancelled() const {
 }
 
 Task<> RunningTask::pause(uint64_t delay_us) {
-    const s3::Router& router = shared_->router;
+    const cluster::Router& router = shared_->router;
     const uint64_t until_us = router.now_us() + delay_us;
     for (uint64_t now_us = router.now_us(); now_us < until_us && !is_cancelled; now_us = router.now_us()) {
         const uint64_t slice_us = std::min(until_us - now_us, kTaskPauseSliceUs);

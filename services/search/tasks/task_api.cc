@@ -5,7 +5,7 @@
 
 #include "search/base/values.h"
 #include "search/index/attached_source.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/admin/cat_table.h"
 #include "services/search/admin/cluster_view.h"
 #include "services/search/catalog/catalog.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "search/base/values.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 
 namespace sandstore::search {
 namespace {

@@ -13,7 +13,7 @@
 #include "client/client_actor.h"
 #include "runtime/planted.h"
 #include "search/index/index_definition.h"
-#include "services/objects/router.h"
+#include "services/cluster/router.h"
 #include "services/search/core/shard_client.h"
 #include "tests/sim/search/sim_search_port.h"
 #include "tests/sim/sim_cluster.h"
@@ -138,10 +138,10 @@ class ShardRun {
 
  private:
     struct Node {
-        Node(s3::World world, std::unique_ptr<SimSearchPort> engine)
+        Node(cluster::World world, std::unique_ptr<SimSearchPort> engine)
             : port(std::move(engine)), router(std::move(world)), client(router, nullptr) {}
         std::unique_ptr<SimSearchPort> port;
-        s3::Router router;
+        cluster::Router router;
         ShardClient client;
         std::list<Task<>> tasks;
     };
@@ -199,8 +199,8 @@ class ShardRun {
         dispatcher.add_actor({{pb::ACTOR_SHARDS}, [limits] { return std::make_unique<ShardService>(limits); }});
         const auto random = [this](size_t bytes) { return str_cat(dice_.next(), dice_.next()).substr(0, bytes); };
         nodes_.try_emplace(id,
-                           s3::World{dispatcher, addresses_, [] { return std::make_unique<ClientActor>(); },
-                                     std::bind_front(&ShardRun::sleep, this), random},
+                           cluster::World{dispatcher, addresses_, [] { return std::make_unique<ClientActor>(); },
+                                          std::bind_front(&ShardRun::sleep, this), random},
                            std::move(port));
     }
 
