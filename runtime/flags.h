@@ -38,7 +38,7 @@ struct ValueRule {
 
 ValueRule one_of(std::vector<std::string> choices);
 ValueRule number_between(int64_t least, int64_t most, std::string_view unit = "");
-ValueRule size_between(uint64_t least_bytes, uint64_t most_bytes);  // "4096", "64KiB", "8MiB", "1GiB"; also K, M, G.
+ValueRule size_between(uint64_t least_bytes, uint64_t most_bytes);  // "4096", "64KiB", "8M", "10 GB"; all binary.
 ValueRule listen_address();                                         // "host:port" or ":port".
 ValueRule host_and_port();                                          // "host:port"; the host must be there.
 ValueRule host_and_port_list();                                     // Comma separated; http:// in front is fine.
