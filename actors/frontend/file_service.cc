@@ -217,6 +217,11 @@ Outcome FileService::check(const pb::Query& query) const {
 Outcome FileService::check_level(const pb::Mutation& mutation) const {
     if (level_0_ && !fits_level_0(mutation)) return {pb::STATUS_INVALID_ARGUMENT, kNotAtLevel0};
     if (usable_level() >= level_needed(mutation)) return {};
+    if (configuration_.voters().empty()) {  // Only Raft announces a configuration, and with it a level.
+        return {pb::STATUS_INVALID_ARGUMENT,
+                "this operation requires a higher feature level, and so Raft: a node with --replicator=noop serves "
+                "only basic file operations"};
+    }
     if (log_is_new_) {
         return {pb::STATUS_UNAVAILABLE,
                 "the cluster is new, and its leader does not yet know the feature levels of all initial members; start "
