@@ -56,7 +56,7 @@ class ChunkNodes {
     // A chunk was placed there: it counts as load until the node, which must be known, reports.
     void promise(std::string_view node, uint64_t chunk_bytes);
 
-    const Nodes& all() const { return nodes_; }  // Members and others, by id.
+    const Nodes& all() const { return nodes_; }                // Members and others, by id.
     std::string_view address_of(std::string_view node) const;  // Empty: unknown.
     uint32_t copies_of(uint32_t wanted) const;                 // No more than there are members.
     bool all_take_parts(const pb::ChunkPlace& place) const;    // The nodes there.

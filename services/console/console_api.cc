@@ -92,7 +92,7 @@ Task<> ConsoleApi::dispatch(Call& call) {
         if (body.find_first_not_of("{} \r\n") != std::string::npos)
             fail(cluster::kInvalidArgument, "this request takes no body");
     }
-    co_await reserve_request_memory(call, route.path);
+    co_await reserve_request_memory(call, route.paths);
     co_await route.run(call);
 }
 
