@@ -1,6 +1,7 @@
 // The methods of lists, sets and maps.
 #include <algorithm>
 #include <array>
+#include <optional>
 
 #include "search/script/methods.h"
 

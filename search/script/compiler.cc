@@ -1,6 +1,7 @@
 // A recursive descent parser for Painless. It resolves names as it goes, and typing.h gives each node its type.
 #include <algorithm>
 #include <optional>
+#include <tuple>
 
 #include "search/script/lexer.h"
 #include "search/script/typing.h"
