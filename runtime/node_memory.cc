@@ -9,6 +9,8 @@ namespace {
 constexpr uint64_t kShareMebibyte = uint64_t{1} << 20;
 constexpr uint64_t kGuaranteedShareDivisor = 8;
 constexpr uint64_t kFirstReservationBytesMax = 4 * kShareMebibyte;  // Granted to an idle use, however small its share.
+// Requests that wait are large. Starting many at once would keep the loop from the other services.
+constexpr size_t kGrantsPerLoopTurn = 2;
 constexpr uint64_t kCacheFloorDivisor = 16;
 constexpr uint64_t kCacheStepBytesMax = 32 * kShareMebibyte;  // Evicting more at once would hold up the loop.
 constexpr uint64_t kUnchargedBytesMin = 16 * kShareMebibyte;  // The program itself.
@@ -146,11 +148,18 @@ void NodeMemory::resume_waiters() {
     const auto now = std::chrono::steady_clock::now();
     for (Account& own : accounts_) {
         // A resumed coroutine may queue again, and must not keep the loop here.
-        for (size_t turns = own.waiters.size(); turns > 0 && !own.waiters.empty(); --turns) {
+        for (size_t turns = own.waiters.size(), granted = 0; turns > 0 && !own.waiters.empty(); --turns) {
+            if (granted == kGrantsPerLoopTurn) {
+                wake();
+                break;
+            }
             MemoryWait& first = *own.waiters.front();
-            if (!first.try_grant()) {
-                if (now < first.deadline_) break;
+            if (first.try_grant()) {
+                ++granted;
+            } else if (now >= first.deadline_) {
                 ++own.refusals;
+            } else {
+                break;
             }
             const std::coroutine_handle<> waiter = first.waiter_;
             first.leave_queue();

@@ -18,7 +18,8 @@ namespace {
 
 constexpr uint64_t kIdleSampleUs = 200'000;
 constexpr uint64_t kBusySampleUs = 20'000;  // While requests wait, or a third of the memory is in use.
-constexpr uint64_t kTrimEveryUs = 500'000;
+constexpr uint64_t kUrgentTrimEveryUs = 500'000;
+constexpr uint64_t kTrimEveryUs = 5'000'000;  // A trim locks each arena for a while.
 constexpr uint64_t kSmallNodeBytes = NodeMemory::kSmallLimitBytes;
 constexpr uint64_t kStackAndCodeBytes = uint64_t{16} << 20;  // The part of the program's file that is in use.
 
@@ -115,7 +116,7 @@ void MemorySampler::sample() {
 // Free pages inside the heap count against the limit until they are trimmed, which takes too long for the loop.
 void MemorySampler::trim_heap() {
     const bool is_running = trim_.valid() && trim_.wait_for(std::chrono::seconds(0)) == std::future_status::timeout;
-    if (is_running || since_trim_us_ < kTrimEveryUs) return;
+    if (is_running || since_trim_us_ < (node_memory().is_short() ? kUrgentTrimEveryUs : kTrimEveryUs)) return;
     since_trim_us_ = 0;
     return_freed_memory();
     trim_ = std::async(std::launch::async | std::launch::deferred, malloc_trim, 0);
