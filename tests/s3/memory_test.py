@@ -98,7 +98,7 @@ class MemoryLimit(S3Test):
             s3.put(f"bucket/{number}", os.urandom(4096))
             with open(f"{tree}/{number}", "wb") as file:
                 file.write(os.urandom(4096))
-        cluster.fs("put", "-r", tree, "/tree")
+        cluster.fs("sync", tree, ":/tree")
         self.assertEqual(gauge(cluster.nodes[0], "full"), 0)
 
     def test_inline_content_of_all_buckets_and_gateways_stays_within_its_limit(self):

@@ -33,6 +33,7 @@ VALUE = LARGE[:1_000_000]
 VALUES = 4
 DOCUMENT = {"text": "a line of text. " * 30_000}
 DOCUMENTS = 40
+WAITS = "sandstore_memory_share_waits_total"
 BROKEN = (OSError, http.client.HTTPException)
 AGGREGATION = {"size": 0, "aggs": {"users": {"terms": {"field": "user", "order": {"pages": "desc"}}, "aggs": {
     "pages": {"cardinality": {"field": "page"}}, "ms": {"percentiles": {"field": "ms"}}}}}}
@@ -128,8 +129,13 @@ class Overload:
                                        for number in range(first, first + 5000)})
             search.await_green("_all")
 
-    def slow_clients(self, port, count, request):
-        """Clients that send `request(number)` as far as the node takes it, and read nothing."""
+    def slow_clients(self, port, count, request, share=None):
+        """Clients that send `request(number)` as far as the node takes it, and read nothing. With the name of a memory
+        `share`, they stay at least until each has a response or some have had to wait for that share."""
+        def waits():
+            return share and sum(by_label(node, WAITS)[share] for node in self.cluster.running())
+
+        waits_before = waits()
         with contextlib.ExitStack() as stack:
             selector = stack.enter_context(selectors.DefaultSelector())
             for number in range(count * self.scale):
@@ -139,7 +145,8 @@ class Overload:
                     client.connect(("127.0.0.1", getattr(self.node(number), port)))
                     client.setblocking(False)
                     selector.register(client, selectors.EVENT_WRITE, memoryview(request(number)))
-            while events := selector.select(self.quiet_s):
+            while (events := selector.select(self.quiet_s)) or (
+                    share and selector.get_map() and waits() == waits_before):
                 for key, _ in events:
                     try:
                         rest = key.data[key.fileobj.send(key.data):] if key.data else None
@@ -182,7 +189,7 @@ class Overload:
                           lambda number: raw_request(line, **self.console(number).session))
 
     def load_s3(self):
-        self.slow_clients("s3_port", 300, lambda number: self.s3(number).raw_head("GET", "heavy/large"))
+        self.slow_clients("s3_port", 450, lambda number: self.s3(number).raw_head("GET", "heavy/large"), "transfers")
         self.slow_clients("s3_port", 200, lambda number: self.s3(number).raw_head(
             "PUT", "heavy/never", content_length=len(LARGE)) + LARGE[:100_000])
         self.slow_clients("s3_port", 30, lambda number: self.s3(number).raw_head("GET", "heavy"))
@@ -201,7 +208,7 @@ class Overload:
 
     def load_etcd(self):
         values = {"key": b64(b"v"), "range_end": b64(b"w")}
-        self.slow_clients("etcd_port", 150, lambda _: raw_request("POST /v3/kv/range", values))
+        self.slow_clients("etcd_port", 150, lambda _: raw_request("POST /v3/kv/range", values), "etcd_requests")
         watch = raw_request("POST /v3/watch", {"create_request": {**values, "start_revision": 1}})
         self.slow_clients("etcd_port", 150, lambda _: watch)
         value = b64(VALUE[:4000])

@@ -1,5 +1,5 @@
 """A short form of bench/overload: one node with 256 MiB, no cgroup and no timing checks."""
-from overload_kit import SERVICES, Overload, by_label, peak_mib
+from overload_kit import SERVICES, WAITS, Overload, by_label, peak_mib
 
 # isort: split
 import harness
@@ -27,7 +27,7 @@ class OverloadedNode(ClusterTest):
         wait_until("the requests' memory is released", released)
         self.assertEqual(overload.lost_writes(), [])
         self.assertTrue(overload.checks, "no write was acknowledged")
-        waits = by_label(node, "sandstore_memory_share_waits_total")
+        waits = by_label(node, WAITS)
         self.assertTrue(waits["transfers"] and waits["etcd_requests"], waits)
 
 
