@@ -45,7 +45,11 @@ void StatusService::receive(Message message, Context& context) {
             repair_state_ = std::move(*message->mutable_repair_state());
             return;
         case pb::Envelope::kMemoryStatus:
-            memory_ = std::move(*message->mutable_memory_status());
+            if (message->memory_status().has_account()) {
+                memory_account_ = message->memory_status().account();
+            } else {
+                memory_ = std::move(*message->mutable_memory_status());
+            }
             return;
         case pb::Envelope::kMembershipChanged:
         case pb::Envelope::kStatusReply:

@@ -131,6 +131,7 @@ class StatusService final : public Actor {
     uint64_t own_stats_at_us_ = 0;                       // When this node's came last; 0: none yet.
     pb::RepairState repair_state_;
     pb::MemoryStatus memory_;
+    pb::MemoryAccountStatus memory_account_;
     pb::CopiesReport copies_report_;  // Without rounds unless this node leads.
     pb::GroupsHere groups_here_;
     std::set<std::string> peers_up_;

@@ -27,6 +27,7 @@
 #include "services/status/readiness.h"
 #include "services/status/status_json.h"
 
+DEFINE_bool(memory_shares, false, "also show the memory limit of each node and the use of its shares");
 DEFINE_bool(state_hash, false, "also compute a hash of each node's replicated state");
 DEFINE_string(http, ":9400", "HTTP address of the node");
 DEFINE_bool(maintenance, false, "check instead whether the node can be stopped safely now");
@@ -52,7 +53,7 @@ const CommandSpec& status_spec() {
         .name = "status",
         .summary = "Show the state of the cluster: leader, term and each node.",
         .usage = "sandstore status [flags]",
-        .groups = {cluster_flags(), {"Output", {"json", "state_hash", "status_timeout"}}},
+        .groups = {cluster_flags(), {"Output", {"json", "state_hash", "memory_shares", "status_timeout"}}},
         .notes = "Exit status: 0 if a node responded, 1 otherwise.",
     };
     return kSpec;
@@ -166,6 +167,21 @@ void print_disks(const pb::ClusterStatus& status) {
     print_table(rows, {"CHUNKS", "STORED", "FREE"});
 }
 
+void print_memory(const pb::ClusterStatus& status) {
+    std::vector<std::vector<std::string>> rows = {{"NODE", "MEMORY", "USED", "LIMIT"}};
+    for (const pb::NodeStatus& node : status.nodes()) {
+        if (!node.memory().has_account()) continue;
+        const pb::MemoryAccountStatus& account = node.memory().account();
+        rows.push_back({node.id(), "all", format_bytes(account.used_bytes()), format_bytes(account.limit_bytes())});
+        for (const pb::MemoryAccountStatus::Share& share : account.shares()) {
+            rows.push_back(
+                {node.id(), share.use(), format_bytes(share.used_bytes()), format_bytes(share.limit_bytes())});
+        }
+    }
+    std::puts("");
+    print_table(rows, {"USED", "LIMIT"});
+}
+
 // Only if some node has other than the default roles, or holds search shards.
 void print_roles(const pb::ClusterStatus& status) {
     std::vector<std::vector<std::string>> rows = {{"NODE", "ROLES", "TIER", "SHARDS", "LIMIT", "WITNESSES"}};
@@ -197,6 +213,7 @@ void print_status(const pb::ClusterStatus& status) {
     print_table(rows, {"TERM", "COMMITTED", "APPLIED", "LAG", "SNAPSHOT", "CHUNKS", "STORED", "FREE", "UPTIME"});
     print_disks(status);
     print_roles(status);
+    if (FLAGS_memory_shares) print_memory(status);
     if (const std::string hint = feature_hint(status); !hint.empty()) std::printf("\n%s\n", hint.c_str());
     if (const Verdict verdict = cluster_serves(status); !verdict.yes) std::printf("\n%s\n", verdict.why.c_str());
     if (const Verdict verdict = copies_are_intact(status); !verdict.yes) std::printf("\n%s\n", verdict.why.c_str());

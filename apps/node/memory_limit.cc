@@ -159,8 +159,27 @@ AvailableMemory MemoryLimitWatcher::available_memory() {
     return available;
 }
 
+void MemoryLimitWatcher::report_account() {
+    const NodeMemory& memory = node_memory();
+    Message message;
+    pb::MemoryAccountStatus& account = *message->mutable_memory_status()->mutable_account();
+    account.set_used_bytes(memory.used());
+    account.set_limit_bytes(memory.limit());
+    for (size_t number = 0; number < kMemoryUses; ++number) {
+        const auto use = static_cast<MemoryUse>(number);
+        pb::MemoryAccountStatus::Share& share = *account.add_shares();
+        share.set_use(std::string(name_of(use)));
+        share.set_used_bytes(memory.used(use));
+        share.set_limit_bytes(memory.share(use));
+    }
+    message->set_to_actor(pb::ACTOR_STATUS);
+    message->set_from_actor(pb::ACTOR_EXTERNAL);
+    host_.deliver(std::move(message));
+}
+
 void MemoryLimitWatcher::check() {
     timer_.start_us(kLimitCheckIntervalUs);
+    if (checks_ % kChecksPerCgroupRead == 1) report_account();
     const AvailableMemory available = available_memory();
     const uint64_t change = std::max(available.bytes, sent_.bytes) - std::min(available.bytes, sent_.bytes);
     if (checks_++ != 0 && change <= available.bytes / kIgnoredChangeShare) return;

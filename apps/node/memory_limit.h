@@ -37,8 +37,8 @@ AvailableMemory machine_memory(std::optional<uint64_t> flag_bytes);
 void fill_memory_limits(std::optional<uint64_t> wanted_bytes, const AvailableMemory& available,
                         pb::ResourceLimits* limits);
 
-// Gives the limits to the node's memory account and to the ResourceMonitor, at once and whenever they change. Loop
-// thread only.
+// Gives the limits to the node's memory account and to the ResourceMonitor, at once and whenever they change, and
+// reports the account to the StatusService. Loop thread only.
 class MemoryLimitWatcher {
  public:
     // `limits` has all fields but those about memory.
@@ -46,6 +46,7 @@ class MemoryLimitWatcher {
 
  private:
     void check();
+    void report_account();
     AvailableMemory available_memory();
 
     PortHost& host_;

@@ -202,6 +202,23 @@ Json::Value scrub_json(const pb::ScrubState& scrub) {
     return json;
 }
 
+Json::Value memory_account_json(const pb::MemoryAccountStatus& account) {
+    const auto usage = [](const auto& of) {
+        Json::Value json(Json::objectValue);
+        json["used_bytes"] = number(of.used_bytes());
+        json["limit_bytes"] = number(of.limit_bytes());
+        return json;
+    };
+    Json::Value json = usage(account);
+    json["shares"] = Json::Value(Json::arrayValue);
+    for (const pb::MemoryAccountStatus::Share& share : account.shares()) {
+        Json::Value line = usage(share);
+        line["use"] = share.use();
+        json["shares"].append(std::move(line));
+    }
+    return json;
+}
+
 Json::Value node_json(const pb::NodeStatus& node) {
     Json::Value json(Json::objectValue);
     json["id"] = node.id();
@@ -247,6 +264,7 @@ Json::Value node_json(const pb::NodeStatus& node) {
     json["state_memory_bytes"] = number(node.memory().used_bytes());
     json["state_memory_limit_bytes"] = number(node.memory().limit_bytes());
     json["memory_full"] = node.memory().full();
+    json["memory"] = node.memory().has_account() ? memory_account_json(node.memory().account()) : Json::Value();
     json["disk_slow"] = node.raft().disk_slow();
     json["repair_problem"] = node.repair().problem();
     json["deletions_stopped"] = node.repair().deletions_stopped();

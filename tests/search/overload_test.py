@@ -29,6 +29,10 @@ class OverloadedNode(ClusterTest):
         self.assertTrue(overload.checks, "no write was acknowledged")
         waits = by_label(node, WAITS)
         self.assertTrue(waits["transfers"] and waits["etcd_requests"], waits)
+        memory = cluster.status()["nodes"][0]["memory"]
+        self.assertEqual(memory["limit_bytes"], LIMIT_MIB << 20)
+        self.assertEqual({share["use"] for share in memory["shares"]}, set(waits))
+        self.assertRegex(cluster.sandstore("status", "--memory-shares").stdout.decode(), r"node-1 +search_cache ")
 
 
 if __name__ == "__main__":

@@ -22,13 +22,16 @@ import { actions, badge, button, card, heading, named, polled, progress, table, 
  * @property {{chunks: number, ranges: number}} [remaining]
  * @property {number} disk_total_bytes
  * @property {number} disk_free_bytes
+ * @property {MemoryUsage & {shares: (MemoryUsage & {use: string})[]} | null} [memory]
  * @property {{requests_per_second: number} | null} figures
  * @property {{yes: boolean, why: string}} may_be_stopped
  *
+ * @typedef {{used_bytes: number, limit_bytes: number}} MemoryUsage
  * @typedef {{kind: string, moved_bytes?: number, left_bytes?: number, seconds_left?: number | null}} Job
  */
 
 const DISK_NEARLY_FULL = 0.9;
+const MEMORY_SHORT = 0.8;
 
 /** For each draining node, the most work that was seen to remain. @type {Map<string, number>} */
 const drainTotals = new Map();
@@ -57,6 +60,17 @@ export function diskUsage({ id, disk_total_bytes: total, disk_free_bytes: free }
       h("small", "", `${size(free)} free`),
     )
   );
+}
+
+/** The node's memory, and the three shares of it that hold the most. @param {ClusterNode} node */
+function memoryUsage({ id, memory }) {
+  if (!memory) return false;
+  const { used_bytes: used, limit_bytes: limit } = memory;
+  const largest = memory.shares.filter((share) => share.used_bytes > 0).sort((a, b) => b.used_bytes - a.used_bytes);
+  const amount = (/** @type {MemoryUsage} */ usage) => `${size(usage.used_bytes)} of ${size(usage.limit_bytes)}`;
+  const bar = progress(`Memory in use on ${id}`, used, limit, used > MEMORY_SHORT * limit ? "bad" : "");
+  const shares = largest.slice(0, 3).map((share) => `${share.use.replace("_", " ")} ${amount(share)}`);
+  return [h("div", "usage", bar, h("small", "", amount(memory))), h("small", "", shares.join(" · "))];
 }
 
 /** @param {ClusterNode} node */
@@ -216,6 +230,7 @@ export async function nodesPage(route) {
               },
               { title: "State", cell: (node) => [stateBadge(node), details(node)] },
               { title: "Disk", cell: diskUsage, style: "wide-only" },
+              { title: "Memory", cell: memoryUsage, style: "wide-only" },
               { title: "Actions", cell: nodeActions, style: "tools" },
             ],
             null,
