@@ -141,7 +141,7 @@ void ShardReplica::finish_rebuild(const pb::ShardJobDone& done, Context& context
 void ShardReplica::keep_tail(Context& context) {
     if (!copy_ && (applied_ >= head_.batches || needs_rebuild() || cannot_flush())) needs_tail_ = false;
     if (!needs_tail_ || !activities_[kKeepTail].is_idle()) return;
-    activities_[kKeepTail].pause = context.arm_timer(kCopyTimeoutUs / 4, kKeepTail, record_.id());
+    activities_[kKeepTail].pause = context.arm_timer(kTrimPatienceUs / 4, kKeepTail, record_.id());
     pb::ShardCall call;
     call.set_group(record_.id());
     call.set_kind(pb::ShardCall::READ_FILE);

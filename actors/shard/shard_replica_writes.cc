@@ -139,7 +139,9 @@ void ShardReplica::on_trim(const pb::ShardTrim& trim, Context& context) {
 // that is copying is waited for, or its copy would never catch up.
 uint64_t ShardReplica::awaited_from(const Context& context) {
     if (trim_ && context.now_us() >= trim_->until_us) trim_.reset();
-    if (!trim_ || context.now_us() < keeps_tail_until_us_) return 0;
+    // Writes are held meanwhile, so a copy counts only as long as its replica keeps asking for the tail.
+    const bool is_copying = context.now_us() + kCopyTimeoutUs < keeps_tail_until_us_ + kTrimPatienceUs;
+    if (!trim_ || is_copying) return 0;
     return context.now_us() < trim_->forced_from_us ? copies_.dropped() : trim_->batches;
 }
 
