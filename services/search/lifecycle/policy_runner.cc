@@ -240,8 +240,13 @@ Task<int64_t> PolicyRunner::claim_round() {
     pb::ChangeRows request;
     TaskTable::add_condition(&request, kPolicyRoundRow, row.version());
     TaskTable::add_put(&request, kPolicyRoundRow, Json::object({{"round", round}, {"time_us", now_us}}));
-    const pb::RowsChanged changed = co_await table.change(std::move(request));
-    co_return changed.refused() ? 0 : round;
+    try {
+        const pb::RowsChanged changed = co_await table.change(std::move(request));
+        if (changed.refused()) round = 0;
+    } catch (const std::exception&) {
+        if (current_error().status != 429) throw;  // A round may free space, and rounds may overlap.
+    }
+    co_return round;
 }
 
 Task<> PolicyRunner::run_round() {
