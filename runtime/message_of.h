@@ -104,6 +104,8 @@ namespace sandstore {
     X(ShardCopyState, shard_copy_state)              \
     X(ShardJob, shard_job)                           \
     X(ShardJobDone, shard_job_done)                  \
+    X(ShardTrim, shard_trim)                         \
+    X(JobHealth, job_health)                         \
     X(ClusterFacts, cluster_facts)                   \
     X(ClusterView, cluster_view)                     \
     X(StartPoller, start_poller)                     \
