@@ -249,7 +249,8 @@ Task<int64_t> PolicyRunner::claim_round() {
         const bool is_claimed = co_await lease.renew();
         if (!is_claimed) round = 0;
     } catch (const cluster::Error& error) {
-        if (error.code != cluster::kNoSpace) throw;  // A round may free space, and rounds may overlap.
+        // A round may free space, and rounds may overlap.
+        if (error.code != cluster::kNoSpace && error.code != cluster::kOverloaded) throw;
     }
     co_return round;
 }
