@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "search/mapping/mapping.h"
+#include "search/time/calendar.h"
 
 namespace sandstore::search {
 namespace {
@@ -20,8 +21,9 @@ painless::Value script_value_of(const Field* field, int64_t stored) {
     if (field->is_floating()) return Value::of_double(double_of_sortable(stored));
     if (field->type == FieldType::kBoolean) return Value::of_bool(stored != 0);
     if (field->type != FieldType::kDate) return Value::of_long(stored);
-    if (field->type_name != "date") painless::refuse("reading [", field->path, "] of type [", field->type_name, "]");
-    return Value::of_integer(painless::Type::kDate, stored);
+    Value date = Value::of_integer(painless::Type::kDate, field->has_nanos ? stored / kNanosPerMilli : stored);
+    if (field->has_nanos) date.nanos = static_cast<int32_t>(stored % kNanosPerMilli);
+    return date;
 }
 
 painless::Value script_vector_of(std::string_view bytes, painless::Machine* machine) {

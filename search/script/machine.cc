@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "search/base/values.h"
+#include "search/time/calendar.h"
 #include "search/time/date_format.h"
 
 namespace sandstore::search::painless {
@@ -38,7 +39,9 @@ std::string scalar_text(Value value) {
     if (value.type == Type::kDayOfWeek) return kDays[value.integer - 1];
     if (value.type != Type::kDate) refuse("the text of a value of type [", type_name(value.type), "]");
     static const DateFormat kFormat;
-    return kFormat.format(value.integer);
+    if (value.nanos == 0) return kFormat.format(value.integer);
+    static const DateFormat kNanosFormat("strict_date_optional_time_nanos");
+    return kNanosFormat.format_nanos(value.integer * kNanosPerMilli + value.nanos);
 }
 
 }  // namespace
@@ -166,7 +169,7 @@ bool Machine::equals(Value a, Value b) {
             refuse("comparing the entries of maps");
         default:
             if (is_primitive(a.type) || (a.type >= Type::kDate && a.type <= Type::kDayOfWeek)) {
-                return a.integer == b.integer;
+                return a.integer == b.integer && a.nanos == b.nanos;
             }
             return a.object == b.object;
     }

@@ -32,10 +32,22 @@ Value epoch_seconds(const Invocation& call) {
     return Value::of_long(divide_down(call.self.integer, kMillisPerSecond));
 }
 
+Value nano_of_second(const Invocation& call) {
+    return Value::of_int(remainder_down(call.self.integer, kMillisPerSecond) * kNanosPerMilli + call.self.nanos);
+}
+
+Value instant_of(const Invocation& call) {
+    Value instant = call.self;
+    instant.type = Type::kInstant;
+    return instant;
+}
+
 template <bool IsBefore>
 Value is_ordered_in_time(const Invocation& call) {
     if (call.arguments[0].is_null()) throw_java(kNullPointer, "cannot compare a date with null");
-    return Value::of_bool(IsBefore ? call.self.integer < call.integer(0) : call.self.integer > call.integer(0));
+    const std::pair own(call.self.integer, call.self.nanos);
+    const std::pair other(call.integer(0), call.arguments[0].nanos);
+    return Value::of_bool(IsBefore ? own < other : own > other);
 }
 
 // Calls `visit` with the values of the query's vector and the document's, which the k-NN plugin takes as floats.
@@ -144,7 +156,7 @@ std::vector<Method> date_methods() {
     return {
         {kDate, "getMillis", {}, kLong, epoch_millis},
         {kDate, "toEpochSecond", {}, kLong, epoch_seconds},
-        {kDate, "toInstant", {}, kInstant, [](Call c) { return Value::of_integer(kInstant, c.self.integer); }},
+        {kDate, "toInstant", {}, kInstant, instant_of},
         {kDate, "getYear", {}, kInt, [](Call c) { return Value::of_int(date_of_days(days_of(c)).year); }},
         {kDate, "getMonthValue", {}, kInt, [](Call c) { return Value::of_int(date_of_days(days_of(c)).month); }},
         {kDate, "getDayOfMonth", {}, kInt, [](Call c) { return Value::of_int(date_of_days(days_of(c)).day); }},
@@ -159,10 +171,12 @@ std::vector<Method> date_methods() {
         {kDate, "getHour", {}, kInt, time_part<kMillisPerHour, 24>},
         {kDate, "getMinute", {}, kInt, time_part<kMillisPerMinute, 60>},
         {kDate, "getSecond", {}, kInt, time_part<kMillisPerSecond, 60>},
+        {kDate, "getNano", {}, kInt, nano_of_second},
         {kDate, "isBefore", {kDate}, kBoolean, is_ordered_in_time<true>},
         {kDate, "isAfter", {kDate}, kBoolean, is_ordered_in_time<false>},
         {kInstant, "toEpochMilli", {}, kLong, epoch_millis},
         {kInstant, "getEpochSecond", {}, kLong, epoch_seconds},
+        {kInstant, "getNano", {}, kInt, nano_of_second},
         {kDayOfWeek, "getValue", {}, kInt, [](Call c) { return Value::of_int(c.self.integer); }},
     };
 }

@@ -99,6 +99,7 @@ struct Value {
     bool is_null() const { return type == Type::kNull; }
 
     Type type = Type::kNull;
+    int32_t nanos = 0;  // Of a date or an instant, within its millisecond.
     union {
         int64_t integer = 0;  // Booleans, integral types, days of the week, and dates and instants in milliseconds.
         double real;          // A float is stored exactly.
