@@ -32,12 +32,12 @@ std::unique_ptr<Aggregator> Aggregator::make(const Spec& spec, bool has_one_owne
 Aggregator::Aggregator(const Spec& spec, Collection* collection)
     : spec_(spec), collection_(collection), budget_(collection->budget) {
     if (spec.has_field()) source_ = make_source(spec);
-    if (spec.script && spec.script->uses_score()) collection->needs_scores = true;
 }
 
 std::unique_ptr<ValueSource> Aggregator::make_source(const Spec& spec) {
     auto source = std::make_unique<ValueSource>(spec, collection_->context);
     collection_->bindings[spec.id] = &source->binding();
+    if (spec.script && spec.script->uses_score()) collection_->needs_scores = true;
     return source;
 }
 

@@ -61,7 +61,6 @@ class MultiTermsAggregator final : public BucketAggregator {
         for (Column& column : columns_) {
             column.source->open(*segment_at(segment).reader);
             column.by_ordinal.clear();
-            if (column.source->is_string()) grow_charged(&column.by_ordinal, column.source->ordinal_count(), budget_);
         }
     }
 
@@ -79,7 +78,10 @@ class MultiTermsAggregator final : public BucketAggregator {
 
     void route(const DocumentBatch& batch) override {
         for (Column& column : columns_) {
+            column.source->set_scores(batch.scores);
             column.batch = column.source->read(batch.documents);
+            // A script's strings get their ordinals as they are read.
+            if (column.source->is_string()) grow_charged(&column.by_ordinal, column.source->ordinal_count(), budget_);
             column.end = 0;
         }
         for (uint32_t row = 0; row < batch.documents.size(); ++row) {

@@ -189,10 +189,12 @@ class RequestParser {
                 fail(400, "x_content_parse_exception", "[", type, "] unknown field [", key, "]");
             }
             if (key == "script") {
-                if (options != info_of(spec->type).options) unsupported("a script as one of several sources of keys");
+                // Only the sources of a composite list it among their own options.
+                if (is_listed(options, "script")) unsupported("a script in a source of [composite]");
                 spec->script = Script::compile(value, ScriptContext::kAggregation);
                 continue;
             }
+            if (key == "minimum_interval" && value.is_null()) continue;  // Java clients send it when it is unset.
             if (key == "hdr") unsupported("the [hdr] method of [", type, "]");
             if (key == "sources") {
                 parse_sources(value, spec);
