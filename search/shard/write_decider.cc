@@ -13,6 +13,7 @@ namespace sandstore::search {
 namespace {
 
 constexpr std::string_view kVersionConflict = "version_conflict_engine_exception";
+constexpr std::string_view kOutOfMemory = "circuit_breaking_exception";
 constexpr uint64_t kMemoryPerSourceByteMax = 16'384;  // With n-grams of many sizes in several fields.
 constexpr int64_t kScriptStepsPerByte = 8;
 
@@ -91,7 +92,7 @@ std::string WriteDecider::decide(WriteRequest given, const IndexPointer& definit
             bytes_ += result->source.size();
             reply.results.push_back(std::move(*result));
         } catch (const Error& error) {
-            if (error.status >= 429) throw;  // The store has failed, not the item.
+            if (error.status >= 429 && error.type != kOutOfMemory) throw;  // The store has failed, not the item.
             new_fields = Json();
             reply.results.emplace_back().error = error;
             bytes_ += 2 * (error.reason.size() + error.type.size());
@@ -189,14 +190,16 @@ bool WriteDecider::run_script(const Json& request, WriteItem* item, const Curren
         context.add("_version", current.version);
         context.add("_routing", item->routing.empty() ? Json() : Json(item->routing));
     }
+    Budget budget;
     ScriptPointer script;
     std::optional<ScriptRunner> runner;
     std::optional<Error> failure;
     try {
         script = Script::compile(request, ScriptContext::kUpdate);
-        context = run_update_script(&runner.emplace(*script, nullptr), context, true);
+        context = run_update_script(&runner.emplace(*script, &budget), context, true);
     } catch (const Error& cause) {
         failure.emplace(400, "illegal_argument_exception", "failed to execute script").caused_by(cause);
+        if (cause.type == kOutOfMemory) failure = cause;
     }
     // Slow scripts end the batch early, so that the writes of other requests get their turn.
     if (runner) bytes_ += runner->steps() / kScriptStepsPerByte;

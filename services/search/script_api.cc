@@ -75,7 +75,8 @@ Task<> execute_script(Call& call) {
     }
     const auto build = [&] {
         const ScriptPointer script = Script::compile(body.get("script"), ScriptContext::kTest);
-        ScriptRunner runner(*script, nullptr);
+        Budget budget;
+        ScriptRunner runner(*script, &budget);
         const auto execute = [&](painless::Machine& machine) { return machine.text_of(runner.execute()); };
         return Json::object({{"result", runner.run(execute)}});
     };

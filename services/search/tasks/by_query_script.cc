@@ -55,11 +55,15 @@ void apply_script_to_hit(ScriptRunner* runner, const ByQueryRequest& request, Sc
 }  // namespace
 
 size_t run_by_query_script(const Script& script, const ByQueryRequest& request, std::span<ScrolledHit> hits) {
-    ScriptRunner runner(script, nullptr);
-    size_t count = 0;
-    for (int64_t steps = 0; count < hits.size() && steps < kScriptJobStepsMax; steps += runner.steps()) {
-        apply_script_to_hit(&runner, request, &hits[count++]);
-    }
+    size_t count = 0;  // A second attempt continues with the hit that ran out of memory, which is unchanged.
+    run_with_budget({}, [&](Budget* budget) {
+        ScriptRunner runner(script, budget);
+        for (int64_t steps = 0; count < hits.size() && steps < kScriptJobStepsMax; steps += runner.steps()) {
+            apply_script_to_hit(&runner, request, &hits[count]);
+            ++count;
+        }
+        return std::string();
+    });
     return count;
 }
 
