@@ -50,7 +50,9 @@ void resolve_search_pipeline(Call& call, const Metadata& metadata, std::string_v
     if (!is_hybrid && body->find("search_pipeline") == nullptr) return;
     Json pipeline = std::move((*body)["search_pipeline"]);
     body->erase("search_pipeline");
-    if (is_hybrid && pipeline.is_null()) pipeline = default_search_pipeline(call, metadata, expression);
+    // A point in time names no indices, so the default would be that of any index in the cluster.
+    if (is_hybrid && pipeline.is_null() && body->find("pit") == nullptr)
+        pipeline = default_search_pipeline(call, metadata, expression);
     if (pipeline.is_null() || pipeline.text() == kNoSearchPipeline) return;
     if (pipeline.is_string()) {
         const Json& stored = metadata.record(str_cat(kSearchPipelineRecords, pipeline.text()));

@@ -237,6 +237,10 @@ class Requests(SearchTest):
             hits = self.search.ok("POST", f"/mixed/_search{parameters}", body)["hits"]["hits"]
             self.assertEqual([(hit["_id"], round(hit["_score"], 4)) for hit in hits], [("near", 0.7), ("text", 0.3007)])
         self.assertEqual(self.search.ok("POST", "/mixed/_count", body)["count"], 2)
+        pit = {"id": self.search.ok("POST", "/events/_search/point_in_time?keep_alive=1m")["pit_id"]}
+        other = {"pit": pit, "query": {"hybrid": {"queries": [{"match_all": {}}]}}}
+        self.assertIn("needs a search pipeline",
+                      self.search.refused(400, "illegal_argument_exception", "POST", "/_search", other))
         self.search.ok("DELETE", "/_search/pipeline/mix")
         self.assertEqual(self.search.request("GET", "/_search/pipeline/mix").status, 404)
         for reason, *request in [
