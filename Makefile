@@ -151,12 +151,16 @@ test-clients: build test-search-clients ## test S3 and search with real clients;
 	@build/clients/bin/python3 -B tests/s3/api_model.py >build/clients/api_model.txt
 	@SANDSTORE_S3_MODEL=$(CURDIR)/build/clients/api_model.txt python3 -B tests/s3/model_test.py
 
-test-search-clients: build ## test search with opensearch-py, opensearch-js, LangChain and log shippers; needs npm
-	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade 'opensearch-py[async]' langchain-community
+test-search-clients: build ## test search with real clients, frameworks and log shippers; needs npm and maven
+	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade 'opensearch-py[async]' \
+	    langchain-community opensearch-haystack llama-index-vector-stores-opensearch
+	@rm -rf build/clients/search-jars && mvn -B -q -f tests/search/java/pom.xml dependency:copy-dependencies \
+	    -DoutputDirectory=$(CURDIR)/build/clients/search-jars
 	@npm install --silent --prefix build/clients @opensearch-project/opensearch
 	@tests/search/fetch-shippers build/clients/debian
 	@build/clients/bin/python3 -B tests/search/clients_test.py
 	@build/clients/bin/python3 -B tests/search/task_clients_test.py
+	@build/clients/bin/python3 -B tests/search/framework_clients_test.py
 
 test-containers: programs ## test the image, docker-compose.yaml and the README's Compose tour; needs Docker
 	@$(SETUP) --package

@@ -19,6 +19,7 @@ def fill(search):
     search.ok("PUT", "/_index_template/whole", {"index_patterns": ["l*"], "composed_of": ["part"]})
     search.ok("PUT", "/_template/old", {"index_patterns": ["old*"]})
     search.ok("PUT", "/_scripts/one", {"script": {"lang": "painless", "source": "1"}})
+    search.ok("PUT", "/_search/pipeline/mix", {"phase_results_processors": [{"normalization-processor": {}}]})
     search.ok("PUT", "/logs", {"settings": {"number_of_shards": 2}, "aliases": {"now": {"is_write_index": True}}})
     search.load("logs", {number: {"text": f"line {number}"} for number in range(50)})
     search.ok("PUT", "/logs/_doc/routed?routing=r&version=42&version_type=external", '{ "text" : "kept as is" }')
@@ -43,7 +44,8 @@ def definitions(search):
     for index in found.values():
         del index["settings"]["index"]["uuid"]
     return [found, *(search.ok("GET", f"/{path}") for path in (
-        "_cluster/settings", "_component_template", "_index_template", "_template", "_scripts/one"))]
+        "_cluster/settings", "_component_template", "_index_template", "_template", "_scripts/one",
+        "_search/pipeline"))]
 
 
 class Backups(ClusterTest):

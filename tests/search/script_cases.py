@@ -1,7 +1,8 @@
 """Requests with scripts and the answers of OpenSearch 2.19, in script_cases.jsonl. They run in order.
+application_cases.jsonl has indices and queries in the form of Temporal, Mastodon, Jaeger and Grafana.
 
 A case has "run", the source of a script for _execute, or "request" and "body". Running this file fills in "expected"
-from the OpenSearch on 127.0.0.1 at $OPENSEARCH_PEER_URL, and replaces the indices "scripts-*" there."""
+from the OpenSearch on 127.0.0.1 at $OPENSEARCH_PEER_URL, and replaces the indices "scripts-*" and "apps-*" there."""
 import json
 import os
 import pathlib
@@ -11,6 +12,7 @@ from random_scripts import PARAMS
 from search_kit import Search
 
 CASES = pathlib.Path(__file__).with_name("script_cases.jsonl")
+APPLICATION_CASES = CASES.with_name("application_cases.jsonl")
 CONTEXTS = ("aggregation_selector aggs bucket_aggregation field filter moving-function number_sort painless_test score "
             "string_sort terms_set update")
 VOLATILE = {"took", "_shards", "_primary_term", "timed_out", "max_score", "retries", "throttled_millis",
@@ -22,8 +24,8 @@ def allow_compilations(peer):
     peer.ok("PUT", "/_cluster/settings", {"transient": rates})
 
 
-def read_cases():
-    return [json.loads(line) for line in CASES.read_text().splitlines()]
+def read_cases(path):
+    return [json.loads(line) for line in path.read_text().splitlines()]
 
 
 def comparable(value):
@@ -49,10 +51,11 @@ def answer(client, case):
 def main():
     peer = Search(urllib.parse.urlsplit(os.environ["OPENSEARCH_PEER_URL"]).port)
     allow_compilations(peer)
-    peer.ok("DELETE", "/scripts-*")
-    cases = [{**case, "expected": answer(peer, case)} for case in read_cases()]
-    peer.ok("DELETE", "/scripts-*")
-    CASES.write_text("".join(json.dumps(case, ensure_ascii=False, separators=(",", ":")) + "\n" for case in cases))
+    for path in (CASES, APPLICATION_CASES):
+        peer.ok("DELETE", "/scripts-*,apps-*")
+        cases = [{**case, "expected": answer(peer, case)} for case in read_cases(path)]
+        path.write_text("".join(json.dumps(case, ensure_ascii=False, separators=(",", ":")) + "\n" for case in cases))
+    peer.ok("DELETE", "/scripts-*,apps-*")
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@ import concurrent.futures
 import json
 import unittest
 
-from script_cases import answer, read_cases
+from script_cases import APPLICATION_CASES, CASES, answer, read_cases
 from search_kit import SearchTest, ndjson
 
 EXECUTE = "/_scripts/painless/_execute"
@@ -19,7 +19,7 @@ class Scripts(SearchTest):
         return response.body["error"]
 
     def test_answers_are_those_of_opensearch(self):
-        for case in read_cases():
+        for case in read_cases(CASES) + read_cases(APPLICATION_CASES):
             with self.subTest(case=json.dumps({**case, "expected": None})):
                 self.assertEqual(json.dumps(answer(self.search, case), sort_keys=True),
                                  json.dumps(case["expected"], sort_keys=True))
@@ -87,6 +87,20 @@ class Scripts(SearchTest):
             self.assertEqual(found["hits"]["max_score"], score, function)
             self.search.refused(400, "script_exception", "POST", "/vectors/_search", search(function, [1]))
 
+    def test_hybrid_queries_run_stored_scripts_and_range_fields_are_refused(self):
+        self.search.ok("PUT", "/fused", {"mappings": {"properties": {"span": {"type": "long_range"}}}})
+        self.search.load("fused", {n: {"n": n, "span": {"gte": n}} for n in (1, 2, 5)})
+        self.search.ok("PUT", "/_scripts/by-n", {"script": {"lang": "painless", "source": "doc.n.value"}})
+        found = self.search.ok("POST", "/fused/_search", {
+            "query": {"hybrid": {"queries": [{"script_score": {"query": {"match_all": {}}, "script": {"id": "by-n"}}},
+                                             {"script": {"script": "doc.n.value == 2"}}]}},
+            "script_fields": {"n": {"script": {"id": "by-n"}}},
+            "search_pipeline": {"phase_results_processors": [{"normalization-processor": {}}]}})["hits"]["hits"]
+        self.assertEqual([(hit["fields"]["n"], hit["_score"]) for hit in found],
+                         [([2], 0.625), ([5], 0.5), ([1], 0.0005)])
+        self.search.refused(400, "script_exception", "POST", "/fused/_search",
+                            {"query": {"script": {"script": "doc.span.size() > 0"}}})
+
     def test_a_scroll_sorted_by_a_script_returns_each_document_once(self):
         for first in (0, 10):
             self.search.load("paged", {n: {"n": n} for n in range(first, first + 10)})
@@ -96,6 +110,25 @@ class Scripts(SearchTest):
             seen += [hit["_source"]["n"] for hit in page["hits"]["hits"]]
             page = self.search.ok("POST", "/_search/scroll", {"scroll": "1m", "scroll_id": page["_scroll_id"]})
         self.assertEqual(seen, sorted(range(20), key=lambda n: n % 7))
+
+
+class ScriptsOnASmallNode(SearchTest):
+    FLAGS = {"memory-limit": "128MiB"}
+
+    def test_scripts_count_against_the_memory_of_the_node_wherever_they_run(self):
+        large = "def a = new long[3500000]; "  # Within a script's own limit, but beyond the node's share for searches.
+        self.search.load("small", {1: {"n": 0}})
+        for path, body in [(EXECUTE, {"script": large + "1"}),
+                           ("/small/_search", {"query": {"script": {"script": large + "true"}}}),
+                           ("/small/_update/1", {"script": large + "ctx._source.n = 50"}),
+                           ("/small/_update_by_query", {"script": large + "ctx._source.n = 50"})]:
+            with self.subTest(path=path):
+                self.search.refused(429, "circuit_breaking_exception", "POST", path, body)
+        lines = [line for start in ("", large, "")
+                 for line in ({"update": {"_id": "1"}}, {"script": start + "ctx._source.n++"})]
+        items = self.search.ok("POST", "/small/_bulk", ndjson(*lines))["items"]
+        self.assertEqual([item["update"]["status"] for item in items], [200, 429, 200])
+        self.assertEqual(self.search.ok("GET", "/small/_source/1"), {"n": 2})
 
 
 class ReplicatedScripts(SearchTest):
