@@ -1,5 +1,6 @@
-// The HTTP port: probes, metrics, the status (http_answers.h) and the web console's files. An HttpApi adds access control
-// and the REST API. Errors are JSON. It knows no actors: its owner gives it the function that asks for the status.
+// The HTTP port: probes, metrics, the status (http_answers.h) and the web console's files. An HttpApi adds access
+// control and the REST API. Errors are JSON. It knows no actors: its owner gives it the function that asks for the
+// status.
 //
 // Probes, other requests and a mounted API each have a quota of concurrent requests, and the port has more connections
 // than these together. The remaining connections are idle or unauthenticated, and the oldest of them makes room for a
