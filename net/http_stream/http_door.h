@@ -28,7 +28,7 @@ struct RequestQuota {
     size_t used = 0;
 };
 
-// Thrown by HttpExchange::welcome(). Whoever has set the quota responds.
+// Thrown by HttpExchange::welcome(). The handler that set the quota sends the response.
 struct QuotaExhausted : ConnectionLost {
     QuotaExhausted() : ConnectionLost("too many concurrent requests") {}
 };
