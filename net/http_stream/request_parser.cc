@@ -72,6 +72,11 @@ RequestParser::~RequestParser() = default;
 
 RequestParser::Result RequestParser::feed(std::string_view* input, std::string* body) {
     const bool had_head = has_head();
+    if (!had_head) {  // Empty lines before a request are ignored (RFC 9112, section 2.2).
+        const size_t start = input->find_first_not_of("\r\n");
+        if (start == std::string_view::npos) return input->size() < kHeadBytesMax ? Result::kGood : Result::kTooLarge;
+        input->remove_prefix(start);
+    }
     // Beast's own limit begins anew with each piece that it has taken: so it gets the head whole.
     if (!had_head && input->substr(0, kHeadBytesMax).find("\r\n\r\n") == std::string_view::npos) {
         // A client of another protocol, such as TLS or the native one, is refused at its first bytes.

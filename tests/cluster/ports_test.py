@@ -215,6 +215,7 @@ class Ports(AccessTest):
         def check(port):
             client = Client(self.node, port, self.key)
             self.succeeds(client.ask(*named(port.write, "kept")))
+            client.socket.sendall(b"\r\n")  # Some clients end a body with an empty line.
             self.succeeds(client.ask(*port.read))
             client.key = None  # The connection does not remember its caller.
             self.assertIn(client.ask(*port.read).status, port.unknown)
