@@ -33,7 +33,7 @@ Target target_of(std::string_view path) {
 }
 
 std::optional<Json::Value> body_of(const pb::AccessCall& call, std::string* error) {
-    *error = "expected a JSON object of at most 32 KiB";
+    *error = "expected a JSON object of at most 48 KiB";
     if (call.json().size() > kAccessCallBytesMax) return std::nullopt;
     std::optional<Json::Value> body = parse_json(call.json().empty() ? "{}" : call.json(), error);
     return body && body->isObject() ? body : std::nullopt;
@@ -202,6 +202,10 @@ AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const Cl
     if (const std::string problem = problem_with_name(*target.kind, target.name); !problem.empty())
         return refusal(kBadRequest, problem);
     const Directory::Record* record = directory.find(target.kind->collection, target.name);
+    // DELETE ignores its body, but must not ignore a condition that cannot be read.
+    if (std::string error; method == "DELETE" && call.json().find("expected") != std::string::npos) {
+        if (!body_of(call, &error)) return refusal(kBadRequest, error);
+    }
     if (method != "GET" && !is_as_expected(call, target, record)) {
         return refusal(kRecordChanged, str_cat("the ", target.kind->noun, " ", target.name,
                                                " has changed since it was read; nothing was changed"));

@@ -302,6 +302,7 @@ class ConsoleApi(AccessTest):
                                       "expected": seen})
         for method in ("PUT", "PATCH", "DELETE"):
             call(f"{method} {record}", 412, {"document": large, "expected": seen})
+            call(f"{method} {record}", 400, b'{"expected": {', {"Content-Type": "application/json"})
         call(f"DELETE {record}", body={"expected": (seen := call(f"GET {record}"))})
         call(f"PUT {record}", 412, {"document": large, "expected": seen})
 
