@@ -245,21 +245,24 @@ Task<int64_t> PolicyRunner::claim_round() {
         return TaskTable::encode(Json::object({{"round", round}, {"time_us", now_us}}));
     };
     cluster::JobLease lease(table.rows(), std::move(terms), row.version());
-    try {
-        const bool is_claimed = co_await lease.renew();
-        if (!is_claimed) round = 0;
-    } catch (const cluster::Error& error) {
-        // A round may free space, and rounds may overlap.
-        if (error.code != cluster::kNoSpace && error.code != cluster::kOverloaded) throw;
-    }
-    co_return round;
+    const bool is_claimed = co_await lease.renew();
+    co_return is_claimed ? round : 0;
 }
 
 Task<> PolicyRunner::run_round() {
     const MetadataPointer metadata = co_await shared_.catalog.read_latest();
     const auto is_managed = [](const auto& record) { return record.second->find("managed") != nullptr; };
     if (!metadata->settings.applies_policies || std::ranges::none_of(metadata->records, is_managed)) co_return;
-    const int64_t round = co_await claim_round();
+    int64_t round = kRoundsPerRetry;
+    try {
+        round = co_await claim_round();
+    } catch (const cluster::Error& error) {
+        // On a full disk the table of tasks may be unwritable, or unable to start. The round runs without a claim,
+        // because it may free space and rounds may overlap.
+        if (error.code != cluster::kNoSpace && error.code != cluster::kOverloaded &&
+            error.code != cluster::kUnavailable)
+            throw;
+    }
     if (round == 0) co_return;
     for (const auto& entry : metadata->indices()) {
         const Json& managed = managed_record(*metadata, *entry.second);
