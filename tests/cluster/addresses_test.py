@@ -19,7 +19,7 @@ ARGUMENTS = {
     "fs trash": "@", "fs tree": "@", "fs truncate": "-s 0 @", "key cluster": "@", "lock": "@ -- true",
     "mount": "@", "policy add": "name @", "policy check": "@", "policy set": "name @", "quota set": "--inodes=1 @",
     "quota show": "@", "s3 cors": "s3://b @", "s3 cp": "@ @", "s3 lifecycle": "s3://b @", "s3 mv": "@ @",
-    "s3 policy": "s3://b @", "s3 sync": "@ @", "scrub": "@", "trace diff": "@ @", "trace print": "@",
+    "s3 policy": "s3://b @", "s3 sync": "@ @", "scrub": "@", "server": "@", "trace diff": "@ @", "trace print": "@",
     "trace replay": "@ --actor=RaftNode", "trace sequence": "@ @", "trace stat": "@", "umount": "@",
 }
 UNDERSTOOD = {"fs sync": ":", "s3 cp": "s3://", "s3 mv": "s3://", "s3 sync": "s3://"}

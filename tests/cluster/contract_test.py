@@ -299,8 +299,9 @@ class Contract(ClusterTest):
         first.start()
         succeed(cluster, "cluster", "recover-tables", "--force")
         self.assert_all_is_there(cluster, [kind for kind in KINDS if not isinstance(kind, Stripes)])
-        lost = cluster.sandstore("fs", "cat", "/cold/file", "--timeout=1s")  # One fragment of three is left.
-        self.assertNotEqual(lost.returncode, 0)
+        # One fragment of three is left, or two if the first lost one was rebuilt here. A read never gives other data.
+        read = cluster.sandstore("fs", "cat", "/cold/file", "--timeout=1s")
+        self.assertEqual(read.stdout, Stripes.content if read.returncode == 0 else b"")
 
     def test_the_loss_of_a_zone_stops_nothing(self):
         cluster = self.filled(5, zones="node-1=a,node-2=a,node-3=b,node-4=b,node-5=c")

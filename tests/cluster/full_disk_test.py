@@ -176,6 +176,8 @@ class FullDisk(ClusterTest):
         etcd.put("first", "value")
         self.assertEqual(cluster.sandstore("kv", "put", "first", "value").returncode, 0)
         away.kill()
+        # Waits for the shard's election. The outcome of a write that spans it is unknown, whatever refuses it later.
+        search.ok("PUT", "/logs/_doc/first", {})
         content, value = os.urandom(FILE_BYTES), os.urandom(60_000).hex()
 
         def command(*words, **options):

@@ -75,7 +75,7 @@ class Smoke(ClusterTest):
         cluster = self.cluster(size=1, replicator="noop").start()
         done = self.smoke(cluster)
         self.assertEqual(done.returncode, 0, done.stdout.decode() + done.stderr.decode())
-        self.assertRefused(cluster.sandstore("kv", "put", "key", "value"), "--replicator=noop serves only")
+        self.assertIn(b"--replicator=noop serves only", cluster.sandstore("kv", "put", "key", "value").stderr)
         cluster.put("/kept", b"kept")
         cluster.nodes[0].kill()
         cluster.start()

@@ -108,6 +108,10 @@ TEST_F(FileServiceTest, chunks_are_abandoned_only_when_all_replicas_know_what_th
     pb::AbandonChunks::Chunk& chunk = *mutation.mutable_abandon_chunks()->add_chunks();
     chunk.mutable_id()->set_term(7);
     chunk.mutable_id()->set_number(number);
+    EXPECT_NE(refusal(mutation).message().find("--replicator=noop"), std::string::npos);
+    pb::ConfigurationChanged old;
+    old.mutable_configuration()->add_voters("node-1");
+    kit_.deliver(message_of(old), pb::ACTOR_RAFT);
     EXPECT_EQ(refusal(mutation).code(), pb::STATUS_INVALID_ARGUMENT);
     EXPECT_NE(refusal(mutation).message().find("raise-features"), std::string::npos);
     pb::ConfigurationChanged raised;
