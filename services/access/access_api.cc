@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "actors/root/identity_table.h"
+#include "runtime/flags.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "services/access/logouts.h"
 #include "services/access/records.h"
 #include "services/access/user_epochs.h"
 #include "services/policy/vocabulary.h"
@@ -144,6 +146,8 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
         record[name] = (*body)[name];
         if (record[name].isNull()) record.removeMember(name);
     }
+    if (const std::optional<uint64_t> bytes = parse_size(json_string(record, "bytes").value_or("")))
+        record["bytes"] = Json::UInt64{*bytes};
     problem = problem_with_record(*target.kind, record);
     if (problem.empty()) problem = problem_with_references(target, record, directory);
     if (problem.empty()) problem = problem_with_new_policy(record);

@@ -1,4 +1,5 @@
 // GET and PUT /BUCKET?quota, an extension (docs/guides/s3.md).
+#include "runtime/flags.h"
 #include "services/s3/operations.h"
 #include "services/s3/setting_condition.h"
 
@@ -17,7 +18,8 @@ bool has_cluster_permission(Call& call, std::string_view action) {
 
 std::optional<uint64_t> quota_limit_in(const Element& element) {
     if (!element) return std::nullopt;
-    return number_argument(element.name, element.text, 0, kQuotaLimitMax);
+    const std::optional<uint64_t> bytes = element.name == "MaxBytes" ? parse_size(element.text) : std::nullopt;
+    return number_argument(element.name, bytes ? str_cat(*bytes) : element.text, 0, kQuotaLimitMax);
 }
 
 std::string quota_text(const pb::ObjectUsage& limit) {

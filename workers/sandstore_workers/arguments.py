@@ -1,7 +1,9 @@
 """Value types and a parser for argparse."""
 import argparse
+import math
 import re
 from collections.abc import Callable
+from fractions import Fraction
 from typing import Any
 
 REDUCERS_MAX = 1000
@@ -20,10 +22,10 @@ def integer(low: int, high: int) -> Callable[[str], int]:
 
 
 def size(text: str) -> int:
-    found = re.fullmatch(r"([0-9]{1,18}) ?(?:([KMG])(?:i?B)?|B)?", text.strip(), re.IGNORECASE)
-    if not found or int(found[1]) == 0:
+    found = re.fullmatch(r"([0-9]{1,18}(?:\.[0-9]{1,18})?) *(?:([KMGTP])i?)?B?", text.strip(), re.IGNORECASE)
+    if not found or Fraction(found[1]) == 0 or ("." in found[1] and not found[2]):
         raise argparse.ArgumentTypeError(f"expected a size such as 500000 or 64MiB, got {text!r}")
-    return int(found[1]) << 10 * " KMG".index((found[2] or " ").upper())
+    return math.ceil(Fraction(found[1]) * (1 << 10 * " KMGTP".index((found[2] or " ").upper())))
 
 
 def encoding(text: str) -> str:
