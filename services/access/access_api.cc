@@ -131,7 +131,16 @@ std::string problem_with_references(const Target& target, const Json::Value& rec
     return user.empty() || directory.find("users", user) != nullptr ? "" : str_cat("no such user: ", user);
 }
 
-AccessPlan put(const pb::AccessCall& call, Target target, const Directory& directory, const ClusterKey& cluster_key) {
+// Enabling a key or user again must not revive the sessions that disabling it has cut off.
+void end_sessions_of(const Target& target, const Directory& directory, uint64_t wall_us, pb::ChangeIdentities* change) {
+    if (target.is_key()) return end_all_sessions(directory, target.name, wall_us, change);
+    for (const auto& [path, record] : directory.records()) {
+        if (record.fields["user"] == target.name) end_all_sessions(directory, target_of(path).name, wall_us, change);
+    }
+}
+
+AccessPlan put(const pb::AccessCall& call, Target target, const Directory& directory, const ClusterKey& cluster_key,
+               uint64_t wall_us) {
     std::string problem;
     std::optional<Json::Value> body = body_of(call, &problem);
     if (!body) return refusal(kBadRequest, problem);
@@ -167,6 +176,8 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
     AccessPlan plan = answer(before == nullptr ? kCreated : kOk, shown(target.name, std::move(told)));
     plan.subject = str_cat(target.path(), " ", json_line(record));
     add_record(target.path(), json_line(kept), &plan);
+    if (before != nullptr && before->fields["disabled"].asBool() && !record.get("disabled", false).asBool())
+        end_sessions_of(target, directory, wall_us, &plan.change);
     if (target.kind->collection == "users" && before == nullptr) note_user_added(directory, target.name, &plan.change);
     if (target.kind->collection == "policies") note_policy_changed(directory, target.name, false, &plan.change);
     return plan;
@@ -199,7 +210,7 @@ AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const Cl
                        "unknown resource; expected whoami, own-keys, users, groups, keys, policies or limits");
     const std::string& method = call.method();
     if (target.name.empty()) {
-        if (method == "POST" && target.is_key()) return put(call, target, directory, key);
+        if (method == "POST" && target.is_key()) return put(call, target, directory, key, wall_us);
         return method == "GET" ? list(target, directory)
                                : refusal(kMethodNotAllowed, "this method requires a name in the path");
     }
@@ -221,7 +232,7 @@ AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const Cl
         return refusal(kConflict, str_cat(target.kind->noun, " ", target.name, " already exists"));
     if (method == "GET") return answer(kOk, shown(target.name, record->fields));
     if (method == "DELETE") return remove(target, directory, wall_us);
-    if (method == "POST" || method == "PUT" || method == "PATCH") return put(call, target, directory, key);
+    if (method == "POST" || method == "PUT" || method == "PATCH") return put(call, target, directory, key, wall_us);
     return refusal(kMethodNotAllowed, "method not allowed; use GET, POST, PUT, PATCH or DELETE");
 }
 
@@ -263,7 +274,7 @@ AccessPlan plan_own_keys(const pb::AccessCall& call, const Account& caller, cons
     record["user"] = user;
     pb::AccessCall as_administrator = call;
     as_administrator.set_json(json_line(record));
-    return put(as_administrator, target, directory, key);
+    return put(as_administrator, target, directory, key, 0);
 }
 
 }  // namespace

@@ -48,6 +48,22 @@ bool is_logged_out(const Directory& directory, std::string_view access_key, uint
            std::any_of(ids.begin(), ids.end(), [id](const Json::Value& one) { return session_id_in(one) == id; });
 }
 
+uint64_t lowest_session_id(const Directory& directory, std::string_view access_key) {
+    const auto found = directory.retired().find(logouts_path(access_key));
+    return found == directory.retired().end() ? 0 : session_id_in(found->second.retired["before"]);
+}
+
+void end_all_sessions(const Directory& directory, std::string_view access_key, uint64_t wall_us,
+                      pb::ChangeIdentities* change) {
+    pb::IdentityRecord& record = *change->add_records();
+    record.set_path(logouts_path(access_key));
+    uint64_t last_id = std::max(wall_us, lowest_session_id(directory, access_key));
+    if (const auto stored = directory.retired().find(record.path()); stored != directory.retired().end()) {
+        for (const Json::Value& id : stored->second.retired["ids"]) last_id = std::max(last_id, session_id_in(id));
+    }
+    record.set_json(logouts_json({last_id + 1, {}}));
+}
+
 pb::ChangeIdentities plan_logouts(const Directory& directory, std::span<const Logout> logouts, uint64_t wall_us) {
     const uint64_t oldest_id = wall_us - std::min(wall_us, kLogoutKeptUs);
     const Directory::Records& records = directory.retired();

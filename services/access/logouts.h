@@ -29,6 +29,11 @@ struct Logout {
 };
 
 bool is_logged_out(const Directory& directory, std::string_view access_key, uint64_t id);
+// Returns the lowest id that a new session may have. It can be ahead of this node's clock.
+uint64_t lowest_session_id(const Directory& directory, std::string_view access_key);
+// Adds the record to `change` that ends all sessions which the key has begun until `wall_us`.
+void end_all_sessions(const Directory& directory, std::string_view access_key, uint64_t wall_us,
+                      pb::ChangeIdentities* change);
 
 // Returns the change that stores `logouts` and removes the records whose sessions have all expired. It has no records
 // if there is nothing to do.

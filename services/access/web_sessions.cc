@@ -75,7 +75,7 @@ std::optional<WebSessions::Session> WebSessions::parse(std::string_view cookie_h
 }
 
 std::string WebSessions::open(const std::string& access_key, bool over_tls, std::string* csrf_token) {
-    last_id_ = std::max(dispatcher_.wall_us(), last_id_ + 1);
+    last_id_ = std::max({dispatcher_.wall_us(), last_id_ + 1, lowest_session_id(cache_.directory(), access_key)});
     *csrf_token = sign("csrf", access_key, last_id_);
     return cookie_line(
         str_cat(to_hex(big_endian(last_id_)), ".", to_hex(access_key), ".", sign("cookie", access_key, last_id_)),
