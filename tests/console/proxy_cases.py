@@ -37,10 +37,23 @@ class Proxy(ConsoleTest):
         wait_until("nginx serves", lambda: self.opener.open(f"http://{address}/store/readyz").read())
         return f"http://{address}/store"
 
+    def requests_pass_unchanged(self, base, key):
+        def send(method, target, body=None, **headers):
+            headers |= {"Authorization": f"Bearer {key[0]}:{key[1]}", "Content-Type": "application/json"}
+            with self.opener.open(urllib.request.Request(base + target, body, headers, method=method)) as response:
+                return response.read()
+        self.assertEqual(json.loads(send("PUT", "/api/search/proxied/_doc/a%2F%2Fb", b"{}"))["_id"], "a//b")
+        send("DELETE", "/api/search/proxied")
+        long_headers = "/api/buckets/private/object?key=" + "%C3%BC" * 500
+        send("PUT", long_headers, b"content", **{"x-amz-meta-note": "x" * 1900})
+        self.assertEqual(send("GET", long_headers), b"content")
+        send("DELETE", long_headers)
+
     def test_a_session_works_on_every_node_below_a_path_and_its_end_loses_no_edit(self):
         page, store, key = self.page, self.store, self.store.keys["grace"]
         store.ok("POST", "/api/files/mkdir?path=/proxied")
         self.origins.append(base := self.start_nginx())
+        self.requests_pass_unchanged(base, key)
         self.open(base)
         page.log_in(key)
         page.sees("Overview", "h1")
