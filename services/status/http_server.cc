@@ -39,6 +39,12 @@ QueryParameters query_of(std::string_view rest) {
     return parameters;
 }
 
+// A script that writes its request by hand, as with nc or /dev/tcp, reads until the connection closes. HTTP
+// libraries send further headers.
+bool is_handwritten_probe(const RequestHead& head) {
+    return head.headers.size() == head.headers.count("host");
+}
+
 HttpAnswerText wrong_method(std::string_view advice, std::string_view allowed) {
     HttpAnswerText answer = error_answer(kMethodNotAllowed, str_cat("method not allowed; use ", advice));
     answer.headers = str_cat("Allow: ", allowed, "\r\n");
@@ -97,7 +103,12 @@ Task<> HttpServer::serve(HttpExchange& exchange) {
             exchange.set_headers(mount_.headers);
             co_return co_await mount_.handler(exchange);
         }
-        exchange.set_quota(lists_word(kProbePaths, exchange.head().path()) ? &probes_ : &requests_);
+        RequestHead& head = exchange.head();
+        if (is_handwritten_probe(head)) head.keep_alive = false;
+        // Scripts for MinIO also send its health checks to the console's port.
+        if (head.target == "/minio/health/live") head.target = "/livez";
+        if (head.target == "/minio/health/ready") head.target = "/readyz";
+        exchange.set_quota(lists_word(kProbePaths, head.path()) ? &probes_ : &requests_);
         response = co_await answer(exchange);
     } catch (const QuotaExhausted& full) {
         exchange.set_headers("");

@@ -233,6 +233,13 @@ class Ports(AccessTest):
         client.key = None
         self.assertEqual(client.ask("GET /api/buckets/bucket").status, 401)
 
+    def row_handwritten_probe_reads_to_the_end(self):
+        for path in ("/readyz", "/metrics", "/minio/health/live", "/minio/health/ready"):
+            client = Client(self.node, STATUS)
+            client.socket.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+            self.assertEqual(self.succeeds(client.reply()).headers["Connection"], "close")
+            self.assertEqual(client.socket.recv(1), b"")
+
     def row_slow_client(self):
         def check(port):
             slow, other = Client(self.node, port, self.key), Client(self.node, port, self.key)
