@@ -126,6 +126,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
     const std::string table = shard_table(index.uuid, delivery.shard);
     const uint64_t since_us = router_.now_us();
     const uint64_t until_us = since_us + options.retry_us;
+    const Deadline deadline(router_, is_write ? Deadline::kNever : options.timeout_us);  // A write has until_us.
     const uint64_t recovery_us =
         is_write ? 0 : std::min({options.recovery_us, options.timeout_us, cluster::kElectionWaitUs});
     const ShardRequest request{delivery.kind, index.version, {}, delivery.body};
@@ -135,7 +136,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
     ShardAnswer answer;
     bool is_retry = false;
     try {
-        for (Backoff backoff(Deadline(router_), kShardPauseMinUs, kShardPauseMaxUs);;) {
+        for (Backoff backoff(deadline, kShardPauseMinUs, kShardPauseMaxUs);;) {
             cluster::Location location = co_await router_.locate(table, order);
             if (delivery.reachable != nullptr) *delivery.reachable = location.reachable;
             if (!options.node.empty() && location.group) location.nodes = {options.node};
@@ -157,7 +158,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                 is_retry = true;
                 const uint64_t attempt_us = std::min(left_us, 2 * (router_.now_us() - since_us));
                 const uint64_t timeout_us =
-                    is_write ? std::clamp(attempt_us, kWriteAttemptMinUs, kWriteAttemptMaxUs) : options.timeout_us;
+                    is_write ? std::clamp(attempt_us, kWriteAttemptMinUs, kWriteAttemptMaxUs) : deadline.left_us() + 1;
                 const Message reply = co_await ask_replica(*nodes_, node, call, index, request, timeout_us);
                 const pb::Status& status = cluster::status_of(reply);
                 if (reply->has_shard_reply() && status.code() == pb::STATUS_OK) {
@@ -176,7 +177,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                 if (call.kind() == pb::ShardCall::SEARCH && lacks_majority && !expects_recovery)
                     location.nodes.push_back(node);
                 if (!is_shard_refusal(status.code())) location.group->note_failure(node);
-                if (!is_write && router_.now_us() >= since_us + options.timeout_us) break;
+                if (deadline.has_passed()) break;
             }
             if (answer.error) co_return answer;
             const uint64_t now_us = router_.now_us();
@@ -188,7 +189,8 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
             if ((now_us + backoff.next_us() >= until_us && !waits) ||
                 (is_refused && !(is_write && failures.may_have_effect())))
                 break;
-            co_await backoff.pause();
+            const bool has_time = co_await backoff.pause();
+            if (!has_time) break;
         }
         answer.error = failures.error(index, delivery.shard, is_write);
     } catch (const Error& error) {
