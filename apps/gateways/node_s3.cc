@@ -95,6 +95,18 @@ std::function<std::string()> console_key_of(const NodeDoors& node) {
     };
 }
 
+pb::Bucket default_cors() {
+    pb::Bucket settings;
+    for (const std::string& origin : minio_mode().cors_origins) {
+        pb::CorsRule& rule = *settings.add_cors();
+        rule.add_origins(origin);
+        rule.add_headers("*");
+        for (const char* method : {"GET", "HEAD", "PUT", "POST", "DELETE"}) rule.add_methods(method);
+        for (const char* header : {"ETag", "*"}) rule.add_exposed(header);
+    }
+    return settings;
+}
+
 s3::GatewayOptions gateway_options(const NodeDoors& node) {
     const std::shared_ptr<Security> security = program_security();
     return {.region = FLAGS_s3_region,
@@ -108,7 +120,8 @@ s3::GatewayOptions gateway_options(const NodeDoors& node) {
             // --s3-advertise means that ports are forwarded, so another program may have the console's port number.
             .console_port = FLAGS_s3_advertise.empty() ? node.http.port() : uint16_t{0},
             .console_key = console_key_of(node),
-            .accepts_any_region = minio_mode().accepts_any_region};
+            .accepts_any_region = minio_mode().accepts_any_region,
+            .default_cors = default_cors()};
 }
 
 HttpDoor::Options door_options(const DescriptorPlan& descriptors) {

@@ -152,6 +152,8 @@ MinioVariables::MinioVariables(Environment environment) {
     has_console = parse_switch(take_variable(&environment, "MINIO_BROWSER")).value_or(true);
     const std::string paths = take_variable(&environment, "MINIO_VOLUMES");
     for (const std::string_view path : s3::list_in(paths, " ")) volumes.emplace_back(path);
+    const std::string origins = take_variable(&environment, "MINIO_API_CORS_ALLOW_ORIGIN");
+    for (const std::string_view origin : s3::list_in(origins, ",")) cors_origins.emplace_back(origin);
     take_variable(&environment, "MINIO_UPDATE");  // Sandstore never checks for updates.
 
     for (const auto& [name, value] : environment) {

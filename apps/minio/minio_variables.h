@@ -21,6 +21,7 @@ struct MinioVariables {
     bool has_console = true;
     bool has_default_credentials = false;
     std::vector<std::string> volumes;
+    std::vector<std::string> cors_origins;
     std::vector<std::string> unused;  // The names of the MINIO_ variables that have no effect.
 };
 

@@ -166,7 +166,7 @@ int run_server(const std::vector<std::string>& directories) {
                  str_cat(node["SANDSTORE_NODE_ID"], listen.starts_with(':') ? "=127.0.0.1" : "=", listen));
     if (FLAGS_minio_quiet) node.emplace("SANDSTORE_LOG_LEVEL", "warning");
     if (FLAGS_minio_json) node.emplace("SANDSTORE_LOG_FORMAT", "json");
-    minio_mode() = {true, !node.contains("SANDSTORE_S3_REGION"), directory.buckets};
+    minio_mode() = {true, !node.contains("SANDSTORE_S3_REGION"), directory.buckets, variables.cors_origins};
 
     for (const std::string& warning : directory.warnings) print_server_warning(warning);
     std::string unused;

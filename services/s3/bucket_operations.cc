@@ -196,8 +196,8 @@ Task<> preflight(Call& call) {
     const std::string_view method = call.request.header("access-control-request-method");
     if (origin.empty() || method.empty())
         fail({400, "BadRequest"}, "An OPTIONS request requires the Origin and Access-Control-Request-Method headers.");
-    const std::string headers =
-        cors_headers(call.bucket->settings, origin, method, call.request.header("access-control-request-headers"));
+    const std::string headers = cors_headers(call.options.cors_of(*call.bucket), origin, method,
+                                             call.request.header("access-control-request-headers"));
     if (headers.empty()) fail({403, "AccessForbidden"}, "CORSResponse: This CORS request is not allowed.");
     call.add_headers(headers);
     return call.answer(kOk);

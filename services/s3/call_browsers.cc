@@ -31,8 +31,9 @@ bool is_same_origin(const Request& request) {
     return origin == str_cat("http://", host) || origin == str_cat("https://", host);
 }
 
-bool cors_allows(const Bucket* bucket, std::string_view origin, std::string_view method) {
-    return bucket != nullptr && !origin.empty() && !cors_headers(bucket->settings, origin, method, "").empty();
+bool cors_allows(const GatewayOptions& options, const Bucket* bucket, std::string_view origin,
+                 std::string_view method) {
+    return bucket != nullptr && !origin.empty() && !cors_headers(options.cors_of(*bucket), origin, method, "").empty();
 }
 
 }  // namespace
@@ -63,16 +64,16 @@ bool Call::is_from_foreign_page() const {
 }
 
 void Call::allow_origin() {
-    if (bucket->settings.cors().empty() || is_from_console_) return;
+    if (options.cors_of(*bucket).cors().empty() || is_from_console_) return;
     common_headers_ += "Vary: Origin, Access-Control-Request-Headers, Access-Control-Request-Method\r\n";
     if (request.headers.contains("origin"))
-        common_headers_ += cors_headers(bucket->settings, request.header("origin"), request.method, "");
+        common_headers_ += cors_headers(options.cors_of(*bucket), request.header("origin"), request.method, "");
 }
 
 Task<> Call::check_origin() {
     if (request.method == "OPTIONS") co_return;  // A preflight goes by the CORS rules alone.
     const std::string_view origin = request.header("origin");
-    if (!cors_allows(bucket.get(), origin, request.method)) {
+    if (!cors_allows(options, bucket.get(), origin, request.method)) {
         if (!exchange.is_secure() && !is_own_host(request.header("host"), options.hosts) &&
             !came_through_tls_proxy(request)) {
             fail(kCorsForbidden,
@@ -93,7 +94,7 @@ Task<> Call::check_origin() {
     const std::string name(take_until(&rest, "/"));
     if (name.empty() || name == request.bucket) co_return;
     const BucketPointer other = co_await store.buckets().find(name);
-    if (!cors_allows(other.get(), origin, "GET"))
+    if (!cors_allows(options, other.get(), origin, "GET"))
         fail(kCorsForbidden, "CORSResponse: No CORS rule of the source bucket allows GET requests from this origin.");
 }
 

@@ -30,6 +30,11 @@ struct GatewayOptions {
     uint16_t console_port = 0;            // Where browsers reach the web console on this host. 0: unknown.
     std::function<std::string()> console_key = {};  // A secret of the cluster that no web page can learn.
     bool accepts_any_region = false;                // In signatures and for new buckets.
+    pb::Bucket default_cors = {};                   // Its CORS rules apply to the buckets that have none.
+
+    const pb::Bucket& cors_of(const Bucket& bucket) const {
+        return bucket.settings.cors().empty() ? default_cors : bucket.settings;
+    }
 
     // Returns the region that the request must be signed for, or an empty string if any is accepted.
     std::string_view signing_region(const Request& request) const {
