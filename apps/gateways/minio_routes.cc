@@ -93,6 +93,10 @@ Task<> MinioRoutes::serve(HttpExchange& exchange) {
     if (head.method == "GET" && has_parameter_starting(query, "events=s3") && path.find('/', 1) >= path.size() - 1) {
         return refuse_minio_request(exchange, "Listening for bucket notifications (mc watch) is not supported.");
     }
+    // Storing the archive instead would tell the client that the objects in it exist.
+    if (minio_mode().is_on && value_in(head.headers, "x-amz-meta-snowball-auto-extract") == "true") {
+        return refuse_minio_request(exchange, "Extracting an uploaded archive is not supported. Upload each object.");
+    }
     return is_starting_ ? serve_after_start(exchange) : gateway_.serve(exchange);
 }
 
