@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "apps/common/files.h"
+#include "apps/minio/anonymous_policy.h"
 #include "apps/minio/minio_commands.h"
 #include "apps/s3/endpoint.h"
 #include "runtime/flag_environment.h"
@@ -83,35 +84,84 @@ void mc_set_alias(const std::string& alias, const std::string& url, const std::s
     std::puts(str_cat("Added `", alias, "` successfully.").c_str());
 }
 
-// A server with a configured region names it when it refuses another: "... expecting 'REGION'".
-void put_bucket_in_any_region(s3::Endpoint::Options options, const std::string& bucket) {
-    try {
-        s3::Endpoint(options).call(bucket, "", {"PUT"});
-    } catch (const s3::Refused& refused) {
-        std::string_view region = refused.what();
-        if (!s3::take_until(&region, "expecting '").starts_with("AuthorizationHeaderMalformed")) throw;
-        options.who.region = s3::take_until(&region, "'");
-        s3::Endpoint(options).call(bucket, "", {"PUT"});
+// The bucket that ALIAS/BUCKET names.
+class McBucket {
+ public:
+    explicit McBucket(const std::string& target) {
+        std::string_view rest = s3::trimmed(target, "/");
+        options_ = options_of_alias(s3::take_until(&rest, "/"));
+        if (rest.empty() || rest.find('/') != std::string_view::npos)
+            throw std::invalid_argument(str_cat("expected ALIAS/BUCKET, not ", target));
+        name_ = rest;
     }
-}
+
+    const std::string& name() const { return name_; }
+
+    // A server with a configured region names it when it refuses another: "... expecting 'REGION'".
+    s3::Reply call(const s3::Ask& ask) {
+        try {
+            return s3::Endpoint(options_).call(name_, "", ask);
+        } catch (const s3::Refused& refused) {
+            std::string_view region = refused.what();
+            if (!s3::take_until(&region, "expecting '").starts_with("AuthorizationHeaderMalformed")) throw;
+            options_.who.region = s3::take_until(&region, "'");
+            return s3::Endpoint(options_).call(name_, "", ask);
+        }
+    }
+
+ private:
+    s3::Endpoint::Options options_;
+    std::string name_;
+};
 
 void mc_make_bucket(const std::string& target, bool may_exist) {
-    std::string_view rest = s3::trimmed(target, "/");
-    s3::Endpoint::Options options = options_of_alias(s3::take_until(&rest, "/"));
-    if (rest.empty() || rest.find('/') != std::string_view::npos)
-        throw std::invalid_argument(str_cat("expected ALIAS/BUCKET, not ", target));
-    const std::string bucket(rest);
     try {
-        put_bucket_in_any_region(std::move(options), bucket);
+        McBucket(target).call({"PUT"});
     } catch (const s3::Refused& refused) {
         if (!may_exist || !std::string_view(refused.what()).starts_with("BucketAlreadyOwnedByYou")) throw;
     }
     std::puts(str_cat("Bucket created successfully `", target, "`.").c_str());
 }
 
+void mc_set_anonymous(const std::string& permission, const std::string& target) {
+    McBucket bucket(target);
+    const std::string wanted = anonymous_policy(permission, bucket.name());
+    std::string stored;
+    try {
+        stored = bucket.call({"GET", {{"policy", ""}}}).body;
+    } catch (const s3::Refused& refused) {
+        if (!std::string_view(refused.what()).starts_with("NoSuchBucketPolicy")) throw;
+    }
+    const auto is_stored = [&](std::string_view each) { return stored == anonymous_policy(each, bucket.name()); };
+    if (std::ranges::none_of(s3::list_in("none download upload public", " "), is_stored))
+        throw std::runtime_error(target + " has another policy, which would be lost; edit it in the web console");
+    bucket.call({wanted.empty() ? "DELETE" : "PUT", {{"policy", ""}}, {}, wanted});
+    std::puts(str_cat("Access permission for `", target, "` is set to `", permission, "`").c_str());
+}
+
+// Scripts use this to see whether a bucket exists, so it prints only names.
+void mc_list(const std::string& target) {
+    if (const std::string_view alias = s3::trimmed(target, "/"); alias.find('/') == std::string_view::npos) {
+        const s3::Element all = s3::Endpoint(options_of_alias(alias)).call("", "", {}).xml("ListAllMyBucketsResult");
+        for (const s3::Element& each : all["Buckets"].children) std::puts((each["Name"].text + "/").c_str());
+        return;
+    }
+    McBucket bucket(target);
+    for (s3::Ask ask{"GET", {{"list-type", "2"}, {"delimiter", "/"}}};;) {
+        const s3::Element page = bucket.call(ask).xml("ListBucketResult");
+        for (const s3::Element* each : page.all("Contents")) std::puts(one_line((*each)["Key"].text).c_str());
+        for (const s3::Element* each : page.all("CommonPrefixes")) std::puts(one_line((*each)["Prefix"].text).c_str());
+        if (!page["NextContinuationToken"]) return;
+        ask.query["continuation-token"] = page["NextContinuationToken"].text;
+    }
+}
+
 void run_mc(std::vector<std::string> words) {
     const auto take_flag = [&words](std::string_view flag) { return std::erase(words, flag) > 0; };
     for (const char* flag : {"--quiet", "-q", "--no-color", "--insecure"}) take_flag(flag);
+    // The server accepts both signature versions.
+    if (const auto api = std::ranges::find(words, "--api"); words.end() - api >= 2) words.erase(api, api + 2);
+    std::erase_if(words, [](const std::string& word) { return word.starts_with("--api="); });
     const bool may_exist = take_flag("--ignore-existing") + take_flag("-p") > 0;
     const bool only_reads = take_flag("--cluster-read");
     const auto is = [&words](std::initializer_list<std::string_view> command) {
@@ -122,12 +172,16 @@ void run_mc(std::vector<std::string> words) {
     if (is({"ready"}) && words.size() == 2) return mc_ready(words[1], only_reads);
     if ((is({"alias", "set"}) || is({"host", "add"})) && words.size() == 6)
         return mc_set_alias(words[2], words[3], words[4], words[5]);
+    if (is({"ls"}) && words.size() == 2) return mc_list(words[1]);
+    if ((is({"anonymous", "set"}) || is({"policy", "set"})) && words.size() == 4)
+        return mc_set_anonymous(words[2], words[3]);
     if (is({"mb"}) && std::ranges::none_of(words, is_flag)) {
         for (size_t i = 1; i < words.size(); ++i) mc_make_bucket(words[i], may_exist);
         return;
     }
     throw std::invalid_argument(
-        "this command is not supported. Sandstore's mc has only `ready ALIAS`, `alias set ALIAS URL KEY SECRET` and "
+        "this command is not supported. Sandstore's mc has only `ready ALIAS`, `alias set ALIAS URL KEY SECRET`, "
+        "`ls ALIAS[/BUCKET]`, `anonymous set PERMISSION ALIAS/BUCKET` and "
         "`mb [--ignore-existing] ALIAS/BUCKET`; use MinIO's own mc, or `sandstore s3`");
 }
 

@@ -95,7 +95,17 @@ class MinioTest(S3Test):
         self.assertEqual(self.shell("mc ready local", MC_HOST_local=self.url), (0, "The cluster 'local' is ready\n"))
         self.assertEqual(self.shell(f"mc alias set my {self.url} admin wrong-password")[0], 1)
         self.assertIn("unknown alias", self.shell("mc ready my")[1])
-        self.assertIn("not supported", self.shell("mc anonymous set public my/photos")[1])
+        self.assertIn("not supported", self.shell("mc admin info my")[1])
+        self.assertEqual(self.shell(f"mc config host add --api s3v4 my {self.url} admin password")[0], 0)
+        self.assertEqual(self.shell("mc ls my && mc ls my/photos/"), (0, "log/\nphotos/\nthere/\na\n"))
+        self.assertEqual(self.shell("mc ls my/missing")[0], 1)
+        for permission, wanted in (("download", [200, 403]), ("upload", [403, 200]), ("none", [403, 403])):
+            status, output = self.shell(f"mc anonymous set {permission} my/photos")
+            self.assertEqual(status, 0, output)
+            self.assertEqual([s3.send(method, "/photos/a").status for method in ("GET", "PUT")], wanted)
+        denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::log/*"}
+        s3.ok("PUT", "log", "policy", json.dumps({"Version": "2012-10-17", "Statement": [denial]}).encode())
+        self.assertIn("has another policy", self.shell("mc anonymous set public my/log")[1])
 
         self.assertEqual(self.console_login("admin", "password"), 200)
         for route in ("status", "metrics"):
@@ -105,6 +115,7 @@ class MinioTest(S3Test):
         self.start(**ROOT)
         s3, admin = self.client(), self.client(region="")
         for answer in (admin.ask("GET", "minio/admin/v3/info"), s3.ask("GET", "minio/v2/metrics/cluster"),
+                       s3.ask("PUT", "photos/all.tar", x_amz_meta_snowball_auto_extract="true"),
                        s3.ask("GET", "photos/", {"events": "s3:ObjectCreated:*", "ping": 10})):
             self.assertIn("not supported", self.expect("501 NotImplemented", answer).one("Message"))
         s3.put("minio")
@@ -113,6 +124,22 @@ class MinioTest(S3Test):
             self.assertEqual(s3.get(key).body, b"mine")
             self.assertEqual(s3.send("GET", s3.presign("GET", key)).body, b"mine")
         self.expect("501 NotImplemented", admin.ask("GET", "minio/admin/v3/info", user_agent="MinIO madmin-go/3.0"))
+
+    def test_listed_origins_may_use_buckets_without_cors_rules(self):
+        self.start(**ROOT, MINIO_API_CORS_ALLOW_ORIGIN="http://localhost:3000, https://*.app.test")
+        s3 = self.client()
+        s3.put("photos")
+
+        def upload_from(origin):
+            answers = (s3.ask("OPTIONS", "photos/a", origin=origin, access_control_request_method="PUT"),
+                       s3.ask("PUT", "photos/a", origin=origin))
+            return {(answer.status, answer.headers.get("access-control-allow-origin")) for answer in answers}
+        for origin in ("http://localhost:3000", "https://www.app.test"):
+            self.assertEqual(upload_from(origin), {(200, origin)})
+        self.assertEqual(upload_from("https://other.test"), {(403, None)})
+        own_rule = {"AllowedOrigin": "*", "AllowedMethod": "GET"}
+        s3.ok("PUT", "photos", "cors", xml(CORSConfiguration={"CORSRule": own_rule}))
+        self.assertEqual(upload_from("http://localhost:3000"), {(403, None)})
 
     def test_credentials_and_region_may_change_between_starts(self):
         self.start(SANDSTORE, "minio", "server", self.data, *self.addresses)
