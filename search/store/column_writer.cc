@@ -6,9 +6,6 @@
 
 namespace sandstore::search {
 
-namespace {
-
-// Sets the record's bounds and divisor, and replaces the values with their codes.
 void encode_column_values(std::vector<uint64_t>& values, ColumnBlockRecord* record) {
     record->min = INT64_MAX;
     record->max = INT64_MIN;
@@ -25,8 +22,6 @@ void encode_column_values(std::vector<uint64_t>& values, ColumnBlockRecord* reco
     record->divisor = divisor;
     for (uint64_t& value : values) value /= divisor;
 }
-
-}  // namespace
 
 void ColumnWriter::end_block() {
     ColumnBlockRecord record;

@@ -31,6 +31,9 @@ struct ColumnBlockRecord {
 };
 static_assert(sizeof(ColumnBlockRecord) == 40);
 
+// Sets the record's bounds and divisor, and replaces the values with their codes.
+void encode_column_values(std::vector<uint64_t>& values, ColumnBlockRecord* record);
+
 class ColumnWriter {
  public:
     ColumnWriter(PagedWriter* out, uint32_t doc_count, uint32_t block_docs)

@@ -7,6 +7,7 @@
 #include "runtime/check.h"
 #include "search/base/bytes.h"
 #include "search/base/error.h"
+#include "search/store/column_run.h"
 #include "search/store/column_writer.h"
 
 namespace sandstore::search {
@@ -17,10 +18,42 @@ namespace {
     corrupt("a segment's column has ", problem);
 }
 
+// What read_flat() writes to.
+struct FlatColumnOutput {
+    // Appends the values of the rows from `row` up to `end_row`, and returns the row at which it stopped. `range_of`
+    // gives the indexes of a row's values, and `value_at` the value at an index.
+    template <typename RangeOf, typename ValueAt>
+    size_t append(size_t row, size_t end_row, RangeOf range_of, ValueAt value_at) const {
+        constexpr uint64_t kAtOnce = 4;  // Surplus entries are overwritten, which is faster than a mispredicted loop.
+        size_t end = *size;
+        for (; row < end_row; ++row) {
+            const auto [first, last] = range_of(row);
+            if (last - first + kAtOnce > values.size() - end) break;
+            uint64_t done = 0;
+#pragma GCC unroll 1
+            do {
+#pragma GCC unroll 4
+                for (uint64_t i = 0; i < kAtOnce; ++i) {
+                    values[end + done + i] = static_cast<int64_t>(first + done + i);
+                    rows[end + done + i] = static_cast<uint32_t>(row);
+                }
+            } while ((done += kAtOnce) < last - first);
+            end += last - first;
+        }
+        for (size_t at = std::exchange(*size, end); at < end; ++at) values[at] = value_at(values[at]);
+        return row;
+    }
+
+    std::span<int64_t> values;
+    uint32_t* rows;
+    size_t* size;
+};
+
 }  // namespace
 
 NumericColumn::NumericColumn(const PagedFile* file, uint32_t doc_count, uint32_t block_docs, const ColumnInfo& info)
-    : info_(info),
+    : file_(file),
+      info_(info),
       doc_count_(doc_count),
       block_shift_(std::countr_zero(block_docs)),
       table_cursor_(file),
@@ -121,33 +154,48 @@ void NumericColumn::read(std::span<const DocId> docs, ColumnValues* out) {
 
 size_t NumericColumn::read_flat(std::span<const DocId> docs, size_t row, std::span<int64_t> values, uint32_t* rows,
                                 size_t* size) {
-    constexpr uint64_t kAtOnce = 4;  // Surplus entries are overwritten, which is faster than a mispredicted loop.
-    for (bool has_room = true; has_room && row < docs.size();) {
-        locate(docs[row]);
-        const DocId first_doc = header_.first_doc;
-        const uint32_t loaded_docs = loaded_docs_;
-        size_t end = *size;
-        for (; row < docs.size() && docs[row] - first_doc < loaded_docs; ++row) {
-            const auto [first, last] = value_range(docs[row] - first_doc);
-            has_room = last - first + kAtOnce <= values.size() - end;
-            if (!has_room) break;
-            uint64_t done = 0;
-            do {
-#pragma GCC unroll 4
-                for (uint64_t i = 0; i < kAtOnce; ++i) {
-                    values[end + done + i] = static_cast<int64_t>(first + done + i);
-                    rows[end + done + i] = static_cast<uint32_t>(row);
-                }
-            } while ((done += kAtOnce) < last - first);
-            end += last - first;
+    const FlatColumnOutput out = {values, rows, size};
+    while (row < docs.size()) {
+        std::span<const DocId> part = docs.subspan(row);
+        const auto run = is_dense() ? nullptr : ColumnRun::find(this, &part);
+        const size_t part_end = row + part.size();
+        if (run != nullptr) {
+            const auto range_of = [docs, starts = run->starts.data(), first_doc = run->first_doc](size_t at) {
+                const size_t slot = docs[at] - first_doc;
+                return std::pair<uint64_t, uint64_t>(starts[slot], starts[slot + 1]);
+            };
+            row = out.append(row, part_end, range_of, run->values);
+            if (row < part_end) return row;
         }
-        for (size_t at = std::exchange(*size, end); at < end; ++at) values[at] = value_at(values[at]);
+        while (row < part_end) {
+            const DocId first_doc = docs[row] - locate(docs[row]);
+            size_t block_end = row + 1;
+            while (block_end < part_end && docs[block_end] - first_doc < loaded_docs_) ++block_end;
+            const auto range_of = [this, docs, first_doc](size_t at) { return value_range(docs[at] - first_doc); };
+            row = out.append(row, block_end, range_of, [this](uint64_t index) { return value_at(index); });
+            if (row < block_end) return row;
+        }
     }
     return row;
 }
 
 void NumericColumn::read_dense(std::span<const DocId> docs, int64_t* out) {
     SANDSTORE_CHECK(is_dense(), "values=", info_.value_count, " documents=", doc_count_);
+    while (!docs.empty()) {
+        std::span<const DocId> part = docs;
+        if (const auto run = ColumnRun::find(this, &part)) {
+            const ColumnRun::Values values = run->values;
+            const DocId first_doc = run->first_doc;
+            for (size_t i = 0; i < part.size(); ++i) out[i] = values(part[i] - first_doc);
+        } else {
+            read_dense_blocks(part, out);
+        }
+        docs = docs.subspan(part.size());
+        out += part.size();
+    }
+}
+
+void NumericColumn::read_dense_blocks(std::span<const DocId> docs, int64_t* out) {
     for (size_t i = 0; i < docs.size();) {
         locate(docs[i]);
         // Local copies stay in registers, although `out` could alias the members.

@@ -18,6 +18,8 @@
 namespace sandstore::search {
 
 struct ColumnInfo {
+    bool operator==(const ColumnInfo&) const = default;
+
     uint32_t docs_with_values = 0;
     uint64_t value_count = 0;
     int64_t min = 0;
@@ -79,12 +81,16 @@ class NumericColumn {
     uint32_t match_range(uint32_t index, int64_t low, int64_t high, DocId* out);
 
  private:
+    friend struct ColumnRun;
+
+    void read_dense_blocks(std::span<const DocId> docs, int64_t* out);
     void read_header(uint32_t index);
     void load(uint32_t index);
     uint32_t locate(DocId doc);
     std::pair<uint64_t, uint64_t> value_range(uint32_t slot) const;
     int64_t value_at(uint64_t index) const;
 
+    const PagedFile* file_ = nullptr;
     ColumnInfo info_;
     uint32_t doc_count_ = 0;
     uint32_t block_shift_ = 0;

@@ -33,7 +33,7 @@ class PagedFile {
     std::string_view memory() const { return {memory_.data(), content_bytes_}; }  // Only if it is in memory.
 
     BlockCache& cache() const { return cache_; }
-    uint64_t cache_owner() const { return cache_owner_; }  // Pages use the keys below 2^63.
+    uint64_t cache_owner() const { return cache_owner_; }  // Pages use the keys below 2^61.
 
     // Only for a file. A page is followed by kReadPaddingBytes.
     uint32_t page_content_bytes() const { return file_->record.page_bytes - kPageChecksumBytes; }
