@@ -41,6 +41,14 @@ class ConjunctionMatcher final : public Matcher {
         lead.matcher->collect(from, to, lead.is_scored ? remaining_score(min_score, lead.later_bound) : 0, out);
         if (out->size == 0) return;
         Candidates& candidates = workspace_->candidates(depth_);
+        if (clauses_.scored.empty() && clauses_.excluded.empty() && clauses_.optional == nullptr) {
+            // Without scores to carry along, the hits of one filter are the candidates of the next.
+            for (size_t i = 1; i < required_.size() && out->size > 0; ++i) {
+                std::copy_n(out->docs.begin(), out->size, candidates.docs.begin());
+                required_[i].matcher->select({candidates.docs.data(), out->size}, out);
+            }
+            return;
+        }
         candidates.assign(*out, lead.is_scored);
         narrow(1, min_score, &candidates, out);
     }

@@ -12,6 +12,7 @@ namespace sandstore::search::queries {
 namespace {
 
 constexpr size_t kMergedClausesMax = 6;
+constexpr uint32_t kLopsidedMergeRatio = 8;
 
 class DisjunctionMatcher final : public Matcher {
  public:
@@ -146,7 +147,8 @@ class DisjunctionMatcher final : public Matcher {
         return passive;
     }
 
-    // Makes `merged_` the union of itself and `hits`. The loop has no branch that depends on the documents.
+    // Makes `merged_` the union of itself and `hits`. The loop has no branch that depends on the documents, unless one
+    // list is so much longer that the CPU predicts its runs.
     void merge(const WindowHits& hits) {
         if (hits.size == 0) return;
         if (merged_->size == 0) return merged_->assign(hits, options_.is_scored);
@@ -157,7 +159,23 @@ class DisjunctionMatcher final : public Matcher {
         uint32_t size = 0;
         uint32_t i = 0;
         uint32_t j = 0;
+        const bool has_old_runs = old.size > kLopsidedMergeRatio * hits.size;
+        const bool has_hit_runs = hits.size > kLopsidedMergeRatio * old.size;
+        const auto copy_old = [&](uint32_t end, DocId below) {
+            for (; i < end && old.docs[i] < below; ++i, ++size) {
+                out.docs[size] = old.docs[i];
+                out.sums[size] = old.sums[i];
+            }
+        };
+        const auto copy_hits = [&](uint32_t end, DocId below) {
+            for (; j < end && hits.docs[j] < below; ++j, ++size) {
+                out.docs[size] = hits.docs[j];
+                out.sums[size] = is_scored ? hits.scores[j] : 0;
+            }
+        };
         for (const uint32_t old_size = old.size, hit_count = hits.size; i < old_size && j < hit_count; ++size) {
+            if (has_old_runs) copy_old(old_size - 1, hits.docs[j]);
+            if (has_hit_runs) copy_hits(hit_count - 1, old.docs[i]);
             const auto takes_old = static_cast<uint32_t>(old.docs[i] <= hits.docs[j]);
             const auto takes_hit = static_cast<uint32_t>(hits.docs[j] <= old.docs[i]);
             const double a = is_scored ? old.sums[i] * takes_old : 0;
@@ -167,14 +185,8 @@ class DisjunctionMatcher final : public Matcher {
             i += takes_old;
             j += takes_hit;
         }
-        for (; i < old.size; ++i, ++size) {
-            out.docs[size] = old.docs[i];
-            out.sums[size] = old.sums[i];
-        }
-        for (; j < hits.size; ++j, ++size) {
-            out.docs[size] = hits.docs[j];
-            out.sums[size] = is_scored ? hits.scores[j] : 0;
-        }
+        copy_old(old.size, kNoMoreDocs);
+        copy_hits(hits.size, kNoMoreDocs);
         out.size = size;
         merged_ = &out;
     }
