@@ -100,6 +100,15 @@ void BucketAggregator::forward(const DocumentBatch& batch) {
                                 buckets_.data(),
                                 counts_.size(),
                                 batch.scores != nullptr ? scores_.data() : nullptr};
+    feed_children(next);
+}
+
+void BucketAggregator::add_each(const DocumentBatch& batch, const uint32_t* buckets) {
+    for (size_t row = 0; row < batch.documents.size(); ++row) ++counts_[buckets[row]];
+    feed_children({batch.segment, batch.documents, buckets, counts_.size(), batch.scores});
+}
+
+void BucketAggregator::feed_children(const DocumentBatch& next) {
     budget_->work(next.documents.size());
     for (Child& child : children_) {
         if (child.state == Child::State::kActive) child.aggregator->collect(next);

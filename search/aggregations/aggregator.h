@@ -116,6 +116,8 @@ class BucketAggregator : public Aggregator {
         if (batch.scores != nullptr) scores_[pending_] = batch.scores[row];
         if (++pending_ == kBatchDocumentsMax) forward(batch);
     }
+    // In the first pass, instead of add(): puts each document of the batch into its element of `buckets`.
+    void add_each(const DocumentBatch& batch, const uint32_t* buckets);
 
     uint32_t count_of(uint32_t bucket) const { return bucket < counts_.size() ? counts_[bucket] : 0; }
     void write_bucket(uint32_t bucket, std::string* out);  // Its count and its children.
@@ -129,6 +131,7 @@ class BucketAggregator : public Aggregator {
     void collect_batch(const DocumentBatch& batch) final;
     bool finish_pass() final;
     void forward(const DocumentBatch& batch);
+    void feed_children(const DocumentBatch& next);
 
     // The coordinating node can make up the children of an empty bucket, unless they list the shard's terms.
     const bool writes_empty_children_;

@@ -1,5 +1,7 @@
 // The terms aggregation on a shard. A term is a column's number, or for strings a number that is the same in all
 // segments. Each string is looked up in a segment's dictionary at most once in a pass.
+#include <array>
+
 #include "search/aggregations/aggregator.h"
 #include "search/aggregations/term_filter.h"
 #include "search/mapping/field.h"
@@ -130,15 +132,27 @@ class TermsAggregator final : public BucketAggregator {
         }
     }
 
+    // Returns what `by_ordinal_` holds from now on. Out of line, so that the loops over documents stay small.
+    [[gnu::noinline]] uint32_t open_bucket(int64_t ordinal) {
+        const std::string_view text = source_->text(ordinal);
+        by_ordinal_[ordinal] =
+            filter_.accepts(text) ? table_.find_or_add(0, strings_.find_or_add(text)) + 1 : kRejected;
+        need_buckets(table_.size());
+        return by_ordinal_[ordinal];
+    }
+
     void route_by_ordinal(const DocumentBatch& batch, const ValueBatch& read) {
+        const auto look_up = [this, known = by_ordinal_.data()](int64_t ordinal) {
+            return known[ordinal] != 0 ? known[ordinal] : open_bucket(ordinal);
+        };
+        if (!read.is_multi_valued && read.size() == batch.documents.size() && filter_.accepts_all()) {
+            std::array<uint32_t, kBatchDocumentsMax> buckets;
+            std::ranges::transform(read.values, buckets.begin(), [&](int64_t ordinal) { return look_up(ordinal) - 1; });
+            return add_each(batch, buckets.data());
+        }
         for (size_t at = 0; at < read.size(); ++at) {
-            uint32_t& known = by_ordinal_[read.values[at]];
-            if (known == 0) {
-                const std::string_view text = source_->text(read.values[at]);
-                known = filter_.accepts(text) ? table_.find_or_add(0, strings_.find_or_add(text)) + 1 : kRejected;
-                need_buckets(table_.size());
-            }
-            if (known != kRejected) add(batch, read.rows[at], known - 1);
+            if (const uint32_t known = look_up(read.values[at]); known != kRejected)
+                add(batch, read.rows[at], known - 1);
         }
     }
 
