@@ -70,6 +70,7 @@ class QueryPhase {
     void prepare_hits(const QueryOptions& options);
     void count_by_statistics();
     std::vector<size_t> segment_order();
+    bool needs_more_hits();
     void search_segment(size_t segment);
     void scan(size_t segment, DocId first, DocId end);
     bool skip_ahead(Scorer* scorer, DocId doc, DocId end);
@@ -210,6 +211,13 @@ QueryResult QueryPhase::run() {
     return std::move(result_);
 }
 
+// Between segments. If all scores tie, the first matches are the hits.
+bool QueryPhase::needs_more_hits() {
+    if (!top_) return groups_.has_value();
+    return is_exhaustive_ || !top_->is_full() || keys_.size() > 1 ||
+           search_.sort.keys()[0].source != SortPlan::Key::Source::kScore || !weight_->has_equal_scores();
+}
+
 void QueryPhase::search_segment(size_t segment) {
     const ShardSegment& shard_segment = reader_.segments()[segment];
     is_aggregating_ = aggregations_.has_value();
@@ -218,15 +226,17 @@ void QueryPhase::search_segment(size_t segment) {
         aggregations_->collect_all(segment);
         is_aggregating_ = false;
     }
+    const bool needs_hits = needs_more_hits();
     is_segment_counted_ = false;
     if (is_counting() && !drops_matches_ && !is_aggregating_) {
         std::optional<uint64_t> count = weight_->quick_count(segment);
-        const bool only_counts =
-            !top_ && !groups_ && count_limit_ == SearchRequest::kCountAll && deadline_ms_ == INT64_MAX;
-        if (!count && only_counts) count = weight_->count(segment);
+        if (!count && !needs_hits && deadline_ms_ == INT64_MAX) {
+            count = weight_->count(segment, static_cast<uint64_t>(count_limit_) - result_.total);
+        }
         result_.total += count.value_or(0);
         is_segment_counted_ = count.has_value();
     }
+    if (!needs_hits && !needs_every_match()) return;
     const DocId end = shard_segment.reader->doc_count();
     if (slice_) slice_->enter(*shard_segment.reader);
     if (!top_) return scan(segment, 0, end);
@@ -320,8 +330,7 @@ void QueryPhase::process(size_t segment, Scorer* post_filter, Batch* batch) {
     if (!top_) return;
     std::array<int64_t, Batch::kCapacity> keys;
     keys_.read_first({accepted.documents.data(), count}, accepted.scores.data(), keys.data());
-    for (size_t i = 0; i < count; ++i)
-        top_->offer(keys[i], accepted.documents[i], has_scores_ ? accepted.scores[i] : 0);
+    top_->offer(keys.data(), {accepted.documents.data(), count}, has_scores_ ? accepted.scores.data() : nullptr);
 }
 
 }  // namespace

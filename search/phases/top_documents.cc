@@ -48,6 +48,16 @@ bool TopDocuments::precedes(const Candidate& a, const Candidate& b) const {
     return a.doc < b.doc;
 }
 
+void TopDocuments::offer(const int64_t* first_keys, std::span<const DocId> docs, const float* scores) {
+    const int64_t* end = first_keys + docs.size();
+    for (const int64_t* key = first_keys;; ++key) {
+        key = std::find_if(key, end, [high = wanted_.high](int64_t other) { return other <= high; });
+        if (key == end) return;
+        const size_t at = key - first_keys;
+        if (can_compete({*key, *key}, docs[at])) consider(*key, docs[at], scores != nullptr ? scores[at] : 0);
+    }
+}
+
 void TopDocuments::consider(int64_t first_key, DocId doc, float score) {
     const Candidate candidate{first_key, doc, score, other_keys_.size()};
     for (size_t index = 1; index < keys_->size(); ++index) other_keys_.push_back(keys_->read(index, doc, score));

@@ -25,6 +25,7 @@ class TopDocuments {
     void offer(int64_t first_key, DocId doc, float score) {
         if (first_key <= wanted_.high && first_key >= wanted_.low) consider(first_key, doc, score);
     }
+    void offer(const int64_t* first_keys, std::span<const DocId> docs, const float* scores);  // Null scores are 0.
     void end_segment();  // Before the next SortKeys::enter().
 
     // Whether a document from `first_doc` on, with its first key in `range`, could still be selected.
@@ -32,6 +33,7 @@ class TopDocuments {
     std::optional<int64_t> limit() const;  // No document with a higher first key can be selected.
 
     std::vector<Hit>& hits() { return hits_; }  // Of the segments that have ended, in order.
+    bool is_full() const { return hits_.size() == size_; }
 
  private:
     struct Candidate {

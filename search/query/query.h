@@ -143,7 +143,9 @@ class Weight {
     // The number of matches, if it is known without visiting them.
     std::optional<uint64_t> quick_count(size_t segment) const;
     uint64_t least_count(size_t segment) const;  // A lower bound that is known without visiting the matches.
-    uint64_t count(size_t segment) const;        // By the fastest way.
+    // By the fastest way. It may stop at any number above `limit`.
+    uint64_t count(size_t segment, uint64_t limit = UINT64_MAX) const;
+    bool has_equal_scores() const;  // Whether all matches in the shard are known to have the same score.
 
     // {"value":..., "description":..., "details":[...]}. Sets `*is_match`. Needs Scoring::kAll.
     Json explain(size_t segment, uint32_t document, bool* is_match) const;

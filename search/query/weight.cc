@@ -3,6 +3,7 @@
 
 #include "search/query/explain.h"
 #include "search/query/matcher.h"
+#include "search/query/term_set.h"
 
 namespace sandstore::search {
 
@@ -55,11 +56,11 @@ class WindowScorer final : public Scorer {
 
     float score() override { return hits_->scores[0]; }
 
-    uint64_t count() {
+    uint64_t count(uint64_t limit) {
         if (root_ == nullptr) return 0;
         if (root_->matches_all) return segment_.live_count();
         uint64_t total = 0;
-        while (next_window()) total += hits_->size;
+        while (total <= limit && next_window()) total += hits_->size;
         return total;
     }
 
@@ -145,6 +146,41 @@ std::optional<uint64_t> known_count(const Plan& plan, const ShardSegment& segmen
     return narrowest;
 }
 
+// If no document has two terms of the field, the terms' document frequencies add up to the number of matches.
+std::optional<uint64_t> count_in_dictionary(const Plan& plan, const ShardSegment& segment, uint64_t limit,
+                                            Budget* budget) {
+    const Query& query = *plan.query;
+    if (query.kind == Query::Kind::kConstant) return count_in_dictionary(plan.children[0], segment, limit, budget);
+    if (query.kind != Query::Kind::kTermSet || segment.live != nullptr) return std::nullopt;
+    const FieldInfo* field = segment.reader->field(query.field);
+    if (field == nullptr || field->stats.sum_doc_frequency != field->stats.doc_count) return std::nullopt;
+    TermCursor cursor = segment.reader->terms(query.field);
+    uint64_t total = 0;
+    for (bool has_term = query.term_set->first(&cursor, budget); has_term && total <= limit;
+         has_term = query.term_set->next(&cursor, budget)) {
+        total += cursor.info().doc_frequency;
+    }
+    return total;
+}
+
+bool has_equal_scores(const Plan& plan) {
+    if (!plan.is_scored) return true;
+    switch (plan.query->kind) {
+        case Query::Kind::kAll:
+        case Query::Kind::kTermSet:
+        case Query::Kind::kNumbers:
+        case Query::Kind::kAddresses:
+        case Query::Kind::kExists:
+        case Query::Kind::kConstant:
+            return true;
+        case Query::Kind::kBool:
+            return std::ranges::count(plan.query->clauses, Occur::kShould, &Clause::occur) == 0 &&
+                   std::ranges::all_of(plan.children, has_equal_scores);
+        default:
+            return false;
+    }
+}
+
 uint64_t least_count(const Plan& plan, const ShardSegment& segment, size_t index) {
     const Query& query = *plan.query;
     if (query.is_term()) {
@@ -194,10 +230,15 @@ uint64_t Weight::least_count(size_t segment) const {
     return queries::least_count(state_->plan, state_->reader.segments()[segment], segment);
 }
 
-uint64_t Weight::count(size_t segment) const {
-    if (const std::optional<uint64_t> known = quick_count(segment)) return *known;
-    return queries::WindowScorer(state_->plan, false, state_->reader.segments()[segment], segment, state_->budget)
-        .count();
+uint64_t Weight::count(size_t segment, uint64_t limit) const {
+    const ShardSegment& counted = state_->reader.segments()[segment];
+    std::optional<uint64_t> known = quick_count(segment);
+    if (!known) known = queries::count_in_dictionary(state_->plan, counted, limit, state_->budget);
+    return known ? *known : queries::WindowScorer(state_->plan, false, counted, segment, state_->budget).count(limit);
+}
+
+bool Weight::has_equal_scores() const {
+    return queries::has_equal_scores(state_->plan);
 }
 
 Json Weight::explain(size_t segment, uint32_t document, bool* is_match) const {
