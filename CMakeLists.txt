@@ -105,7 +105,8 @@ sandstore_library(services/s3/protocol USES net/http_stream services/crypto serv
 sandstore_library(services/s3 USES services/http services/s3/protocol NEEDS openssl)
 sandstore_library(services/etcd USES actors/keyspace services/cluster services/http NEEDS openssl)
 sandstore_library(services/shards USES actors/shard runtime/disk search/shard NEEDS search)
-sandstore_library(services/search/catalog COLD USES search/index services/cluster NEEDS search HOT catalog)
+sandstore_library(services/search/catalog COLD USES search/index services/cluster NEEDS search HOT catalog
+                  catalog_mirror)
 sandstore_library(services/search/sources COLD USES search/index services/access services/objects NEEDS search)
 sandstore_library(services/search/core USES services/http services/search/catalog services/search/sources
                   services/shards LINK ZLIB::ZLIB NEEDS search)

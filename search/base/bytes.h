@@ -47,6 +47,7 @@ class ByteReader {
 
     uint64_t varint() {
         uint64_t value = 0;
+#pragma GCC unroll 1  // Unrolled, the function is too large to be inlined.
         for (unsigned shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
             const auto byte = static_cast<uint8_t>(rest_.front());
             rest_.remove_prefix(1);
@@ -59,7 +60,9 @@ class ByteReader {
         const uint64_t value = varint();
         return static_cast<int64_t>((value >> 1) ^ (0 - (value & 1)));
     }
-    bool boolean() { return fixed<uint8_t>() != 0; }
+    bool boolean() {
+        return fixed<uint8_t>() != 0;
+    }
     template <typename Number>
     Number fixed() {
         Number value;
@@ -72,7 +75,9 @@ class ByteReader {
         rest_.remove_prefix(size);
         return bytes;
     }
-    std::string_view string() { return raw(varint()); }
+    std::string_view string() {
+        return raw(varint());
+    }
     // A varint that counts following elements of at least one byte each, so it is safe to reserve that many.
     size_t count() {
         const uint64_t value = varint();
@@ -80,8 +85,12 @@ class ByteReader {
         return value;
     }
 
-    bool at_end() const { return rest_.empty(); }
-    std::string_view rest() const { return rest_; }
+    bool at_end() const {
+        return rest_.empty();
+    }
+    std::string_view rest() const {
+        return rest_;
+    }
 
  private:
     [[noreturn]] static void truncated();
