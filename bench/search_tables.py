@@ -11,21 +11,21 @@ RESTART = "restart until the first answer, s"
 
 # The load generator's kinds of queries: what each does, and how many times less CPU than OpenSearch it should take.
 # A target of 4 also asks for a lower p99.
-TEXT_TARGET = 4
+SEARCH_TARGET = 4
 KINDS = {
-    "match1": ("one term", TEXT_TARGET),
-    "match2": ("two terms, OR", TEXT_TARGET),
-    "and2": ("two terms, AND", TEXT_TARGET),
-    "phrase": ("phrase", TEXT_TARGET),
-    "multi": ("two terms in two fields", TEXT_TARGET),
-    "filtered": ("term with two filters", 2),
-    "prefix": ("prefix", 2),
-    "sorted": ("filter, sorted by date", 2),
-    "count": ("count with two filters", 2),
-    "terms": ("terms aggregation", 2),
-    "datehist": ("date histogram", 2),
-    "stats": ("stats, percentiles, cardinality", 2),
-    "faceted": ("two terms with facets", 2),
+    "match1": ("one term", SEARCH_TARGET),
+    "match2": ("two terms, OR", SEARCH_TARGET),
+    "and2": ("two terms, AND", SEARCH_TARGET),
+    "phrase": ("phrase", SEARCH_TARGET),
+    "multi": ("two terms in two fields", SEARCH_TARGET),
+    "filtered": ("term with two filters", SEARCH_TARGET),
+    "prefix": ("prefix", SEARCH_TARGET),
+    "sorted": ("filter, sorted by date", SEARCH_TARGET),
+    "count": ("count with two filters", SEARCH_TARGET),
+    "terms": ("terms aggregation", SEARCH_TARGET),
+    "datehist": ("date histogram", SEARCH_TARGET),
+    "stats": ("stats, percentiles, cardinality", SEARCH_TARGET),
+    "faceted": ("two terms with facets", SEARCH_TARGET),
     "get": ("get by id", 0),
 }
 WORKLOADS = {INDEXING: (INDEXING, 2), **{kind: (f"{text} (`{kind}`)", least) for kind, (text, least) in KINDS.items()}}
@@ -69,7 +69,7 @@ def print_comparison(ours: Results, theirs: Results) -> None:
     for workload, cpu_us in ours.cpu_us.items():
         title, least = WORKLOADS[workload]
         gain = ratio(theirs.cpu_us[workload], cpu_us)
-        is_met = gain >= least and (least != TEXT_TARGET or ours.p99_us[workload] < theirs.p99_us[workload])
+        is_met = gain >= least and (least != SEARCH_TARGET or ours.p99_us[workload] < theirs.p99_us[workload])
         rows.append([title, *(number(ratio(1e6, each.cpu_us[workload])) for each in (ours, theirs)), f"{gain:.1f}",
                      verdict(str(least), is_met) if least else "none",
                      *(number(each.p99_us[workload] / 1000) for each in (ours, theirs))])
