@@ -6,6 +6,12 @@ install(TARGETS sandstore RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT 
 install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/LICENSE
         DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT runtime)
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright COMPONENT runtime)
+if(TARGET sandstore_search_analysis)  # The program contains data from these packages.
+    foreach(package liblucene8-java libnet-domain-tld-perl unicode-data)
+        install(FILES /usr/share/doc/${package}/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR}
+                RENAME copyright.${package} COMPONENT runtime OPTIONAL)
+    endforeach()
+endif()
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT runtime)
 install(FILES ${PROJECT_SOURCE_DIR}/scripts/packaging/sysusers.conf
         DESTINATION lib/sysusers.d RENAME sandstore.conf COMPONENT runtime)

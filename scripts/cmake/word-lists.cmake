@@ -1,13 +1,19 @@
-# Generates the functions of search/analysis/word_lists.h from the data in Lucene's analyzers (Debian's
-# liblucene8-java). No Java code is run.
-#   cmake -DJAR=<lucene-analyzers-common.jar> -DOUTPUT=<file> -P word-lists.cmake
+# Generates the functions of search/analysis/word_lists.h from the stop words of Lucene's analyzers (Debian's
+# liblucene8-java) and the domains of Net::Domain::TLD (libnet-domain-tld-perl). No Java or Perl code is run.
+#   cmake -DJAR=<lucene-analyzers-common.jar> -DDOMAINS=<TLD.pm> -DOUTPUT=<file> -P word-lists.cmake
 cmake_minimum_required(VERSION 3.25)
 
 # Other words would give other terms, and queries would then miss the documents of existing indices.
-set(expected_hash b327a9b898223ece0b46cabd13ae42ff8ceffde5e521b8b1162fcc2c84c0315a)
+function(require_words words expected_hash file source variable)
+    string(SHA256 hash "${words}")
+    if(NOT hash STREQUAL expected_hash)
+        message(FATAL_ERROR "The words in ${file} differ from those of ${source} (SHA-256 ${hash}). "
+                            "Set ${variable} to the file of that version.")
+    endif()
+endfunction()
 
 set(folder ${OUTPUT}.files)
-file(ARCHIVE_EXTRACT INPUT ${JAR} DESTINATION ${folder} PATTERNS "*/stopwords.txt" "*_stop.txt" "*/KStem*.class")
+file(ARCHIVE_EXTRACT INPUT ${JAR} DESTINATION ${folder} PATTERNS "*/stopwords.txt" "*_stop.txt")
 set(data ${folder}/org/apache/lucene/analysis)
 
 set(stop_words "")
@@ -37,76 +43,20 @@ foreach(entry arabic:ar armenian:hy basque:eu bengali:bn brazilian:br bulgarian:
     endif()
     string(APPEND stop_words "    if (language == \"${language}\") return R\"(${words})\";\n")
 endforeach()
-
-# KStem's head words are the text constants of eight classes: tag 1, a length, and letters. They stay in hexadecimal.
-set(head_words "")
-foreach(number RANGE 1 8)
-    file(READ ${data}/en/KStemData${number}.class code HEX)
-    string(REGEX REPLACE "(..)" " \\1" code "${code}")
-    string(REGEX MATCHALL " 01 00 [01].( 6[1-9a-f]| 7[0-9a])+( [2-7].)?" words "${code}")
-    list(APPEND head_words ${words})
-endforeach()
-list(TRANSFORM head_words REPLACE "^ 01 00 .." "")
-list(FILTER head_words INCLUDE REGEX "^( 6[1-9a-f]| 7[0-9a])+$")
-list(SORT head_words)
-list(REMOVE_DUPLICATES head_words)
-string(REPLACE " " "\\x" head_words "${head_words}")
-
-# Its other entries are arrays in a class. First, the constant pool (JVM specification, section 4.4).
-set(class ${data}/en/KStemmer.class)
-macro(read_number variable at size)
-    file(READ ${class} ${variable} OFFSET ${at} LIMIT ${size} HEX)
-    math(EXPR ${variable} "0x${${variable}}")
-endmacro()
-read_number(count 8 2)
-math(EXPR last "${count} - 1")
-set(offset 10)
-foreach(index RANGE 1 ${last})
-    read_number(tag ${offset} 1)
-    math(EXPR offset "${offset} + 1")
-    read_number(value ${offset} 2)
-    set(size 4)
-    if(tag EQUAL 1)  # Text.
-        math(EXPR offset "${offset} + 2")
-        file(READ ${class} text_${index} OFFSET ${offset} LIMIT ${value})
-        set(size ${value})
-    elseif(tag EQUAL 7 OR tag EQUAL 8)  # A class or a string, which refers to a text.
-        set(target_${index} ${value})
-        set(size 2)
-    elseif(tag EQUAL 15)  # A method handle.
-        set(size 3)
-    endif()
-    math(EXPR offset "${offset} + ${size}")
-endforeach()
-
-# Then the instructions that store a string in an array: dup, the position, ldc, aastore. A second aastore ends a pair
-# of a word and its root. The exceptions come before the pairs, and more head words follow them.
-file(READ ${class} code OFFSET ${offset} HEX)
-string(REGEX REPLACE "(..)" " \\1" code "${code}")
-set(store " 59 (0[3-8]|10 ..|11 .. ..) (12 (..)|13 (..) (..)) 53( 53)?")
-string(REGEX MATCHALL "${store}" stores "${code}")
-set(exceptions "")
-set(roots "")
-set(target exceptions)
-foreach(instructions IN LISTS stores)
-    string(REGEX MATCH "${store}" instructions "${instructions}")
-    math(EXPR index "0x${CMAKE_MATCH_3}${CMAKE_MATCH_4}${CMAKE_MATCH_5}")
-    string(STRIP "${text_${target_${index}}}" word)
-    if(CMAKE_MATCH_6)
-        list(POP_BACK ${target} variant)
-        list(APPEND roots ${variant} ${word})
-        set(target head_words)
-    else()
-        list(APPEND ${target} ${word})
-    endif()
-endforeach()
 file(REMOVE_RECURSE ${folder})
+require_words("${stop_words}" 6b37c4154bddf39f1d90b786b3e2428214b53747d3743f3e0b4f1d322d53be3f
+              ${JAR} "Lucene 8.7 or 8.8" LUCENE_ANALYZERS_JAR)
 
-string(SHA256 hash "${stop_words} ${head_words} ${exceptions} ${roots}")
-if(NOT hash STREQUAL expected_hash)
-    message(FATAL_ERROR "The word lists in ${JAR} differ from those of Lucene 8.7 and 8.8 (SHA-256 ${hash}). "
-                        "Set LUCENE_ANALYZERS_JAR to lucene-analyzers-common of such a version.")
-endif()
+# The Public Suffix List is more recent, but differs in each release of a distribution.
+file(READ ${DOMAINS} module)
+string(REGEX MATCHALL "\n[ \t]*['\"]?[a-z]+['\"]?[ \t]*=> q" domains "${module}")
+list(TRANSFORM domains REPLACE "=> q|[^a-z]" "")
+list(REMOVE_ITEM domains example invalid localhost test)  # Reserved by RFC 2606.
+list(SORT domains)
+list(REMOVE_DUPLICATES domains)
+list(JOIN domains "|" domains)
+require_words("${domains}" 816f8e98044606ff8ad1ecca8c485df2e720d4a5940982c3dc6329617520c658
+              ${DOMAINS} "Net::Domain::TLD 1.75" TOP_LEVEL_DOMAINS_MODULE)
 
 file(WRITE ${OUTPUT} "// Generated by scripts/cmake/word-lists.cmake.
 #include \"search/analysis/word_lists.h\"
@@ -117,9 +67,7 @@ std::string_view sandstore::search::stop_words_of(std::string_view language) {
 ${stop_words}    return {};
 }
 
-sandstore::search::KrovetzWords sandstore::search::krovetz_words() {
-    return {\"${head_words}\",
-            \"${exceptions}\",
-            \"${roots}\"};
+std::string_view sandstore::search::top_level_domains() {
+    return \"${domains}\";
 }
 ")

@@ -109,7 +109,7 @@ class CjkBigramFilter : public TokenFilter {
 }  // namespace
 
 std::shared_ptr<TokenFilter> make_cjk_width_filter() {
-    return make_letters_filter(normalize_width, false);
+    return make_letters_filter(normalize_width);
 }
 
 std::shared_ptr<TokenFilter> make_cjk_bigram_filter(const ComponentSettings& settings) {

@@ -150,11 +150,14 @@ size_t add_word_segment(std::string_view text, size_t start, size_t length_max, 
 
 // These return null for an unknown name. What they make needs feature level 12.
 std::shared_ptr<TokenFilter> make_language_filter(std::string_view type, const ComponentSettings& settings);
-std::shared_ptr<TokenFilter> make_light_stemmer(std::string_view name);
+std::shared_ptr<TokenFilter> make_substitute_stemmer(std::string_view name);  // As the `stemmer` filter names it.
+std::shared_ptr<TokenFilter> make_substitute_filter(std::string_view type);
 std::shared_ptr<const Analyzer> make_language_analyzer(std::string_view language, const ComponentSettings& settings);
 const Analyzer* find_language_analyzer(std::string_view language);  // Without settings. It is built on first use.
 
-void krovetz_stem(std::string* word);
+// How a language's analyzer differs from OpenSearch's. Empty if it does not, or if there is none.
+std::string_view language_analyzer_difference(std::string_view language);
+
 void porter_stem(std::string* word);
 // Decodes \n, \u0020 and the like. Throws 400.
 std::string unescape_rule(std::string_view text, AnalysisVersion version = AnalysisVersion::kLatest);

@@ -21,7 +21,7 @@ constexpr std::string_view kOtherStemmer = "uses Snowball's stemmer in place of 
 constexpr std::string_view kNoStemmer = "removes stop words but does not stem";
 
 constexpr LanguageRecipe kLanguageRecipes[] = {
-    {"arabic", "lowercase decimal_digit stop arabic_normalization exclude arabic_stem"},
+    {"arabic", "lowercase decimal_digit stop exclude snowball arabic_normalization", kOtherStemmer},
     {"armenian", kSnowballRecipe},
     {"basque", kSnowballRecipe},
     {"bengali", "lowercase decimal_digit stop", kNoStemmer},
@@ -29,15 +29,15 @@ constexpr LanguageRecipe kLanguageRecipes[] = {
     {"bulgarian", "lowercase stop", kNoStemmer},
     {"catalan", "elision=d,l,m,n,s,t lowercase stop exclude snowball"},
     {"cjk", "cjk_width lowercase cjk_bigram stop"},
-    {"czech", "lowercase stop exclude czech_stem"},
+    {"czech", "lowercase stop", kNoStemmer},
     {"danish", kSnowballRecipe},
     {"dutch",
      "lowercase stop exclude stemmer_override=fiets=>fiets,bromfiets=>bromfiets,ei=>eier,kind=>kinder snowball"},
     {"estonian", "lowercase stop", kNoStemmer},
     {"finnish", kSnowballRecipe},
-    {"french", "elision lowercase stop exclude stemmer=light_french"},
+    {"french", "elision lowercase stop exclude snowball", kOtherStemmer},
     {"galician", "lowercase stop", kNoStemmer},
-    {"german", "lowercase stop exclude german_normalization stemmer=light_german"},
+    {"german", "lowercase stop exclude german_normalization snowball", kOtherStemmer},
     {"greek", "lowercase=greek stop snowball", kOtherStemmer},
     {"hindi", "lowercase decimal_digit stop exclude snowball", kOtherStemmer},
     {"hungarian", kSnowballRecipe},
@@ -45,16 +45,17 @@ constexpr LanguageRecipe kLanguageRecipes[] = {
     {"irish", "stop=h,n,t,H,N,T elision=d,m,b lowercase=irish stop exclude snowball"},
     {"italian",
      "elision=c,l,all,dall,dell,nell,sull,coll,pell,gl,agl,dagl,degl,negl,sugl,un,m,t,s,v,d lowercase stop "
-     "exclude stemmer=light_italian"},
+     "exclude snowball",
+     kOtherStemmer},
     {"latvian", "lowercase stop", kNoStemmer},
     {"lithuanian", kSnowballRecipe},
     {"norwegian", kSnowballRecipe},
     {"persian", "lowercase decimal_digit arabic_normalization persian_normalization stop"},
-    {"portuguese", "lowercase stop exclude stemmer=light_portuguese"},
+    {"portuguese", kSnowballRecipe, kOtherStemmer},
     {"romanian", kSnowballRecipe},
     {"russian", kSnowballRecipe},
     {"sorani", "lowercase decimal_digit stop", kNoStemmer},
-    {"spanish", "lowercase stop exclude stemmer=light_spanish"},
+    {"spanish", kSnowballRecipe, kOtherStemmer},
     {"swedish", kSnowballRecipe},
     {"turkish", "apostrophe lowercase=turkish stop exclude snowball"},
 };
@@ -77,16 +78,6 @@ std::shared_ptr<TokenFilter> make_recipe_step(std::string_view step, std::string
                     step.substr(type.size() + 1));
     }
     return make_token_filter(type, {type, options, settings.limits()}, {});
-}
-
-void find_substitutes(const Json& json, std::set<const LanguageRecipe*>* found) {
-    for (const Json& item : json.items()) find_substitutes(item, found);
-    for (const auto& [key, value] : json.members()) {
-        const LanguageRecipe* recipe =
-            key.ends_with("analyzer") || key.ends_with("type") ? find_recipe(value.text()) : nullptr;
-        if (recipe != nullptr && !recipe->substitute.empty()) found->insert(recipe);
-        find_substitutes(value, found);
-    }
 }
 
 }  // namespace
@@ -122,16 +113,9 @@ const Analyzer* find_language_analyzer(std::string_view language) {
     return analyzer.get();
 }
 
-std::vector<std::string> substitute_warnings(const Json& request) {
-    std::set<const LanguageRecipe*> found;
-    find_substitutes(request, &found);
-    std::vector<std::string> warnings;
-    warnings.reserve(found.size());
-    for (const LanguageRecipe* recipe : found) {
-        warnings.push_back(str_cat("the built-in [", recipe->language, "] analyzer ", recipe->substitute,
-                                   ", so its terms differ from those of OpenSearch"));
-    }
-    return warnings;
+std::string_view language_analyzer_difference(std::string_view language) {
+    const LanguageRecipe* recipe = find_recipe(language);
+    return recipe == nullptr ? std::string_view() : recipe->substitute;
 }
 
 }  // namespace sandstore::search

@@ -60,7 +60,7 @@ void prepare_turkish(Letters& word) {
 
 class LanguageLowercase : public TokenFilter {
  public:
-    explicit LanguageLowercase(void (*prepare)(Letters&)) : prepare_(make_letters_filter(prepare, false)) {
+    explicit LanguageLowercase(void (*prepare)(Letters&)) : prepare_(make_letters_filter(prepare)) {
         is_per_character = is_bounded = needs_level_12 = true;
     }
     void filter(TokenList* list) const override {
@@ -78,13 +78,10 @@ class LanguageLowercase : public TokenFilter {
 std::shared_ptr<TokenFilter> make_language_filter(std::string_view type, const ComponentSettings& settings) {
     if (type == "cjk_width") return make_cjk_width_filter();
     if (type == "cjk_bigram") return make_cjk_bigram_filter(settings);
-    if (type == "german_normalization") return make_letters_filter(normalize_german, false);
-    if (type == "arabic_normalization") return make_letters_filter(normalize_arabic, false);
-    if (type == "persian_normalization") return make_letters_filter(normalize_persian, false);
-    if (type == "kstem") return make_light_stemmer(type);
-    if (type == "arabic_stem" || type == "czech_stem" || type == "persian_stem") {
-        return make_light_stemmer(type.substr(0, type.find('_')));
-    }
+    if (type == "german_normalization") return make_letters_filter(normalize_german);
+    if (type == "arabic_normalization") return make_letters_filter(normalize_arabic);
+    if (type == "persian_normalization") return make_letters_filter(normalize_persian);
+    if (auto substitute = make_substitute_filter(type)) return substitute;
     if (type != "lowercase" || !settings.has("language")) return nullptr;
     std::string language;
     append_lower_case(settings.text("language"), &language);

@@ -1,24 +1,9 @@
 #include "search/analysis/letters.h"
 
-#include <algorithm>
-
 #include "search/analysis/components.h"
 #include "search/analysis/unicode.h"
 
 namespace sandstore::search {
-
-bool Letters::apply(std::initializer_list<Rule> rules) {
-    for (const Rule& rule : rules) {
-        for (std::u16string_view rest = rule.suffixes; size() > rule.longer_than && !rest.empty();) {
-            const std::u16string_view suffix = rest.substr(0, rest.find(u' '));
-            rest.remove_prefix(std::min(suffix.size() + 1, rest.size()));
-            if (!ends_with(suffix)) continue;
-            replace(size() - suffix.size(), suffix.size(), rule.replacement);
-            return true;
-        }
-    }
-    return false;
-}
 
 void Letters::translate(std::u16string_view from, std::u16string_view to) {
     size_t kept = 0;
@@ -29,7 +14,7 @@ void Letters::translate(std::u16string_view from, std::u16string_view to) {
     resize(kept);
 }
 
-std::shared_ptr<TokenFilter> make_letters_filter(void (*rewrite)(Letters& word), bool is_stemmer) {
+std::shared_ptr<TokenFilter> make_letters_filter(void (*rewrite)(Letters& word)) {
     const auto convert = [rewrite](std::string* term) {
         Letters word;
         for (size_t at = 0; at < term->size();) {
@@ -45,8 +30,8 @@ std::shared_ptr<TokenFilter> make_letters_filter(void (*rewrite)(Letters& word),
             append_character(term, is_pair ? code_point_of_surrogates(unit, word[++at]) : unit);
         }
     };
-    std::shared_ptr<TokenFilter> filter = make_rewriting_filter(convert, is_stemmer);
-    filter->is_per_character = !is_stemmer;
+    std::shared_ptr<TokenFilter> filter = make_rewriting_filter(convert);
+    filter->is_per_character = true;
     filter->needs_level_12 = true;
     return filter;
 }

@@ -107,7 +107,7 @@ std::shared_ptr<TokenFilter> make_stemmer(std::string_view language) {
     if (name == "english" || name == "porter") return make_rewriting_filter(porter_stem, true);
     if (name == "possessive_english") return make_rewriting_filter(strip_possessive);
     if (name == "minimal_english") return make_rewriting_filter(strip_plural, true);
-    if (auto light = make_light_stemmer(name)) return light;
+    if (auto substitute = make_substitute_stemmer(name)) return substitute;
     if (name == "porter2") return make_snowball_stemmer("english");
     for (const std::string_view known : kSnowballLanguages) {
         if (name == known) return make_snowball_stemmer(name);

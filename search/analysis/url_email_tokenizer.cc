@@ -40,7 +40,7 @@ class AddressPatterns {
         const std::string address = str_cat(R"(\[)", ipv6_address_pattern(ipv4), R"(\]|)", ipv4);
         const std::string label = "[A-Za-z0-9](?:[-A-Za-z0-9]*[A-Za-z0-9])?";
         const std::string labels = str_cat(label, R"((?:\.)", label, ")*");
-        const std::string domain = str_cat(labels, R"(\.(?i:)", top_level_domains(), R"()\.?)");
+        const std::string domain = str_cat(labels, R"(\.(?i:xn--[-a-z0-9]*[a-z0-9]|)", top_level_domains(), R"()\.?)");
         const std::string known_host = str_cat("(?:", address, "|", domain, ")");
         const std::string host = str_cat("(?:", address, "|", labels, ")");
         const auto text_with = [](std::string_view more) {

@@ -141,7 +141,8 @@ class Image(unittest.TestCase):
         packages = {package["name"] for package in document["packages"]} - {"sandstore"}
         self.assertTrue({"libprotobuf-dev", "libevent-dev", "libspdlog-dev", "libisal", "libjsoncpp"} <= packages)
         modules = json.loads(docker("run", "--rm", IMAGE, "version", "--json", check=True).stdout)["modules"]
-        for name in ("libre2-dev", "libzstd-dev", "tzdata", "unicode-data", "liblucene8-java"):
+        for name in ("libre2-dev", "libzstd-dev", "tzdata", "unicode-data", "liblucene8-java",
+                     "libnet-domain-tld-perl"):
             self.assertEqual(name in packages, modules["SEARCH"] == "on", name)
         self.assertTrue(any(re.match(r"libc6-dev", name) for name in packages), packages)
         for name in packages:

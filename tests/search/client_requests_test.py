@@ -204,8 +204,9 @@ class Requests(SearchTest):
         response = self.search.request("PUT", "/runs", {"settings": {"analysis": analysis, **sort},
                                                         "mappings": {"properties": fields}})
         self.assertEqual(response.status, 200, response.raw)
-        self.assertRegex(response.headers["Warning"], r'^299 Sandstore "the built-in \[greek\] analyzer .* differ')
-        exact = self.search.request("POST", "/_analyze", {"analyzer": "german", "text": "a"})
+        self.assertEqual([warning.split()[4] for warning in response.headers.get_all("Warning")],
+                         ["[greek]", "[kstem]", "[uax_url_email]"])
+        exact = self.search.request("POST", "/_analyze", {"analyzer": "russian", "text": "kstem"})
         self.assertEqual((exact.status, exact.headers["Warning"]), (200, None))
         self.search.load("runs", {number: {"closed": f"2024-01-02T03:04:05.00000000{number}Z", "text": text}
                                   for number, text in enumerate(["Cities", "city a@example.com", "example"])})
@@ -222,6 +223,17 @@ class Requests(SearchTest):
         for table in ("indices", "shards"):
             self.assertEqual(self.search.ok("GET", f"/_cat/{table}/runs?h=iito,idto").split()[:2], ["3", "0"])
         self.assertGreaterEqual(int(self.search.ok("GET", "/_cat/nodes?h=indexing.index_total")), 3)
+
+    def test_substitute_stemmers_join_word_forms_and_warn(self):
+        forms = {"arabic": "الكتاب كتاب", "french": "chevaux cheval", "german": "Häuser Haeuser Haus",
+                 "italian": "ragazzi ragazzo", "portuguese": "livros livro", "spanish": "canciones canción"}
+        steps = [("kstem", "hoping hopes"), ({"type": "stemmer", "name": "Light_French"}, "chevaux cheval"),
+                 ({"type": "stemmer", "language": "czech"}, "hrad"), ({"type": "persian_stem"}, "کتاب")]
+        for body in [*({"analyzer": language, "text": text} for language, text in forms.items()),
+                     *({"tokenizer": "standard", "filter": [step], "text": text} for step, text in steps)]:
+            response = self.search.request("POST", "/_analyze", body)
+            self.assertEqual(len({token["token"] for token in response.body["tokens"]}), 1, response.body)
+            self.assertRegex(str(response.headers["Warning"]), r'^299 Sandstore "the built-in \[.* differ', body)
 
     def test_hybrid_queries_use_stored_pipelines(self):
         pipeline = {"description": "mix", "phase_results_processors": [{"normalization-processor": {

@@ -6,40 +6,26 @@ from random_searches import Generator
 # For each analyzer that must give OpenSearch's terms: letters, and endings that its rules know.
 LATIN = "aabcdeefghiilmnoopqrsstuuvxz"
 LANGUAGES = {
-    "arabic": ("ابتدرسعقكلمنهويأإآىةـَّ٣", "ها ان ات ون ين يه ية ه ة ي"),
     "armenian": ("աբգեիլկմնոսվտրւԱ", "ներ ը ում ից ով"),
     "basque": (LATIN, "ak aren tik etan tasun garri"),
     "catalan": (LATIN + "àéíóç", "ament acions itat es ar"),
     "cjk": ("東京都大学ひらがなカタガナｶﾞﾊﾟｳ한국어aＢ１𠮷", "の ｽ s"),
-    "czech": (LATIN + "čěšžůí", "atech ětem atům ech ích ého ými ové em ům ou ov in ův čt št"),
     "danish": (LATIN + "æøå", "erne hed ende ig els"),
     "dutch": (LATIN + "ëé", "heden en ing lijk baar"),
     "finnish": (LATIN + "äöy", "ssa stä lle nsa kin ksi"),
-    "french": (LATIN + "àâéèêîôùûç", "aux eaux x s issement issant ivement ement ficatrice ficateur catrice "
-               "cateur atrice ateur trice ième teuse teur euse ère ive folle molle nnelle nnel ète ique esse inage "
-               "ualisation isation isateur ation ition ie er ée"),
-    "german": (LATIN + "äöüßéáy", "ern em en er es e s est st ae oe ue que"),
     "hungarian": (LATIN + "áéöőüű", "ban nak val ok ért"),
     "irish": (LATIN + "áéíóúAE", "acht aíocht eamh"),
-    "italian": (LATIN + "àèìòù", "ie he hi ii ia io e i a o"),
     "lithuanian": (LATIN + "ąčęėįšųūž", "as ius ams ose ėje"),
     "norwegian": (LATIN + "æøå", "ene het ende ert leg"),
     "persian": ("ابتدرسکگلمنهویيۀہۓ۴\u200c", "ات ان ترین تر یی ی ها"),
-    "portuguese": (LATIN + "ãõçáéêó",
-                   "res ses les zes ns eis éis ais óis is ões ães mente s inha eira osa ona ora esa na"),
     "romanian": (LATIN + "ăâîşţșț", "ului elor ată ism ească"),
     "russian": ("абвгдеёиклмнопрстуыяЯ", "ами ость ться ого ейш"),
-    "spanish": (LATIN + "áéíóúñ", "eses ces os as es o a e"),
     "swedish": (LATIN + "åäö", "arna het ande lig fullt"),
     "turkish": (LATIN + "çğıöşüIİ", "lar ler dan ımız 'da"),
 }
 PREFIXES = ["l'", "L’", "d'", "qu'", "dell'", "b'", "n", "t", "h-", "ال", "وال", "و", "لل"]
-ROOTS = ("city walk hope stop carry happy able active define compute nation final real use read italian un aid plane "
-         "amplify organ govern canon optim milit adher frequ immun fli cross calor micro xyz b").split()
-ENDINGS = ("s es ies ed ied ped ing ping ity ility ivity ality ness iness ion ition ation ication ization er or ier "
-           "eer izer ly ally ably ily al ical ial ive ative ize ment able ible ism ic ency ancy ence ance e").split()
 ADDRESS_PIECES = ["http://", "HTTPS://", "ftp://", "file://", "mailto:", "www.", "example", "a", "B2", ".com", ".co",
-                  ".org", ".xn--p1ai", ".nope", ".", "@", "@", "/", "/a_b", "?q=1", "&", "#top", ":80", ":", "-", "_",
+                  ".org", ".xn--p1ai/", ".nope", ".", "@", "@", "/", "/a_b", "?q=1", "&", "#top", ":80", ":", "-", "_",
                   "%20", " ", " ", ",", "'", '"', "10.0.0.1", "[::1]", "é", "東", "(", ")", "+", ";type=a"]
 
 RANGE_FIELDS = ["integer", "long", "float", "double", "date", "ip"]
@@ -62,12 +48,8 @@ class FeatureGenerator(Generator):
         return {"analyzer": language, "text": " ".join(word() for _ in range(20))}
 
     def filter_analysis(self):
-        if self.random.random() < 0.5:
-            words = (self.pick(ROOTS) + "".join(self.random.choices(ENDINGS, k=self.pick([1, 1, 2])))
-                     for _ in range(30))
-            return {"tokenizer": "whitespace", "filter": ["kstem"], "text": " ".join(words)}
         step, letters = self.pick([
-            ("persian_stem", "اتنرينه "), ("cjk_width", "ｶｳﾊﾜｦﾞﾟｰ･カヽＡ１～a "), ("german_normalization", "aeouqyäöüß "),
+            ("cjk_width", "ｶｳﾊﾜｦﾞﾟｰ･カヽＡ１～a "), ("german_normalization", "aeouqyäöüß "),
             ({"type": "lowercase", "language": "greek"}, "ΆΣςΐΫώΑa "),
             ({"type": "lowercase", "language": "irish"}, "ntAÉb "),
             ({"type": "lowercase", "language": "turkish"}, "IİiA\u0307\u0316 "),
