@@ -1,7 +1,9 @@
-// _msearch: pairs of lines, each a header and a search. Every line is checked before any search runs.
+// _msearch: pairs of lines, each a header and a search. Every line is checked before any search runs, as far as that
+// needs no catalog.
 #include <algorithm>
 
 #include "search/base/json_size.h"
+#include "search/index/stored_scripts.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/search_runner.h"
 
@@ -53,6 +55,12 @@ void apply_search_header(const Json& header, MultiSearchItem* item) {
     }
 }
 
+// Such a search is checked when it runs, because only check_search() resolves stored scripts and pipelines. As in
+// OpenSearch, a script that does not compile then fails only its own search.
+bool may_refer_to_catalog(const Json& body) {
+    return has_scripts(body) || body.find("search_pipeline") != nullptr || body.get("query").find("hybrid") != nullptr;
+}
+
 std::vector<MultiSearchItem> parse_multi_search(std::string_view text, const SearchOptions& options) {
     if (text.empty()) fail(400, "parse_exception", "request body or source parameter is required");
     if (text.back() != '\n') illegal_argument("The msearch request must be terminated by a newline [\\n]");
@@ -78,6 +86,7 @@ std::vector<MultiSearchItem> parse_multi_search(std::string_view text, const Sea
         item.body = take_line();
         Json body = Json::parse(item.body);
         item.tree_bytes = json_size(body).memory_bytes();
+        if (may_refer_to_catalog(body)) continue;
         const CheckedSearch checked(std::move(body), options);
     }
     if (items.empty()) validation_failed("no requests added");

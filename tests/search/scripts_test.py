@@ -101,6 +101,19 @@ class Scripts(SearchTest):
         self.search.refused(400, "script_exception", "POST", "/fused/_search",
                             {"query": {"script": {"script": "doc.span.size() > 0"}}})
 
+    def test_a_multi_search_resolves_stored_scripts_and_pipelines_for_each_search(self):
+        self.search.ok("PUT", "/_scripts/odd", {"script": {"lang": "painless", "source": "doc.n.value % 2 == 1"}})
+        self.search.ok("PUT", "/_search/pipeline/mix", {"phase_results_processors": [{"normalization-processor": {}}]})
+        self.search.ok("PUT", "/multi", {"settings": {"search.default_pipeline": "mix"}})
+        self.search.load("multi", {n: {"n": n} for n in (1, 2)})
+        term = {"term": {"n": 1}}
+        bodies = [{"query": {"script": {"script": "1 +"}}}, {"query": {"script": {"script": {"id": "odd"}}}},
+                  {"query": {"hybrid": {"queries": [term]}}}, {"query": term, "search_pipeline": "mix"}]
+        lines = [line for body in bodies for line in ({}, body)]
+        failed, *others = self.search.ok("POST", "/multi/_msearch", ndjson(*lines))["responses"]
+        self.assertEqual(failed["status"], 400)
+        self.assertEqual([response["hits"]["total"]["value"] for response in others], [1, 1, 1])
+
     def test_a_scroll_sorted_by_a_script_returns_each_document_once(self):
         for first in (0, 10):
             self.search.load("paged", {n: {"n": n} for n in range(first, first + 10)})
