@@ -174,6 +174,11 @@ std::vector<Method> date_methods() {
         {kDate, "getNano", {}, kInt, nano_of_second},
         {kDate, "isBefore", {kDate}, kBoolean, is_ordered_in_time<true>},
         {kDate, "isAfter", {kDate}, kBoolean, is_ordered_in_time<false>},
+        // Joda-Time's names, which OpenSearch 2 still has.
+        {kDate, "getMonthOfYear", {}, kInt, [](Call c) { return Value::of_int(date_of_days(days_of(c)).month); }},
+        {kDate, "getHourOfDay", {}, kInt, time_part<kMillisPerHour, 24>},
+        {kDate, "getMinuteOfHour", {}, kInt, time_part<kMillisPerMinute, 60>},
+        {kDate, "getSecondOfMinute", {}, kInt, time_part<kMillisPerSecond, 60>},
         {kInstant, "toEpochMilli", {}, kLong, epoch_millis},
         {kInstant, "getEpochSecond", {}, kLong, epoch_seconds},
         {kInstant, "getNano", {}, kInt, nano_of_second},
