@@ -179,8 +179,11 @@ class Features(Comparison):
     def test_date_nanos(self):
         for _ in range(ROUNDS):
             body = self.generator.nanos_search()
-            if (page := self.compare("/features-many/_search", body)) and page["hits"]["hits"]:
-                self.compare("/features-many/_search", {**body, "search_after": page["hits"]["hits"][-1]["sort"]})
+            # OpenSearch passes one shard's last sort value to the next, which takes such a number for milliseconds.
+            is_number = body["sort"][0].get("nanos", {}).get("numeric_type") == "long"
+            path = "/features-one/_search" if is_number else "/features-many/_search"
+            if (page := self.compare(path, body)) and page["hits"]["hits"]:
+                self.compare(path, {**body, "search_after": page["hits"]["hits"][-1]["sort"]})
 
     def test_aggregations(self):
         for _ in range(ROUNDS):
