@@ -256,10 +256,12 @@ std::vector<const Field*> liked_fields(const std::vector<std::string>& patterns,
     for (const std::string& pattern : patterns) {
         builder->budget()->work(builder->context().mapping->fields().size());
         for (const Mapping::Match& match : builder->context().mapping->fields_matching(pattern)) {
-            if (!match.field->is_string() && is_strict && pattern.find('*') == std::string::npos) {
+            const std::string_view type = match.field->type_name;
+            const bool has_words = match.field->is_string() && type != "constant_keyword" && type != "wildcard";
+            if (!has_words && is_strict && pattern.find('*') == std::string::npos) {
                 illegal_argument("more_like_this only supports text/keyword fields: [", pattern, "]");
             }
-            if (match.field->is_string() && match.field->is_indexed && std::ranges::count(fields, match.field) == 0) {
+            if (has_words && match.field->is_indexed && std::ranges::count(fields, match.field) == 0) {
                 fields.push_back(match.field);
             }
         }

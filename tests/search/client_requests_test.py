@@ -271,6 +271,13 @@ class Requests(SearchTest):
         self.assertEqual(ids(self.find("events", like({"_id": "absent"}))), [])
         self.search.refused(400, "illegal_argument_exception", "POST", "/even*/_search", {"query": like({"_id": "0"})})
 
+    def test_more_like_this_reads_only_texts_and_keywords(self):
+        self.search.ok("PUT", "/alike", {"mappings": {"properties": {
+            "site": {"type": "constant_keyword", "value": "a"}, "path": {"type": "wildcard"}}}})
+        self.search.load("alike", {n: {"site": "a", "path": "b", "text": text} for n, text in enumerate("xxy")})
+        query = {"more_like_this": {"like": {"_id": "0"}, "min_term_freq": 1, "min_doc_freq": 1}}
+        self.assertEqual(ids(self.find("alike", query)), ["1"])
+
     def test_what_opensearch_tolerates_is_accepted(self):
         vector = {"type": "knn_vector", "dimension": 3}
         self.search.ok("PUT", "/tolerant", {"mappings": {"_data_stream_timestamp": {"enabled": True}, "properties": {
